@@ -37,7 +37,7 @@ const DESCRIPTOR_RETRY_MS = 50;
 
 type SystemError = NodeJS.ErrnoException;
 
-function lacksDescriptors(error: SystemError | null): boolean {
+export function lacksDescriptors(error: SystemError | null): boolean {
   return error?.code === "EMFILE" || error?.code === "ENFILE";
 }
 

@@ -73,13 +73,13 @@ function checkedBatch(batch: Batch, owner: ExecutorOwner): Batch {
   return {
     own: own(),
     commands: batch.commands,
-    execute(command) {
+    execute(command, origin) {
       const operation = numberOf(command);
       if (owner.contains(operation) || executed.has(operation)) complain(`${name} ran ${owner.blame(operation)} a second time`);
       executed.add(operation);
       return entryOf(
         operation,
-        within(surroundings, () => batch.execute(command.subarray(NUMBER_BYTES))),
+        within(surroundings, () => batch.execute(command.subarray(NUMBER_BYTES), origin)),
       );
     },
     decline: (command) => entryOf(numberOf(command), batch.decline(command.subarray(NUMBER_BYTES))),

@@ -5,12 +5,13 @@ import { CommandError, defineMachine } from "../../src/index.js";
 import { StagedBacklog } from "../../src/machine/versioned/staged-backlog.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { UserCodeSlices } from "../../src/runtime/api/executor.js";
-import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
+import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
 import { LocalLeader, replayed } from "./local.js";
 
 afterEach(() => void vi.useRealTimers());
 
 const LIMIT_MS = 250;
+const TIMING = { id: "a", heartbeatIntervalMs: 100, electionTimeoutMs: 2 * LIMIT_MS };
 const STOPPED = `it was stopped after ${LIMIT_MS} ms (timeLimitMs)`;
 
 /** Ends by itself, so that a missing limit fails the test instead of hanging it. */
@@ -18,9 +19,11 @@ function block(ms = 8 * LIMIT_MS): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }
 
+/** Terminates a function after 325 ms. */
 function realSlices(): UserCodeSlices {
-  const slices = new TimeSlices(createClock(), 100);
-  return { defaultLimitMs: () => LIMIT_MS, run: (limitMs, step) => slices.run(limitMs, step) };
+  const clock = { ...createClock(), alert: () => undefined };
+  const slices = new TimeSlices(clock, TIMING);
+  return { run: (limit, step) => slices.run(sliceLimitOf(limit, undefined, TIMING), step) };
 }
 
 const leaked: (() => void)[] = [];
@@ -49,7 +52,7 @@ const worker = (version: number, timeLimitMs?: number) =>
 const v1 = worker(1);
 const [add, hang] = [v1.prepare("add"), v1.prepare("hang")];
 
-describe("the time limit", () => {
+describe("termination", () => {
   test("a command that is stopped is named and changes nothing, and the rest of its batch succeeds", () => {
     const leader = new LocalLeader(v1, v1(), { slices: realSlices() });
     const [first, stopped, last] = leader.run([add.command, hang.command, add.command]) as [Uint8Array, Uint8Array, Uint8Array];
@@ -112,13 +115,13 @@ describe("the time limit", () => {
   });
 
   test("after a long slice, timers run before the next slice, and other callers go first", async () => {
-    const slices = new TimeSlices(createClock(), 20);
+    const slices = new TimeSlices(createClock(), { ...TIMING, heartbeatIntervalMs: 20 });
     const order: string[] = [];
     const slow = (): number => order.push("slow");
     const other = (): number => order.push("other");
     setTimeout(() => setImmediate(() => order.push("heartbeat")), 5);
     expect(slices.mayStart(slow)).toBe(true);
-    slices.run(Number.POSITIVE_INFINITY, () => block(20) ?? false);
+    slices.run({ ms: Number.POSITIVE_INFINITY, allowTermination: true }, () => block(20) ?? false);
     expect([slices.mayStart(slow), slices.mayStart(other)]).toEqual([false, false]);
     while (order.length < 3) await nextTurn();
     expect(order).toEqual(["heartbeat", "other", "slow"]);

@@ -14,6 +14,7 @@ import {
   type RaftNodeOptions,
   Rejection,
 } from "../../src/index.js";
+import { NO_LIMIT } from "../../src/runtime/api/time-limit.js";
 import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
 import type { Ports } from "../../src/runtime/index.js";
 
@@ -203,7 +204,10 @@ describe("time limits", () => {
     const run = vi.spyOn(TimeSlices.prototype, "run");
     onTestFinished(() => run.mockRestore());
     for (const [index, node] of nodes.entries()) {
-      run.mockImplementationOnce((_limitMs, step) => step() && false);
+      run.mockImplementationOnce((limit, step) => {
+        step(NO_LIMIT);
+        return { kind: "interrupted", limitMs: limit.ms };
+      });
       expect(await machine.client(node, PATIENT).add(1)).toBe(index + 1);
     }
     expect(run).toHaveBeenCalledTimes(6);

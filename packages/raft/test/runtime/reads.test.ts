@@ -6,7 +6,7 @@ import { notExecuted } from "../../src/runtime/group/outcomes.js";
 import { type Read, Reads } from "../../src/runtime/group/reads.js";
 
 function newReads(): Reads {
-  const slices = new TimeSlices(createClock(), 100);
+  const slices = new TimeSlices(createClock(), { id: "a", heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });
   return new Reads(
     () => slices,
     () => undefined,

@@ -1,6 +1,7 @@
 /** Builds a typed state machine from an initial state and a set of functions. */
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
+import type { TimeLimit } from "../../runtime/api/time-limit.js";
 import { type Handler, Machine } from "../classic/machine.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
@@ -47,8 +48,8 @@ export function defineMachine<
       `initial is ${shown(options.initial)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`,
     );
   const initial = new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, options.initial, "initial").bytes));
-  const timeLimitMs = checkTimeLimit(options.timeLimitMs);
-  const versioned = checkVersioning(options);
+  const timeLimit = checkTimeLimit(options);
+  const versioned = checkVersioning(options, timeLimit);
   const definition = versioned === null ? null : new VersionedDefinition(versioned, initial, functions, codec);
   // Bound, so that a command can call another through `this`.
   const commands = definition?.commands ?? new Map(functions.map(([name, command]) => [name, command.bind(options.commands)]));
@@ -81,7 +82,7 @@ export function defineMachine<
     ]);
     const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
     const read = (query: (state: State) => unknown, own?: ReadOptions): Promise<unknown> =>
-      readState(node, query, { ...readOptions, ...own, ...limitOf(query, timeLimitMs) });
+      readState(node, query, { ...readOptions, ...own, ...limitOf(query, timeLimit) });
     return { ...Object.fromEntries(methods), read };
   };
   const handle: Definition["handle"] = (node, handlers, handleOptions) => {
@@ -93,15 +94,15 @@ export function defineMachine<
     return createAdmin(node, codec, adminOptions);
   };
   const watchQuery: Definition["watch"] = (node, query, watchOptions) =>
-    watch(node, query, watchOptions, limitOf(query, timeLimitMs));
+    watch(node, query, watchOptions, limitOf(query, timeLimit));
   const create = (): Machine<State> =>
     definition === null ? new Machine(initial, commands, codec) : new VersionedMachine(definition);
   return Object.assign(create, { client, prepare, operation, watch: watchQuery, handle, admin }) as Definition;
 }
 
 /** Most queries are anonymous, so an error names those by the start of their source. */
-function limitOf(query: (state: never) => unknown, ms: number | undefined): ReadOptions {
-  return { timeLimit: { ms, name: () => query.name || String(query).replaceAll(/\s+/g, " ").slice(0, 80) } };
+function limitOf(query: (state: never) => unknown, limit: TimeLimit): ReadOptions {
+  return { timeLimit: { ...limit, name: () => query.name || String(query).replaceAll(/\s+/g, " ").slice(0, 80) } };
 }
 
 function checkCodec(codec: MachineCodec): MachineCodec {

@@ -40,10 +40,15 @@ export interface MachineOptions<State, Commands, Events = Record<never, never>, 
    */
   readonly codec?: MachineCodec;
   /**
-   * A query, or a versioned machine's command, timer or migration, is stopped after this time, and fails without changing anything.
-   * The default is half of `electionTimeoutMs`, or no limit while the cluster has one member. `Infinity` turns the limit off.
+   * A query, or a versioned machine's command, timer or migration, fails without changing anything if it uses the state after this
+   * time. The default is half of `electionTimeoutMs`, or no limit while the cluster has one member. `Infinity` turns the limit off.
    */
   readonly timeLimitMs?: number | undefined;
+  /**
+   * Whether a function that ignores its time limit is terminated shortly before an election would start. Termination can damage
+   * libraries in the process. With false, such a function blocks the process until it returns. Default true.
+   */
+  readonly allowTermination?: boolean | undefined;
 }
 
 /** Options that apply to every call of a client. */

@@ -4,7 +4,8 @@ import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { RaftNode, ReadOptions } from "../../runtime/api/node.js";
-import type { DefinedMachine } from "../classic/machine.js";
+import type { Stopwatch } from "../../runtime/api/time-limit.js";
+import type { DefinedMachine, Machine } from "../classic/machine.js";
 import { copyDateOrBytes } from "../values/leaves.js";
 import { entriesOf, isObject, kindOf } from "../values/values.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
@@ -25,11 +26,15 @@ export async function readState<State, Result>(
   const { consistency = "linearizable", timeoutMs, signal } = options;
   const isStrict = consistency === "linearizable" || consistency === "lease";
   const isEarly = (machine: unknown): boolean => isStrict && machine instanceof VersionedMachine && machine.isPristine;
-  const result = await node.read((machine) => (isEarly(machine) ? NOT_LOGGED : machine.read(query)), options);
+  const run = (machine: unknown, stopwatch?: Stopwatch): Result => (machine as Machine<State & object>).read(query, stopwatch);
+  const result = await node.read(
+    (machine, stopwatch?: Stopwatch) => (isEarly(machine) ? NOT_LOGGED : run(machine, stopwatch)),
+    options,
+  );
   if (result !== NOT_LOGGED) return result;
   // This member's `initial` may differ from the one that the leader is about to log, and any entry is appended after that.
   await node.propose(encodeAcknowledgement([]), { ...(timeoutMs !== undefined && { timeoutMs }), ...(signal && { signal }) });
-  return node.read((machine) => machine.read(query), options);
+  return node.read(run, options);
 }
 
 /** Counts the times that a node's state may have changed. All watchers of a node share one pending read. */
@@ -86,6 +91,19 @@ function inOrder(value: unknown): unknown {
   ];
 }
 
+/** A pause of the process can interrupt an innocent query, and must not end a watch. */
+function readAgain<State, Result>(
+  node: WatchedNode<State>,
+  query: (state: State) => Result,
+  options: ReadOptions,
+): Promise<Result> {
+  const read = (): Promise<Result> => readState(node, query, { ...options, consistency: "stale" });
+  return read().catch((error: unknown) => {
+    if (hasCode(error, "timeout") && (error as RaftError).retry === "now") return read();
+    throw error;
+  });
+}
+
 export async function* watch<State, Result>(
   node: WatchedNode<State>,
   query: (state: State) => Result,
@@ -102,11 +120,8 @@ export async function* watch<State, Result>(
     // The first read is linearizable. Local reads suffice afterwards, because a member's state never goes back.
     for (let last: { readonly listed: unknown } | null = null; !isAborted(); ) {
       const seen = feed.count;
-      const result: Result = await readState(node, query, {
-        ...readOptions,
-        consistency: last === null ? "linearizable" : "stale",
-        ...(signal && { signal }),
-      });
+      const options = { ...readOptions, ...(signal && { signal }) };
+      const result: Result = await (last === null ? readState(node, query, options) : readAgain(node, query, options));
       const listed = inOrder(result);
       if (last === null || !isDeepStrictEqual(listed, last.listed)) {
         last = { listed };

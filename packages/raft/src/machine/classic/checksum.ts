@@ -3,8 +3,8 @@
  * their encoding, because a codec such as `v8.serialize` can give equal values different bytes. It is part of the peer protocol.
  */
 import { mixed, mixedBytes, mixedText } from "../../runtime/mix.js";
+import type { Change } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
-import type { Change } from "../values/state-tree.js";
 import { isObject, kindOf } from "../values/values.js";
 
 /** The wording of an error is not compared, because it can change with the program, its location on disk or the engine. */

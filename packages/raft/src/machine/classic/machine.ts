@@ -3,6 +3,7 @@ import { withChecksums } from "../../runtime/api/checksums.js";
 import { EXECUTOR, type Executor } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import type { CommittedEntry, Results, StateMachine } from "../../runtime/api/state-machine.js";
+import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { callWithDrafts } from "../drafts/call.js";
 import { copyOut } from "../drafts/plain-copy.js";
 import { DraftScope } from "../drafts/scope.js";
@@ -57,8 +58,9 @@ export class Machine<State extends object> implements DefinedMachine<State> {
     return this.tree.root as State;
   }
 
-  read<Result>(query: (state: State) => Result): Result {
-    const outcome = callWithDrafts(this.tree.root, { codec: this.codec, purpose: "query" }, (state) => query(state as State));
+  read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch): Result {
+    const options = { codec: this.codec, purpose: "query", stopwatch } as const;
+    const outcome = callWithDrafts(this.tree.root, options, (state) => query(state as State));
     if (!outcome.ok) throw outcome.error;
     const copy = copyOut(synchronous(outcome.result), "the query's result", (leaf) => leaf);
     // An iterator, a function or a class instance is not copied, and could otherwise read a later state.

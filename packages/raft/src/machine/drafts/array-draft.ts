@@ -1,16 +1,20 @@
 /**
- * The draft of an array whose elements may move. A few writes go to the overlay, as in any draft. `shift`, `splice`, `sort` and the
- * like would rewrite every element there, so the draft then switches to a list of slots, from which it derives moves.
+ * The draft of an array whose elements may move. It records a few writes one by one, and counts the elements that were shifted off
+ * the front, so a journal or a queue costs the same at any length. `splice`, `sort` and the like would rewrite every element that
+ * way, so the draft then switches to a list of all slots, from which it derives moves.
  */
-
+import { LONG_ARRAY } from "../values/arrays.js";
+import type { Move } from "../values/change.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import type { Member } from "../values/round-trip.js";
 import { arrayIndex, checkShape, hasGaps, InvalidValue, isObject, kindOf, withLength } from "../values/values.js";
 import { Draft, type DraftChange } from "./draft.js";
-import { Overlay } from "./overlay.js";
+import { ArrayOverlay } from "./overlay.js";
 
 /** The index of an original element, a value that the command stored, or a hole. `from` is the index that the value may equal. */
 type Slot = number | { readonly value: unknown; readonly from?: number } | undefined;
+
+type Edits = { readonly members: readonly Member[]; readonly length: number; readonly moves: readonly Move[] };
 
 /** After this many elements have been overwritten, or searched for in vain, one pass over the whole array is worth its cost. */
 const FEW = 64;
@@ -19,21 +23,31 @@ const LOOKAHEAD = 16;
 const NOWHERE = -1;
 
 export class ArrayDraft extends Draft {
+  /** The elements before this command. */
+  readonly #original =
+    (this.scope.overlays?.get(this.base) as ArrayOverlay | undefined) ?? new ArrayOverlay(this.base as unknown[]);
+  /** By original index. */
   readonly #children: object[] = [];
+  // These describe the array until it has `#slots`. A *position* is an index plus `#shifted`.
+  #length = this.#original.length;
+  #shifted = 0;
+  #written: Map<number, Slot> | null = null;
+  #overwrites = 0;
   #slots: Slot[] | null = null;
-  #originals: readonly unknown[] | null = null;
   /** Marks the original elements that the final array contains. */
   #kept: Uint8Array | null = null;
   #isReused = false;
 
   override get length(): number {
     this.scope.count(this);
-    return (this.#slots ?? this.overlay ?? (this.base as unknown[])).length;
+    return this.#slots?.length ?? this.#length;
   }
 
+  /** The elements beyond the new length must have been deleted. */
   override set length(length: number) {
-    if (this.#slots === null) super.length = length;
-    else this.#rearranged().length = length;
+    this.#change();
+    if (this.#slots === null) this.#length = length;
+    else this.#slots.length = length;
   }
 
   override has(key: unknown): boolean {
@@ -42,55 +56,74 @@ export class ArrayDraft extends Draft {
   }
 
   hasAt(index: number): boolean {
-    if (index >= this.length) return false;
-    return this.#slots === null ? this.overlay?.has(String(index)) !== false : this.#slots[index] !== undefined;
+    this.scope.count(this);
+    return this.#slotAt(index) !== undefined;
   }
 
   override get(key: unknown): unknown {
-    return this.#slots === null ? super.get(key) : this.at(arrayIndex(key));
+    return this.at(Number(key));
   }
 
   /** Like `get`, for scans. */
   at(index: number): unknown {
     this.scope.count(this);
-    if (this.#slots !== null) return this.#valueAt(this.#slots, index);
-    if (this.overlay !== null) return super.get(String(index));
-    const value = (this.base as unknown[])[index];
-    if (!isObject(value)) return value;
-    if (kindOf(value) === null) return super.get(String(index));
-    return this.scope.handOut(this.#children[index] ?? this.addChild(value, index));
+    const slot = this.#slotAt(index);
+    const value = this.#valueOf(slot);
+    if (typeof slot === "number" && isObject(value) && !this.hasView(value)) {
+      this.markChanged();
+      this.#put(index, { value, from: slot });
+    }
+    return value;
+  }
+
+  override peek(key: unknown): unknown {
+    const slot = this.#slotAt(Number(key));
+    return typeof slot === "number" ? this.#original.at(slot) : undefined;
   }
 
   override set(key: unknown, value: unknown): void {
-    if (this.#slots === null && (this.overlay?.replaced?.size ?? 0) < FEW) super.set(key, value);
-    else this.#rearranged()[Number(key)] = { value };
+    this.#change();
+    if (typeof this.#slotAt(Number(key)) === "number") this.#overwrites += 1;
+    if (this.#overwrites > FEW) this.#rearranged();
+    this.#put(Number(key), { value });
   }
 
   override delete(key: unknown): boolean {
     if (!this.has(key)) return false;
-    if (this.#slots === null) return super.delete(key);
-    this.#rearranged()[Number(key)] = undefined;
+    this.#change();
+    this.#put(Number(key), undefined);
     return true;
   }
 
   override *keys(): Generator<unknown, undefined> {
-    for (let index = 0; index < this.length; index += 1) if (this.hasAt(index)) yield String(index);
+    for (let index = 0; index < this.length; index += 1) if (this.#slotAt(index) !== undefined) yield String(index);
   }
 
-  override isLeafAt(key: unknown): boolean {
-    if (this.#slots === null) return super.isLeafAt(key);
-    const slot = this.#slots[Number(key)];
-    const value = typeof slot === "number" ? this.#original[slot] : null;
-    return isObject(value) && kindOf(value) === null;
+  override unchangedKeys(): string[] {
+    return [...this.keys()] as string[];
   }
 
   /** `range` holds the first two arguments of `Array.prototype.splice`, as far as they were given. */
   splice(range: readonly unknown[], values: readonly unknown[]): unknown[] {
+    const [start, count] = range;
     const added = values.map((value) => ({ value }));
-    const removed = Reflect.apply(Array.prototype.splice, this.#rearranged(), [...range, ...added]) as Slot[];
+    // In a short array, slots cost little, and let an element that is put back be logged as a move.
+    const mayShift = this.#slots === null && this.scope.mayMove && this.#length >= LONG_ARRAY;
+    const removed =
+      mayShift && start === 0 && typeof count === "number" && added.length === 0
+        ? this.#shift(count)
+        : (Reflect.apply(Array.prototype.splice, this.#rearranged(), [...range, ...added]) as Slot[]);
     const result = withLength(removed.length);
-    for (const [index, slot] of removed.entries()) if (slot !== undefined) result[index] = this.#valueAt(removed, index);
+    for (const [index, slot] of removed.entries()) if (slot !== undefined) result[index] = this.#valueOf(slot);
     return result;
+  }
+
+  #shift(count: number): Slot[] {
+    this.#change();
+    const removed = Array.from({ length: Math.min(count, this.#length) }, (_, index) => this.#slotAt(index));
+    this.#shifted += removed.length;
+    this.#length -= removed.length;
+    return removed;
   }
 
   /** Replaces all elements. */
@@ -103,51 +136,61 @@ export class ArrayDraft extends Draft {
     this.#slots = values.map((value) => leaves.get(value) ?? { value });
   }
 
-  /** The elements before this command. */
-  get #original(): readonly unknown[] {
-    this.#originals ??= this.scope.overlays?.get(this.base)?.toArray() ?? (this.base as unknown[]);
-    return this.#originals;
+  #change(): void {
+    this.scope.wrote();
+    this.markChanged();
+  }
+
+  #slotAt(index: number): Slot {
+    if (this.#slots !== null) return this.#slots[index];
+    if (index >= this.#length) return undefined;
+    const position = index + this.#shifted;
+    if (this.#written?.has(position) === true) return this.#written.get(position);
+    return position < this.#original.length ? position : undefined;
+  }
+
+  #put(index: number, slot: Slot): void {
+    if (this.#slots !== null) this.#slots[index] = slot;
+    else {
+      this.#written ??= new Map();
+      this.#written.set(index + this.#shifted, slot);
+    }
   }
 
   #rearranged(): Slot[] {
-    this.scope.wrote();
-    this.markChanged();
+    this.#change();
     if (this.#slots !== null) return this.#slots;
-    const { length, originalLength, replaced, deleted, added } = this.overlay ?? new Overlay(this.base);
-    const slots: Slot[] = withLength(length);
-    for (let index = 0; index < length && index < originalLength; index += 1) slots[index] = index;
-    for (const key of deleted ?? []) if (Number(key) < length) slots[Number(key)] = undefined;
-    for (const [key, value] of replaced ?? []) slots[Number(key)] = { value, from: Number(key) };
-    for (const [key, value] of added ?? []) slots[Number(key)] = { value };
+    const slots: Slot[] = withLength(this.#length);
+    for (let index = 0; index < slots.length; index += 1) slots[index] = this.#slotAt(index);
     this.#slots = slots;
     return slots;
   }
 
-  #valueAt(slots: Slot[], index: number): unknown {
-    const slot = slots[index];
+  #valueOf(slot: Slot): unknown {
     if (typeof slot !== "number") return slot?.value;
-    const value = this.#original[slot];
+    const value = this.#original.at(slot);
     if (!isObject(value)) return value;
-    if (kindOf(value) !== null) return this.scope.handOut(this.#children[slot] ?? this.addChild(value, slot));
-    const copy = copyLeaf(this.scope.codec, value);
-    slots[index] = { value: copy, from: slot };
-    return copy;
+    return this.hasView(value) ? this.child(value, slot) : copyLeaf(this.scope.codec, value);
   }
 
   protected override childAt(key: unknown): object | undefined {
     return this.#children[Number(key)];
   }
 
-  protected override addChild(value: object, key: unknown): object {
-    const view = this.scope.view(value, this, Number(key));
+  protected override keepChild(key: unknown, view: object): void {
     this.#children[Number(key)] = view;
-    return view;
   }
 
   // ---- After the command ----
 
   override holds(child: Draft): boolean {
     return this.#kept === null ? super.holds(child) : this.#kept[child.key as number] === 1;
+  }
+
+  protected override isInPlace({ key, view }: Draft): boolean {
+    const index = (key as number) - this.#shifted;
+    const slot = index < 0 ? undefined : this.#slotAt(index);
+    return typeof slot === "number" || slot?.value === view;
   }
 
   protected override get isReused(): boolean {
@@ -168,8 +211,25 @@ export class ArrayDraft extends Draft {
   }
 
   override collect(changes: DraftChange[], path: readonly unknown[]): void {
-    if (this.#slots === null) super.collect(changes, path);
+    if (this.#slots === null) this.#collectWrites(changes, path);
     else this.#collectSlots(this.#slots, changes, path);
+  }
+
+  #collectWrites(changes: DraftChange[], path: readonly unknown[]): void {
+    const [original, shifted, length] = [this.#original, this.#shifted, this.#length];
+    this.#collectChildren(changes, path);
+    const written = [...(this.#written ?? [])].filter(([position]) => position >= shifted && position < shifted + length);
+    const remaining = Math.max(0, Math.min(original.length - shifted, length));
+    const appended = written.filter(([position]) => position >= original.length).length;
+    if (remaining + appended < length) throw new InvalidValue(hasGaps(this.path));
+    const members: Member[] = [];
+    for (const [position, slot] of written.sort(([one], [other]) => one - other)) {
+      if (typeof slot !== "object") throw new InvalidValue(hasGaps(this.path));
+      const { value } = slot;
+      const isSame = isObject(value) && (value === this.#children[position] || isSameLeaf(value, original.at(position)));
+      if (!isSame && !this.reuseChild(String(position), value, changes, path)) members.push([String(position - shifted), value]);
+    }
+    this.#addChange(changes, path, { members, length, moves: shifted > 0 && remaining > 0 ? [[0, shifted, remaining]] : [] });
   }
 
   #collectSlots(slots: Slot[], changes: DraftChange[], path: readonly unknown[]): void {
@@ -185,8 +245,8 @@ export class ArrayDraft extends Draft {
       if (slot === undefined) throw new InvalidValue(hasGaps(this.path));
       const from = typeof slot === "number" ? slot : this.#originOf(slot, primitives, mayMove ? expected : to);
       // A container that appears twice must be copied, because the state is a tree.
-      if (from === NOWHERE || (from !== to && !mayMove) || (kept[from] === 1 && isObject(original[from]))) {
-        members.push([String(to), this.#valueAt(slots, to)]);
+      if (from === NOWHERE || (from !== to && !mayMove) || (kept[from] === 1 && isObject(original.at(from)))) {
+        members.push([String(to), this.#valueOf(slot)]);
         continue;
       }
       kept[from] = 1;
@@ -197,18 +257,18 @@ export class ArrayDraft extends Draft {
       else moves.push([to, from, 1]);
     }
     this.#kept = kept;
-    // The changes inside an element come first, so their path has its original index.
+    this.#collectChildren(changes, path);
+    this.#addChange(changes, path, { members, length: slots.length, moves });
+  }
+
+  /** The changes inside an element come first, so their path has its original index. */
+  #collectChildren(changes: DraftChange[], path: readonly unknown[]): void {
     for (const child of [...(this.changed ?? [])]) if (this.holds(child)) child.collect(changes, [...path, String(child.key)]);
-    if (members.length === 0 && moves.length === 0 && slots.length === original.length) return;
-    const { length } = slots;
-    changes.push({
-      container: this.base,
-      path,
-      deleted: [],
-      members: this.checked(members, path),
-      length,
-      moves,
-    });
+  }
+
+  #addChange(changes: DraftChange[], path: readonly unknown[], { members, length, moves }: Edits): void {
+    if (members.length === 0 && moves.length === 0 && length === this.#original.length) return;
+    changes.push({ container: this.base, path, deleted: [], members: this.checked(members, path), length, moves });
   }
 
   #originOf({ value, from = NOWHERE }: Slot & object, primitives: PrimitiveFinder, expected: number): number {
@@ -217,32 +277,32 @@ export class ArrayDraft extends Draft {
     for (let index = expected; index < expected + LOOKAHEAD; index += 1) if (this.#children[index] === value) return index;
     const draft = this.scope.draftOf(value);
     if (draft?.parent === this) return draft.key as number;
-    return isSameLeaf(value, this.#original[from]) ? from : NOWHERE;
+    return isSameLeaf(value, this.#original.at(from)) ? from : NOWHERE;
   }
 }
 
 /** Finds an original element that equals a primitive. Any one will do, but the one that continues a move gives a smaller entry. */
 class PrimitiveFinder {
-  readonly #original: readonly unknown[];
+  readonly #original: ArrayOverlay;
   #misses = 0;
   #indexes: Map<unknown, number> | null = null;
 
-  constructor(original: readonly unknown[]) {
+  constructor(original: ArrayOverlay) {
     this.#original = original;
   }
 
   find(value: unknown, expected: number): number {
     const original = this.#original;
     const end = Math.min(original.length, expected + LOOKAHEAD);
-    for (let index = expected; index < end; index += 1) if (Object.is(original[index], value)) return index;
+    for (let index = expected; index < end; index += 1) if (Object.is(original.at(index), value)) return index;
     this.#misses += 1;
     if (this.#misses < FEW) return NOWHERE;
     if (this.#indexes === null) {
       this.#indexes = new Map();
-      for (let index = original.length - 1; index >= 0; index -= 1) this.#indexes.set(original[index], index);
+      for (let index = original.length - 1; index >= 0; index -= 1) this.#indexes.set(original.at(index), index);
     }
     const index = this.#indexes.get(value);
     // A Map does not distinguish 0 from -0.
-    return index !== undefined && Object.is(original[index], value) ? index : NOWHERE;
+    return index !== undefined && Object.is(original.at(index), value) ? index : NOWHERE;
   }
 }

@@ -59,6 +59,17 @@ function map(draft: ArrayDraft, ...args: unknown[]): unknown[] {
   return results;
 }
 
+function reduce(draft: ArrayDraft, callback: unknown, ...initial: unknown[]): unknown {
+  if (typeof callback !== "function" || initial.length === 0)
+    return Reflect.apply(Array.prototype.reduce, draft.view, [callback, ...initial]);
+  let [total] = initial;
+  const add = (value: unknown, index: unknown, array: unknown): void => {
+    total = (callback as Callback)(total, value, index, array);
+  };
+  scan(draft, [add], "skip", () => false);
+  return total;
+}
+
 function unshift(draft: ArrayDraft, ...added: unknown[]): number {
   draft.splice([0, 0], added);
   return draft.length;
@@ -76,6 +87,7 @@ export const ARRAY_METHODS: ReadonlyMap<PropertyKey, Method> = new Map<PropertyK
   ["forEach", (draft, ...args) => void scan(draft, args, "skip", () => false)],
   ["filter", filter],
   ["map", map],
+  ["reduce", reduce],
   ["values", (draft) => resumable(values(draft))],
   [Symbol.iterator, (draft) => resumable(values(draft))],
   ["shift", (draft) => draft.splice([0, 1], [])[0]],

@@ -1,11 +1,13 @@
 /**
- * Undoes prototype pollution. A real copy of the state, or the real `constructor`, leads to the built-in classes, so
- * `state[group][key] = value` could modify them with keys that a caller has chosen.
+ * Undoes prototype pollution. Plain data, the real `constructor` and the methods of `Object.prototype` all lead to the
+ * built-in classes, so `state[group][key] = value` could modify them with keys that a caller has chosen.
  */
 
 // These are saved, because they are among the functions that may have been overwritten.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, getPrototypeOf, ownKeys, setPrototypeOf } = Reflect;
 const { is } = Object;
+
+export const MODIFIED_BUILT_IN = "it modified a built-in object: use a Map for keys that callers choose";
 
 interface Saved {
   readonly object: object;

@@ -1,22 +1,25 @@
 /**
  * Calls a user's function so that the state behaves like plain data, or the call fails.
  *
- * Proxies make the cost independent of the size of the state, but they cannot imitate everything: `structuredClone` refuses them,
- * and `util.isDeepStrictEqual` finds no contents in the proxy of a Map. When the function does such a thing, its outcome is
- * discarded, and it is called again with a real copy of the container concerned.
+ * Proxies make the cost independent of the size of the state, but they cannot do everything. The outcome of a call is discarded,
+ * and the function is called again, in three cases:
+ *
+ * - A proxy could not imitate its container: `structuredClone` refuses it, and `util.isDeepStrictEqual` finds no contents in the
+ *   proxy of a Map. The next call gets a real copy of that container.
+ * - A long query threw a TypeError, probably by writing to a frozen record. The next call gets only drafts.
+ * - The function took an inherited `constructor` for a member of the state (hidden-keys.ts).
  */
-
+import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import { Rejection } from "../values/errors.js";
-import { InvalidValue } from "../values/values.js";
+import { InvalidValue, isPromise } from "../values/values.js";
+import { MODIFIED_BUILT_IN } from "./built-ins.js";
 import type { Draft } from "./draft.js";
-import { type DraftOptions, DraftScope } from "./scope.js";
+import { type Adjustments, type DraftOptions, DraftScope, noAdjustments } from "./scope.js";
 
 /** After this many calls, each further one copies a level higher, so a loop over many containers ends with a copy of their parent. */
 const EXACT_COPIES = 3;
 /** How V8 and JavaScriptCore refuse to clone a proxy, or to call a method of Map or Set on it. */
 const REFUSED_PROXY = /(could|can) not be cloned|incompatible receiver|called on non-(Map|Set) object/;
-
-const MODIFIED_BUILT_IN = "it modified a built-in object: use a Map for keys that callers choose";
 
 export const AFTER_ITS_CALL = "after the call that received it had ended: keep an ID or a plainCopy instead";
 
@@ -25,27 +28,58 @@ export type Outcome<Result> = { readonly drafts: DraftScope } & (
   | { readonly ok: false; readonly error: unknown }
 );
 
+/** Throws only if the function has exceeded its time limit. */
 export function callWithDrafts<Result>(root: object, options: DraftOptions, call: (state: object) => Result): Outcome<Result> {
-  let copied = null as Set<object> | null;
+  const adjustments = noAdjustments();
+  /** The first failure that was blamed on an inherited key. */
+  let blamed: Outcome<Result> | null = null;
   for (;;) {
-    const drafts: DraftScope = new DraftScope(root, options, copied);
-    const outcome = attempt(drafts, call);
-    if (drafts.restoreBuiltIns()) return { drafts, ok: false, error: new InvalidValue(MODIFIED_BUILT_IN) };
+    const drafts = new DraftScope(root, options, adjustments);
+    let outcome = attempt(drafts, call, options.stopwatch);
+    const isPolluted = drafts.restoreBuiltIns();
     // An async function goes on after it has returned, and fails anyway.
-    if (drafts.isExhausted || (outcome.ok && outcome.result instanceof Promise)) return outcome;
-    let culprit: Draft | null = drafts.unimitable;
-    // The engine's error does not say which proxy caused it.
-    if (!outcome.ok && refusesProxy(outcome.error) && copied?.has(root) !== true)
-      culprit ??= drafts.draftOf(drafts.latest) ?? drafts.draftOf(drafts.state) ?? null;
-    if (culprit === null) return outcome;
+    const isAsync = outcome.ok && isPromise(outcome.result);
+    try {
+      options.stopwatch?.throwIfOverrun();
+    } catch (error) {
+      drafts.close(AFTER_ITS_CALL);
+      throw error;
+    }
+    if (isAsync) return outcome;
+    if (isPolluted) outcome = { drafts, ok: false, error: new InvalidValue(MODIFIED_BUILT_IN) };
+    const isTypeError = !outcome.ok && outcome.error instanceof TypeError;
+    const { hiddenKeys } = adjustments;
+    if (!addCopy(root, outcome, adjustments) && hiddenKeys?.hideWritten() !== true) {
+      if (!isTypeError && !isPolluted) return hiddenKeys?.mayHaveMisled === true ? abandon(outcome, blamed) : outcome;
+      if (drafts.hasSharedFrozen) adjustments.mayShareFrozen = false;
+      else if (hiddenKeys?.hideSuspects(isPolluted ? "pollution" : "TypeError") === true) blamed ??= outcome;
+      else return outcome;
+    }
     drafts.close(AFTER_ITS_CALL);
-    copied ??= new Set();
-    for (let level = EXACT_COPIES; level <= copied.size; level += 1) culprit = culprit.parent ?? culprit;
-    copied.add(culprit.base);
+    hiddenKeys?.startCall();
   }
 }
 
-export function refusesProxy(error: unknown): boolean {
+function abandon<Result>(outcome: Outcome<Result>, earlier: Outcome<Result> | null): Outcome<Result> {
+  outcome.drafts.close(AFTER_ITS_CALL);
+  return earlier as Outcome<Result>;
+}
+
+/** Arranges for a real copy of the container whose proxy has failed the call. Returns false if there is none. */
+function addCopy(root: object, outcome: Outcome<unknown>, adjustments: Adjustments): boolean {
+  const { drafts } = outcome;
+  let culprit: Draft | null = drafts.unimitable;
+  // The engine's error does not say which proxy caused it.
+  if (!outcome.ok && refusesProxy(outcome.error) && adjustments.copied?.has(root) !== true)
+    culprit ??= drafts.draftOf(drafts.latest) ?? drafts.draftOf(drafts.state) ?? null;
+  if (culprit === null) return false;
+  adjustments.copied ??= new Set();
+  for (let level = EXACT_COPIES; level <= adjustments.copied.size; level += 1) culprit = culprit.parent ?? culprit;
+  adjustments.copied.add(culprit.base);
+  return true;
+}
+
+function refusesProxy(error: unknown): boolean {
   try {
     return !(error instanceof Rejection) && REFUSED_PROXY.test((error as Error).message);
   } catch {
@@ -54,9 +88,9 @@ export function refusesProxy(error: unknown): boolean {
   }
 }
 
-function attempt<Result>(drafts: DraftScope, call: (state: object) => Result): Outcome<Result> {
+function attempt<Result>(drafts: DraftScope, call: (state: object) => Result, stopwatch = NO_LIMIT): Outcome<Result> {
   try {
-    return { drafts, ok: true, result: call(drafts.state) };
+    return { drafts, ok: true, result: stopwatch.time(() => call(drafts.state)) };
   } catch (error) {
     return { drafts, ok: false, error };
   }

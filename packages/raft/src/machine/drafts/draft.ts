@@ -4,36 +4,67 @@
  * not on the size of the state.
  */
 
+import type { Change } from "../values/change.js";
+import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import { unguarded } from "../values/read-only.js";
 import { checkedMembers, type Member } from "../values/round-trip.js";
-import type { Change } from "../values/state-tree.js";
 import { hasGaps, hasMember, InvalidValue, isObject, type Kind, kindOf, memberOf, pathTo } from "../values/values.js";
-import { Overlay } from "./overlay.js";
-import type { DraftScope } from "./scope.js";
+import { Overlay, type Overlays } from "./overlay.js";
 
 /** A change, and the container that it belongs to. */
 export interface DraftChange extends Change {
   readonly container: object;
 }
 
+/**
+ * Every member runs a `replayed` command, and runs it again after a restart, possibly with another release. It must therefore
+ * always see the same drafts, even where they differ from plain data.
+ */
+export type Purpose = "replayed" | "command" | "query";
+
+/** What the drafts of one call of a user's function share. */
+export interface Scope {
+  readonly codec: MachineCodec;
+  readonly purpose: Purpose;
+  /** The changes of earlier commands that the state does not have yet. */
+  readonly overlays: Overlays | undefined;
+  /** Whether changes may contain moves. */
+  readonly mayMove: boolean;
+  /** The members that the function has stored, by container. Filled by `collect`. */
+  readonly placed: (readonly [Draft, readonly Member[]])[] | null;
+  /** Creates what the function sees instead of an object in the state. It is the object itself if that is immutable. */
+  view(base: object, parent: Draft | null, key: unknown): object;
+  /** Called with each view of a container that the function receives. */
+  handOut(view: object): object;
+  draftOf(view: unknown): Draft | undefined;
+  /** Called before every access to a draft. Throws once the call has ended, or has exceeded its time limit. */
+  count(draft: { readonly path: string }, accesses?: number): void;
+  /** Called when the function changes a draft. */
+  wrote(): void;
+  /** Whether everything that the function could see of a draft is still as it is in the state. */
+  isAsStored(draft: Draft): boolean;
+}
+
 export class Draft {
   readonly kind: Kind;
   readonly base: object;
-  readonly scope: DraftScope;
+  readonly scope: Scope;
   readonly parent: Draft | null;
   /** The original key in the parent. */
   readonly key: unknown;
   /** What the command sees instead of `base`: a proxy or a real copy. */
   readonly view: object;
+  /** Whether the function has listed the keys. */
+  wasListed = false;
   /** Null while the container equals `base`. */
   protected overlay: Overlay | null;
-  /** The views of the original members. A first scan only lists them in order, because indexing them would take longer. */
-  #children: Map<unknown, object | undefined> | (object | undefined)[] | null = null;
+  /** The views of the original members. Scans only list them in order, because indexing them would take longer. */
+  #children: Map<unknown, object> | (object | undefined)[] | null = null;
   /** The children that have changed, or null if nothing has changed in this container or inside it. */
   protected changed: Draft[] | null = null;
 
-  constructor(view: object, base: object, scope: DraftScope, parent: Draft | null, key: unknown) {
+  constructor(view: object, base: object, scope: Scope, parent: Draft | null, key: unknown) {
     this.kind = kindOf(base) ?? "object";
     this.view = view;
     this.base = base;
@@ -41,7 +72,7 @@ export class Draft {
     this.parent = parent;
     this.key = key;
     const earlier = scope.overlays?.get(base);
-    this.overlay = earlier === undefined ? null : new Overlay(base, earlier);
+    this.overlay = earlier instanceof Overlay ? new Overlay(base, earlier) : null;
   }
 
   get path(): string {
@@ -79,7 +110,7 @@ export class Draft {
     if (overlay !== null && !overlay.isUnchanged(key)) return overlay.get(key);
     const value = overlay === null ? memberOf(this.base, key) : overlay.original(key);
     if (!isObject(value)) return value;
-    if (kindOf(value) !== null) return this.scope.handOut(this.childAt(key) ?? this.addChild(value, key));
+    if (this.hasView(value)) return this.child(value, key);
     // Changes inside a leaf, such as a Date, cannot be tracked. The command gets a copy, which replaces the original.
     const copy = copyLeaf(this.scope.codec, value);
     this.#writable().set(key, copy);
@@ -114,47 +145,75 @@ export class Draft {
 
   /** The values or entries of a map, as `keys` and `get` would give them, but several times faster. */
   *scan(item: (key: unknown, value: unknown) => unknown): Generator<unknown, undefined> {
-    if (this.overlay !== null || this.#children !== null) {
+    if (this.overlay !== null) {
       for (const key of this.keys()) yield item(key, this.get(key));
       return;
     }
     const { scope } = this;
-    const scanned: (object | undefined)[] = [];
-    this.#children = scanned;
+    this.#children ??= [];
     const keys = (this.base as Map<unknown, unknown>).keys();
+    let position = -1;
     for (const value of (this.base as Map<unknown, unknown>).values()) {
       scope.count(this);
+      position += 1;
       const key: unknown = keys.next().value;
-      const isUntouched = this.overlay === null && this.#children === scanned;
-      const view = isUntouched && kindOf(value) !== null ? scope.view(value as object, this, key) : undefined;
-      if (isUntouched) scanned.push(view);
-      if (view !== undefined) yield item(key, scope.handOut(view));
-      else if (isUntouched && !isObject(value)) yield item(key, value);
-      else if ((this.overlay as Overlay | null)?.deleted?.has(key) !== true) yield item(key, this.get(key));
+      const overlay = this.overlay as Overlay | null;
+      if (overlay?.deleted?.has(key) === true) continue;
+      if (overlay === null && !isObject(value)) yield item(key, value);
+      else if (overlay === null && this.hasView(value as object))
+        yield item(key, this.#childInScan(value as object, key, position));
+      else yield item(key, this.get(key));
     }
     for (const key of (this.overlay as Overlay | null)?.added?.keys() ?? []) yield item(key, this.get(key));
   }
 
-  /** Whether reading the key copies a value that is not a container. */
-  isLeafAt(key: unknown): boolean {
-    const value = this.overlay === null ? memberOf(this.base, key) : this.overlay.get(key);
-    return isObject(value) && kindOf(value) === null;
+  /** The value of a key as it is stored, without a view or a copy. */
+  peek(key: unknown): unknown {
+    return this.overlay === null ? memberOf(this.base, key) : this.overlay.get(key);
+  }
+
+  /** A query's changes are never collected, so its copies of leaves can be kept like the views of containers. */
+  protected hasView(value: object): boolean {
+    return this.scope.purpose === "query" || kindOf(value) !== null;
+  }
+
+  /** Returns the same view each time, because functions compare them. */
+  protected child(value: object, key: unknown): object {
+    let view = this.childAt(key);
+    if (view === undefined) {
+      view = this.scope.view(value, this, key);
+      // Finding out that a value is immutable takes longer than a lookup if a loop keeps reading one property.
+      if (view !== value || this.kind === "object") this.keepChild(key, view);
+    }
+    return view === value || kindOf(value) === null ? view : this.scope.handOut(view);
+  }
+
+  #childInScan(value: object, key: unknown, position: number): object {
+    const scanned = this.#children;
+    if (!Array.isArray(scanned)) return this.child(value, key);
+    const view = (position < scanned.length ? scanned[position] : undefined) ?? this.scope.view(value, this, key);
+    if (view === value) return view;
+    scanned[position] = view;
+    return this.scope.handOut(view);
   }
 
   protected childAt(key: unknown): object | undefined {
     if (Array.isArray(this.#children)) {
       const keys = (this.base as Map<unknown, unknown>).keys();
-      this.#children = new Map(this.#children.map((view) => [keys.next().value, view]));
+      const children = new Map<unknown, object>();
+      for (const view of this.#children) {
+        const each: unknown = keys.next().value;
+        if (view !== undefined) children.set(each, view);
+      }
+      this.#children = children;
     }
     return this.#children?.get(key);
   }
 
   /** Call `childAt` first. */
-  protected addChild(value: object, key: unknown): object {
-    const view = this.scope.view(value, this, key);
+  protected keepChild(key: unknown, view: object): void {
     this.#children ??= new Map();
     (this.#children as Map<unknown, object>).set(key, view);
-    return view;
   }
 
   #writable(): Overlay {
@@ -163,7 +222,7 @@ export class Draft {
     return this.overlay;
   }
 
-  protected markChanged(): Draft[] {
+  markChanged(): Draft[] {
     this.scope.count(this);
     if (this.changed === null) {
       this.changed = [];
@@ -176,10 +235,10 @@ export class Draft {
 
   /** Whether a child is still a part of this container. Valid after `collect`. */
   holds(child: Draft): boolean {
-    return this.#isInPlace(child) || child.isReused;
+    return this.isInPlace(child) || child.isReused;
   }
 
-  #isInPlace(child: Draft): boolean {
+  protected isInPlace(child: Draft): boolean {
     return this.overlay?.isUnchanged(this.#keyOf(child)) !== false;
   }
 
@@ -198,21 +257,22 @@ export class Draft {
     return false;
   }
 
+  protected reuseChild(key: unknown, value: unknown, changes: DraftChange[], path: readonly unknown[]): boolean {
+    return Array.isArray(value) && this.scope.draftOf(this.childAt(key))?.reuseFor(value, changes, [...path, key]) === true;
+  }
+
   /** Adds the changes to this container and those inside it, without changing the state. Throws InvalidValue. */
   collect(changes: DraftChange[], path: readonly unknown[]): void {
     const { overlay } = this;
     for (const child of this.scope.purpose === "replayed" ? this.#visited() : [...(this.changed ?? [])])
-      if (this.#isInPlace(child)) child.collect(changes, [...path, this.#keyOf(child)]);
+      if (this.isInPlace(child)) child.collect(changes, [...path, this.#keyOf(child)]);
     if (overlay === null) return;
     const { replaced, added, deleted, length } = overlay;
     if ((replaced ?? added ?? deleted) === undefined) return;
     if (this.kind === "array") this.#checkNoGaps(overlay);
     const changed: Member[] = [];
-    for (const [key, value] of replaced ?? []) {
-      if (isSameLeaf(value, overlay.original(key))) continue;
-      const previous = Array.isArray(value) ? this.scope.draftOf(this.childAt(key)) : undefined;
-      if (previous?.reuseFor(value, changes, [...path, key]) !== true) changed.push([key, value]);
-    }
+    for (const [key, value] of replaced ?? [])
+      if (!isSameLeaf(value, overlay.original(key)) && !this.reuseChild(key, value, changes, path)) changed.push([key, value]);
     for (const member of added ?? []) changed.push(member);
     if (changed.length === 0 && deleted === undefined) return;
     const members = this.checked(changed, path);

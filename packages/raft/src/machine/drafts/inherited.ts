@@ -1,9 +1,9 @@
 /**
- * What a command finds when it reads a property that an object or array of the state only inherits. Callers often choose keys, and
+ * Read-only stand-ins for the methods that a container of the state inherits. Callers often choose keys, and
  * `state[group][key] = value` must not modify a built-in such as `Object`: that change would be missing from snapshots, and could
- * break every member.
+ * break every member. A classic command gets only stand-ins. Other functions get them where libraries cannot tell.
  */
-import { entriesOf, InvalidValue, kindOf } from "../values/values.js";
+import { InvalidValue } from "../values/values.js";
 
 const readOnlyMethods = new WeakMap<object, object>();
 
@@ -28,10 +28,4 @@ export function inherited(prototype: object | null, key: PropertyKey): unknown {
 
 export function readOnly<Method extends object>(method: Method): Method {
   return new Proxy(method as () => unknown, READ_ONLY) as Method;
-}
-
-/** Whether a command could derive the key `constructor` from this value, for example by splitting a text into words. */
-export function mentionsConstructor(value: unknown): boolean {
-  if (typeof value === "string") return /constructor/i.test(value);
-  return kindOf(value) !== null && entriesOf(value as object).some((entry) => entry.some(mentionsConstructor));
 }

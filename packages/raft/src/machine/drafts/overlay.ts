@@ -1,12 +1,13 @@
 /** Uncommitted changes to one container of the state, and the container as it would be with them. */
-import { type Change, rearrange } from "../values/state-tree.js";
+import { headOf, rearrange, shiftOf } from "../values/arrays.js";
+import type { Change } from "../values/change.js";
 import { hasMember, memberOf } from "../values/values.js";
 
 /** The overlays of a batch, by container. They hold the changes of the batch's earlier commands. */
-export type Overlays = Map<object, Overlay>;
+export type Overlays = Map<object, Overlay | ArrayOverlay>;
 
 export class Overlay {
-  /** The length of an array. Its keys are strings, like those of an object. */
+  /** The length of a classic command's array. Its keys are strings, like those of an object. */
   length: number;
   readonly originalLength: number;
   // These are created on first use, because most containers are only read.
@@ -22,7 +23,7 @@ export class Overlay {
   constructor(base: object, below?: Overlay) {
     this.#base = base;
     this.#below = below;
-    this.length = below?.length ?? (Array.isArray(base) ? base.length : 0);
+    this.length = Array.isArray(base) ? base.length : 0;
     this.originalLength = this.length;
   }
 
@@ -76,14 +77,6 @@ export class Overlay {
     if (this.added !== undefined) yield* this.added.keys();
   }
 
-  /** The elements of an array that has no earlier overlay. */
-  toArray(): unknown[] {
-    const array = Array.from(this.#base as unknown[]);
-    array.length = this.length;
-    for (const [key, value] of [...(this.replaced ?? []), ...(this.added ?? [])]) array[Number(key)] = value;
-    return array;
-  }
-
   /** Whether the key is an original one and has not been deleted. */
   #isInPlace(key: unknown): boolean {
     if (this.deleted?.has(key) === true) return false;
@@ -91,18 +84,44 @@ export class Overlay {
   }
 }
 
+/** The elements of an array of the state, after the changes that have been added. */
+export class ArrayOverlay {
+  length: number;
+  #array: readonly unknown[];
+  #shifted = 0;
+  /** By index before any shift. */
+  #written: Map<number, unknown> | null = null;
+
+  constructor(array: readonly unknown[]) {
+    this.#array = array;
+    this.length = array.length - headOf(array);
+  }
+
+  at(index: number): unknown {
+    if (index < 0 || index >= this.length) return undefined;
+    const position = index + this.#shifted;
+    return this.#written?.has(position) === true ? this.#written.get(position) : this.#array[position + headOf(this.#array)];
+  }
+
+  add(change: Change): void {
+    const shift = shiftOf(change);
+    if (shift === 0 && (change.moves?.length ?? 0) > 0) {
+      const array = Array.from({ length: this.length }, (_, index) => this.at(index));
+      rearrange(array, change);
+      [this.#array, this.#shifted, this.#written] = [array, 0, null];
+    }
+    this.#shifted += shift;
+    this.length = change.length;
+    this.#written ??= new Map();
+    for (const [key, value] of change.members) this.#written.set(Number(key) + this.#shifted, value);
+  }
+}
+
 /** Makes a command's changes visible to the later commands of its batch. */
 export function addToOverlays(overlays: Overlays, container: object, change: Change): void {
-  const earlier = overlays.get(container) ?? new Overlay(container);
-  if (change.moves !== undefined) {
-    const array = earlier.toArray();
-    rearrange(array, change);
-    for (const [key, value] of change.members) array[Number(key)] = value;
-    overlays.set(container, new Overlay(array));
-    return;
-  }
-  overlays.set(container, earlier);
-  for (const key of change.deleted) earlier.delete(key);
-  for (const [key, value] of change.members) earlier.set(key, value);
-  earlier.length = change.length;
+  const overlay = overlays.get(container) ?? (Array.isArray(container) ? new ArrayOverlay(container) : new Overlay(container));
+  overlays.set(container, overlay);
+  if (overlay instanceof ArrayOverlay) return overlay.add(change);
+  for (const key of change.deleted) overlay.delete(key);
+  for (const [key, value] of change.members) overlay.set(key, value);
 }

@@ -1,5 +1,7 @@
 /** Turns a value that contains drafts into plain data. */
 
+import { headOf } from "../values/arrays.js";
+import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, copyLeaf } from "../values/leaves.js";
 import { copyTree, kindOf } from "../values/values.js";
 import { draftOfView } from "./views.js";
@@ -23,8 +25,15 @@ export function copyOut<Value>(value: Value, path: string, ownLeaf: (leaf: objec
     const draft = draftOfView(object);
     if (draft?.scope.isAsStored(draft) !== true) return undefined;
     // Copying the container itself is many times faster than reading it through proxies.
-    const { scope, base } = draft;
-    scope.count(draft);
-    return copyTree(base, path, 0, (member) => (kindOf(member) === null ? copyLeaf(scope.codec, member) : undefined));
+    draft.scope.count(draft);
+    return copyStored(draft.scope.codec, draft.base, path);
   }) as Value;
+}
+
+function copyStored(codec: MachineCodec, stored: object, path: string): unknown {
+  return copyTree(stored, path, 0, (member) => {
+    if (kindOf(member) === null) return copyLeaf(codec, member);
+    const head = Array.isArray(member) ? headOf(member) : 0;
+    return head === 0 ? undefined : copyStored(codec, (member as unknown[]).slice(head), path);
+  });
 }

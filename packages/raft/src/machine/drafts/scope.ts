@@ -1,110 +1,124 @@
-/** What the drafts of one call of a user's function share. */
-
+/** Creates the drafts of one call of a user's function, and observes what the function does with them. */
+import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { emptyLike } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
+import { copyLeaf } from "../values/leaves.js";
 import type { Member } from "../values/round-trip.js";
 import { put } from "../values/state-tree.js";
-import { ArrayDraft } from "./array-draft.js";
+import { kindOf } from "../values/values.js";
 import { saveBuiltIns } from "./built-ins.js";
-import { Draft, type DraftChange } from "./draft.js";
+import type { Draft, DraftChange, Purpose } from "./draft.js";
+import { frozenOrCopy } from "./frozen.js";
+import { HiddenKeys } from "./hidden-keys.js";
 import type { Overlays } from "./overlay.js";
-import { draftOfView, proxyOf } from "./views.js";
+import { createDraft, draftOfView, proxyOf, type ViewScope } from "./views.js";
 import { writeBack } from "./write-back.js";
 
 export interface DraftOptions {
   readonly codec: MachineCodec;
-  /**
-   * Every member runs a `replayed` command, and runs it again after a restart, possibly with another release. It must therefore
-   * always see the same drafts, even where they differ from plain data.
-   */
-  readonly purpose: "replayed" | "command" | "query";
-  /** The changes of earlier commands that the state does not have yet. */
+  readonly purpose: Purpose;
   readonly overlays?: Overlays;
-  /** Whether changes may contain moves. */
   readonly mayMove?: boolean;
-  /**
-   * Libraries compare `constructor` with `Object`, so they need the real one. A command that may be looking up this word on behalf of
-   * its caller must find nothing instead.
-   */
-  readonly hidesConstructor?: () => boolean;
-  /** Every access beyond this number throws, unless a query has changed something by then. */
-  readonly maxAccesses?: number;
+  readonly stopwatch?: Stopwatch | undefined;
+  /** After this many accesses, a query that has changed nothing gets frozen records instead of proxies. */
+  readonly proxiedReads?: number;
 }
 
-export class DraftScope {
+/** How a repeated call differs from the first. */
+export interface Adjustments {
+  /** The containers of the state that the function gets as real copies, with everything in them. */
+  copied: Set<object> | null;
+  /** Null until a call needs it. */
+  hiddenKeys: HiddenKeys | null;
+  mayShareFrozen: boolean;
+}
+
+export function noAdjustments(): Adjustments {
+  return { copied: null, hiddenKeys: null, mayShareFrozen: true };
+}
+
+export class DraftScope implements ViewScope {
   readonly codec: MachineCodec;
-  readonly purpose: DraftOptions["purpose"];
+  readonly purpose: Purpose;
   readonly overlays: Overlays | undefined;
   readonly mayMove: boolean;
-  /** The members that the function has stored, by container. Filled by `changes`. */
   readonly placed: (readonly [Draft, readonly Member[]])[] | null;
   /** The draft whose proxy could not imitate its container, if any. The outcome of the call is then void. */
   unimitable: Draft | null = null;
-  /** The proxy that the function received last. */
+  /** The view of a container that the function received last. */
   latest: object | null = null;
+  /** Whether the function has received frozen records. */
+  hasSharedFrozen = false;
   readonly #base: object;
-  readonly #hidesConstructor: () => boolean;
+  readonly #stopwatch: Stopwatch | undefined;
+  readonly #adjustments: Adjustments;
   #restoreBuiltIns: (() => boolean) | null = null;
   #state: object | null = null;
-  #accessesLeft: number;
+  /** It stays negative once it is, so that a value never has both a frozen view and a proxy. */
+  #proxiedReads: number;
   #closedBecause: string | null = null;
-  /** The containers of the state that the function gets as real copies, with everything in them. */
-  readonly #copied: ReadonlySet<object> | null;
+  /** The drafts of real copies, by copy. */
   readonly #copies: Map<unknown, Draft> | null;
 
-  constructor(root: object, options: DraftOptions, copied: ReadonlySet<object> | null = null) {
+  constructor(root: object, options: DraftOptions, adjustments = noAdjustments()) {
     this.codec = options.codec;
     this.purpose = options.purpose;
     this.overlays = options.overlays?.size === 0 ? undefined : options.overlays;
-    this.mayMove = options.mayMove ?? false;
-    this.#hidesConstructor = options.hidesConstructor ?? (() => options.purpose === "replayed");
+    this.mayMove = options.mayMove ?? options.purpose === "query";
     this.placed = options.purpose === "command" ? [] : null;
-    this.#accessesLeft = options.maxAccesses ?? Number.POSITIVE_INFINITY;
-    this.#copied = copied;
-    this.#copies = copied === null ? null : new Map();
+    this.#stopwatch = options.stopwatch;
+    this.#proxiedReads = adjustments.mayShareFrozen
+      ? (options.proxiedReads ?? Number.POSITIVE_INFINITY)
+      : Number.POSITIVE_INFINITY;
+    this.#adjustments = adjustments;
+    this.#copies = adjustments.copied === null ? null : new Map();
     this.#base = root;
   }
 
-  /** Created on first use, because making a real copy can exceed `maxAccesses`. */
+  /** Created on first use, because making a real copy can exceed the time limit. */
   get state(): object {
     this.#state ??= this.view(this.#base, null, undefined);
     return this.#state;
   }
 
-  /** Creates what the function sees instead of a container of the state. */
+  get hiddenKeys(): HiddenKeys {
+    this.#adjustments.hiddenKeys ??= new HiddenKeys();
+    return this.#adjustments.hiddenKeys;
+  }
+
   view(base: object, parent: Draft | null, key: unknown): object {
-    if (this.#copies === null || !(this.#copied?.has(base) === true || this.#copies.has(parent?.view)))
+    const real = this.purpose === "query" ? this.#withoutDraft(base) : undefined;
+    if (real !== undefined) {
+      // Writes to a copy cannot be seen.
+      if (real !== base) parent?.markChanged();
+      return real;
+    }
+    if (this.#copies === null || !(this.#adjustments.copied?.has(base) === true || this.#copies.has(parent?.view)))
       return proxyOf(base, this, parent, key);
     this.exposeBuiltIns();
     const copy = emptyLike(base);
-    const draft = this.draft(copy, base, parent, key);
+    const draft = createDraft(copy, base, this, parent, key);
     // This comes first, so that the members become copies too.
     this.#copies.set(copy, draft);
     for (const each of draft.keys()) put(copy, each, draft.get(each));
-    // Writes to a copy cannot be seen.
     if (!this.#copies.has(parent?.view)) this.wrote();
     return copy;
   }
 
-  constructorOf(prototype: object | null): unknown {
-    if (prototype === null || this.#hidesConstructor()) return undefined;
-    this.exposeBuiltIns();
-    return prototype.constructor;
+  #withoutDraft(base: object): object | undefined {
+    if (this.#proxiedReads >= 0) return kindOf(base) === null ? (copyLeaf(this.codec, base) as object) : undefined;
+    if (!this.hasSharedFrozen) this.exposeBuiltIns();
+    this.hasSharedFrozen = true;
+    return frozenOrCopy(this.codec, base);
   }
 
-  /** Called before a command gets anything that leads to the built-in classes. */
   exposeBuiltIns(): void {
-    if (this.purpose === "command") this.#restoreBuiltIns ??= saveBuiltIns();
+    if (this.purpose !== "replayed") this.#restoreBuiltIns ??= saveBuiltIns();
   }
 
-  /** Returns whether the command had modified them. */
+  /** Returns whether the function had modified them. */
   restoreBuiltIns(): boolean {
     return this.#restoreBuiltIns?.() ?? false;
-  }
-
-  draft(view: object, base: object, parent: Draft | null, key: unknown): Draft {
-    const isMovable = Array.isArray(base) && this.purpose !== "replayed";
-    return new (isMovable ? ArrayDraft : Draft)(view, base, this, parent, key);
   }
 
   handOut(view: object): object {
@@ -116,37 +130,25 @@ export class DraftScope {
     return this.#copies?.get(value) ?? draftOfView(value);
   }
 
-  /** Called when the function changes a draft. */
   wrote(): void {
-    if (this.purpose === "query" && this.#closedBecause === null && !this.isExhausted) this.removeLimit();
+    if (this.#proxiedReads >= 0) this.#proxiedReads = Number.POSITIVE_INFINITY;
   }
 
-  removeLimit(): void {
-    this.#accessesLeft = Number.POSITIVE_INFINITY;
-  }
-
-  /** Called before every access to a draft. */
   count(draft: { readonly path: string }, accesses = 1): void {
-    this.#accessesLeft -= accesses;
-    if (this.#accessesLeft < 0) throw new TypeError(`${draft.path} was used ${this.#closedBecause ?? "too often for a draft"}`);
-  }
-
-  get isExhausted(): boolean {
-    return this.#accessesLeft < 0;
+    if (this.#closedBecause !== null) throw new TypeError(`${draft.path} was used ${this.#closedBecause}`);
+    this.#proxiedReads -= accesses;
+    this.#stopwatch?.check();
   }
 
   /** Ends the use of the drafts. `reason` completes the error message "state.x was used". */
   close(reason: string): void {
-    this.#accessesLeft = 0;
     this.#closedBecause = reason;
   }
 
-  /** Whether everything that the function could see of a draft is still as it is in the state. */
   isAsStored(draft: Draft): boolean {
     return !draft.isChanged && this.overlays === undefined && this.#copies === null;
   }
 
-  /** Aborts the call, so that it is repeated with a real copy of the draft. */
   needsCopy(draft: Draft): never {
     this.unimitable ??= draft;
     throw new TypeError(`${draft.path} is a proxy, which cannot be used in this way: use plainCopy`);

@@ -1,16 +1,28 @@
-/** Presents a draft to a command as an ordinary object, array, Map or Set. */
+/** Presents a draft to a user's function as an ordinary object, array, Map or Set. */
 
-import { arrayIndex, copyTree, InvalidValue, isObject } from "../values/values.js";
-import type { ArrayDraft } from "./array-draft.js";
+import { shown } from "../../runtime/api/given-options.js";
+import { arrayIndex, copyTree, InvalidValue, isObject, kindOf } from "../values/values.js";
+import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS, resumable, SPECIES_METHODS } from "./array-methods.js";
-import { Draft } from "./draft.js";
+import { Draft, type Scope } from "./draft.js";
+import { type HiddenKeys, isAmbiguousKey } from "./hidden-keys.js";
 import { inherited, readOnly } from "./inherited.js";
-import type { DraftScope } from "./scope.js";
 
+export interface ViewScope extends Scope {
+  readonly hiddenKeys: HiddenKeys;
+  /** Called before the function gets anything that leads to the built-in classes. */
+  exposeBuiltIns(): void;
+  /** Aborts the call, so that it is repeated with a real copy of the draft. */
+  needsCopy(draft: Draft): never;
+}
+
+/** Listing an object's keys copies bytes up to this length. */
+const MAX_LISTED_BYTES = 1024;
 /** Array methods may write beyond the end before they fill the gap, but never this far. It bounds the work of truncating. */
 const MAX_GAP = 2 ** 20;
 /** The key under which a view reveals its draft. */
 const DRAFT = Symbol("draft");
+const INSPECT = Symbol.for("nodejs.util.inspect.custom");
 
 /**
  * The targets of the proxies, by prototype. The real container cannot be the target, because a proxy must report the contents of a
@@ -19,7 +31,7 @@ const DRAFT = Symbol("draft");
 const TARGETS = new Map(
   [{}, Object.create(null) as object, [], new Map(), new Set()].map((target) => [
     Reflect.getPrototypeOf(target),
-    Object.defineProperty(target, Symbol.for("nodejs.util.inspect.custom"), { value: contents, configurable: true }),
+    Object.defineProperty(target, INSPECT, { value: contents, configurable: true }),
   ]),
 );
 
@@ -29,12 +41,16 @@ function contents(this: unknown): unknown {
 
 const OBJECT_TARGET = TARGETS.get(Object.prototype) as object;
 
-export function proxyOf(base: object, scope: DraftScope, parent: Draft | null, key: unknown): object {
+export function proxyOf(base: object, scope: ViewScope, parent: Draft | null, key: unknown): object {
   const prototype = Object.getPrototypeOf(base) as object | null;
   if (prototype === Object.prototype) return new ObjectHandler(OBJECT_TARGET, base, scope, parent, key).view;
   let Class: typeof ObjectHandler | typeof CollectionHandler = prototype === null ? ObjectHandler : CollectionHandler;
   if (Array.isArray(base)) Class = scope.purpose === "replayed" ? ArrayHandler : MovableArrayHandler;
   return new Class(TARGETS.get(prototype) as object, base, scope, parent, key).view;
+}
+
+export function createDraft(view: object, base: object, scope: Scope, parent: Draft | null, key: unknown): Draft {
+  return new (Array.isArray(base) && scope.purpose !== "replayed" ? ArrayDraft : Draft)(view, base, scope, parent, key);
 }
 
 export function draftOfView(value: unknown): Draft | undefined {
@@ -46,13 +62,13 @@ export function draftOfView(value: unknown): Draft | undefined {
 /** Blocks every operation that would otherwise reach the shared target. */
 class Handler implements ProxyHandler<object> {
   readonly view: object;
-  protected readonly scope: DraftScope;
+  protected readonly scope: ViewScope;
   /** The container, until its draft is needed. A scan that only reads primitives creates no drafts, which halves its time. */
   protected subject: object | Draft;
   readonly #parent: Draft | null;
   readonly #key: unknown;
 
-  constructor(target: object, base: object, scope: DraftScope, parent: Draft | null, key: unknown) {
+  constructor(target: object, base: object, scope: ViewScope, parent: Draft | null, key: unknown) {
     this.view = new Proxy(target, this);
     this.scope = scope;
     this.subject = base;
@@ -61,7 +77,8 @@ class Handler implements ProxyHandler<object> {
   }
 
   get draft(): Draft {
-    if (!(this.subject instanceof Draft)) this.subject = this.scope.draft(this.view, this.subject, this.#parent, this.#key);
+    if (!(this.subject instanceof Draft))
+      this.subject = createDraft(this.view, this.subject, this.scope, this.#parent, this.#key);
     return this.subject as Draft;
   }
 
@@ -89,8 +106,20 @@ class Handler implements ProxyHandler<object> {
     return this.refuse("freezing or sealing");
   }
 
+  /** Libraries compare classes and the methods of `Object.prototype` by identity, so only a classic command gets stand-ins. */
+  protected inherited(prototype: object | null, key: PropertyKey): unknown {
+    const { scope, draft } = this;
+    if (scope.purpose === "replayed" || prototype === null || !(key in Object.prototype)) return inherited(prototype, key);
+    if (isAmbiguousKey(key)) {
+      if (scope.hiddenKeys.hides(draft)) return undefined;
+      scope.hiddenKeys.read(draft);
+    }
+    scope.exposeBuiltIns();
+    return key === "__proto__" ? prototype : Reflect.get(prototype, key);
+  }
+
   refuse(operation: string): never {
-    if (this.draft.scope.purpose === "query") this.draft.scope.needsCopy(this.draft);
+    if (this.scope.purpose === "query") this.scope.needsCopy(this.draft);
     throw new InvalidValue(`${this.draft.path} is a replicated ${this.draft.kind}, which does not support ${operation}`);
   }
 }
@@ -105,17 +134,18 @@ class ObjectHandler extends Handler {
     }
     const { draft } = this;
     if (key === DRAFT) return draft;
-    if (draft.has(key)) return draft.get(key);
-    const prototype = Reflect.getPrototypeOf(base);
-    return key === "constructor" ? scope.constructorOf(prototype) : inherited(prototype, key);
+    return draft.has(key) ? draft.get(key) : this.inherited(Reflect.getPrototypeOf(base), key);
   }
 
   has(base: object, key: PropertyKey): boolean {
-    return this.draft.has(key) || key in (Object.getPrototypeOf(base) ?? Object.create(null));
+    if (this.draft.has(key)) return true;
+    const isHidden = isAmbiguousKey(key) && this.scope.hiddenKeys.hides(this.draft);
+    return !isHidden && key in (Object.getPrototypeOf(base) ?? Object.create(null));
   }
 
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
     if (typeof key === "symbol") this.refuse("symbols as keys");
+    if (isAmbiguousKey(key)) this.scope.hiddenKeys.added(this.draft);
     this.draft.set(key, value);
     return true;
   }
@@ -126,6 +156,7 @@ class ObjectHandler extends Handler {
   }
 
   ownKeys(): string[] {
+    this.draft.wasListed = true;
     const unchanged = this.draft.unchangedKeys();
     if (unchanged !== null) return unchanged;
     // A real object lists integer keys first, in ascending order.
@@ -135,11 +166,16 @@ class ObjectHandler extends Handler {
   getOwnPropertyDescriptor(_base: object, key: PropertyKey): PropertyDescriptor | undefined {
     const { draft } = this;
     if (!draft.has(key)) return undefined;
-    // Listing the keys asks for their descriptors, and must not copy every leaf.
-    if (draft.scope.purpose === "replayed" || draft.isLeafAt(key))
+    if (draft.scope.purpose === "replayed" || isCostlyToRead(draft.peek(key)))
       return { get: () => draft.get(key), enumerable: true, configurable: true };
     return { value: draft.get(key), writable: true, enumerable: true, configurable: true };
   }
+}
+
+/** Listing the keys of an object asks for their descriptors, and must neither copy large values nor run the codec. */
+function isCostlyToRead(value: unknown): boolean {
+  if (!isObject(value) || kindOf(value) !== null || value instanceof Date) return false;
+  return !(value instanceof Uint8Array) || value.length > MAX_LISTED_BYTES;
 }
 
 class ArrayHandler extends ObjectHandler {
@@ -182,6 +218,8 @@ class MovableArrayHandler extends ArrayHandler {
   #expectsSpecies = false;
 
   override get(base: object, key: PropertyKey): unknown {
+    const index = arrayIndex(key);
+    if (index >= 0) return (this.draft as ArrayDraft).at(index);
     if (key === "constructor" && this.#expectsSpecies) {
       this.#expectsSpecies = false;
       return undefined;
@@ -216,15 +254,20 @@ class CollectionHandler extends Handler {
     const { draft } = this;
     if (key === DRAFT) return draft;
     if (key === "size") return draft.size;
-    const isReplayed = draft.scope.purpose === "replayed";
     const method = (draft.kind === "map" ? MAP_METHODS : SET_METHODS).get(key);
-    if (method !== undefined && isReplayed) return (...args: never[]) => method(draft, ...args);
+    if (this.scope.purpose === "replayed") {
+      if (method !== undefined && !UPSERTS.has(key)) return (...args: never[]) => method(draft, ...args);
+      return key === "__proto__" ? undefined : Reflect.get(base, key);
+    }
     if (method !== undefined && ITERATORS.has(key)) return readOnly(() => resumable(method(draft) as Generator));
     if (method !== undefined) return readOnly((...args: never[]) => method(draft, ...args));
     // Code that asks for the tag is about to look into the container in a way that a proxy cannot follow.
-    if (key === Symbol.toStringTag && !isReplayed) draft.scope.needsCopy(draft);
-    if (key === "constructor") draft.scope.exposeBuiltIns();
-    return key === "__proto__" ? undefined : Reflect.get(base, key);
+    if (key === Symbol.toStringTag) this.scope.needsCopy(draft);
+    return key === INSPECT ? contents : this.inherited(Reflect.getPrototypeOf(base), key);
+  }
+
+  ownKeys(base: object): (string | symbol)[] {
+    return this.scope.purpose === "replayed" ? Reflect.ownKeys(base) : [];
   }
 }
 
@@ -254,12 +297,27 @@ function put(draft: Draft, key: unknown, value?: unknown): unknown {
   return draft.view;
 }
 
+function getOrInsertComputed(draft: Draft, key: unknown, create: (key: unknown) => unknown): unknown {
+  if (typeof create !== "function") throw new TypeError(`${shown(create)} is not a function`);
+  if (!draft.has(key)) draft.set(key, create(key));
+  return draft.get(key);
+}
+
+/** Only newer runtimes have these. A classic command cannot use them, because it must behave alike on every member. */
+const UPSERTS: Methods = new Map<PropertyKey, Method>(
+  Object.entries({
+    getOrInsertComputed,
+    getOrInsert: (draft: Draft, key: unknown, value: unknown) => getOrInsertComputed(draft, key, () => value),
+  }).filter(([name]) => name in Map.prototype),
+);
+
 const MAP_METHODS: Methods = new Map<PropertyKey, Method>([
   ...SHARED_METHODS,
   [Symbol.iterator, entries],
   ["values", (draft) => draft.scan((_key, value) => value)],
   ["get", (draft, key: unknown) => draft.get(key)],
   ["set", put],
+  ...UPSERTS,
 ]);
 
 const SET_METHODS: Methods = new Map<PropertyKey, Method>([

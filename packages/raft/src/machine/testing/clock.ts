@@ -1,21 +1,65 @@
 /**
- * Calls `body` while `Date` reports a fixed time. Commands read the time from `Date`, so the global has to be replaced. The body is
- * synchronous, so no other code sees the replacement.
+ * Makes `Date` report a test's time.
+ *
+ * `new Date()` can only be redirected by replacing the global with a stand-in, but code also compares a date's `constructor` with
+ * the global, or with a reference that a library saved when it was loaded. Each file therefore sees one class in both places:
+ *
+ * - A library whose first use is to read a `constructor` is examining values, and sees the real class.
+ * - All other code sees the stand-in.
  */
+
+const LIBRARY = /[\\/]node_modules[\\/]/;
+
+/** Calls `body` at a fixed time. The body is synchronous, so no other code sees the replacements. */
 export function atTime<Result>(now: number, body: () => Result): Result {
-  const original = Date;
-  const originalNow = Object.getOwnPropertyDescriptor(original, "now") as PropertyDescriptor;
-  // A library may have kept a reference to `Date`, so `now` is replaced on the original.
-  Object.defineProperty(original, "now", { value: () => now, configurable: true, writable: true });
+  const real = Date;
+  const realConstructor = real.prototype.constructor;
   // A proxy rather than a subclass, because the codec accepts only dates with the real prototype.
-  globalThis.Date = new Proxy(original, {
-    construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [now] : args, target) as object,
-    apply: (real) => new real(now).toString(),
+  const standIn = new Proxy(real, {
+    construct: (_, args, target) => Reflect.construct(real, args.length === 0 ? [now] : args, target) as object,
+    apply: () => new real(now).toString(),
   });
+  const seesReal = new Map<string, boolean>();
+  const getter = (original: unknown, isConstructor: boolean) =>
+    function get(): unknown {
+      const file = fileOfCaller(get);
+      if (!seesReal.has(file)) seesReal.set(file, isConstructor && LIBRARY.test(file));
+      return seesReal.get(file) === true ? original : standIn;
+    };
+  const restorers = [
+    // A library may have kept a reference to `Date`, so `now` is replaced on the original.
+    replace(real, "now", { value: () => now, writable: true }),
+    replace(real.prototype, "constructor", { get: getter(realConstructor, true), set: assignConstructor }),
+    replace(globalThis, "Date", { get: getter(real, false) }),
+  ];
   try {
     return body();
   } finally {
-    globalThis.Date = original;
-    Object.defineProperty(original, "now", originalNow);
+    for (const restore of restorers) restore();
+  }
+}
+
+/** Lets an object that inherits from `Date.prototype` get its own constructor, as it could without the getter. */
+function assignConstructor(this: object, value: unknown): void {
+  Object.defineProperty(this, "constructor", { value, writable: true, enumerable: true, configurable: true });
+}
+
+/** Returns a function that restores the property. */
+function replace(object: object, key: string, descriptor: PropertyDescriptor): () => void {
+  const original = Object.getOwnPropertyDescriptor(object, key) as PropertyDescriptor;
+  Object.defineProperty(object, key, { ...descriptor, configurable: true });
+  return () => Object.defineProperty(object, key, original);
+}
+
+function fileOfCaller(callee: () => unknown): string {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  Error.stackTraceLimit = 1;
+  Error.prepareStackTrace = (_, [site]) => site?.getFileName() ?? "";
+  try {
+    const trace = { stack: "" };
+    Error.captureStackTrace(trace, callee);
+    return trace.stack;
+  } finally {
+    Object.assign(Error, { prepareStackTrace, stackTraceLimit });
   }
 }

@@ -83,7 +83,8 @@ function fromTagged({ $: type, v }: Tagged): unknown {
     case "Set":
       return new Set(contents as unknown[]);
     case "Buffer":
-      return Buffer.from(contents as string, "base64");
+      // A short Buffer would be part of a pool, through which any other Buffer in the process could change it.
+      return Buffer.from(new Uint8Array(Buffer.from(contents as string, "base64")).buffer);
     case "Uint8Array":
       return new Uint8Array(Buffer.from(contents as string, "base64"));
     case "object":

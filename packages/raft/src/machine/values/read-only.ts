@@ -1,6 +1,6 @@
 /**
- * Makes a versioned machine's state read-only, so that queries can scan it directly. Proxies would make a scan a hundred times
- * slower, and without any protection, a stray `sort()` in a query would change the state of one member.
+ * Makes a versioned machine's state read-only. A long query can then scan frozen records directly, and a stray `sort()` on
+ * `machine.state` throws. Maps, sets, dates and bytes cannot be frozen, so queries never get those of the state itself.
  */
 import { isObject, kindOf } from "./values.js";
 
@@ -18,8 +18,23 @@ function refusing(methods: readonly string[]): PropertyDescriptorMap {
   return Object.fromEntries(methods.map((name) => [name, { value: refuse }]));
 }
 
-const MAP_WRITES = refusing(["set", "delete", "clear"]);
-const SET_WRITES = refusing(["add", "delete", "clear"]);
+/** Runtimes keep adding methods, so those that are not known to be safe are refused. */
+function refusingAllBut(prototype: object, safe: readonly string[]): PropertyDescriptorMap {
+  return refusing(Object.getOwnPropertyNames(prototype).filter((name) => !safe.includes(name)));
+}
+
+const COLLECTION_READS = ["constructor", "size", "has", "keys", "values", "entries", "forEach"];
+const SET_ALGEBRA = [
+  "union",
+  "intersection",
+  "difference",
+  "symmetricDifference",
+  "isSubsetOf",
+  "isSupersetOf",
+  "isDisjointFrom",
+];
+const MAP_WRITES = refusingAllBut(Map.prototype, [...COLLECTION_READS, "get"]);
+const SET_WRITES = refusingAllBut(Set.prototype, [...COLLECTION_READS, ...SET_ALGEBRA]);
 const BYTE_WRITES = refusing(["copyWithin", "fill", "reverse", "set", "sort"]);
 const DATE_WRITES = refusing(Object.getOwnPropertyNames(Date.prototype).filter((name) => name.startsWith("set")));
 const READ_ONLY_DATE = Object.create(Date.prototype, DATE_WRITES) as object;
@@ -32,8 +47,6 @@ const GUARD: ProxyHandler<object> = {
 };
 
 const guardedObjects = new WeakMap<object, object>();
-/** Leaves of a state that only a custom codec can copy. */
-const customLeaves = new WeakSet<object>();
 
 /** Protects a value that nothing else refers to, and everything in it. Single bytes and a custom codec's leaves stay writable. */
 export function makeReadOnly(value: unknown): void {
@@ -42,7 +55,6 @@ export function makeReadOnly(value: unknown): void {
   if (kind === null) {
     if (Reflect.getPrototypeOf(value) === Date.prototype) Object.freeze(Object.setPrototypeOf(value, READ_ONLY_DATE));
     else if (value instanceof Uint8Array) Object.defineProperties(value, BYTE_WRITES);
-    else customLeaves.add(value);
     return;
   }
   if (kind === "map") Object.defineProperties(value, MAP_WRITES);
@@ -65,8 +77,4 @@ export function unguarded(container: object): object {
 /** Replaces a read-only Date with an ordinary one, which is what a codec expects. Returns any other leaf unchanged. */
 export function writableLeaf(leaf: object): object {
   return Reflect.getPrototypeOf(leaf) === READ_ONLY_DATE ? new Date((leaf as Date).getTime()) : leaf;
-}
-
-export function isCustomLeaf(leaf: object): boolean {
-  return customLeaves.has(leaf);
 }

@@ -1,22 +1,10 @@
 /** The committed state of a defined machine. It changes only by `apply`, which keeps snapshots in progress consistent. */
+
+import { headOf, LONG_ARRAY, rearrange, removeHead } from "./arrays.js";
 import { Capture } from "./capture.js";
+import type { Change } from "./change.js";
 import { guarded, MAX_FROZEN_KEYS, makeReadOnly, unguarded } from "./read-only.js";
-import type { Member } from "./round-trip.js";
 import { kindOf, memberOf, setOwn } from "./values.js";
-
-/** Consecutive elements of an array that get new indexes. `from` refers to the array before any move. */
-export type Move = readonly [to: number, from: number, count: number];
-
-/** The changes to one container. Its keys are deleted or its elements moved first, and then its members are set. */
-export interface Change {
-  /** The keys that lead from the root to the container. */
-  readonly path: readonly unknown[];
-  readonly deleted: readonly unknown[];
-  readonly members: readonly Member[];
-  /** The new length of an array, which makes `deleted` redundant. Otherwise 0. */
-  readonly length: number;
-  readonly moves?: readonly Move[];
-}
 
 /** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
 const MAX_THAWED = 16_384;
@@ -27,6 +15,9 @@ export class StateTree {
   readonly isReadOnly: boolean;
   /** Writable copies of frozen containers. They are frozen before the next read, so that most changes need no copy. */
   readonly #thawed = new Set<object>();
+  /** Writable copies that a query does not freeze, so that appending to a journal needs no copy either. */
+  readonly #longArrays = new Set<object>();
+  #mustKeepArrays = false;
   /** Held weakly, because a snapshot can be abandoned without notice. */
   readonly #captures = new Set<WeakRef<Capture>>();
 
@@ -37,14 +28,40 @@ export class StateTree {
     this.isReadOnly = isReadOnly;
   }
 
+  /** The state as ordinary data. If it is read-only, the next change to each array has to copy that array. */
   get root(): object {
-    if (this.#thawed.size > 0) this.#freeze();
+    this.#freezeAll();
     return this.#top.root;
   }
 
-  #freeze(): void {
-    for (const container of this.#thawed) Object.freeze(container);
+  /** The root for the drafts of a query, which hand out only those values directly that are frozen. */
+  get queryBase(): object {
+    this.#freezeShort();
+    return this.#top.root;
+  }
+
+  /** Keeps the next changes from reaching the arrays that a query has seen. */
+  keepArrays(): void {
+    this.#mustKeepArrays = true;
+  }
+
+  /** This runs under the time limit, so it must be safe to terminate at any statement. */
+  #freezeShort(): void {
+    if (this.#thawed.size === 0) return;
+    for (const container of this.#thawed)
+      if (Array.isArray(container) && (container.length >= LONG_ARRAY || headOf(container) > 0)) this.#longArrays.add(container);
+      else Object.freeze(container);
     this.#thawed.clear();
+  }
+
+  #freezeAll(): void {
+    this.#freezeShort();
+    for (const array of this.#longArrays) {
+      removeHead(array);
+      Object.freeze(array);
+    }
+    this.#longArrays.clear();
+    this.#mustKeepArrays = false;
   }
 
   /** The root for a draft, which needs no protection. */
@@ -55,20 +72,21 @@ export class StateTree {
   /** Takes ownership of the change's values. `isLarge` announces that many more changes will add to the container. */
   apply(change: Change, isLarge = false): void {
     const { path, deleted, members } = change;
-    if (this.#thawed.size >= MAX_THAWED) this.#freeze();
+    if (this.#mustKeepArrays) this.#freezeAll();
+    if (this.#thawed.size >= MAX_THAWED) this.#freezeShort();
     let parent: object = this.#top;
     let key: unknown = "root";
     for (const next of path) {
       parent = this.#writable(parent, key, 0);
-      key = next;
+      key = storedKey(parent, next);
     }
     const container = this.#writable(parent, key, isLarge ? Number.POSITIVE_INFINITY : members.length);
     const target = this.#open(container);
-    if (Array.isArray(target)) rearrange(target, change);
+    if (Array.isArray(target)) rearrange(target, change, this.isReadOnly);
     else for (const each of deleted) remove(target, each);
     for (const [each, value] of members) {
       if (this.isReadOnly) makeReadOnly(value);
-      put(target, each, value);
+      put(target, storedKey(target, each), value);
     }
   }
 
@@ -96,7 +114,7 @@ export class StateTree {
 
   /** Prepares a container for a change in place, and returns the object to write to. */
   #open(container: object): object {
-    if (this.#captures.size > 0 && !this.#thawed.has(container))
+    if (this.#captures.size > 0 && !this.#thawed.has(container) && !this.#longArrays.has(container))
       for (const reference of this.#captures) {
         const capture = reference.deref();
         if (capture === undefined) this.#captures.delete(reference);
@@ -106,11 +124,9 @@ export class StateTree {
   }
 }
 
-/** Moves the elements of an array, and truncates it. */
-export function rearrange(array: unknown[], { moves = [], length }: Change): void {
-  const before = moves.length === 0 ? array : array.slice();
-  if (length < array.length || moves.length > 0) array.length = length;
-  for (const [to, from, count] of moves) for (let index = 0; index < count; index += 1) array[to + index] = before[from + index];
+function storedKey(container: object, key: unknown): unknown {
+  const head = Array.isArray(container) ? headOf(container) : 0;
+  return head === 0 ? key : Number(key) + head;
 }
 
 // A read-only map or set hides the methods of its prototype, so these functions call them directly.

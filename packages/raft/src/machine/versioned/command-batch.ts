@@ -2,15 +2,16 @@
  * Runs commands on the leader, and encodes their effects as log entries. Each command sees the effects of the earlier ones through
  * overlays. The applied state is never touched, so nothing uncommitted is visible to reads, snapshots, watchers or handlers.
  */
-import { type CodeVersion, exceededTimeLimit, type LeaderContext } from "../../runtime/api/executor.js";
+import type { CodeVersion, LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
+import { describeOverrun, NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-limit.js";
 import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../classic/machine.js";
 import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
 import type { DraftChange } from "../drafts/draft.js";
-import { mentionsConstructor } from "../drafts/inherited.js";
 import { addToOverlays, type Overlays } from "../drafts/overlay.js";
 import { Placement } from "../drafts/placement.js";
 import type { DraftScope } from "../drafts/scope.js";
+import { LONG_ARRAY } from "../values/arrays.js";
 import { Rejection } from "../values/errors.js";
 import {
   encodeFailure,
@@ -32,7 +33,10 @@ import { BacklogFull, type Scope, StagedBacklog } from "./staged-backlog.js";
 const EMPTY = new Uint8Array(0);
 /** Names the entry of a repair, for tools that display the log. */
 const REPAIR_NAME = Buffer.from("(repair)");
-const LONG_ARRAY = 256;
+/** One endless loop fails alone. After this many, a batch declines a member's further calls of the commands concerned. */
+const TOLERATED_OVERRUNS = 2;
+const CALLS_OVERRAN =
+  "the command did not run, because earlier calls of it have just exceeded the time limit (timeLimitMs): try again";
 
 export interface BatchListener {
   /** A command has a bug, or this leader does not know it. */
@@ -44,7 +48,7 @@ export interface BatchListener {
 }
 
 /** Why a command produced no entry of its own. */
-export type Failure = { readonly message: string; readonly code?: RefusalCode };
+export type Failure = { readonly message: string; readonly code?: RefusalCode; readonly hasOverrun?: true };
 
 /** A command or a repair. */
 interface Work {
@@ -63,7 +67,11 @@ export class CommandBatch {
   #link: Link;
   /** The command in progress, for as long as it has changed nothing in this batch. Only then can it be stopped safely. */
   #running: Uint8Array | null = null;
-  #stopped: { readonly command: Uint8Array; readonly limitMs: number } | null = null;
+  #stopwatch = NO_LIMIT;
+  /** The command that was stopped last. An interrupted one gets a second try. */
+  #stopped: { readonly command: Uint8Array; readonly overrun: Overrun; readonly isFinal: boolean } | null = null;
+  /** The origin and name of each command that has overrun. */
+  readonly #overruns: string[] = [];
   isBroken = false;
   /** Whether every member can apply moves. Otherwise, an element that moves is logged as a copy. */
   readonly mayMove: boolean;
@@ -79,33 +87,41 @@ export class CommandBatch {
     this.#link = { base: applied.header.stamp, stamp };
   }
 
-  get timeLimitMs(): number {
-    return this.#applied.definition.versioning.timeLimitMs ?? this.#context.slices?.defaultLimitMs() ?? Number.POSITIVE_INFINITY;
-  }
-
-  /** Runs a slice of steps under the time limit. Returns false if one was stopped. */
-  limited(step: () => boolean): boolean {
+  /** Runs a slice of steps under the time limit. */
+  limited(step: (stopwatch: Stopwatch) => boolean): Overrun | null {
     const { slices } = this.#context;
-    // A step that is stopped skips its own `within`, so this one restores the scope.
-    if (slices !== undefined) return this.#applied.definition.within(null, () => slices.run(this.timeLimitMs, step));
-    while (step());
-    return true;
+    const { definition } = this.#applied;
+    // A step that is terminated skips the end of its own `within`, so this one restores the scope.
+    if (slices !== undefined) return definition.within(null, () => slices.run(definition.versioning.timeLimit, step));
+    while (step(NO_LIMIT));
+    return null;
   }
 
   /** Runs a slice of steps that call `execute` or `fire`. Returns false if one was stopped, and must be repeated. */
   slice(step: () => boolean): boolean {
-    if (this.limited(step)) return true;
-    if (this.#running === null) this.isBroken = true;
-    else this.#stopped = { command: this.#running, limitMs: this.timeLimitMs };
+    const overrun = this.limited((stopwatch) => {
+      this.#stopwatch = stopwatch;
+      return step();
+    });
+    this.#stopwatch = NO_LIMIT;
+    if (overrun === null) return true;
+    const command = this.#running;
+    if (command === null) this.isBroken = true;
+    else this.#stopped = { command, overrun, isFinal: overrun.kind !== "interrupted" || command === this.#stopped?.command };
     this.#running = null;
     return false;
   }
 
-  execute(command: Uint8Array): Uint8Array {
+  execute(command: Uint8Array, origin = ""): Uint8Array {
+    const source = (): string => `${origin} ${splitCommand(command)?.name}`;
+    // The batch is appended as a whole, so each further overrun would delay every caller.
+    if (this.#overruns.length >= TOLERATED_OVERRUNS && this.#overruns.includes(source()))
+      return this.refuse(command, "overloaded", CALLS_OVERRAN);
     const handled = decodeAcknowledgement(command);
     const outcome = handled === null ? this.#run(command, []) : this.#acknowledge(handled);
     if (outcome instanceof Uint8Array) return outcome;
     if (outcome.code !== undefined) return this.refuse(command, outcome.code, outcome.message);
+    if (outcome.hasOverrun === true) this.#overruns.push(source());
     this.#listener.failed(command, outcome.message);
     return this.#resultOnly(command, encodeFailure(outcome.message));
   }
@@ -141,7 +157,8 @@ export class CommandBatch {
     const work = this.#workOf(command);
     if ("message" in work) return work;
     const failed = (reason: string): Failure => ({ message: `${work.title} failed and changed nothing: ${reason}` });
-    if (command === this.#stopped?.command) return failed(exceededTimeLimit(this.#stopped.limitMs));
+    const stopped = this.#stopped;
+    if (command === stopped?.command && stopped.isFinal) return { ...failed(describeOverrun(stopped.overrun)), hasOverrun: true };
     this.#running = command;
     const outcome = this.#call(work, before, failed);
     this.#running = null;
@@ -172,16 +189,12 @@ export class CommandBatch {
 
   #call(work: Work, before: readonly Step[], failed: (reason: string) => Failure): Uint8Array | Failure {
     const { definition, tree } = this.#applied;
-    const options = { codec: definition.codec, purpose: "command", overlays: this.#overlays, mayMove: this.mayMove } as const;
-    let isKey: boolean | undefined;
-    const hidesConstructor = (): boolean => {
-      isKey ??= mentionsConstructor(work.args());
-      return isKey;
-    };
+    const [overlays, stopwatch] = [this.#overlays, this.#stopwatch];
+    const options = { codec: definition.codec, purpose: "command", overlays, mayMove: this.mayMove, stopwatch } as const;
     let scope!: Scope;
-    const outcome = callWithDrafts(tree.draftBase, { ...options, hidesConstructor }, (state) => {
+    const outcome = callWithDrafts(tree.draftBase, options, (state) => {
       scope = this.#staged.scope(before);
-      return definition.within(scope, () => work.handler(state, ...work.args()));
+      return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch);
     });
     const named = (entry: Uint8Array | Failure): Uint8Array | Failure =>
       entry instanceof Uint8Array ? entry : failed(entry.message);

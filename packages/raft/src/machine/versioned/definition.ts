@@ -1,5 +1,6 @@
 /** A versioned definition, and the `this` of its commands, migrations and repairs. */
 import { shown } from "../../runtime/api/given-options.js";
+import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import type { Handler } from "../classic/machine.js";
 import type { MachineCodec } from "../values/codec.js";
 import { encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
@@ -43,6 +44,7 @@ export class VersionedDefinition {
   /** The repairs that this process has proposed, by token. */
   readonly repairs = new Map<string, Handler>();
   #scope: CommandScope | null = null;
+  #stopwatch = NO_LIMIT;
 
   constructor(
     versioning: Versioning,
@@ -64,18 +66,21 @@ export class VersionedDefinition {
   }
 
   /** Calls `body`, during which `this` in a command refers to `scope`. */
-  within<Result>(scope: CommandScope | null, body: () => Result): Result {
-    const outer = this.#scope;
+  within<Result>(scope: CommandScope | null, body: () => Result, stopwatch = NO_LIMIT): Result {
+    const [outer, outerStopwatch] = [this.#scope, this.#stopwatch];
     this.#scope = scope;
+    this.#stopwatch = stopwatch;
     try {
       return body();
     } finally {
       this.#scope = outer;
+      this.#stopwatch = outerStopwatch;
     }
   }
 
   #current(name: string): CommandScope {
     if (this.#scope === null) throw new Error(`this.${name} was used after the command had returned: commands are synchronous`);
+    this.#stopwatch.check();
     return this.#scope;
   }
 

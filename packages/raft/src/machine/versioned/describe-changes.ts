@@ -1,6 +1,6 @@
 /** Describes an entry's changes to the state in one short line, for tools that display the log. */
 import { inspect } from "node:util";
-import type { Change } from "../values/state-tree.js";
+import type { Change } from "../values/change.js";
 
 const MAX_EDITS = 5;
 const MAX_PATH_LENGTH = 80;

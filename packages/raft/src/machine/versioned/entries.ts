@@ -6,10 +6,10 @@
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import { isPartEntry, PART_PREFIX } from "../classic/versioned-markers.js";
+import type { Change, Move } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { splitCommand } from "../values/messages.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
-import type { Change, Move } from "../values/state-tree.js";
 import { describeChanges } from "./describe-changes.js";
 
 export interface Link {

@@ -1,6 +1,8 @@
 /** Decides what each of a leader's batches contains: a change of the state's version, or due timers followed by commands. */
-import { type Batch, exceededTimeLimit, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
+import type { Batch, LeaderContext, MachineLeader } from "../../runtime/api/executor.js";
+import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { cut } from "../classic/snapshot.js";
+import type { DraftChange } from "../drafts/draft.js";
 import { splitCommand } from "../values/messages.js";
 import type { StateTree } from "../values/state-tree.js";
 import { InvalidValue } from "../values/values.js";
@@ -9,7 +11,7 @@ import type { Item } from "./backlog.js";
 import { CommandBatch } from "./command-batch.js";
 import { PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
 import { describeFailure } from "./location.js";
-import { migrateCopy, migrateDraft, stateChunks } from "./migration.js";
+import { type Migrated, runMigration, stateChunks } from "./migration.js";
 import type { Migration } from "./options.js";
 import { stepRecords } from "./snapshot.js";
 import { StagedBacklog } from "./staged-backlog.js";
@@ -21,22 +23,20 @@ const OWN_ENTRIES = 1024;
 const OWN_BYTES = 1024 * 1024;
 const MAX_PART_BYTES = 128 * 1024;
 
-/** A step of a version change: a part to log, or null to allow a pause. */
-type Rewrite = Generator<Part | null, void>;
-
-/** One attempt at a migration. Its function may be called more than once, and only the last call's steps count. */
-interface MigrationAttempt {
-  readonly migrate: Migration;
-  readonly steps: () => readonly Step[];
-  /** The members that cannot read steps in parts. They are determined at the start, when every member has announced its code. */
-  readonly older: readonly string[];
+/** A migration that may fit in one entry. The rewrite goes on with parts only if it does not. */
+interface SmallMigration {
+  readonly changes: readonly DraftChange[];
+  readonly steps: readonly Step[];
 }
+
+/** The steps of a version change. A null allows a pause. */
+type Rewrite = Generator<Part | SmallMigration | null, void>;
 
 export class Leader implements MachineLeader {
   readonly #applied: Applied;
   readonly #context: LeaderContext;
   #timers: TimerQueue;
-  /** The whole new state that is being logged. */
+  /** The version change that is in progress. */
   #rewrite: Rewrite | null = null;
   /** Set when a version change has failed. The next leader, which may run fixed code, tries again. */
   #versionFailure: string | null = null;
@@ -77,7 +77,7 @@ export class Leader implements MachineLeader {
         batch.refuse(command, "outdated", `on the leader, ${this.#context.name}, ${refusal}`);
       return { own: [], commands: "execute", execute, ...common };
     }
-    const execute = (command: Uint8Array): Uint8Array => batch.execute(command);
+    const execute = (command: Uint8Array, origin?: string): Uint8Array => batch.execute(command, origin);
     if (this.#rewrite !== null || this.#mayChangeVersion())
       return { own: this.#changeVersion(batch), commands: "hold", execute, ...common };
     if (header.version === 0) return { own: [], commands: "log", execute, ...common };
@@ -101,24 +101,19 @@ export class Leader implements MachineLeader {
   }
 
   *#changeVersion(batch: CommandBatch): Generator<Uint8Array | null, void> {
-    const { header, definition, tree, isPristine } = this.#applied;
+    const { header, definition, isPristine } = this.#applied;
     const version = isPristine ? definition.versioning.version : header.version + 1;
     // Timers that have been failing on the old state are tried again right after the migration.
     this.#timers = new TimerQueue(this.#applied.timers);
     try {
-      if (this.#rewrite === null && header.version > 0) {
-        const { migrate, steps } = this.#migration(batch, version);
-        const changes = migrateDraft(definition, tree, { migrate, warn: this.#warnOfMigration }, batch.mayMove);
-        const entry = changes === null ? null : batch.migration(version, changes, steps());
-        yield entry;
-        if (entry !== null) return;
-      }
-      this.#rewrite ??= this.#rewriteState(version, this.#migration(batch, version));
+      this.#rewrite ??= this.#rewriteState(batch, version);
       for (let bytes = 0; this.#rewrite !== null && bytes < OWN_BYTES; ) {
-        const part: Part | null = this.#rewrite.next().value ?? null;
-        if (part?.isLast === true) this.#rewrite = null;
-        bytes += PART_HEADER_BYTES + (part?.bytes.length ?? 0);
-        yield part === null ? null : batch.part(part);
+        const next: Part | SmallMigration | null = this.#rewrite.next().value ?? null;
+        const isSmall = next !== null && "changes" in next;
+        const entry = isSmall ? batch.migration(version, next.changes, next.steps) : next && batch.part(next);
+        if (isSmall ? entry !== null : next?.isLast === true) this.#rewrite = null;
+        bytes += entry?.length ?? PART_HEADER_BYTES;
+        yield entry;
       }
     } catch (error) {
       this.#rewrite = null;
@@ -127,42 +122,43 @@ export class Leader implements MachineLeader {
     }
   }
 
-  #migration(batch: CommandBatch, version: number): MigrationAttempt {
-    const { definition } = this.#applied;
+  /** Returns the migrated state, and the migration's changes to timers and events. */
+  *#migrate(batch: CommandBatch, version: number): Generator<null, Migrated & { readonly steps: readonly Step[] }> {
+    const { definition, tree } = this.#applied;
     const migration = definition.versioning.migrations.get(version);
-    let steps: readonly Step[] = [];
+    if (migration === undefined) return { tree, changes: [], steps: [] };
+    const scope = new StagedBacklog(this.#applied).scope([]);
     const migrate: Migration = (state) => {
-      if (migration === undefined) return undefined;
-      const scope = new StagedBacklog(this.#applied).scope([]);
-      steps = scope.steps;
       let result: unknown;
-      const hasFinished = batch.limited(() => {
-        result = definition.within(scope, () => migration.call(definition.repairContext, state));
+      const overrun = batch.limited((stopwatch) => {
+        result = stopwatch.time(() => definition.within(scope, () => migration.call(definition.repairContext, state), stopwatch));
         return false;
       });
-      if (!hasFinished) throw new InvalidValue(exceededTimeLimit(batch.timeLimitMs));
+      if (overrun !== null) throw new InvalidValue(describeOverrun(overrun));
       return result;
     };
-    const older = this.#context.members().flatMap(({ name, code }) => ((code?.entryFormat ?? 1) < 2 ? [name] : []));
-    return { migrate, steps: () => steps, older };
+    return { ...(yield* runMigration(definition, tree, { migrate, warn: this.#warnOfMigration })), steps: scope.steps };
   }
 
   /**
    * A conversion logs the whole state too, so that afterwards it no longer matters with which code a member replayed the commands
    * before it.
    */
-  *#rewriteState(version: number, { migrate, steps, older }: MigrationAttempt): Rewrite {
-    const { header, definition, isPristine } = this.#applied;
+  *#rewriteState(batch: CommandBatch, version: number): Rewrite {
+    const { header, isPristine } = this.#applied;
     const purpose = header.version > 0 ? "migration" : isPristine ? "initial state" : "conversion";
-    let tree: StateTree = this.#applied.tree;
-    if (purpose === "migration") tree = yield* migrateCopy(definition, tree, { migrate, warn: this.#warnOfMigration });
-    if (steps().length > 0 && older.length > 0)
+    // This is determined at the start, when every member has announced its code.
+    const older = this.#context.members().flatMap(({ name, code }) => ((code?.entryFormat ?? 1) < 2 ? [name] : []));
+    const { tree, changes, steps } =
+      purpose === "migration" ? yield* this.#migrate(batch, version) : { tree: this.#applied.tree, changes: null, steps: [] };
+    if (changes !== null) yield { changes, steps };
+    if (steps.length > 0 && older.length > 0)
       throw new InvalidValue(
         `a large migration can change timers and events only after Quorate is upgraded on ${older.join(", ")}`,
       );
     let isFirst = true;
     let previous: Uint8Array | null = null;
-    for (const bytes of this.#chunks(tree, steps())) {
+    for (const bytes of this.#chunks(tree, steps)) {
       if (previous !== null) {
         yield { purpose, version, isFirst, isLast: false, bytes: previous };
         isFirst = false;
@@ -188,6 +184,7 @@ export class Leader implements MachineLeader {
     let count = 0;
     let bytes = 0;
     let timer: Item | null = null;
+    let wasStopped = false;
     const step = (): boolean => {
       timer ??= this.#timers.takeDue(now);
       if (timer === null) return false;
@@ -196,15 +193,18 @@ export class Leader implements MachineLeader {
         entries.push(outcome);
         bytes += outcome.length;
       } else if (outcome !== null) {
+        if (outcome.hasOverrun === true) this.#timers.markSlow(timer);
         this.#timerFailure = { id: timer.id, message: `a timer is being retried, because ${outcome.message}` };
         this.#warn(timer.message, this.#timerFailure.message);
       }
       timer = null;
       count += 1;
-      return count < OWN_ENTRIES && bytes < OWN_BYTES;
+      return count < OWN_ENTRIES && bytes < OWN_BYTES && !wasStopped;
     };
-    // Repeating a step that was stopped runs no user code, and only records the failure.
-    if (!batch.slice(step) && !batch.isBroken) step();
+    while (!batch.slice(step) && !batch.isBroken) {
+      wasStopped = true;
+      yield null;
+    }
     // Even without entries, the node must get the chance to pause before it runs the commands.
     yield* [...entries, null];
   }

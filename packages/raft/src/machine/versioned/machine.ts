@@ -4,6 +4,7 @@
  */
 import { EXECUTOR, type Executor, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
 import type { CommittedEntry } from "../../runtime/api/state-machine.js";
+import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
 import { Machine } from "../classic/machine.js";
@@ -118,8 +119,8 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
 
   // ---- Reading ----
 
-  override read<Result>(query: (state: State) => Result): Result {
-    return runQuery(this.codec, this.state, query);
+  override read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch): Result {
+    return runQuery(this.codec, this.tree, query as (state: object) => Result, stopwatch);
   }
 
   // ---- Snapshots ----

@@ -1,25 +1,23 @@
 /**
  * Runs migrations, and cuts a whole state into the parts that replace the applied one.
  *
- * A small migration runs on a draft, like a command. A large one would block the leader for seconds that way, and its changes would
- * not fit in an entry. It runs on a plain copy of the state instead, which is then logged in parts.
+ * A migration may touch the whole state, which would block the leader for seconds on drafts, so it runs on a plain copy. If it
+ * changes little, its changes are logged like those of a command. Otherwise the copy is logged in parts.
  */
-
-import { createHash } from "node:crypto";
 import { cut } from "../classic/snapshot.js";
-import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
+import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
 import type { DraftChange } from "../drafts/draft.js";
 import { Placement, walk } from "../drafts/placement.js";
+import { TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
-import { decode } from "../values/round-trip.js";
+import { checkedMembers, decode } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
-import { checkShape, entriesOf, InvalidValue, isPromise, kindOf } from "../values/values.js";
+import { checkShape, entriesOf, InvalidValue, isPromise, type Kind, kindOf } from "../values/values.js";
 import type { VersionedDefinition } from "./definition.js";
+import { type Difference, differences } from "./difference.js";
 import type { Migration } from "./options.js";
 import { RecordReader, stateRecords } from "./snapshot.js";
 
-/** This many accesses to a draft take some tens of milliseconds. */
-const MAX_DRAFT_ACCESSES = 20_000;
 /** Visiting this many containers takes a few milliseconds. */
 const CONTAINERS_PER_STEP = 4096;
 
@@ -30,71 +28,67 @@ export interface Migrator {
   warn(message: string): void;
 }
 
-/** Returns null if the migration is too large for a draft, or may replace the root. */
-export function migrateDraft(
-  { codec }: VersionedDefinition,
-  tree: StateTree,
-  migrator: Migrator,
-  mayMove: boolean,
-): DraftChange[] | null {
-  const options = { codec, purpose: "command", mayMove, maxAccesses: MAX_DRAFT_ACCESSES } as const;
-  const outcome = callWithDrafts(tree.draftBase, options, migrator.migrate);
-  const { drafts } = outcome;
-  try {
-    // The migration may have caught the exception.
-    if (drafts.isExhausted) return null;
-    if (!outcome.ok) throw outcome.error;
-    const returned = meaningOf(outcome.result, drafts.state);
-    if (returned === "a container") return null;
-    const changes = drafts.changes();
-    if (returned === "a member" && changes.length === 0)
-      migrator.warn(`the state is unchanged, because the migration only returned a part of it: ${RETURN_REMEDY}`);
-    const { alias } = Placement.of(drafts);
-    if (alias !== null) migrator.warn(alias);
-    return changes;
-  } catch (error) {
-    if (drafts.isExhausted) return null;
-    throw error;
-  } finally {
-    drafts.close(AFTER_ITS_CALL);
-  }
+export interface Migrated {
+  readonly tree: StateTree;
+  /** Null if the whole state has to be logged. */
+  readonly changes: readonly DraftChange[] | null;
 }
 
-/** Returns the migrated copy. Yields between the slices that it copies and checks. */
-export function* migrateCopy(
+/** Calls the migration once. Yields between the slices that it copies and checks. */
+export function* runMigration(
   { codec, initial }: VersionedDefinition,
   tree: StateTree,
   migrator: Migrator,
-): Generator<null, StateTree> {
+): Generator<null, Migrated> {
   const reader = new RecordReader(codec, "copy");
-  const before = yield* digestOf(codec, tree, (record) => reader.push(record, false));
-  const copy = reader.tree as StateTree;
-  const { root } = copy;
-  const result = migrator.migrate(root);
-  const migrated = meaningOf(result, root) === "a container" ? (result as object) : root;
+  for (const record of stateRecords(codec, tree.capture(), false)) {
+    reader.push(record, false);
+    yield null;
+  }
+  const { root } = reader.tree as StateTree;
+  const result = withoutPollution(() => migrator.migrate(root));
+  const returned = meaningOf(result, root);
+  const migrated = returned === "a container" ? (result as object) : root;
+  const found = yield* differences(codec, tree.root, root);
   if (migrated !== root) {
     // Arrow functions return values by accident, as in `(state) => state.list.map(update)`, and that must not replace the state.
     const refuse = (what: string): never => {
       throw new InvalidValue(`it ${what}: ${RETURN_REMEDY}`);
     };
-    if ((yield* digestOf(codec, copy)) !== before) refuse("both modified the state and returned another");
+    if (found?.length !== 0) refuse("both modified the state and returned another");
     if ((yield* placementOf(root)).containers.has(migrated)) refuse("returned a part of the state");
     if (Array.isArray(migrated) && !Array.isArray(decode(codec, initial))) refuse("returned an array, but initial is not one");
     if (entriesOf(migrated).length === 0 && entriesOf(root).length > 0) refuse("returned an empty container");
   }
+  if (returned === "a member" && found?.length === 0)
+    migrator.warn(`the state is unchanged, because the migration only returned a part of it: ${RETURN_REMEDY}`);
   const { alias } = yield* placementOf(migrated, checkShape);
   if (alias !== null) migrator.warn(alias);
-  return new StateTree(migrated, false);
+  const next = new StateTree(migrated, false);
+  return { tree: next, changes: found === null || migrated !== root ? null : checkedIfSmall(codec, next, found) };
 }
 
-function* digestOf(codec: MachineCodec, tree: StateTree, read?: (record: Uint8Array) => void): Generator<null, string> {
-  const hash = createHash("sha256");
-  for (const record of stateRecords(codec, tree.capture(), false)) {
-    hash.update(record);
-    read?.(record);
-    yield null;
+function withoutPollution(migrate: () => unknown): unknown {
+  const restoreBuiltIns = saveBuiltIns();
+  let result: unknown;
+  try {
+    result = migrate();
+  } catch (error) {
+    restoreBuiltIns();
+    throw error;
   }
-  return hash.digest("hex");
+  if (restoreBuiltIns()) throw new InvalidValue(MODIFIED_BUILT_IN);
+  return result;
+}
+
+/** Checking a large value in one step would block the leader. Throws InvalidValue. */
+function checkedIfSmall(codec: MachineCodec, tree: StateTree, found: readonly Difference[]): DraftChange[] | null {
+  const values = found.flatMap(({ members }) => members.map(([, value]) => value));
+  if (tree.capture().copy(values, -1) === TOO_LARGE) return null;
+  return found.map((change) => {
+    const { container, members, name, path } = change;
+    return { ...change, members: checkedMembers(codec, kindOf(container) as Kind, members, name, path.length) };
+  });
 }
 
 function meaningOf(result: unknown, state: object): "nothing" | "a member" | "a container" {

@@ -1,5 +1,6 @@
 /** Validates the options of a versioned definition. */
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import type { TimeLimit } from "../../runtime/api/time-limit.js";
 import { kindOf } from "../values/values.js";
 import type { VersioningOptions } from "./types.js";
 
@@ -11,8 +12,7 @@ export interface Versioning {
   readonly allowed: number;
   readonly migrations: ReadonlyMap<number, Migration>;
   readonly limits: { readonly timers: number; readonly events: number };
-  /** Undefined for the node's default. */
-  readonly timeLimitMs: number | undefined;
+  readonly timeLimit: TimeLimit;
 }
 
 const NAMES = ["version", "migrations", "holdAtVersion", "events", "limits", "timeLimitMs"];
@@ -24,7 +24,8 @@ export const DAY_MS = 86_400_000;
 
 /** Returns null for a definition without `version`. */
 export function checkVersioning(
-  options: VersioningOptions<never, unknown> & { readonly version?: unknown; readonly timeLimitMs?: unknown },
+  options: VersioningOptions<never, unknown> & { readonly version?: unknown },
+  timeLimit: TimeLimit,
 ): Versioning | null {
   const { migrations = {}, limits = {} } = options;
   if (!isWhole(options.version, 1, MAX_VERSION)) {
@@ -48,13 +49,21 @@ export function checkVersioning(
       timers: checkWhole("limits.timers", limits.timers ?? 1_000_000, 1, MAX_LIMIT),
       events: checkWhole("limits.events", limits.events ?? 100_000, 1, MAX_LIMIT),
     },
-    timeLimitMs: checkTimeLimit(options.timeLimitMs),
+    timeLimit,
   };
 }
 
-export function checkTimeLimit(given: unknown): number | undefined {
-  if (given === undefined || given === Number.POSITIVE_INFINITY || isWhole(given, 1, DAY_MS)) return given;
-  throw invalid(`timeLimitMs is ${shown(given)}: it must be a whole number from 1 to ${DAY_MS}, or Infinity`);
+export function checkTimeLimit(options: { readonly timeLimitMs?: unknown; readonly allowTermination?: unknown }): TimeLimit {
+  const { timeLimitMs: ms, allowTermination = true } = options;
+  if (ms !== undefined && ms !== Number.POSITIVE_INFINITY && !isWhole(ms, 1, DAY_MS))
+    throw invalid(`timeLimitMs is ${shown(ms)}: it must be a whole number from 1 to ${DAY_MS}, or Infinity`);
+  // Released versions ignored this key, so an invalid value cannot be an error.
+  if (typeof allowTermination !== "boolean")
+    process.emitWarning(
+      `defineMachine ignores allowTermination (${shown(allowTermination)}): pass true or false`,
+      "QuorateWarning",
+    );
+  return { ms, allowTermination: allowTermination !== false };
 }
 
 function checkMigrations(given: unknown, version: number): ReadonlyMap<number, Migration> {

@@ -1,5 +1,6 @@
 /** The leader's timers in the order of their deadlines. Only the backlog is replicated, and each leader rebuilds this queue from it. */
 import type { Backlog, Item } from "./backlog.js";
+import { nameOf } from "./pending.js";
 
 interface Queued {
   /** The deadline, or the time of the next attempt after a failure. */
@@ -13,11 +14,15 @@ const MAX_RETRY_MS = 300_000;
 const SLACK = 1024;
 /** Queuing a million timers at once would block a new leader for about an election timeout. */
 const LOADED_PER_REFRESH = 16_384;
+const POSTPONED_PER_TAKE = 1024;
 
 export class TimerQueue {
   readonly #backlog: Backlog;
-  /** A binary min-heap. Canceled timers stay in it until they reach the top. */
-  #heap: Queued[] = [];
+  /** Canceled timers stay in it until they reach the top. */
+  #heap = new Heap();
+  /** The commands that have just exceeded the time limit. Their due timers wait in `#slow`, so that they cannot starve others. */
+  readonly #slowCommands = new Set<string>();
+  #slow = new Heap();
   /** The timers that have yet to be queued while the queue is being built. The iterator also sees later changes to the backlog. */
   #loading: Iterator<Item, undefined> | null;
   #nextId = 1;
@@ -34,34 +39,67 @@ export class TimerQueue {
     const { items, nextId } = this.#backlog;
     // Waiting for as long as the timer is overdue doubles the delay with each attempt.
     for (const timer of this.#taken.splice(0))
-      if (items.has(timer.id)) this.#push({ at: now + Math.min(Math.max(now - timer.at, MIN_RETRY_MS), MAX_RETRY_MS), timer });
-    if (this.#heap.length > 2 * items.size + SLACK) {
-      this.#heap = [];
+      if (items.has(timer.id))
+        this.#heap.push({ at: now + Math.min(Math.max(now - timer.at, MIN_RETRY_MS), MAX_RETRY_MS), timer });
+    if (this.#heap.size + this.#slow.size > 2 * items.size + SLACK) {
+      this.#heap = new Heap();
+      this.#slow = new Heap();
       this.#loading = items.values();
     }
     for (let count = 0; this.#loading !== null; count += 1) {
       if (count === LOADED_PER_REFRESH) return now;
       const timer = this.#loading.next().value;
-      if (timer !== undefined) this.#push({ at: timer.at, timer });
+      if (timer !== undefined) this.#heap.push({ at: timer.at, timer });
       else [this.#loading, this.#nextId] = [null, nextId];
     }
-    for (const timer of this.#backlog.from(this.#nextId)) this.#push({ at: timer.at, timer });
+    for (const timer of this.#backlog.from(this.#nextId)) this.#heap.push({ at: timer.at, timer });
     this.#nextId = nextId;
-    while (this.#heap[0] !== undefined && !items.has(this.#heap[0].timer.id)) this.#pop();
-    return this.#heap[0]?.at ?? Number.POSITIVE_INFINITY;
+    while (this.#heap.first !== undefined && !items.has(this.#heap.first.timer.id)) this.#heap.pop();
+    const next = Math.min(this.#slow.size > 0 ? now : Number.POSITIVE_INFINITY, this.#heap.first?.at ?? Number.POSITIVE_INFINITY);
+    if (next > now) this.#slowCommands.clear();
+    return next;
   }
 
-  /** Removes and returns the earliest timer, if it is due. */
+  /** Removes and returns the next timer that is due, if there is one. */
   takeDue(now: number): Item | null {
-    const first = this.#heap[0];
-    if (this.#loading !== null || first === undefined || first.at > now) return null;
-    this.#pop();
-    this.#taken.push(first.timer);
-    return first.timer;
+    if (this.#loading !== null) return null;
+    for (let count = 0; count < POSTPONED_PER_TAKE; count += 1) {
+      const { first } = this.#heap;
+      if (first === undefined || first.at > now) return this.#take(this.#slow);
+      if (this.#slowCommands.size === 0 || !this.#slowCommands.has(nameOf(first.timer))) return this.#take(this.#heap);
+      this.#heap.pop();
+      this.#slow.push(first);
+    }
+    return null;
   }
 
-  #push(queued: Queued): void {
-    const heap = this.#heap;
+  #take(heap: Heap): Item | null {
+    const timer = heap.first?.timer ?? null;
+    heap.pop();
+    if (timer !== null) this.#taken.push(timer);
+    return timer;
+  }
+
+  /** Puts the timers of the same command behind all others, until none is due any more. */
+  markSlow(timer: Item): void {
+    this.#slowCommands.add(nameOf(timer));
+  }
+}
+
+/** A binary min-heap. */
+class Heap {
+  readonly #items: Queued[] = [];
+
+  get size(): number {
+    return this.#items.length;
+  }
+
+  get first(): Queued | undefined {
+    return this.#items[0];
+  }
+
+  push(queued: Queued): void {
+    const heap = this.#items;
     let index = heap.length;
     for (let parent = (index - 1) >> 1; index > 0 && isEarlier(queued, heap[parent]); parent = (index - 1) >> 1) {
       heap[index] = heap[parent] as Queued;
@@ -70,8 +108,8 @@ export class TimerQueue {
     heap[index] = queued;
   }
 
-  #pop(): void {
-    const heap = this.#heap;
+  pop(): void {
+    const heap = this.#items;
     const last = heap.pop();
     if (last === undefined || heap.length === 0) return;
     let index = 0;

@@ -3,6 +3,7 @@
  * leader, and the log carries the resulting changes instead of the command. group/machine/execution.ts drives it.
  */
 import type { StateMachine } from "./state-machine.js";
+import type { Overrun, Stopwatch, TimeLimit } from "./time-limit.js";
 
 /** A symbol, because a byte-level state machine may have a property of any name. */
 export const EXECUTOR: unique symbol = Symbol.for("quorate.executor");
@@ -68,14 +69,8 @@ export interface LeaderContext {
 
 /** Runs user code so that heartbeats continue (group/machine/time-slices.ts). */
 export interface UserCodeSlices {
-  defaultLimitMs(): number;
-  /** Calls `step` until it returns false or the slice is over. Returns false if a step was stopped at the limit. */
-  run(limitMs: number, step: () => boolean): boolean;
-}
-
-/** Why a piece of user code was stopped, and what to do. */
-export function exceededTimeLimit(limitMs: number): string {
-  return `it was stopped after ${limitMs} ms (timeLimitMs): split the work, or raise timeLimitMs in defineMachine and keep electionTimeoutMs at twice that`;
+  /** Calls `step` until it returns false, it overruns, or the slice is over. A step that has overrun may end by throwing. */
+  run(limit: TimeLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null;
 }
 
 export interface MachineLeader {
@@ -96,13 +91,13 @@ export interface Batch {
    * waiting, because the state's version is changing.
    */
   readonly commands: "execute" | "log" | "hold";
-  /** Runs a command, and returns the entry to append in its place. */
-  execute(command: Uint8Array): Uint8Array;
+  /** Runs a command, and returns the entry to append in its place. `origin` identifies the member that has sent it. */
+  execute(command: Uint8Array, origin?: string): Uint8Array;
   /** Returns an entry that reports, without running the command, that the leader is overloaded. */
   decline(command: Uint8Array): Uint8Array;
   /**
    * Runs one slice of steps that call `execute`, under the time limit. A step that is stopped must be repeated with the same command,
-   * for which `execute` then returns the failure.
+   * for which `execute` then returns the failure, unless the command deserves another try.
    */
   slice(step: () => boolean): void;
   /** True if a slice was stopped outside a command. The batch and its leader may be half updated, and must both be discarded. */

@@ -1,10 +1,12 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public types of RaftNode and their guarantees. ../group/group.ts assembles a node, and ../group/driver.ts runs it. */
+
 import type { RaftEvent } from "../../core/event.js";
 import type { Index, Role, Term } from "../../core/types.js";
 import type { LeaderHint } from "./errors.js";
 import type { MachineStatus } from "./executor.js";
 import type { StateMachine } from "./state-machine.js";
+import type { TimeLimit } from "./time-limit.js";
 
 /** The subset of `AbortSignal` that the library uses, so that its types do not depend on Node.js or the DOM. */
 export interface AbortSignalLike {
@@ -116,8 +118,8 @@ export type Consistency = "linearizable" | "lease" | "stale" | { readonly atLeas
 
 /** Options for `read`. */
 export interface ReadOptions {
-  /** @internal Stops the query at a time limit, which is the node's default if `ms` is undefined. */
-  readonly timeLimit?: { readonly ms: number | undefined; name(): string };
+  /** @internal Stops the query at a time limit. The query then gets a Stopwatch as its second argument. */
+  readonly timeLimit?: TimeLimit & { name(): string };
   readonly consistency?: Consistency;
   /** At most 86,400,000 (one day), default 5,000. */
   readonly timeoutMs?: number;

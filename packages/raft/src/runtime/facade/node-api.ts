@@ -25,7 +25,15 @@ import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
 import { type GiveUp, notExecuted, type Settle, unexplained, unknownOutcome } from "../group/outcomes.js";
 import type { SettleProposal } from "../group/proposals/proposal.js";
-import { acceptProposal, refuseProposal, submitChange, submitProposal, submitQuery, submitTransfer } from "../group/requests.js";
+import {
+  acceptProposal,
+  type Query,
+  refuseProposal,
+  submitChange,
+  submitProposal,
+  submitQuery,
+  submitTransfer,
+} from "../group/requests.js";
 import { type ClientSession, openClientSession } from "../group/sessions/client-session.js";
 import { relayCommand } from "../group/sessions/relay.js";
 import type { BackupSource } from "../group/snapshots/online-backup.js";
@@ -139,11 +147,11 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
 
 /** Catches errors from the caller's query, so that they reject the read instead of failing the node. */
 function caught<Machine, T>(
-  query: (machine: Machine) => T,
-): (machine: Machine) => { readonly result: T } | { readonly thrown: unknown } {
-  return (machine) => {
+  query: Query<Machine, T>,
+): (...args: Parameters<Query<Machine, T>>) => { readonly result: T } | { readonly thrown: unknown } {
+  return (...args) => {
     try {
-      return { result: query(machine) };
+      return { result: query(...args) };
     } catch (thrown) {
       return { thrown };
     }

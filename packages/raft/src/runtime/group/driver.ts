@@ -403,6 +403,7 @@ export class Driver implements GroupLogHandler {
 
   #execute(from: MemberId, { requestId, entryType, commands }: ProposeRequest): void {
     this.#parts.execution?.add({
+      from,
       entryType,
       commands,
       respond: (outcome) => this.#raft.respondToProposal(this.#clock.now(), from, requestId, outcome),

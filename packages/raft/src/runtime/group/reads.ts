@@ -4,8 +4,9 @@
  * safe because reads have no side effects.
  */
 import type { Index, Micros } from "../../core/types.js";
-import type { RaftError } from "../api/errors.js";
-import type { TimeSlices } from "./machine/time-slices.js";
+import { RaftError } from "../api/errors.js";
+import { describeOverrun, type Overrun, type Stopwatch } from "../api/time-limit.js";
+import type { SliceLimit, TimeSlices } from "./machine/time-slices.js";
 
 export interface Read {
   readonly expiresAt: Micros;
@@ -18,10 +19,9 @@ export interface Read {
 
 /** User code that has no side effects, and can therefore be stopped at a time limit. */
 export interface LimitedQuery {
-  readonly limitMs: number;
-  run(): void;
-  /** The error for a query that was stopped. */
-  stopped(): RaftError;
+  readonly limit: SliceLimit;
+  name(): string;
+  run(stopwatch: Stopwatch): void;
 }
 
 interface Question {
@@ -145,19 +145,32 @@ export class Reads {
   /** Runs one slice of queries. They are settled afterwards, because the time limit could interrupt that halfway. */
   #runQueries(): void {
     const reads = this.#runnable;
-    const limitMs = reads[0]?.query?.limitMs as number;
+    const { limit } = (reads[0] as Read).query as LimitedQuery;
     let started = 0;
     let finished = 0;
-    this.#slices().run(limitMs, () => {
+    const overrun = this.#slices().run(limit, (stopwatch) => {
       const { settled, query } = reads[started++] as Read;
-      if (!settled) query?.run();
+      if (!settled) query?.run(stopwatch);
+      stopwatch.throwIfOverrun();
       finished = started;
-      return reads[started]?.query?.limitMs === limitMs;
+      const next = reads[finished]?.query?.limit;
+      return next?.ms === limit.ms && next.allowTermination === limit.allowTermination;
     });
+    const stopped = started > finished ? reads[finished] : undefined;
     this.#runnable = reads.slice(started);
-    for (const [place, read] of reads.slice(0, started).entries())
-      this.settle(read, place < finished ? null : (read.query as LimitedQuery).stopped());
+    for (const read of reads.slice(0, finished)) this.settle(read, null);
+    if (stopped !== undefined) this.#fail(stopped, overrun as Overrun);
     if (this.#runnable.length > 0) this.#wake();
+  }
+
+  /** Further calls of the same query go last, so that they cannot starve other reads. */
+  #fail(read: Read, overrun: Overrun): void {
+    const name = read.query?.name();
+    const isSame = ({ query }: Read): boolean => query?.name() === name;
+    this.#runnable = [...this.#runnable.filter((each) => !isSame(each)), ...this.#runnable.filter(isSame)];
+    const retry = overrun.kind === "interrupted" ? "now" : "never";
+    const message = `the query ${name} failed: ${describeOverrun(overrun)}`;
+    this.settle(read, new RaftError("timeout", message, { outcome: "not-executed", retry }));
   }
 
   expire(now: Micros, error: () => RaftError): void {

@@ -7,16 +7,17 @@
  */
 import type { Index, Micros, Term } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
-import { type Executor, exceededTimeLimit } from "../api/executor.js";
+import type { Executor } from "../api/executor.js";
 import { invalid, shown } from "../api/given-options.js";
 import type { Consistency, MembershipProgress, MembershipResult, NodeStatus, ReadOptions } from "../api/node.js";
 import { checkAddress, checkName } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
+import type { Stopwatch } from "../api/time-limit.js";
 import { memberName } from "../member-id.js";
 import type { GroupContext } from "./context.js";
 import { type PendingTransfer, type Transfers, transferRefused } from "./leadership/transfers.js";
-import { defaultTimeLimitMs } from "./machine/time-slices.js";
+import { sliceLimitOf } from "./machine/time-slices.js";
 import type { WantedChange } from "./membership/membership.js";
 import { type GiveUp, notExecuted, readTimedOut, type Settle, settleNow, unexplained } from "./outcomes.js";
 import { createProposal, expiryOf, type Proposal, type SettleProposal } from "./proposals/proposal.js";
@@ -164,6 +165,8 @@ export interface Answer<T> {
   readonly value: T;
 }
 
+export type Query<Machine, T> = (machine: Machine, stopwatch?: Stopwatch) => T;
+
 /**
  * Runs a query against the state machine. A lease read needs no round trip, but checks the lease both before and after the query.
  * If the lease has expired by then, the read is repeated with ReadIndex.
@@ -172,7 +175,7 @@ export function submitQuery<Machine extends StateMachine, T>(
   node: RequestTarget<Machine>,
   consistency: Consistency,
   timeoutMs: number | undefined,
-  query: (machine: Machine) => T,
+  query: Query<Machine, T>,
   settle: Settle<Answer<T>>,
   timeLimit?: ReadOptions["timeLimit"],
 ): (() => void) | null {
@@ -202,7 +205,7 @@ function readAndQuery<Machine extends StateMachine, T>(
   node: RequestTarget<Machine>,
   consistency: Exclude<Consistency, "lease">,
   timeoutMs: number | undefined,
-  query: (machine: Machine) => T,
+  query: Query<Machine, T>,
   settle: Settle<Answer<T>>,
   timeLimit: ReadOptions["timeLimit"],
 ): (() => void) | null {
@@ -211,19 +214,15 @@ function readAndQuery<Machine extends StateMachine, T>(
     const refusal = error ?? outdated(node);
     settle(refusal, machine === null || refusal !== null ? null : (answer ?? { value: query(machine) }));
   };
-  const limitMs =
-    timeLimit === undefined ? Number.POSITIVE_INFINITY : (timeLimit.ms ?? defaultTimeLimitMs(node.running?.raft, node.options));
-  if (limitMs === Number.POSITIVE_INFINITY) return submitRead(node, consistency, timeoutMs, finish);
+  const limit = timeLimit === undefined ? null : sliceLimitOf(timeLimit, node.running?.raft, node.options);
+  if (timeLimit === undefined || limit === null || limit.ms === Number.POSITIVE_INFINITY)
+    return submitRead(node, consistency, timeoutMs, finish);
   return submitRead(node, consistency, timeoutMs, finish, {
-    limitMs,
-    run() {
-      if (node.running !== null && outdated(node) === null) answer = { value: query(node.running.host.machine) };
+    limit,
+    name: () => timeLimit.name(),
+    run(stopwatch) {
+      if (node.running !== null && outdated(node) === null) answer = { value: query(node.running.host.machine, stopwatch) };
     },
-    stopped: () =>
-      new RaftError("timeout", `the query ${timeLimit?.name()} failed: ${exceededTimeLimit(limitMs)}`, {
-        outcome: "not-executed",
-        retry: "never",
-      }),
   });
 }
 

@@ -80,7 +80,7 @@ export class HostProcess implements TransportHandler {
     this.clusterId =
       known === undefined ? clusterIdOf(names, clusterToken, leases ? electionTimeoutMs : 0) : fromHexadecimal(known);
     this.places = cluster;
-    this.slices = new TimeSlices(ports.clock, options.heartbeatIntervalMs);
+    this.slices = new TimeSlices(ports.clock, options);
     this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
     this.vetting = new Vetting(this, ports.transport);
     this.#watch = many === null ? null : new SilenceWatch(this);

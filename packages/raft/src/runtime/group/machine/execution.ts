@@ -8,17 +8,18 @@
  */
 import type { Raft } from "../../../core/raft.js";
 import type { ProposeOutcome, ProposeRefusal } from "../../../core/replication/log-append.js";
-import { EMPTY_BYTES, type Micros, type ProposedType, type Term } from "../../../core/types.js";
+import { EMPTY_BYTES, type MemberId, type Micros, type ProposedType, type Term } from "../../../core/types.js";
 import { type Batch, type Executor, executorOf, type MachineLeader } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { GroupContext } from "../context.js";
 import { decodeSessionRequest, encodeSessionRequest } from "../sessions/request.js";
 import type { CodeVersions } from "./code-versions.js";
 import type { MachineHost } from "./machine-host.js";
-import { defaultTimeLimitMs, SLICE_MICROS } from "./time-slices.js";
+import { SLICE_MICROS, sliceLimitOf } from "./time-slices.js";
 
 /** Commands of one type from one member. They are appended consecutively, or not at all. */
 export interface Request {
+  readonly from: MemberId;
   readonly entryType: ProposedType;
   readonly commands: readonly Uint8Array[];
   respond(outcome: ProposeOutcome): void;
@@ -35,6 +36,7 @@ export interface ExecutionParts {
 
 /** A command to run, or null if `toEntry` needs no result. */
 interface Job {
+  readonly request: Request;
   readonly command: Uint8Array | null;
   readonly toEntry: (executed: Uint8Array) => Uint8Array;
 }
@@ -60,6 +62,8 @@ export class Execution {
   #requests: Request[] = [];
   #steps: Iterator<unknown> | null = null;
   #handedOverAt = Number.NEGATIVE_INFINITY;
+  /** A process that a termination may have damaged gives up leadership only once, because every member may be in that state. */
+  #hasLeftDamaged = false;
   /** Published after the slice, because the program's listeners must not be stopped at its time limit. */
   readonly #warnings: string[] = [];
 
@@ -121,6 +125,7 @@ export class Execution {
     const { raft, group } = this.#parts;
     if (this.#leader !== null && this.#term !== raft.currentTerm) this.#abandon("notLeader");
     if (this.#mayAppend) this.#handOverIfOutdated();
+    if (this.#mayAppend) this.#handOverIfDamaged();
     if (!this.#mayAppend) {
       for (const request of this.#queue.splice(0)) this.#take(request);
       return this.#abandon(raft.transferring ? "transferring" : "notLeader");
@@ -142,10 +147,7 @@ export class Execution {
       name: group.options.id,
       maxEntryBytes: group.options.maxEntryBytes,
       electionTimeoutMs: group.options.electionTimeoutMs,
-      slices: {
-        defaultLimitMs: () => defaultTimeLimitMs(raft, group.options),
-        run: (limitMs, step) => group.hostProcess.slices.run(limitMs, step),
-      },
+      slices: { run: (limit, step) => group.hostProcess.slices.run(sliceLimitOf(limit, raft, group.options), step) },
       members: () => raft.configuration.members.map(({ id, name }) => ({ name, code: versions.of(id) })),
       nextUint32: () => group.hostProcess.random.nextUint32(),
       warn: (message) => this.#warnings.push(message),
@@ -164,6 +166,18 @@ export class Execution {
     if (target !== undefined && "target" in raft.transferLeadership(now, target)) this.#handedOverAt = now;
   }
 
+  get #mustLeave(): boolean {
+    const { raft, group } = this.#parts;
+    return group.hostProcess.slices.damage !== null && !this.#hasLeftDamaged && raft.configuration.voters.length > 1;
+  }
+
+  /** The failure is committed first. Otherwise a session would carry its command to the next leader. */
+  #handOverIfDamaged(): void {
+    const { raft, group } = this.#parts;
+    if (!this.#mustLeave || this.#steps !== null || !this.#isCaughtUp) return;
+    this.#hasLeftDamaged = "target" in raft.transferLeadership(group.clock.now(), null);
+  }
+
   #take(request: Request): void {
     this.#count(request, -1);
     this.#requests.push(request);
@@ -177,14 +191,19 @@ export class Execution {
   }
 
   *#run(batch: Batch, takeLocal: (() => Request) | null): Generator<undefined, void> {
+    // A damaged leader starts a batch only if it has found no successor, and must then run all of it.
+    const wasDamaged = this.#mustLeave;
+    const isNewlyDamaged = (): boolean => this.#mustLeave && !wasDamaged;
     if (batch.commands !== "hold") this.#choose(takeLocal);
     const own: Uint8Array[] = [];
     for (const entry of batch.own) {
       if (entry !== null) own.push(entry);
       yield;
     }
+    if (isNewlyDamaged()) this.#keepRequests(0);
     const requests = this.#requests;
-    const entries = batch.commands === "log" ? requests.map(({ commands }) => commands) : yield* this.#execute(batch);
+    const entries =
+      batch.commands === "log" ? requests.map(({ commands }) => commands) : yield* this.#execute(batch, isNewlyDamaged);
     if (batch.isBroken()) this.#abandon("notLeader");
     else this.#append(own, entries);
   }
@@ -200,39 +219,52 @@ export class Execution {
   }
 
   /** Returns the entries for each request, unless the batch breaks. */
-  *#execute(batch: Batch): Generator<undefined, Uint8Array[][]> {
+  *#execute(batch: Batch, isNewlyDamaged: () => boolean): Generator<undefined, Uint8Array[][]> {
     const { maxPendingBytes } = this.#parts.group.options;
-    const jobs = this.#jobs();
+    let jobs = this.#jobs();
     const entries: Uint8Array[] = [];
     let bytes = 0;
     // This changes nothing until the command has run, so it can be repeated after the command was stopped.
     const step = (): boolean => {
-      const { command, toEntry } = jobs[entries.length] as Job;
+      const { request, command, toEntry } = jobs[entries.length] as Job;
       let executed: Uint8Array = EMPTY_BYTES;
-      if (command !== null) executed = bytes < maxPendingBytes ? batch.execute(command) : batch.decline(command);
+      if (command !== null) executed = bytes < maxPendingBytes ? batch.execute(command, request.from) : batch.decline(command);
       bytes += executed.length;
       return entries.push(toEntry(executed)) < jobs.length;
     };
     while (entries.length < jobs.length && !batch.isBroken()) {
       batch.slice(step);
+      const current = jobs[entries.length]?.request;
+      // No further request may start in a damaged process. The current one has to end, because it cannot be split.
+      if (current !== undefined && isNewlyDamaged()) {
+        this.#keepRequests(this.#requests.indexOf(current) + 1);
+        jobs = jobs.slice(0, jobs.findLastIndex(({ request }) => request === current) + 1);
+      }
       if (entries.length < jobs.length) yield;
     }
     return this.#requests.map(({ commands }) => entries.splice(0, commands.length));
   }
 
+  /** Keeps the batch's first `count` requests, and leaves the others to the next leader. */
+  #keepRequests(count: number): void {
+    for (const request of this.#requests.splice(count)) request.respond({ refusal: "transferring" });
+  }
+
   #jobs(): Job[] {
     const { group, host } = this.#parts;
     const willExecute = host.sessions.forecast(this.#term, group.clock.now() - this.#since);
-    const alone = (command: Uint8Array): Job => ({ command, toEntry: (executed) => executed });
-    const inSession = (data: Uint8Array): Job => {
-      const request = decodeSessionRequest(data);
-      if (request === null) return { command: null, toEntry: () => data };
-      const isNew = willExecute(request);
-      if (request.kind !== "command") return { command: null, toEntry: () => data };
+    const alone = (request: Request, command: Uint8Array): Job => ({ request, command, toEntry: (executed) => executed });
+    const inSession = (request: Request, data: Uint8Array): Job => {
+      const decoded = decodeSessionRequest(data);
+      const isNew = decoded !== null && willExecute(decoded);
+      if (decoded?.kind !== "command") return { request, command: null, toEntry: () => data };
       // A retry must not run again. Its entry remains, because the session table responds to it with the first result.
-      return { command: isNew ? request.command : null, toEntry: (command) => encodeSessionRequest({ ...request, command }) };
+      const toEntry = (command: Uint8Array): Uint8Array => encodeSessionRequest({ ...decoded, command });
+      return { request, command: isNew ? decoded.command : null, toEntry };
     };
-    return this.#requests.flatMap(({ entryType, commands }) => commands.map(entryType === "session" ? inSession : alone));
+    return this.#requests.flatMap((request) =>
+      request.commands.map((data) => (request.entryType === "session" ? inSession : alone)(request, data)),
+    );
   }
 
   /** Each entry depends on those before it, so once the core refuses some entries, the rest must be refused too. */

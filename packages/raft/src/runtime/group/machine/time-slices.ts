@@ -2,18 +2,33 @@
  * Shares a process's thread between user code and Raft. Commands, timers, migrations and queries all run in slices, by three rules:
  *
  * 1. A slice starts no further piece of work after 10 ms.
- * 2. A piece that exceeds its time limit is stopped.
+ * 2. A piece that exceeds its time limit gets an error when it next uses the state (stopwatch.ts). If it never does, it is
+ *    terminated shortly before an election would start. That can leave any library half updated, so it is the last resort.
  * 3. After slices have taken half a heartbeat interval in total, none starts until the timers that are due have run.
  *
- * User code therefore delays a heartbeat by at most the time limit and half an interval, however many slow pieces are waiting.
+ * However many slow pieces are waiting, only one of them therefore delays a heartbeat.
  */
 import type { Raft } from "../../../core/raft.js";
 import type { Micros } from "../../../core/types.js";
+import type { NodeOptions } from "../../api/options.js";
+import { NO_LIMIT, type Overrun, type Stopwatch, type TimeLimit } from "../../api/time-limit.js";
 import type { Clock } from "../../ports.js";
+import { SliceStopwatch } from "./stopwatch.js";
 
 export const SLICE_MICROS = 10_000;
 
+/** A time limit whose default has been filled in. */
+export interface SliceLimit {
+  readonly ms: number;
+  readonly allowTermination: boolean;
+}
+
+type Timing = Pick<NodeOptions, "id" | "heartbeatIntervalMs" | "electionTimeoutMs">;
+
 export class TimeSlices {
+  /** Asks for a restart, once a user's function has been terminated in this process. */
+  damage: string | null = null;
+  readonly #options: Timing;
   readonly #clock: Clock;
   readonly #budget: Micros;
   #used: Micros = 0;
@@ -23,9 +38,10 @@ export class TimeSlices {
   /** The caller that caused the last pause resumes one turn after the others, so that it cannot starve them. */
   #deferred: (() => void) | null = null;
 
-  constructor(clock: Clock, heartbeatIntervalMs: number) {
+  constructor(clock: Clock, options: Timing) {
+    this.#options = options;
     this.#clock = clock;
-    this.#budget = (heartbeatIntervalMs * 1000) / 2;
+    this.#budget = (options.heartbeatIntervalMs * 1000) / 2;
   }
 
   /** Whether a slice may start now. If not, `wake` is called once it may. */
@@ -37,23 +53,48 @@ export class TimeSlices {
   }
 
   /**
-   * Calls `step` until it returns false or the slice is over. Returns false if a step was stopped, which skips its `finally` blocks
-   * and can happen at any statement. The steps share one guard, because a guard costs as much as dozens of small commands.
+   * Calls `step` until it returns false, it overruns, or the slice is over. Termination skips `finally` blocks, and can happen at
+   * any statement. The steps share one guard, because a guard costs as much as dozens of small commands.
    */
-  run(limitMs: number, step: () => boolean): boolean {
-    const clock = this.#clock;
-    const start = clock.now();
-    const steps = (): void => {
-      for (let hasMore = true; hasMore; ) hasMore = step() && clock.now() - start < SLICE_MICROS;
-    };
+  run(limit: SliceLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null {
+    const start = this.#clock.now();
     try {
-      // The last step of a slice must have its full time too.
-      if (Number.isFinite(limitMs) && clock.runWithin !== undefined) return clock.runWithin(limitMs + SLICE_MICROS / 1000, steps);
-      steps();
-      return true;
+      if (Number.isFinite(limit.ms)) return this.#runLimited(start, limit, step);
+      while (step(NO_LIMIT) && this.#clock.now() - start < SLICE_MICROS);
+      return null;
     } finally {
-      this.#charge(clock.now() - start);
+      this.#charge(this.#clock.now() - start);
     }
+  }
+
+  #runLimited(start: Micros, { ms, allowTermination }: SliceLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null {
+    const clock = this.#clock;
+    const { errorMs, terminationMs } = deadlinesOf(ms, this.#options);
+    const stopwatch = new SliceStopwatch(clock, ms, allowTermination ? start + errorMs * 1000 : Number.POSITIVE_INFINITY);
+    const steps = (): void => {
+      try {
+        for (let now = start; now - start < SLICE_MICROS; now = clock.now()) {
+          stopwatch.restart(now);
+          if (!step(stopwatch)) return;
+        }
+      } catch (error) {
+        if (stopwatch.overrun === null) throw error;
+      }
+    };
+    if (!allowTermination || clock.runWithin === undefined) steps();
+    else if (!clock.runWithin(terminationMs, steps)) {
+      if (!stopwatch.isInFunction) return stopwatch.overrun ?? { kind: "interrupted", limitMs: ms };
+      stopwatch.isInFunction = false;
+      this.#reportDamage(terminationMs);
+      return { kind: "terminated", limitMs: ms };
+    }
+    return stopwatch.overrun;
+  }
+
+  #reportDamage(terminationMs: number): void {
+    if (this.damage !== null) return;
+    this.damage = `a function of the state machine was terminated after ${terminationMs} ms, which may have left libraries and streams in this process half updated: restart member ${this.#options.id}`;
+    this.#clock.alert?.(this.damage);
   }
 
   #charge(time: Micros): void {
@@ -80,7 +121,19 @@ export class TimeSlices {
   }
 }
 
-/** The time limit of a definition without `timeLimitMs`. A single member has none, because it cannot lose an election. */
-export function defaultTimeLimitMs(raft: Raft | undefined, options: { readonly electionTimeoutMs: number }): number {
-  return raft?.configuration.members.length === 1 ? Number.POSITIVE_INFINITY : Math.ceil(options.electionTimeoutMs / 2);
+/**
+ * When a slice's function gets an error even though it was paused, and when it is terminated. The last heartbeat may have been sent
+ * one and a half intervals before the slice. With a high limit, even the last step of a slice must get its error first.
+ */
+function deadlinesOf(limitMs: number, { electionTimeoutMs, heartbeatIntervalMs }: Timing) {
+  const earliestMs = limitMs + SLICE_MICROS / 1000;
+  const terminationMs = Math.ceil(Math.max(electionTimeoutMs - 2 * heartbeatIntervalMs, 1.25 * earliestMs));
+  return { errorMs: terminationMs - (terminationMs - earliestMs) / 3, terminationMs };
+}
+
+/** The default is half of the election timeout. A single member has no default, because it cannot lose an election. */
+export function sliceLimitOf(limit: TimeLimit, raft: Raft | undefined, options: Timing): SliceLimit {
+  const isAlone = raft?.configuration.members.length === 1;
+  const ms = limit.ms ?? (isAlone ? Number.POSITIVE_INFINITY : Math.ceil(options.electionTimeoutMs / 2));
+  return { ms, allowTermination: limit.allowTermination ?? true };
 }

@@ -89,6 +89,7 @@ export class ProposalDispatcher {
     const requestId = newRequestId();
     proposals.forwarded(requestId, batch, raft.id, leadership(), clock.now());
     return {
+      from: raft.id,
       entryType: batch[0]?.entryType ?? "command",
       commands: batch.map((proposal) => proposal.command),
       respond: (outcome) => {

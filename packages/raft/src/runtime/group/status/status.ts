@@ -30,6 +30,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const { executor } = group;
   const leader = group.running?.execution?.leader;
   const machineWarnings = [...(executor?.warnings() ?? []), ...(leader?.warnings() ?? [])];
+  const { damage } = group.hostProcess.slices;
   const divergences = group.running?.notes.divergence.divergences ?? [];
   return {
     id: options.id,
@@ -65,6 +66,7 @@ export function statusOf(group: StatusSource): NodeStatus {
       ...(wrong === null ? [] : [wrong]),
       ...divergences.map(describeDivergence),
       ...machineWarnings,
+      ...(damage === null ? [] : [damage]),
       ...obstacles,
     ],
     obstacles,

@@ -1,0 +1,71 @@
+/** Finds the changes that turn one state into another, as long as they are few. */
+import type { DraftChange } from "../drafts/draft.js";
+import type { MachineCodec } from "../values/codec.js";
+import { copyDateOrBytes, isSameLeaf } from "../values/leaves.js";
+import { unguarded } from "../values/read-only.js";
+import type { Member } from "../values/round-trip.js";
+import { isObject, kindOf, memberOf, pathTo } from "../values/values.js";
+
+/** Comparing this many members takes a few milliseconds. */
+const MEMBERS_PER_STEP = 8192;
+const MAX_EDITS = 4096;
+
+/** A change whose values have not been checked yet. */
+export interface Difference extends DraftChange {
+  /** Names the container in error messages. */
+  readonly name: () => string;
+}
+
+/** Returns null if there are too many, or if the roots are of different types. Yields between slices of the work. */
+export function* differences(codec: MachineCodec, before: object, after: object): Generator<null, Difference[] | null> {
+  const found: Difference[] = [];
+  let edits = 0;
+  let compared = 0;
+
+  function* compare(container: object, next: object, path: readonly unknown[], name: () => string): Generator<null, void> {
+    const [oldKeys, keys] = [keysIn(container), keysIn(next)];
+    const deleted: unknown[] = [];
+    const members: Member[] = [];
+    // Changes keep keys in place and append new ones, so a key that has moved is deleted, and then set again.
+    let inPlace = 0;
+    for (const key of oldKeys) {
+      if (edits + deleted.length + members.length > MAX_EDITS) break;
+      compared += 1;
+      if (compared % MEMBERS_PER_STEP === 0) yield null;
+      if (inPlace === keys.length || !Object.is(key, keys[inPlace])) {
+        deleted.push(key);
+        continue;
+      }
+      inPlace += 1;
+      const [old, value] = [memberOf(container, key), memberOf(next, key)];
+      if (kindOf(old) !== null && haveOneType(old, value))
+        yield* compare(old as object, value as object, [...path, key], () => pathTo(name(), kindOf(container), key));
+      else if (!isSame(codec, old, value)) members.push([key, value]);
+    }
+    edits += deleted.length + members.length + keys.length - inPlace;
+    if (edits > MAX_EDITS) return;
+    for (const key of keys.slice(inPlace)) members.push([key, memberOf(next, key)]);
+    const length = Array.isArray(next) ? next.length : 0;
+    if (deleted.length + members.length > 0) found.push({ container, path, deleted, members, length, name });
+  }
+
+  if (!haveOneType(before, after)) return null;
+  yield* compare(before, after, [], () => "state");
+  return edits > MAX_EDITS ? null : found;
+}
+
+function keysIn(container: object): unknown[] {
+  return container instanceof Map || container instanceof Set ? [...container.keys()] : Object.keys(unguarded(container));
+}
+
+function haveOneType(one: unknown, other: unknown): boolean {
+  return isObject(one) && isObject(other) && Reflect.getPrototypeOf(one) === Reflect.getPrototypeOf(other);
+}
+
+/** Only the codec can see all of a class instance. */
+function isSame(codec: MachineCodec, old: unknown, value: unknown): boolean {
+  if (!isObject(old) || !isObject(value)) return Object.is(old, value);
+  if (isSameLeaf(value, old)) return true;
+  const isCustom = haveOneType(old, value) && copyDateOrBytes(old) === old;
+  return isCustom && Buffer.compare(codec.encode([old]), codec.encode([value])) === 0;
+}
