@@ -23,6 +23,7 @@ const LOOKAHEAD = 16;
 const NOWHERE = -1;
 
 export class ArrayDraft extends Draft {
+  readonly mayChangeInPlace = this.scope.purpose === "query" && Object.isExtensible(this.base);
   /** The elements before this command. */
   readonly #original =
     (this.scope.overlays?.get(this.base) as ArrayOverlay | undefined) ?? new ArrayOverlay(this.base as unknown[]);

@@ -5,17 +5,10 @@
 import { shown } from "../../runtime/api/given-options.js";
 import { withLength } from "../values/values.js";
 import type { ArrayDraft } from "./array-draft.js";
+import { Cursor, END } from "./cursor.js";
 
 type Callback = (this: unknown, ...args: unknown[]) => unknown;
 type Method = (draft: ArrayDraft, ...args: never[]) => unknown;
-
-/** The other built-in methods that read `constructor` in order to create their result. */
-export const SPECIES_METHODS: ReadonlySet<PropertyKey> = new Set(["concat", "flat", "flatMap", "slice"]);
-
-/** A `break` closes a generator, whereas the iterators of arrays, maps and sets can be used further. */
-export function resumable(generator: Generator): Generator {
-  return Object.defineProperty(generator, "return", { value: undefined });
-}
 
 /** Calls `callback` for each element, until `isDone` accepts its result. Returns that element's index, or -1. */
 function scan(
@@ -59,6 +52,14 @@ function map(draft: ArrayDraft, ...args: unknown[]): unknown[] {
   return results;
 }
 
+function flatMap(draft: ArrayDraft, ...args: unknown[]): unknown[] {
+  const results: unknown[] = [];
+  scan(draft, args, "skip", (result) => {
+    for (const each of [result].flat()) results.push(each);
+  });
+  return results;
+}
+
 function reduce(draft: ArrayDraft, callback: unknown, ...initial: unknown[]): unknown {
   if (typeof callback !== "function" || initial.length === 0)
     return Reflect.apply(Array.prototype.reduce, draft.view, [callback, ...initial]);
@@ -75,9 +76,47 @@ function unshift(draft: ArrayDraft, ...added: unknown[]): number {
   return draft.length;
 }
 
-function* values(draft: ArrayDraft): Generator {
-  for (let index = 0; index < draft.length; index += 1) yield draft.at(index);
+function values(draft: ArrayDraft): Cursor {
+  let index = 0;
+  return new Cursor(() => (index < draft.length ? draft.at(index++) : END));
 }
+
+/** Converts an argument such as the start of `slice`, which may count from the end. */
+function indexIn(length: number, given: unknown): number {
+  const index = Math.trunc(given as number) || 0;
+  return index < 0 ? Math.max(0, length + index) : Math.min(index, length);
+}
+
+function slice(draft: ArrayDraft, start?: unknown, end?: unknown): unknown[] {
+  const { length } = draft;
+  const first = indexIn(length, start);
+  const result = withLength(Math.max(0, indexIn(length, end === undefined ? length : end) - first));
+  for (let index = 0; index < result.length; index += 1) {
+    const value = draft.at(first + index);
+    if (value !== undefined || draft.hasAt(first + index)) result[index] = value;
+  }
+  return result;
+}
+
+function search(draft: ArrayDraft, start: unknown, matches: (value: unknown, index: number) => boolean): number {
+  const { length } = draft;
+  for (let index = indexIn(length, start); index < length; index += 1) if (matches(draft.at(index), index)) return index;
+  return -1;
+}
+
+function includes(draft: ArrayDraft, sought: unknown, start: unknown): boolean {
+  return search(draft, start, (value) => value === sought || Object.is(value, sought)) >= 0;
+}
+
+function indexOf(draft: ArrayDraft, sought: unknown, start: unknown): number {
+  return search(draft, start, (value, index) => value === sought && draft.hasAt(index));
+}
+
+/** These read every element and change none, so they can work on a shallow copy. */
+const ON_A_COPY = ["concat", "flat", "join", "toReversed", "toSorted", "toSpliced", "with"].map((name): [string, Method] => [
+  name,
+  (draft, ...args) => Reflect.apply(Reflect.get(Array.prototype, name) as Callback, slice(draft), args),
+]);
 
 export const ARRAY_METHODS: ReadonlyMap<PropertyKey, Method> = new Map<PropertyKey, Method>([
   ["find", find],
@@ -87,9 +126,14 @@ export const ARRAY_METHODS: ReadonlyMap<PropertyKey, Method> = new Map<PropertyK
   ["forEach", (draft, ...args) => void scan(draft, args, "skip", () => false)],
   ["filter", filter],
   ["map", map],
+  ["flatMap", flatMap],
   ["reduce", reduce],
-  ["values", (draft) => resumable(values(draft))],
-  [Symbol.iterator, (draft) => resumable(values(draft))],
+  ["slice", slice],
+  ["includes", includes],
+  ["indexOf", indexOf],
+  ...ON_A_COPY,
+  ["values", values],
+  [Symbol.iterator, values],
   ["shift", (draft) => draft.splice([0, 1], [])[0]],
   ["unshift", unshift],
   ["splice", (draft, ...args) => draft.splice(args.slice(0, 2), args.slice(2))],

@@ -7,9 +7,10 @@
 import type { Change } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
-import { unguarded } from "../values/read-only.js";
+import { mapsOfImmutables, unguarded } from "../values/read-only.js";
 import { checkedMembers, type Member } from "../values/round-trip.js";
 import { hasGaps, hasMember, InvalidValue, isObject, type Kind, kindOf, memberOf, pathTo } from "../values/values.js";
+import { Cursor, END } from "./cursor.js";
 import { Overlay, type Overlays } from "./overlay.js";
 
 /** A change, and the container that it belongs to. */
@@ -33,9 +34,11 @@ export interface Scope {
   readonly mayMove: boolean;
   /** The members that the function has stored, by container. Filled by `collect`. */
   readonly placed: (readonly [Draft, readonly Member[]])[] | null;
+  /** Whether a running query gets immutable values without proxies. */
+  readonly sharesFrozen: boolean;
   /** Creates what the function sees instead of an object in the state. It is the object itself if that is immutable. */
   view(base: object, parent: Draft | null, key: unknown): object;
-  /** Called with each view of a container that the function receives. */
+  /** Called with each view that the function receives. */
   handOut(view: object): object;
   draftOf(view: unknown): Draft | undefined;
   /** Called before every access to a draft. Throws once the call has ended, or has exceeded its time limit. */
@@ -144,27 +147,39 @@ export class Draft {
   }
 
   /** The values or entries of a map, as `keys` and `get` would give them, but several times faster. */
-  *scan(item: (key: unknown, value: unknown) => unknown): Generator<unknown, undefined> {
-    if (this.overlay !== null) {
-      for (const key of this.keys()) yield item(key, this.get(key));
-      return;
-    }
-    const { scope } = this;
-    this.#children ??= [];
-    const keys = (this.base as Map<unknown, unknown>).keys();
+  scan(wants: "values" | "entries"): Cursor {
+    const base = this.base as Map<unknown, unknown>;
+    const [keys, values] = [base.keys(), base.values()];
+    const holdsImmutables = mapsOfImmutables.has(base);
     let position = -1;
-    for (const value of (this.base as Map<unknown, unknown>).values()) {
-      scope.count(this);
-      position += 1;
-      const key: unknown = keys.next().value;
-      const overlay = this.overlay as Overlay | null;
-      if (overlay?.deleted?.has(key) === true) continue;
-      if (overlay === null && !isObject(value)) yield item(key, value);
-      else if (overlay === null && this.hasView(value as object))
-        yield item(key, this.#childInScan(value as object, key, position));
-      else yield item(key, this.get(key));
-    }
-    for (const key of (this.overlay as Overlay | null)?.added?.keys() ?? []) yield item(key, this.get(key));
+    /** How far `keys` is behind `values`. A long query's scan of values does not need them. */
+    let skipped = 0;
+    /** The keys that are looked up instead, because the map has an overlay. */
+    let others: Iterator<unknown> | undefined;
+    return new Cursor(() => {
+      if (position < 0 && this.overlay !== null) others ??= this.keys();
+      while (others === undefined) {
+        this.scope.count(this);
+        position += 1;
+        const { done, value: stored } = values.next();
+        const isShared = holdsImmutables && this.scope.sharesFrozen && done !== true && this.#isUnseenFrom(position);
+        if (isShared && wants === "values") {
+          skipped += 1;
+          return stored;
+        }
+        for (; skipped > 0; skipped -= 1) keys.next();
+        const key: unknown = keys.next().value;
+        if (isShared) return [key, stored];
+        if (done === true) others = (this.overlay?.added ?? new Map()).keys();
+        else if (this.overlay?.deleted?.has(key) !== true) {
+          const value = this.#valueInScan(stored, key, position);
+          return wants === "values" ? value : [key, value];
+        }
+      }
+      const { done, value: key } = others.next();
+      if (done === true) return END;
+      return wants === "values" ? this.get(key) : [key, this.get(key)];
+    });
   }
 
   /** The value of a key as it is stored, without a view or a copy. */
@@ -185,10 +200,20 @@ export class Draft {
       // Finding out that a value is immutable takes longer than a lookup if a loop keeps reading one property.
       if (view !== value || this.kind === "object") this.keepChild(key, view);
     }
-    return view === value || kindOf(value) === null ? view : this.scope.handOut(view);
+    return view === value ? view : this.scope.handOut(view);
   }
 
-  #childInScan(value: object, key: unknown, position: number): object {
+  /** Whether the function has neither changed the map nor received a view of a value from this position on. */
+  #isUnseenFrom(position: number): boolean {
+    const children = this.#children;
+    return this.overlay === null && (children === null || (Array.isArray(children) && children.length <= position));
+  }
+
+  #valueInScan(value: unknown, key: unknown, position: number): unknown {
+    if (this.overlay !== null) return this.get(key);
+    if (!isObject(value)) return value;
+    if (!this.hasView(value)) return this.get(key);
+    this.#children ??= [];
     const scanned = this.#children;
     if (!Array.isArray(scanned)) return this.child(value, key);
     const view = (position < scanned.length ? scanned[position] : undefined) ?? this.scope.view(value, this, key);

@@ -4,8 +4,11 @@
  * A frozen object or array cannot be changed, so the query can have the original. Anything else in a record, such as a Date, is
  * copied, and so are the containers that lead to it.
  */
+
+import { emptyLike } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
+import { writableLeaf } from "../values/read-only.js";
 import { isObject, kindOf, setOwn } from "../values/values.js";
 
 /** A larger value keeps its proxy, so that the cost of reading it does not depend on its size. */
@@ -23,6 +26,10 @@ export function frozenOrCopy(codec: MachineCodec, value: object): object | undef
 
 function shared(codec: MachineCodec, value: unknown): unknown {
   if (!isObject(value)) return value;
+  // Most values are plain objects or dates, and these checks take a fraction of the time of `kindOf` and `copyLeaf`.
+  if (value.constructor === Object && !Object.isExtensible(value)) return sharedObject(codec, value as Record<string, unknown>);
+  const date = writableLeaf(value);
+  if (date !== value) return date;
   const kind = kindOf(value);
   if (kind === null) return copyLeaf(codec, value);
   if (kind === "object") return Object.isExtensible(value) ? TOO_LARGE : sharedObject(codec, value as Record<string, unknown>);
@@ -49,10 +56,16 @@ function sharedObject(codec: MachineCodec, object: Record<string, unknown>): unk
     const result = shared(codec, member);
     if (result === TOO_LARGE) return TOO_LARGE;
     if (result === member) continue;
-    if (copy === object)
-      copy = Object.getPrototypeOf(object) === null ? Object.assign(Object.create(null), object) : { ...object };
+    if (copy === object) copy = shallowCopy(object);
     setOwn(copy, key, result);
   }
+  return copy;
+}
+
+/** Spreading takes several times as long for a frozen object. */
+function shallowCopy(object: Record<string, unknown>): Record<string, unknown> {
+  const copy = (object.constructor === Object ? {} : emptyLike(object)) as Record<string, unknown>;
+  for (const key in object) if (Object.hasOwn(object, key)) setOwn(copy, key, object[key]);
   return copy;
 }
 

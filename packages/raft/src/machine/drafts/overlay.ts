@@ -88,19 +88,26 @@ export class Overlay {
 export class ArrayOverlay {
   length: number;
   #array: readonly unknown[];
+  /** The array's head, and its stored length when that was looked up. Removing the head changes both. */
+  #head: number;
+  #storedLength: number;
   #shifted = 0;
   /** By index before any shift. */
   #written: Map<number, unknown> | null = null;
 
   constructor(array: readonly unknown[]) {
     this.#array = array;
-    this.length = array.length - headOf(array);
+    this.#head = headOf(array);
+    this.#storedLength = array.length;
+    this.length = array.length - this.#head;
   }
 
   at(index: number): unknown {
     if (index < 0 || index >= this.length) return undefined;
     const position = index + this.#shifted;
-    return this.#written?.has(position) === true ? this.#written.get(position) : this.#array[position + headOf(this.#array)];
+    if (this.#written?.has(position) === true) return this.#written.get(position);
+    if (this.#array.length !== this.#storedLength) [this.#head, this.#storedLength] = [headOf(this.#array), this.#array.length];
+    return this.#array[position + this.#head];
   }
 
   add(change: Change): void {
@@ -108,7 +115,7 @@ export class ArrayOverlay {
     if (shift === 0 && (change.moves?.length ?? 0) > 0) {
       const array = Array.from({ length: this.length }, (_, index) => this.at(index));
       rearrange(array, change);
-      [this.#array, this.#shifted, this.#written] = [array, 0, null];
+      [this.#array, this.#head, this.#shifted, this.#written] = [array, 0, 0, null];
     }
     this.#shifted += shift;
     this.length = change.length;

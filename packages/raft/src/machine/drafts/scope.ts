@@ -1,8 +1,10 @@
 /** Creates the drafts of one call of a user's function, and observes what the function does with them. */
+import { types } from "node:util";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { emptyLike } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
+import { mapsOfImmutables } from "../values/read-only.js";
 import type { Member } from "../values/round-trip.js";
 import { put } from "../values/state-tree.js";
 import { kindOf } from "../values/values.js";
@@ -45,7 +47,7 @@ export class DraftScope implements ViewScope {
   readonly placed: (readonly [Draft, readonly Member[]])[] | null;
   /** The draft whose proxy could not imitate its container, if any. The outcome of the call is then void. */
   unimitable: Draft | null = null;
-  /** The view of a container that the function received last. */
+  /** The proxy that the function received last. */
   latest: object | null = null;
   /** Whether the function has received frozen records. */
   hasSharedFrozen = false;
@@ -57,6 +59,7 @@ export class DraftScope implements ViewScope {
   /** It stays negative once it is, so that a value never has both a frozen view and a proxy. */
   #proxiedReads: number;
   #closedBecause: string | null = null;
+  #staysUsable: (draft: object) => boolean = () => false;
   /** The drafts of real copies, by copy. */
   readonly #copies: Map<unknown, Draft> | null;
 
@@ -87,7 +90,7 @@ export class DraftScope implements ViewScope {
   }
 
   view(base: object, parent: Draft | null, key: unknown): object {
-    const real = this.purpose === "query" ? this.#withoutDraft(base) : undefined;
+    const real = this.purpose === "query" ? this.#withoutDraft(base, parent) : undefined;
     if (real !== undefined) {
       // Writes to a copy cannot be seen.
       if (real !== base) parent?.markChanged();
@@ -105,11 +108,18 @@ export class DraftScope implements ViewScope {
     return copy;
   }
 
-  #withoutDraft(base: object): object | undefined {
-    if (this.#proxiedReads >= 0) return kindOf(base) === null ? (copyLeaf(this.codec, base) as object) : undefined;
+  /** It ends with the call, because afterwards the state may have containers that are not frozen yet. */
+  get sharesFrozen(): boolean {
+    if (this.#proxiedReads >= 0 || this.#closedBecause !== null) return false;
     if (!this.hasSharedFrozen) this.exposeBuiltIns();
     this.hasSharedFrozen = true;
-    return frozenOrCopy(this.codec, base);
+    return true;
+  }
+
+  #withoutDraft(base: object, parent: Draft | null): object | undefined {
+    if (parent?.kind === "map" && this.sharesFrozen && mapsOfImmutables.has(parent.base)) return base;
+    if (this.sharesFrozen) return frozenOrCopy(this.codec, base);
+    return kindOf(base) === null ? (copyLeaf(this.codec, base) as object) : undefined;
   }
 
   exposeBuiltIns(): void {
@@ -122,7 +132,8 @@ export class DraftScope implements ViewScope {
   }
 
   handOut(view: object): object {
-    if (this.#copies?.has(view) !== true) this.latest = view;
+    // Apart from the drafts of real copies, only a query has views that are not proxies.
+    if (this.purpose === "query" ? types.isProxy(view) : this.#copies?.has(view) !== true) this.latest = view;
     return view;
   }
 
@@ -135,13 +146,15 @@ export class DraftScope implements ViewScope {
   }
 
   count(draft: { readonly path: string }, accesses = 1): void {
-    if (this.#closedBecause !== null) throw new TypeError(`${draft.path} was used ${this.#closedBecause}`);
+    if (this.#closedBecause !== null && !this.#staysUsable(draft))
+      throw new TypeError(`${draft.path} was used ${this.#closedBecause}`);
     this.#proxiedReads -= accesses;
     this.#stopwatch?.check();
   }
 
   /** Ends the use of the drafts. `reason` completes the error message "state.x was used". */
-  close(reason: string): void {
+  close(reason: string, staysUsable: (draft: object) => boolean = () => false): void {
+    this.#staysUsable = staysUsable;
     this.#closedBecause = reason;
   }
 

@@ -3,7 +3,8 @@
 import { shown } from "../../runtime/api/given-options.js";
 import { arrayIndex, copyTree, InvalidValue, isObject, kindOf } from "../values/values.js";
 import { ArrayDraft } from "./array-draft.js";
-import { ARRAY_METHODS, resumable, SPECIES_METHODS } from "./array-methods.js";
+import { ARRAY_METHODS } from "./array-methods.js";
+import { Cursor } from "./cursor.js";
 import { Draft, type Scope } from "./draft.js";
 import { type HiddenKeys, isAmbiguousKey } from "./hidden-keys.js";
 import { inherited, readOnly } from "./inherited.js";
@@ -214,29 +215,17 @@ class ArrayHandler extends ObjectHandler {
 }
 
 class MovableArrayHandler extends ArrayHandler {
-  /** Set from the start of a built-in method until it has asked for the constructor of its result. */
-  #expectsSpecies = false;
-
   override get(base: object, key: PropertyKey): unknown {
-    const index = arrayIndex(key);
-    if (index >= 0) return (this.draft as ArrayDraft).at(index);
-    if (key === "constructor" && this.#expectsSpecies) {
-      this.#expectsSpecies = false;
-      return undefined;
-    }
-    const method = ARRAY_METHODS.get(key);
-    if (method === undefined && !SPECIES_METHODS.has(key)) return super.get(base, key);
-    const builtIn = Reflect.get(Array.prototype, key) as () => unknown;
     const draft = this.draft as ArrayDraft;
-    const expectSpecies = (): void => {
-      this.#expectsSpecies = true;
-    };
+    if (key === "length") return draft.length;
+    const index = arrayIndex(key);
+    if (index >= 0) return draft.at(index);
+    const method = ARRAY_METHODS.get(key);
+    if (method === undefined) return super.get(base, key);
     // Unlike a function expression, a method has no `prototype`, which would lead to `Object.prototype`.
     const methods: { call: (...args: never[]) => unknown } = {
       call(this: unknown, ...args: never[]): unknown {
-        if (this === draft.view && method !== undefined) return method(draft, ...args);
-        if (this === draft.view) expectSpecies();
-        return Reflect.apply(builtIn, this, args);
+        return this === draft.view ? method(draft, ...args) : Reflect.apply(Reflect.get([], key) as () => unknown, this, args);
       },
     };
     return readOnly(methods.call);
@@ -249,18 +238,25 @@ type Methods = ReadonlyMap<PropertyKey, Method>;
 const ITERATORS = new Set<PropertyKey>(["keys", "values", "entries", Symbol.iterator]);
 
 class CollectionHandler extends Handler {
+  /** The last method that was read, because a loop tends to read one again and again. */
+  #last: readonly [key: PropertyKey, method: unknown] | undefined;
+
   /** A built-in method that is not listed throws when it is called on the proxy, so it cannot bypass the draft. */
   get(base: object, key: PropertyKey): unknown {
     const { draft } = this;
     if (key === DRAFT) return draft;
+    if (key === this.#last?.[0]) return this.#last[1];
     if (key === "size") return draft.size;
     const method = (draft.kind === "map" ? MAP_METHODS : SET_METHODS).get(key);
     if (this.scope.purpose === "replayed") {
+      if (method !== undefined && ITERATORS.has(key)) return () => asGenerator(method(draft) as Cursor);
       if (method !== undefined && !UPSERTS.has(key)) return (...args: never[]) => method(draft, ...args);
       return key === "__proto__" ? undefined : Reflect.get(base, key);
     }
-    if (method !== undefined && ITERATORS.has(key)) return readOnly(() => resumable(method(draft) as Generator));
-    if (method !== undefined) return readOnly((...args: never[]) => method(draft, ...args));
+    if (method !== undefined) {
+      this.#last = [key, readOnly((...args: never[]) => method(draft, ...args))];
+      return this.#last[1];
+    }
     // Code that asks for the tag is about to look into the container in a way that a proxy cannot follow.
     if (key === Symbol.toStringTag) this.scope.needsCopy(draft);
     return key === INSPECT ? contents : this.inherited(Reflect.getPrototypeOf(base), key);
@@ -274,7 +270,7 @@ class CollectionHandler extends Handler {
 const SHARED_METHODS = Object.entries({
   has: (draft: Draft, key: unknown) => draft.has(key),
   delete: (draft: Draft, key: unknown) => draft.delete(key),
-  keys: (draft: Draft) => draft.keys(),
+  keys,
   clear(draft: Draft): void {
     for (const key of draft.keys()) draft.delete(key);
   },
@@ -284,8 +280,17 @@ const SHARED_METHODS = Object.entries({
   },
 });
 
-function entries(draft: Draft): Generator {
-  return draft.kind === "map" ? draft.scan((key, value) => [key, value]) : entriesOfSet(draft);
+/** A classic command can tell the difference, because a `break` closes a generator. */
+function* asGenerator(cursor: Cursor): Generator {
+  for (const value of cursor) yield value;
+}
+
+function keys(draft: Draft): Cursor {
+  return Cursor.of(draft.keys());
+}
+
+function entries(draft: Draft): Cursor {
+  return draft.kind === "map" ? draft.scan("entries") : Cursor.of(entriesOfSet(draft));
 }
 
 function* entriesOfSet(draft: Draft): Generator {
@@ -314,7 +319,7 @@ const UPSERTS: Methods = new Map<PropertyKey, Method>(
 const MAP_METHODS: Methods = new Map<PropertyKey, Method>([
   ...SHARED_METHODS,
   [Symbol.iterator, entries],
-  ["values", (draft) => draft.scan((_key, value) => value)],
+  ["values", (draft) => draft.scan("values")],
   ["get", (draft, key: unknown) => draft.get(key)],
   ["set", put],
   ...UPSERTS,
@@ -322,7 +327,7 @@ const MAP_METHODS: Methods = new Map<PropertyKey, Method>([
 
 const SET_METHODS: Methods = new Map<PropertyKey, Method>([
   ...SHARED_METHODS,
-  [Symbol.iterator, (draft) => draft.keys()],
-  ["values", (draft) => draft.keys()],
+  [Symbol.iterator, keys],
+  ["values", keys],
   ["add", put],
 ]);

@@ -48,19 +48,30 @@ const GUARD: ProxyHandler<object> = {
 
 const guardedObjects = new WeakMap<object, object>();
 
-/** Protects a value that nothing else refers to, and everything in it. Single bytes and a custom codec's leaves stay writable. */
-export function makeReadOnly(value: unknown): void {
-  if (!isObject(value)) return;
+/** The maps of a state whose values are all immutable, once the state's short containers have been frozen. */
+export const mapsOfImmutables = new WeakSet<object>();
+
+/**
+ * Protects a value that nothing else refers to, and everything in it. Single bytes and a custom codec's leaves stay writable.
+ * Returns whether the value is immutable, which means that it consists only of primitives, plain objects and arrays.
+ */
+export function makeReadOnly(value: unknown): boolean {
+  if (!isObject(value)) return true;
   const kind = kindOf(value);
   if (kind === null) {
     if (Reflect.getPrototypeOf(value) === Date.prototype) Object.freeze(Object.setPrototypeOf(value, READ_ONLY_DATE));
     else if (value instanceof Uint8Array) Object.defineProperties(value, BYTE_WRITES);
-    return;
+    return false;
   }
+  let hasImmutables = true;
   if (kind === "map") Object.defineProperties(value, MAP_WRITES);
   if (kind === "set") Object.defineProperties(value, SET_WRITES);
-  else for (const member of value instanceof Map ? value.values() : Object.values(value)) makeReadOnly(member);
+  else
+    for (const member of value instanceof Map ? value.values() : Object.values(value))
+      if (!makeReadOnly(member)) hasImmutables = false;
+  if (kind === "map" && hasImmutables) mapsOfImmutables.add(value);
   Object.freeze(value);
+  return hasImmutables && kind !== "map" && kind !== "set";
 }
 
 /** Returns a read-only proxy for an object. `unguarded` leads back to the object. */

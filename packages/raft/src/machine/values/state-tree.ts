@@ -3,7 +3,8 @@
 import { headOf, LONG_ARRAY, rearrange, removeHead } from "./arrays.js";
 import { Capture } from "./capture.js";
 import type { Change } from "./change.js";
-import { guarded, MAX_FROZEN_KEYS, makeReadOnly, unguarded } from "./read-only.js";
+import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded } from "./read-only.js";
+import type { Member } from "./round-trip.js";
 import { kindOf, memberOf, setOwn } from "./values.js";
 
 /** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
@@ -13,6 +14,8 @@ export class StateTree {
   /** Holds the root, which can then be replaced like any other container. */
   readonly #top: { root: object };
   readonly isReadOnly: boolean;
+  /** Counts the changes. */
+  revision = 0;
   /** Writable copies of frozen containers. They are frozen before the next read, so that most changes need no copy. */
   readonly #thawed = new Set<object>();
   /** Writable copies that a query does not freeze, so that appending to a journal needs no copy either. */
@@ -49,7 +52,7 @@ export class StateTree {
   #freezeShort(): void {
     if (this.#thawed.size === 0) return;
     for (const container of this.#thawed)
-      if (Array.isArray(container) && (container.length >= LONG_ARRAY || headOf(container) > 0)) this.#longArrays.add(container);
+      if (isLongArray(container)) this.#longArrays.add(container);
       else Object.freeze(container);
     this.#thawed.clear();
   }
@@ -72,22 +75,23 @@ export class StateTree {
   /** Takes ownership of the change's values. `isLarge` announces that many more changes will add to the container. */
   apply(change: Change, isLarge = false): void {
     const { path, deleted, members } = change;
+    this.revision += 1;
     if (this.#mustKeepArrays) this.#freezeAll();
     if (this.#thawed.size >= MAX_THAWED) this.#freezeShort();
+    const containers: object[] = [];
     let parent: object = this.#top;
     let key: unknown = "root";
     for (const next of path) {
       parent = this.#writable(parent, key, 0);
+      containers.push(parent);
       key = storedKey(parent, next);
     }
     const container = this.#writable(parent, key, isLarge ? Number.POSITIVE_INFINITY : members.length);
     const target = this.#open(container);
     if (Array.isArray(target)) rearrange(target, change, this.isReadOnly);
     else for (const each of deleted) remove(target, each);
-    for (const [each, value] of members) {
-      if (this.isReadOnly) makeReadOnly(value);
-      put(target, storedKey(target, each), value);
-    }
+    for (const [each, value] of members) put(target, storedKey(target, each), value);
+    if (this.isReadOnly) protect([...containers, container], members);
   }
 
   /** Captures the current state, in constant time. Call `release` when the capture is no longer needed. */
@@ -121,6 +125,20 @@ export class StateTree {
         else capture.preserve(container);
       }
     return unguarded(container);
+  }
+}
+
+function isLongArray(container: object): boolean {
+  return Array.isArray(container) && (container.length >= LONG_ARRAY || headOf(container) > 0);
+}
+
+/** Makes new members read-only, and notes which of the containers that lead to them now hold something mutable. */
+function protect(containers: readonly object[], members: readonly Member[]): void {
+  let holdsMutable = false;
+  for (const [, value] of members) if (!makeReadOnly(value)) holdsMutable = true;
+  for (const container of containers.toReversed()) {
+    if (holdsMutable) mapsOfImmutables.delete(container);
+    holdsMutable ||= isLongArray(container) || unguarded(container) !== container;
   }
 }
 

@@ -8,6 +8,7 @@ export type Kind = "object" | "array" | "map" | "set";
 
 /** Far below any stack size, so that all members agree on which values are too deep. */
 const MAX_DEPTH = 100;
+const CODE_OF_ZERO = 48;
 
 /** A value that cannot be replicated. The message says where it is. */
 export class InvalidValue extends Error {}
@@ -90,8 +91,15 @@ export function hasMember(container: object, key: unknown): boolean {
 
 /** Returns -1 if the key is not an array index. */
 export function arrayIndex(key: unknown): number {
-  const index = typeof key === "string" ? Number(key) : -1;
-  return index >>> 0 === index && index < 2 ** 32 - 1 && String(index) === key ? index : -1;
+  if (typeof key !== "string" || key === "" || (key.length > 1 && key.startsWith("0"))) return -1;
+  // Converting the key to a number and back would double the cost of reading an element through a proxy.
+  let index = 0;
+  for (let place = 0; place < key.length; place += 1) {
+    const digit = key.charCodeAt(place) - CODE_OF_ZERO;
+    if (digit < 0 || digit > 9) return -1;
+    index = 10 * index + digit;
+  }
+  return index < 2 ** 32 - 1 ? index : -1;
 }
 
 /** Throws InvalidValue if a container has a hole or a property that its list of members would lose. */

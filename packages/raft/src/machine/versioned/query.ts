@@ -6,7 +6,8 @@
  */
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { RETURN_PLAIN_DATA, synchronous } from "../classic/machine.js";
-import { callWithDrafts } from "../drafts/call.js";
+import { ArrayDraft } from "../drafts/array-draft.js";
+import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
 import { copyOut } from "../drafts/plain-copy.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes } from "../values/leaves.js";
@@ -22,13 +23,24 @@ export function runQuery<Result>(
   stopwatch: Stopwatch | undefined,
 ): Result {
   const outcome = callWithDrafts(tree.queryBase, { codec, purpose: "query", proxiedReads: PROXIED_READS, stopwatch }, query);
-  if (!outcome.ok) throw outcome.error;
-  return copyOut(synchronous(outcome.result), "the query's result", (leaf) => {
+  const { revision } = tree;
+  let hasInstances = false;
+  const ownLeaf = (leaf: object): object => {
     if ("next" in leaf && Symbol.iterator in leaf)
       throw new TypeError(`the query returned an iterator, which would read a later state: ${RETURN_PLAIN_DATA}`);
     const copy = copyDateOrBytes(leaf);
-    // Programs return class instances that refer to drafts. Those stay usable, so the arrays behind them must not change.
-    if (copy === leaf) tree.keepArrays();
+    hasInstances ||= copy === leaf;
     return copy;
-  });
+  };
+  try {
+    if (!outcome.ok) throw outcome.error;
+    return copyOut(synchronous(outcome.result), "the query's result", ownLeaf);
+  } finally {
+    // Drafts stay usable, because programs return class instances that refer to them. Long arrays change in place, however, so
+    // they must either be preserved, or their drafts must fail instead of showing the wrong elements.
+    if (hasInstances) tree.keepArrays();
+    const isOutdated = (draft: object): boolean =>
+      draft instanceof ArrayDraft && draft.mayChangeInPlace && tree.revision !== revision;
+    outcome.drafts.close(AFTER_ITS_CALL, (draft) => hasInstances || !isOutdated(draft));
+  }
 }
