@@ -30,7 +30,7 @@ const { text } = MODES[0];
 
 /**
  * The sizes lie on both sides of each threshold: the overwrites after which an array is rearranged (64), the keys of a frozen object
- * and the length of a long array (256), a slice of a snapshot (4,096), and the accesses of a query or migration on drafts (20,000).
+ * and the length of a long array (256), a slice of a snapshot (4,096), and the accesses of a query on drafts (20,000).
  */
 const SIZES = [0, 3, 3, 3, 5, 5, 9, 9, 63, 66, 255, 258, 3, 5, 9, 20, 700, 4100];
 
@@ -79,7 +79,7 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
   const checkQuery = (machine: { read<Result>(query: (state: object) => Result): Result }): void => {
     const [program, isUnstorable] = [random.below(2 ** 31), random.below(5) === 0];
     const query = (state: object) => {
-      // A query that only reads 20,000 values goes on with the frozen state, where non-strict code cannot write.
+      // A query that only reads 20,000 values goes on with frozen records, where non-strict code cannot write.
       if (size > 100) void (state instanceof Map ? state.set("first", 1) : Object.assign(state, { first: 1 }));
       return [run(state, program, isUnstorable), state] as const;
     };
@@ -112,8 +112,6 @@ test.each(SEEDS)("seed %i", { timeout: 120_000 }, (seed) => {
 
   const [program, isUnstorable, isWrapped] = [random.below(2 ** 31), random.below(5) === 0, random.below(5) === 0];
   const migrate = (state: object): object | undefined => {
-    // Half of the migrations read everything, which is too much for drafts if the state is large.
-    if (program % 2 === 0) text(state);
     const changed = isWrapped ? plainCopy(state) : state;
     run(changed, program, isUnstorable);
     return isWrapped ? { previous: changed } : undefined;

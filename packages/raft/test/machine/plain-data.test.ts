@@ -1,10 +1,12 @@
 /** The parts of "the state behaves like plain data, or the call fails" that the differential test cannot generate. */
 import { isDeepStrictEqual } from "node:util";
 import { describe, expect, test } from "vitest";
-import { defineMachine, plainCopy, Rejection } from "../../src/index.js";
+import { defineMachine, plainCopy } from "../../src/index.js";
 import { decodeEffects } from "../../src/machine/versioned/entries.js";
+import type { VersionedMachine } from "../../src/machine/versioned/machine.js";
 import type { CodeVersion } from "../../src/runtime/api/executor.js";
-import { LocalLeader, localClient, localNode, restored } from "./local.js";
+import { SeededRandom } from "../../src/sim/index.js";
+import { LocalLeader, localNode, replayed, restored } from "./local.js";
 
 const CURRENT: CodeVersion = { version: 1, allowed: 1, entryFormat: 2 };
 const withMembers = (...codes: (CodeVersion | null)[]) => ({ members: () => codes.map((code) => ({ name: "a", code })) });
@@ -125,30 +127,6 @@ describe("a command", () => {
     ]);
   });
 
-  test("finds no inherited constructor if its arguments contain that word", async () => {
-    const initial: Record<string, { balance: number }> = {};
-    const machine = defineMachine({
-      version: 1,
-      initial,
-      commands: {
-        deposit(accounts, name: string) {
-          const account = accounts[name];
-          if (account === undefined) throw new Rejection("no such account");
-          account.balance += 1;
-        },
-        open(accounts, name: string) {
-          accounts[name] ??= { balance: 0 };
-          accounts[name].balance = 5;
-        },
-      },
-    });
-    const { client, machine: instance } = new LocalLeader(machine);
-    await expect(client.deposit("constructor")).rejects.toThrow("no such account");
-    await client.open("constructor");
-    expect(Object.entries(instance.state)).toEqual([["constructor", { balance: 5 }]]);
-    expect("balance" in Object).toBe(false);
-  });
-
   test.each([
     ["a real copy", ["group", "__proto__", "polluted"]],
     ["a real copy's method", ["group", "toString", "call"]],
@@ -175,11 +153,70 @@ describe("a command", () => {
       "function",
     ]);
   });
+});
 
-  test("of a classic machine sees what it saw in release 0.4.0, because logs replay it", async () => {
-    const commands = { look: (state: { tags: Set<string> }) => [String(state.constructor), `${state.tags[Symbol.toStringTag]}`] };
-    const { client } = localClient(defineMachine({ initial: { tags: new Set<string>() }, commands }));
-    expect(await client.look()).toEqual(["undefined", "Set"]);
+describe("a long array", () => {
+  const journal = defineMachine({
+    version: 1,
+    initial: { rows: Array.from({ length: 1000 }, (_, id) => ({ id, seen: 0 })) },
+    commands: {
+      push: ({ rows }, id: number) => rows.push({ id, seen: 0 }),
+      shift: ({ rows }) => rows.shift()?.id,
+      trim: ({ rows }, count: number) => rows.splice(0, count).length,
+      touch({ rows }, index: number) {
+        (rows.at(index) as { seen: number }).seen += 1;
+      },
+    },
+  });
+  const start = () => new LocalLeader(journal, undefined, withMembers(CURRENT));
+  const stored = ({ machine }: ReturnType<typeof start>) =>
+    ((machine as VersionedMachine<object>).tree.draftBase as { rows: unknown[] }).rows;
+
+  test("is neither copied nor moved by push and shift, even between reads", async () => {
+    const leader = start();
+    await leader.client.push(1000);
+    const [array, last] = [stored(leader), stored(leader).at(-1)];
+    for (let id = 0; id < 100; id += 1) {
+      await leader.client.push(1001 + id);
+      expect(await leader.client.shift()).toBe(id);
+      expect(await leader.client.read(({ rows }) => [rows.length, rows[0]?.id])).toEqual([1001, id + 1]);
+    }
+    expect(stored(leader)).toBe(array);
+    expect(array[1000]).toBe(last);
+  });
+
+  test("stays right as a queue, in batches and snapshots", () => {
+    const random = new SeededRandom(1);
+    const leader = start();
+    const model = plainCopy(journal().state.rows);
+    for (let round = 0; round < 150; round += 1) {
+      const [before, snapshot] = round % 100 === 20 ? [plainCopy(model), leader.machine.snapshot()] : [null, null];
+      const [count, index] = [random.below(12), random.below(3) - 1];
+      const steps = [journal.prepare("trim", count), journal.prepare("push", -round), journal.prepare("shift")];
+      leader.run([...steps, journal.prepare("touch", index)].map(({ command }) => command));
+      model.push({ id: -round, seen: 0 });
+      model.splice(0, count + 1);
+      (model.at(index) as { seen: number }).seen += 1;
+      expect(JSON.stringify(leader.machine.read(({ rows }) => rows))).toBe(JSON.stringify(model));
+      if (snapshot !== null) expect(restored(journal, [...snapshot]).state.rows).toEqual(before);
+    }
+    expect([leader.machine.state.rows, replayed(journal, leader.log).state.rows]).toEqual([model, model]);
+  });
+
+  test("stays as it was for a class instance that a query returned, and otherwise fails once it has changed", async () => {
+    class Report {
+      rows: { id: number }[] = [];
+    }
+    const { client } = start();
+    await client.shift();
+    const report = await client.read(({ rows }) => Object.assign(new Report(), { rows }));
+    await client.shift();
+    const kept: { id: number }[][] = [];
+    await client.read(({ rows }) => void kept.push(rows));
+    expect(kept[0]?.[0]?.id).toBe(2);
+    await client.shift();
+    expect([report.rows.length, report.rows[0]?.id]).toEqual([999, 1]);
+    expect(() => kept[0]?.[0]).toThrow("state.rows was used after the call that received it had ended");
   });
 });
 
@@ -196,6 +233,13 @@ describe("a migration's result", () => {
     const { machine, warnings } = migrated((state) => new Map(state.list.map((row) => [row.id, row])), length);
     expect(machine.state).toBeInstanceOf(Map);
     expect([(machine.state as unknown as Map<number, unknown>).size, warnings]).toEqual([length, []]);
+  });
+
+  test.each([3, 10_000])("is one entry if it changes little of %i elements", (length) => {
+    const { machine, log } = migrated((state) => {
+      state.nested.list = [state.list.filter(({ id }) => id >= 0).length];
+    }, length);
+    expect([machine.state.nested, log.length]).toEqual([{ list: [length] }, 1]);
   });
 
   test("is ignored if it is a member that was just assigned", () => {

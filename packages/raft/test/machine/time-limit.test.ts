@@ -1,4 +1,4 @@
-/** User code that exceeds the time limit fails alone, and failures are reported. */
+/** User code that ignores the time limit is terminated and fails alone, and failures are reported. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { CommandError, defineMachine } from "../../src/index.js";
@@ -62,6 +62,16 @@ describe("termination", () => {
     expect(leader.executor.status().events).toBe(0);
     expect(leader.warnings).toEqual([expect.stringContaining(STOPPED)]);
     expect(leaked.at(-1)).toThrow("was used after the command had returned");
+  });
+
+  test("a termination in a function asks for a restart once, and one in our own code does not", () => {
+    const alerts: string[] = [];
+    const slices = new TimeSlices({ ...createClock(), alert: (message) => void alerts.push(message) }, TIMING);
+    const limit = { ms: LIMIT_MS, allowTermination: true };
+    expect([slices.run(limit, () => block() ?? false)?.kind, slices.damage]).toEqual(["interrupted", null]);
+    for (const _ of [1, 2]) expect(slices.run(limit, (stopwatch) => stopwatch.time(block) ?? false)?.kind).toBe("terminated");
+    expect(alerts).toEqual([expect.stringContaining("restart member a")]);
+    expect(slices.damage).toBe(alerts[0]);
   });
 
   test("timeLimitMs replaces the default", async () => {

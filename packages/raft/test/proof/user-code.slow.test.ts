@@ -1,7 +1,8 @@
-/** Three processes keep their leader and serve commands, whatever one command, query or event handler does. */
+/** Three processes serve commands whatever one function does, and their guards harm no innocent command. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { freePorts, GENEROUS_MS, Processes } from "@quorate/test-support";
-import { afterAll, expect, test } from "vitest";
+import { type Child, freePorts, GENEROUS_MS, Processes } from "@quorate/test-support";
+import { afterEach, expect, test } from "vitest";
 
 const MEMBER = fileURLToPath(new URL("./fixtures/dist/unruly-member.js", import.meta.url));
 /** The default time limit is half of this, which leaves a loaded machine about two seconds to spare. */
@@ -12,32 +13,41 @@ interface Status {
   readonly currentTerm: number;
   readonly events: number;
   readonly attempts: number;
+  readonly needsRestart: boolean;
 }
-type Ask = <Outcome>(action: string) => Promise<Outcome>;
+type Member = (<Outcome>(action: string) => Promise<Outcome>) & { readonly child: Child };
 
 const processes = new Processes();
-afterAll(() => processes.endAll());
+afterEach(() => processes.endAll());
 
-function start(id: string, cluster: readonly object[]): Ask {
-  const options = { id, cluster, directory: processes.folder(), electionTimeoutMs: ELECTION_TIMEOUT_MS };
-  const child = processes.node(id, MEMBER, [JSON.stringify(options)]);
+function start(id: string, cluster: readonly object[]): Member {
+  const options = JSON.stringify({ id, cluster, directory: processes.folder(), electionTimeoutMs: ELECTION_TIMEOUT_MS });
+  const child = processes.start(id, "sh", ["-c", 'ulimit -n 256 && exec "$@"', "sh", process.execPath, MEMBER, options]);
   const waiting: ((outcome: never) => void)[] = [];
   child.onLine((line) => {
     const response = JSON.parse(line) as { id: number; outcome: never };
     waiting[response.id]?.(response.outcome);
   });
-  return (action) => new Promise((resolve) => child.send(`${waiting.push(resolve) - 1} ${action}`));
+  const ask = <Outcome>(action: string) =>
+    new Promise<Outcome>((resolve) => child.send(`${waiting.push(resolve) - 1} ${action}`));
+  return Object.assign(ask, { child });
 }
 
-test("endless commands, endless queries and 100,000 failing events cause no election", { timeout: 5 * GENEROUS_MS }, async () => {
+/** Each member has sent one ping. */
+async function startCluster() {
   const cluster = (await freePorts(3)).map((port, index) => ({ name: "abc"[index] as string, address: `127.0.0.1:${port}` }));
   const members = cluster.map(({ name }) => start(name, cluster));
   const statuses = (): Promise<Status[]> => Promise.all(members.map((ask) => ask<Status>("status")));
   await Promise.all(members.map((ask) => ask("ping")));
   const before = await statuses();
-  const leader = members[before.findIndex(({ role }) => role === "leader")] as Ask;
-  const [caller, bystander] = members.filter((ask) => ask !== leader) as [Ask, Ask];
+  const leader = members[before.findIndex(({ role }) => role === "leader")] as Member;
+  const [caller, bystander] = members.filter((ask) => ask !== leader) as [Member, Member];
+  const unchanged = before.map(({ role, currentTerm }) => ({ role, currentTerm, needsRestart: false }));
+  return { members, statuses, unchanged, leader, caller, bystander };
+}
 
+test("endless commands, endless queries and 100,000 failing events cause no election", { timeout: 5 * GENEROUS_MS }, async () => {
+  const { members, statuses, unchanged, leader, caller, bystander } = await startCluster();
   const pings: unknown[] = [];
   const done = new AbortController();
   const pinging = (async () => {
@@ -46,7 +56,9 @@ test("endless commands, endless queries and 100,000 failing events cause no elec
 
   for (let count = 0; count < 100; count += 1) await caller("sell");
   // In a row, these block the leader for longer than the longest election timeout.
-  const failures = await Promise.all([1, 2, 3].flatMap(() => [caller<string>("endless"), leader<string>("query")]));
+  const failures = await Promise.all(
+    [1, 2].flatMap(() => [caller<string>("endless"), leader<string>("query"), leader<string>("query")]),
+  );
   for (const failure of failures)
     expect(failure).toMatch(/the (command endless|query spin) failed.*it was stopped after 2000 ms \(timeLimitMs\)/);
   await expect.poll(async () => (await leader<Status>("status")).attempts, { timeout: 3 * GENEROUS_MS }).toBeGreaterThan(100_000);
@@ -55,5 +67,57 @@ test("endless commands, endless queries and 100,000 failing events cause no elec
 
   expect(pings.length).toBeGreaterThan(0);
   expect(pings).toEqual(pings.map((_, index) => members.length + index + 1));
-  expect(await statuses()).toMatchObject(before.map(({ role, currentTerm }) => ({ role, currentTerm, events: 100_000 })));
+  expect(await statuses()).toMatchObject(unchanged.map((status) => ({ ...status, events: 100_000 })));
+});
+
+test("a command that never uses the state fails alone, and its leader hands over once", {
+  timeout: 3 * GENEROUS_MS,
+}, async () => {
+  const { statuses, unchanged, leader, caller, bystander } = await startCluster();
+  const stuck = async (): Promise<void> => {
+    const [failure, ...pings] = await Promise.all([caller("stuck"), caller("ping"), bystander("ping")]);
+    expect(failure).toMatch(/the command stuck failed.*it was stopped/);
+    expect(pings).toEqual([expect.any(Number), expect.any(Number)]);
+  };
+  await stuck();
+  await expect.poll(() => leader("status"), { timeout: GENEROUS_MS }).toMatchObject({ role: "follower", needsRestart: true });
+  await expect.poll(() => leader.child.errors, { timeout: GENEROUS_MS }).toMatch(/was terminated.*restart member/);
+  expect(await bystander("count")).toBe(5);
+  const term = (unchanged[0]?.currentTerm as number) + 1;
+  expect((await statuses()).map(({ currentTerm }) => currentTerm)).toEqual([term, term, term]);
+  expect((await statuses()).filter(({ needsRestart }) => needsRestart)).toHaveLength(1);
+
+  await leader("lead");
+  await stuck();
+  expect(await bystander("count")).toBe(7);
+  expect(await leader("status")).toMatchObject({ role: "leader", currentTerm: term + 1 });
+});
+
+test("innocent commands survive pauses beyond the limit, and a shortage of descriptors", {
+  timeout: 3 * GENEROUS_MS,
+}, async () => {
+  const { members, statuses, unchanged, leader, caller } = await startCluster();
+  const results: unknown[] = [];
+  const done = new AbortController();
+  const load = Array.from({ length: 32 }, async () => {
+    while (!done.signal.aborted) results.push(await caller("split"));
+  });
+  const progress = async (): Promise<void> => {
+    const goal = results.length + 100;
+    await expect.poll(() => results.length, { timeout: GENEROUS_MS }).toBeGreaterThan(goal);
+  };
+  for (let pause = 0; pause < 3; pause += 1) {
+    await progress();
+    leader.child.kill("SIGSTOP");
+    await sleep(ELECTION_TIMEOUT_MS / 2 + 100);
+    leader.child.kill("SIGCONT");
+  }
+  for (const member of members) expect(await member("exhaust")).toBeGreaterThan(100);
+  await progress();
+  done.abort();
+  await Promise.all(load);
+
+  expect(new Set(results)).toEqual(new Set(["2.50"]));
+  for (const member of members) expect(await member("count")).toBe(members.length + results.length);
+  expect(await statuses()).toMatchObject(unchanged);
 });

@@ -1,6 +1,7 @@
 /** Presents a draft to a user's function as an ordinary object, array, Map or Set. */
 
 import { shown } from "../../runtime/api/given-options.js";
+import { fileOfCaller } from "../values/caller.js";
 import { arrayIndex, copyTree, InvalidValue, isObject, kindOf } from "../values/values.js";
 import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS } from "./array-methods.js";
@@ -259,6 +260,8 @@ class CollectionHandler extends Handler {
     }
     // Code that asks for the tag is about to look into the container in a way that a proxy cannot follow.
     if (key === Symbol.toStringTag) this.scope.needsCopy(draft);
+    // So is the runtime. From Node.js 24 on, `util.isDeepStrictEqual` reads nothing else from its second operand.
+    if (key === "constructor" && fileOfCaller(Reflect.get(this, "get")).startsWith("node:")) this.scope.needsCopy(draft);
     return key === INSPECT ? contents : this.inherited(Reflect.getPrototypeOf(base), key);
   }
 

@@ -7,6 +7,7 @@
  * - A library whose first use is to read a `constructor` is examining values, and sees the real class.
  * - All other code sees the stand-in.
  */
+import { fileOfCaller } from "../values/caller.js";
 
 const LIBRARY = /[\\/]node_modules[\\/]/;
 
@@ -49,17 +50,4 @@ function replace(object: object, key: string, descriptor: PropertyDescriptor): (
   const original = Object.getOwnPropertyDescriptor(object, key) as PropertyDescriptor;
   Object.defineProperty(object, key, { ...descriptor, configurable: true });
   return () => Object.defineProperty(object, key, original);
-}
-
-function fileOfCaller(callee: () => unknown): string {
-  const { prepareStackTrace, stackTraceLimit } = Error;
-  Error.stackTraceLimit = 1;
-  Error.prepareStackTrace = (_, [site]) => site?.getFileName() ?? "";
-  try {
-    const trace = { stack: "" };
-    Error.captureStackTrace(trace, callee);
-    return trace.stack;
-  } finally {
-    Object.assign(Error, { prepareStackTrace, stackTraceLimit });
-  }
 }

@@ -1,0 +1,148 @@
+/** Libraries see the real `constructor`, a caller's word that happens to be an inherited key works, and pollution fails the call. */
+import { createRequire } from "node:module";
+import { describe, expect, test } from "vitest";
+import { defineMachine, Rejection } from "../../src/index.js";
+import { LocalLeader, localClient, restored } from "./local.js";
+
+const isEqual = createRequire(import.meta.url)("lodash/isEqual") as (one: unknown, other: unknown) => boolean;
+
+type Table<Value> = Record<string, Value>;
+const initial = () => ({
+  counts: {} as Table<number>,
+  indexes: [{}, {}, {}] as Table<number[]>[],
+  accounts: {} as Table<{ balance: number }>,
+  payments: [{ cents: 1 }, { cents: 2 }, { cents: 3 }],
+});
+type State = ReturnType<typeof initial>;
+
+function start(body: (state: State) => unknown) {
+  let calls = 0;
+  const run = (state: State): unknown => {
+    calls += 1;
+    return body(state);
+  };
+  const definition = defineMachine({ version: 1, initial: initial(), commands: { run } });
+  const { client, machine } = new LocalLeader(definition);
+  return { client, run, calls: () => calls, state: () => restored(definition, machine).state };
+}
+
+describe.each(["constructor", "__proto__"])("the word %s", (word) => {
+  test("is counted, while a library in the same command sees the real class", async () => {
+    const { client, state, calls } = start(({ counts, payments }) => {
+      counts[word] = Object.keys(counts).length + (counts[word] ?? 0) + 1;
+      return isEqual(payments[1], { cents: 2 });
+    });
+    expect([await client.run(), await client.run(), calls()]).toEqual([true, true, 3]);
+    expect(Object.entries(state().counts)).toEqual([[word, 3]]);
+  });
+
+  test("is added to several indexes", async () => {
+    const { client, state } = start(({ indexes }) => {
+      for (const index of indexes) {
+        Object.keys(index);
+        index[word] ??= [];
+        index[word].push(7);
+      }
+    });
+    await client.run();
+    expect(state().indexes.map((index) => Object.entries(index))).toEqual([1, 2, 3].map(() => [[word, [7]]]));
+  });
+
+  test("is not found in several indexes", async () => {
+    const { client, run } = start(({ indexes }) => indexes.flatMap((index) => [...(index[word] ?? [])]));
+    expect([await client.run(), await client.read(run)]).toEqual([[], []]);
+  });
+
+  test("is not an account", async () => {
+    const { client } = start(({ accounts }) => {
+      const account = accounts[word];
+      if (account === undefined) throw new Rejection("no such account");
+      account.balance += 1;
+    });
+    await expect(client.run()).rejects.toThrow("no such account");
+    expect(["balance" in Object, "balance" in {}]).toEqual([false, false]);
+  });
+});
+
+test.each([
+  [new Rejection("duplicate"), 1],
+  [new TypeError("duplicate"), 2],
+])("a duplicate check that throws %s after comparing records is not overruled", async (error, expectedCalls) => {
+  const { client, state, calls } = start(({ payments }) => {
+    if (payments.some((payment) => isEqual(payment, { cents: 2 }))) throw error;
+    payments.push({ cents: 2 });
+  });
+  await expect(client.run()).rejects.toThrow("duplicate");
+  expect([state().payments.length, calls()]).toEqual([3, expectedCalls]);
+});
+
+test("a TypeError after many reads of a constructor causes one more call, not one for each", async () => {
+  const { client, calls } = start(({ payments }) => {
+    throw new TypeError(String(payments.map((payment) => payment.constructor).length));
+  });
+  await expect(client.run()).rejects.toThrow("TypeError: 3");
+  expect(calls()).toBe(2);
+});
+
+describe.each([
+  [["counts", "toString", "polluted"]],
+  [["counts", "hasOwnProperty", "call"]],
+  [["counts", "valueOf", "__proto__", "polluted"]],
+  [["counts", "constructor", "prototype", "polluted"]],
+  [["counts", "constructor", "keys"]],
+  [["payments", "constructor", "prototype", "map"]],
+])("pollution through %j", (path) => {
+  const pollute = (state: State): void => {
+    const parent = path.slice(0, -1).reduce((each, key) => each[key] as Table<unknown>, state as Table<unknown>);
+    parent[path.at(-1) as string] = 1;
+  };
+  const builtIns = () =>
+    [
+      Object,
+      Object.prototype,
+      Array.prototype,
+      Function.prototype,
+      ...["toString", "hasOwnProperty"].map((key) => Reflect.get({}, key)),
+    ].map((object) => Reflect.ownKeys(object).map((key) => [key, Reflect.getOwnPropertyDescriptor(object, key)]));
+
+  test("fails a command, a query and a migration, and is undone", async () => {
+    const before = builtIns();
+    const { client } = start(pollute);
+    await expect(client.run()).rejects.toMatchObject({ name: "CommandError" });
+    await expect(client.read(pollute)).rejects.toThrow(Error);
+    const first = new LocalLeader(defineMachine({ version: 1, initial: initial(), commands: { pollute } })).settle();
+    const next = defineMachine({ version: 2, initial: initial(), commands: { pollute }, migrations: { 2: pollute } });
+    const { warnings } = new LocalLeader(next, restored(next, first.machine)).settle();
+    expect(warnings).toEqual([expect.stringContaining("it modified a built-in object")]);
+    expect(builtIns()).toEqual(before);
+  });
+});
+
+test("a polyfill that is installed between two commands is neither blamed nor removed", async () => {
+  const { client } = start(({ counts }) => counts.constructor === Object);
+  await client.run();
+  Object.defineProperty(Array, "polyfill", { value: 1, configurable: true });
+  try {
+    expect([await client.run(), "polyfill" in Array]).toEqual([true, true]);
+  } finally {
+    Reflect.deleteProperty(Array, "polyfill");
+  }
+});
+
+test("a classic command sees what it saw in every release, because logs replay it", async () => {
+  const look = (state: { tags: Set<string>; map: Map<string, number>; list: number[] }) => {
+    const iterator = state.map.values();
+    for (const _ of iterator) break;
+    return [
+      [state.constructor, Reflect.get(state, "__proto__"), state.list.constructor].map(String),
+      [state.valueOf === Object.prototype.valueOf, state.map.constructor === Map, state.tags[Symbol.toStringTag]],
+      [Object.keys(Object.getOwnPropertyDescriptor(state, "list") ?? {}), iterator.next().done],
+    ];
+  };
+  const state = { tags: new Set<string>(), map: new Map(Object.entries({ a: 1, b: 2 })), list: [] as number[] };
+  expect(await localClient(defineMachine({ initial: state, commands: { look } })).client.look()).toEqual([
+    ["undefined", "undefined", "undefined"],
+    [false, true, "Set"],
+    [["get", "set", "enumerable", "configurable"], true],
+  ]);
+});

@@ -1,0 +1,213 @@
+/** Slow work gets an ordinary error and starves nobody, and a pause fails no innocent function. The clock is virtual. */
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { defineMachine } from "../../src/index.js";
+import { createClock } from "../../src/platform/clock.js";
+import type { Stopwatch } from "../../src/runtime/api/time-limit.js";
+import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
+import { Reads } from "../../src/runtime/group/reads.js";
+import { LocalLeader } from "./local.js";
+
+afterEach(() => void vi.restoreAllMocks());
+
+const TIMING = { id: "a", heartbeatIntervalMs: 100, electionTimeoutMs: 1000 };
+const STOPPED = "it was stopped after 500 ms (timeLimitMs)";
+
+type State = { count: number };
+type Body = (this: { readonly version: number }, state: State, pass: (ms: number) => void) => unknown;
+
+function start(body: Body, options: { readonly allowTermination?: boolean; readonly timeLimitMs?: number } = {}) {
+  let now = 0;
+  const pass = (ms: number): void => {
+    now += ms * 1000;
+  };
+  /** The time after which each slice would have been terminated. */
+  const guards: number[] = [];
+  const runWithin = (limitMs: number, steps: () => void): boolean => {
+    guards.push(limitMs);
+    steps();
+    return true;
+  };
+  const slices = new TimeSlices({ ...createClock(), now: () => now, runWithin }, TIMING);
+  const calls: string[] = [];
+  const machine = defineMachine({
+    version: 1,
+    ...options,
+    initial: { count: 0 },
+    commands: {
+      add(state) {
+        calls.push("add");
+        return ++state.count;
+      },
+      work(state) {
+        calls.push("work");
+        return body.call(this, state, pass);
+      },
+      later(_state, name: "add" | "work"): number {
+        return this.after(0, name);
+      },
+    },
+  });
+  const leader = new LocalLeader(machine, undefined, {
+    slices: { run: (limit, step) => slices.run(sliceLimitOf(limit, undefined, TIMING), step) },
+  }).settle();
+  return { machine, leader, slices, calls, guards, pass, elapsedMs: () => now / 1000 };
+}
+
+const endless: Body = (state, pass) => {
+  for (;;) {
+    state.count += 1;
+    pass(1);
+  }
+};
+
+describe("a function that exceeds its limit", () => {
+  test("gets an ordinary error from the state, so its finally blocks run", async () => {
+    let hasCleanedUp = false;
+    const { leader, slices, elapsedMs } = start(function (state, pass) {
+      try {
+        endless.call(this, state, pass);
+      } finally {
+        hasCleanedUp = true;
+      }
+    });
+    await expect(leader.client.work()).rejects.toThrow(`the command work failed and changed nothing: ${STOPPED}`);
+    expect([hasCleanedUp, slices.damage, leader.machine.state.count]).toEqual([true, null, 0]);
+    expect(elapsedMs()).toBeLessThan(520);
+  });
+
+  test("gets it from `this` too", async () => {
+    const { leader } = start(function (_state, pass) {
+      for (;;) pass(this.version);
+    });
+    await expect(leader.client.work()).rejects.toThrow(STOPPED);
+  });
+
+  test("fails even if it catches the error, and gets it from every later access", async () => {
+    const { leader } = start(function (state, pass) {
+      expect(() => endless.call(this, state, pass)).toThrow(STOPPED);
+      expect(() => state.count).toThrow(STOPPED);
+      return "caught";
+    });
+    await expect(leader.client.work()).rejects.toThrow(`the command work failed and changed nothing: ${STOPPED}`);
+  });
+
+  test.each([
+    [undefined, 0],
+    [undefined, 600],
+    [3000, 0],
+    [3000, 3100],
+    [1, 0],
+  ])("with timeLimitMs %s and a pause of %i ms, gets the error before it would be terminated", async (timeLimitMs, pauseMs) => {
+    const durations: number[] = [];
+    const { leader, guards, elapsedMs } = start(
+      function (state, pass) {
+        const begin = elapsedMs();
+        pass(pauseMs);
+        try {
+          endless.call(this, state, pass);
+        } finally {
+          durations.push(elapsedMs() - begin);
+        }
+      },
+      { ...(timeLimitMs !== undefined && { timeLimitMs }) },
+    );
+    await expect(leader.client.work()).rejects.toThrow("it was stopped");
+    expect(Math.max(...durations)).toBeLessThan(Math.min(...guards) - 50);
+  });
+
+  test("is not guarded with allowTermination: false, but still gets the error", async () => {
+    const { leader, guards } = start(endless, { allowTermination: false });
+    await expect(leader.client.work()).rejects.toThrow(STOPPED);
+    expect(guards).toEqual([]);
+  });
+
+  test("an invalid allowTermination causes a warning", () => {
+    const emitWarning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+    start(endless, { allowTermination: "no" as never });
+    expect(emitWarning).toHaveBeenCalledWith(expect.stringContaining('allowTermination ("no")'), "QuorateWarning");
+  });
+});
+
+describe("a pause", () => {
+  /** Works for `workMs` in all, and is paused halfway through its first call. */
+  function pausedOnce(pauseMs: number, workMs: number) {
+    let left = pauseMs;
+    return start((state, pass) => {
+      for (let step = 0; step < 10; step += 1) {
+        pass(workMs / 10 + (step === 5 ? left : 0));
+        if (step === 5) left = 0;
+        state.count += 1;
+      }
+      return state.count;
+    });
+  }
+
+  test.each([
+    [600, 50],
+    [60_000, 1],
+  ])("of %i ms does not count toward a command of %i ms", async (pauseMs, workMs) => {
+    const { leader, calls } = pausedOnce(pauseMs, workMs);
+    expect([await leader.client.work(), calls]).toEqual([10, ["work"]]);
+  });
+
+  test("that takes a command close to termination makes it run again, and take effect once", async () => {
+    const { leader, calls } = pausedOnce(690, 50);
+    expect([await leader.client.work(), calls, leader.warnings]).toEqual([10, ["work", "work"], []]);
+  });
+
+  test("does the same for a timer", async () => {
+    const { leader } = pausedOnce(690, 50);
+    await leader.client.later("work");
+    while (leader.executor.status().timers > 0) leader.apply(leader.batch());
+    expect([leader.machine.state.count, leader.warnings]).toEqual([10, []]);
+  });
+});
+
+describe("many calls that overrun", () => {
+  test("delay their batch by two limits, and other commands and members are still served", () => {
+    const { machine, leader, calls } = start((state, pass) => calls.length > 2 || endless.call({ version: 1 }, state, pass));
+    const [work, add] = [() => machine.prepare("work"), () => machine.prepare("add")];
+    const sent = [...Array.from({ length: 15 }, () => ["b", work()] as const), ["b", add()] as const, ["c", work()] as const];
+    const batch = leader.leader.begin();
+    const entries: Uint8Array[] = [];
+    while (entries.length < sent.length)
+      batch.slice(() => {
+        const [origin, { command }] = sent[entries.length] as (typeof sent)[number];
+        return entries.push(batch.execute(command, origin)) < sent.length;
+      });
+    const outcomes = leader.apply(entries).map((result) => {
+      try {
+        return add().decode(result as Uint8Array);
+      } catch (error) {
+        return (error as { code?: string }).code ?? (error as Error).name;
+      }
+    });
+    expect(outcomes).toEqual(["CommandError", "CommandError", ...Array.from({ length: 13 }, () => "overloaded"), 1, true]);
+  });
+
+  test("of a timer go behind the timers of other commands, and each is still tried", () => {
+    const { machine, leader, calls } = start(endless);
+    leader.run((["work", "work", "work", "work", "add"] as const).map((name) => machine.prepare("later", name).command));
+    while (calls.length < 5) leader.apply(leader.batch());
+    expect(calls).toEqual(["work", "add", "work", "work", "work"]);
+  });
+
+  test("of a query go behind other queries", () => {
+    const { leader, slices, pass } = start(endless);
+    vi.spyOn(slices, "mayStart").mockReturnValue(true);
+    const reads = new Reads(
+      () => slices,
+      () => undefined,
+    );
+    const settled: string[] = [];
+    for (const name of ["slow", "slow", "slow", "quick"]) {
+      const query = (state: State) => name === "slow" && endless.call({ version: 1 }, state, pass);
+      const run = (stopwatch: Stopwatch) => void Reflect.apply(leader.machine.read, leader.machine, [query, stopwatch]);
+      const limit = { ms: 500, allowTermination: true };
+      const settle = (error: { code: string } | null) => settled.push(`${name}: ${error?.code ?? "ok"}`);
+      reads.add({ expiresAt: 1e12, settled: false, settle, query: { limit, name: () => name, run } }, 0);
+    }
+    while (reads.count > 0) reads.applied(0);
+    expect(settled).toEqual(["slow: timeout", "quick: ok", "slow: timeout", "slow: timeout"]);
+  });
+});
