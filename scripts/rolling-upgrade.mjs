@@ -29,6 +29,7 @@ try {
         "node_modules/vitest/vitest.mjs",
         "run",
         ...["upgrade.suite", "jobs.slow", "machine-upgrade.suite"].map((name) => `packages/quorate/test/proof/${name}.test.ts`),
+        "examples/test/seats.slow.test.ts",
       ],
       { stdio: "inherit", env: { ...process.env, OLD_PROGRAM: program } },
     );

@@ -1,5 +1,5 @@
 /** The reservation service in three processes, under load, through leader kills, a rollback and a deploy with a migration. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { NodeStatus } from "@quorate/raft";
@@ -7,6 +7,10 @@ import { type Child, freePorts, Processes, pause, until } from "@quorate/test-su
 import { expect, onTestFinished, test } from "vitest";
 
 const SERVER = fileURLToPath(new URL("../dist/seats/server.js", import.meta.url));
+/** In the upgrade suite, the service's first release runs on an older Quorate, if that has this form of the example. */
+const OLD_EXAMPLES = process.env["OLD_PROGRAM"]?.replace(/packages.quorate.dist.*/, "examples");
+const HAS_OLD_SERVER = OLD_EXAMPLES !== undefined && existsSync(join(OLD_EXAMPLES, "seats/seats.test.ts"));
+const FIRST_SERVER = HAS_OLD_SERVER ? join(OLD_EXAMPLES, "dist/seats/server.js") : SERVER;
 const NAMES = ["a", "b", "c"];
 const SEATS = 1500;
 /** The load stays within a window of seats that moves with the test's progress, so that customers compete and seats never run out. */
@@ -29,7 +33,7 @@ class Service {
   async start(name: string, release: string, environment: Record<string, string> = {}): Promise<void> {
     const ports = { PEER_PORTS: this.#ports.slice(0, 3).join(), HTTP_PORTS: this.#ports.slice(3).join() };
     const settings = { DATA: this.data, SEATS: String(SEATS), HOLD_MS: "1500", ...ports, ...environment };
-    const child = this.#processes.node(name, SERVER, [name, release], settings);
+    const child = this.#processes.node(name, release === "1" ? FIRST_SERVER : SERVER, [name, release], settings);
     this.#children.set(name, child);
     await child.waitForLine((line) => line.includes("runs release"), "that it listens");
   }

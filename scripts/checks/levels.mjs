@@ -1,7 +1,7 @@
 // The shell commands of the two levels above `npm test`. They run in order, and do not depend on the commit or on the time left.
 
 /** The releases that must stay compatible, newest first. */
-const RELEASES = ["5c6f2fc", "9c846f3", "da4d1ac", "2f13935"];
+const RELEASES = ["fd1625d4", "5c6f2fc", "9c846f3", "da4d1ac", "2f13935"];
 const NODE_VERSIONS = ["22", "24", "26"];
 /** The seeded bugs take hours, so they run in parts, and an interrupted check repeats only one. */
 const MUTANT_PARTS = 12;

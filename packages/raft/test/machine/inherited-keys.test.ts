@@ -102,7 +102,7 @@ describe.each([
       Object.prototype,
       Array.prototype,
       Function.prototype,
-      ...["toString", "hasOwnProperty"].map((key) => Reflect.get({}, key)),
+      ...["toString", "hasOwnProperty"].map((key) => Reflect.get({}, key) as object),
     ].map((object) => Reflect.ownKeys(object).map((key) => [key, Reflect.getOwnPropertyDescriptor(object, key)]));
 
   test("fails a command, a query and a migration, and is undone", async () => {

@@ -276,6 +276,36 @@ test("a query that scans a large state can still sort it and clone it", () => {
   expect(machine.state.ids).toEqual([1, 2]);
 });
 
+test.each<[string, (record: { list: unknown[]; table: Record<string, number> }) => unknown]>([
+  ["a Date", ({ list }) => list.push(new Date(0))],
+  ["a long array", ({ list }) => list.push(...Array.from({ length: 300 }, () => 0))],
+  [
+    "a large object",
+    ({ table }) =>
+      Object.assign(
+        table,
+        Array.from({ length: 300 }, () => 0),
+      ),
+  ],
+])("a long query cannot change %s that a command has added to a map of frozen records", async (_, add) => {
+  type Row = Parameters<typeof add>[0];
+  const initial = new Map<number, Row>([[0, { list: [], table: {} }]]);
+  const { client } = new LocalLeader(
+    defineMachine({ version: 1, initial, commands: { add: (rows) => void add(rows.get(0) as Row) } }),
+  );
+  await client.add();
+  const before = await client.read((rows) => rows);
+  await client.read((rows) => {
+    for (let reads = 0; reads < 20_001; reads += 1) rows.has(0);
+    for (const { list, table } of rows.values()) {
+      if (list[0] instanceof Date) Date.prototype.setTime.call(list[0], 1);
+      else if (list.length > 0) list.fill(1);
+      else expect(Reflect.set(table, 0, 1)).toBe(true);
+    }
+  });
+  expect(await client.read((rows) => rows)).toEqual(before);
+});
+
 test("a watch reports a change of order", async () => {
   const machine = defineMachine({
     version: 1,

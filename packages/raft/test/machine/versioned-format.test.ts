@@ -21,3 +21,11 @@ test.each([
   });
   expect(executorOf(machine)?.status()).toEqual({ version: 2, stateVersion: 2, timers: 1, events: 1 });
 });
+
+test.each([
+  ["log", () => replayed(definition, bytesOf("movesLog"))],
+  ["snapshot", () => restored(definition, bytesOf("movesSnapshot"))],
+])("a %s in which 0.5.0 moved the elements of a long array opens whole", (_, open) => {
+  const list = Array.from({ length: 296 }, (_, index) => 5 + index).filter((each) => each !== 100);
+  expect(open().read((state) => state)).toEqual({ list: [-1, ...list.toSpliced(10, 0, 14)] });
+});

@@ -45,7 +45,7 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD01",
       title: "a proxy of a Set is compared as if it were empty",
-      find: "if (key === Symbol.toStringTag && !isReplayed) draft.scope.needsCopy(draft);",
+      find: "if (key === Symbol.toStringTag) this.scope.needsCopy(draft);",
       replace: "",
     },
   ]),
@@ -68,23 +68,30 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD03",
       title: "an element that appears twice is moved twice, so that two places share it",
-      find: " || (kept[from] === 1 && isObject(original[from]))",
+      find: " || (kept[from] === 1 && isObject(original.at(from)))",
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/values/state-tree.ts", "machine/differential", [
+  ...bugsIn("packages/raft/src/machine/values/arrays.ts", "machine/differential", [
     {
       id: "PD04",
       title: "a move reads an element that an earlier move has overwritten",
-      find: "moves.length === 0 ? array : array.slice();",
-      replace: "array;",
+      find: "const before = array.slice();",
+      replace: "const before = array;",
+    },
+    {
+      id: "PD10",
+      title: "elements that keep their indexes are shifted with the others",
+      find: ".length === length - count ? from : 0;",
+      replace: ".length <= length - count ? from : 0;",
+      caughtBy: { file: "machine/versioned-format" },
     },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/overlay.ts", "machine/differential", [
     {
       id: "PD05",
       title: "a command does not see the moves of an earlier command in its batch",
-      find: "overlays.set(container, new Overlay(array));",
+      find: "[this.#array, this.#head, this.#shifted, this.#written] = [array, 0, 0, null];",
       replace: "",
     },
   ]),
@@ -100,6 +107,22 @@ export const MACHINE: readonly Mutant[] = [
       title: "a part of the state accepts writes after its command",
       find: "outcome.drafts.close(AFTER_ITS_CALL);",
       replace: "void AFTER_ITS_CALL;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/values/state-tree.ts", "machine/plain-data", [
+    {
+      id: "PD11",
+      title: "a long query gets a mutable value that was stored in a map of frozen records",
+      find: "if (holdsMutable) mapsOfImmutables.delete(container);",
+      replace: "void mapsOfImmutables;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/call.ts", "machine/inherited-keys", [
+    {
+      id: "PD12",
+      title: "a hidden constructor lets a duplicate pass its check",
+      find: "hiddenKeys?.mayHaveMisled === true",
+      replace: "hiddenKeys?.mayHaveMisled === true && isPolluted",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/differential", [

@@ -13,8 +13,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VM05",
       title: "a leader runs a session's retried command again",
-      find: "const isNew = willExecute(request);",
-      replace: "const isNew = willExecute(request) || true;",
+      find: "const isNew = decoded !== null && willExecute(decoded);",
+      replace: "const isNew = decoded !== null && (willExecute(decoded) || true);",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/machine.ts", "sim/versioned/seeds", [
@@ -88,8 +88,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL01",
       title: "commands and timers have no time limit",
-      find: "slices.run(this.timeLimitMs, step)",
-      replace: "slices.run(Number.POSITIVE_INFINITY, step)",
+      find: "slices.run(definition.versioning.timeLimit, step)",
+      replace: "slices.run({ ms: Number.POSITIVE_INFINITY }, step)",
       caughtBy: { file: "machine/time-limit" },
     },
     {
@@ -102,8 +102,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL03",
       title: "a command that was stopped can still use `this`",
-      find: "this.#applied.definition.within(null, () => slices.run(this.timeLimitMs, step))",
-      replace: "slices.run(this.timeLimitMs, step)",
+      find: "definition.within(null, () => slices.run(definition.versioning.timeLimit, step))",
+      replace: "slices.run(definition.versioning.timeLimit, step)",
       caughtBy: { file: "machine/time-limit" },
     },
     {
@@ -128,6 +128,22 @@ export const VERSIONED: readonly Mutant[] = [
       find: "isReady(code?.allowed)",
       replace: "isReady(code?.version)",
       caughtBy: { file: "machine/versioned" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/machine/stopwatch.ts", "machine/slow-work", [
+    {
+      id: "VL21",
+      title: "a pause of the process counts as a command's time",
+      find: "now - this.#start - this.#longestGap;",
+      replace: "now - this.#start;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/call.ts", "machine/slow-work", [
+    {
+      id: "VL22",
+      title: "a command that catches the error of its time limit is committed",
+      find: "options.stopwatch?.throwIfOverrun();",
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/machine/time-slices.ts", "machine/time-limit", [

@@ -27,7 +27,7 @@ let latest: readonly Saved[] | null = null;
 /** Saves everything that can be reached from the classes of containers. Returns a function that restores it, and reports a change. */
 export function saveBuiltIns(): () => boolean {
   if (latest?.every(isUnchanged) !== true) latest = describeBuiltIns();
-  const saved = latest as readonly Saved[];
+  const saved = latest;
   return () => {
     let hasChanged = false;
     for (let index = 0; index < saved.length; index += 1) {
@@ -63,7 +63,7 @@ function countKeys(object: object, isMethod: boolean): number {
 function isUnchanged({ object, isMethod, keyCount, prototype, keys, descriptors }: Saved): boolean {
   if (countKeys(object, isMethod) !== keyCount || getPrototypeOf(object) !== prototype) return false;
   for (let index = 0; index < keys.length; index += 1) {
-    const { writable, value } = descriptors[index] as PropertyDescriptor;
+    const { writable, value } = descriptors[index] as TypedPropertyDescriptor<unknown>;
     if (writable === true && !is((object as Record<PropertyKey, unknown>)[keys[index] as string], value)) return false;
   }
   return true;

@@ -13,7 +13,7 @@ export class Cursor {
     this.#step = step;
   }
 
-  static of(iterator: Iterator<unknown>): Cursor {
+  static of(iterator: Iterator<unknown, unknown>): Cursor {
     return new Cursor(() => {
       const { done, value } = iterator.next();
       return done === true ? END : value;

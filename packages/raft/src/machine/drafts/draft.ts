@@ -155,7 +155,7 @@ export class Draft {
     /** How far `keys` is behind `values`. A long query's scan of values does not need them. */
     let skipped = 0;
     /** The keys that are looked up instead, because the map has an overlay. */
-    let others: Iterator<unknown> | undefined;
+    let others: Iterator<unknown, unknown> | undefined;
     return new Cursor(() => {
       if (position < 0 && this.overlay !== null) others ??= this.keys();
       while (others === undefined) {

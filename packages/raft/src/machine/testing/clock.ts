@@ -11,9 +11,18 @@ import { fileOfCaller } from "../values/caller.js";
 
 const LIBRARY = /[\\/]node_modules[\\/]/;
 
-/** Calls `body` at a fixed time. The body is synchronous, so no other code sees the replacements. */
+/**
+ * Calls `body` while `Date.now` reports a fixed time. A library may have kept a reference to `Date`, so the method is replaced on
+ * the original. The body is synchronous, so no other code sees the replacement.
+ */
 export function atTime<Result>(now: number, body: () => Result): Result {
+  return restoring([replace(Date, "now", { value: () => now, writable: true })], body);
+}
+
+/** Calls a user's function inside `atTime`, so that `new Date()` reports that time too. */
+export function withStandIn<Result>(body: () => Result): Result {
   const real = Date;
+  const now = real.now();
   const realConstructor = real.prototype.constructor;
   // A proxy rather than a subclass, because the codec accepts only dates with the real prototype.
   const standIn = new Proxy(real, {
@@ -28,11 +37,13 @@ export function atTime<Result>(now: number, body: () => Result): Result {
       return seesReal.get(file) === true ? original : standIn;
     };
   const restorers = [
-    // A library may have kept a reference to `Date`, so `now` is replaced on the original.
-    replace(real, "now", { value: () => now, writable: true }),
     replace(real.prototype, "constructor", { get: getter(realConstructor, true), set: assignConstructor }),
     replace(globalThis, "Date", { get: getter(real, false) }),
   ];
+  return restoring(restorers, body);
+}
+
+function restoring<Result>(restorers: readonly (() => void)[], body: () => Result): Result {
   try {
     return body();
   } finally {

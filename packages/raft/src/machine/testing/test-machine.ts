@@ -3,6 +3,7 @@ import { randomInt } from "node:crypto";
 import { executorOf, type MachineLeader } from "../../runtime/api/executor.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
+import { NO_LIMIT, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { MachineClient, MachineDefinition } from "../api/definition.js";
 import type { WatchedNode } from "../api/watch.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
@@ -10,7 +11,7 @@ import type { VersionedMachine } from "../versioned/machine.js";
 import { checkWhole } from "../versioned/options.js";
 import { pendingEvent, pendingTimer } from "../versioned/pending.js";
 import type { EventContext, EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
-import { atTime } from "./clock.js";
+import { atTime, withStandIn } from "./clock.js";
 import type { DeployOptions, TestMachine, TestMachineOptions } from "./types.js";
 
 /** The last time that a `Date` can hold. */
@@ -18,6 +19,8 @@ const MAX_TIME = 8.64e15;
 /** The clock does not move by itself, so a timer that keeps setting another without a delay would hang the test. */
 const MAX_BATCHES_AT_ONCE = 100_000;
 const NAME = "test";
+/** Every user's function is called through a stopwatch. This one has no limit, and sets the clock. */
+const STOPWATCH: Stopwatch = { ...NO_LIMIT, time: withStandIn };
 
 /**
  * Runs a versioned definition in memory, without files, sockets or real timers. Commands, timers and migrations go through the same
@@ -78,13 +81,20 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
       name: NAME,
       maxEntryBytes,
       electionTimeoutMs: Number.POSITIVE_INFINITY,
+      slices: {
+        run(_limit, step) {
+          while (step(STOPWATCH));
+          return null;
+        },
+      },
       members: () => [{ name: NAME, code }],
       nextUint32: () => randomInt(2 ** 32),
       warn: (message) => this.warnings.push(message),
     });
     const node = {
       propose: async (command: Uint8Array) => ({ result: this.#execute(command), index: this.#index, term: 1 }),
-      read: async (query: (machine: unknown) => unknown) => atTime(this.#now, () => query(machine)),
+      read: async (query: (machine: unknown, stopwatch: Stopwatch) => unknown) =>
+        atTime(this.#now, () => query(machine, STOPWATCH)),
       status: () => ({ id: NAME, role: "leader", currentTerm: 1 }),
     } as unknown as WatchedNode<State>;
     this.client = definition.client(node);
@@ -171,7 +181,11 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     return atTime(this.#now, () => {
       const batch = this.#leader.begin();
       const entries = [...batch.own].filter((entry) => entry !== null);
-      if (command !== null) entries.push(batch.execute(command));
+      if (command !== null)
+        batch.slice(() => {
+          entries.push(batch.execute(command));
+          return false;
+        });
       return this.#machine.apply(entries.map((data) => ({ index: ++this.#index, term: 1, data }))).at(-1);
     });
   }

@@ -1,6 +1,6 @@
 /** Returns the file of the code that has called `callee`, which is a running getter or proxy trap. It takes a few microseconds. */
 export function fileOfCaller(callee: (...args: never[]) => unknown): string {
-  const { prepareStackTrace, stackTraceLimit } = Error;
+  const { prepareStackTrace, stackTraceLimit } = Error as { prepareStackTrace?: unknown; stackTraceLimit?: unknown };
   // Unlike an assignment, this does not throw in a process that has frozen its built-ins.
   Reflect.set(Error, "stackTraceLimit", 1);
   Reflect.set(Error, "prepareStackTrace", (_: Error, [site]: NodeJS.CallSite[]) => site?.getFileName() ?? "");
