@@ -62,6 +62,12 @@ export const SUITES = {
     numbers: { seeds: "VERSIONED_SEEDS", "first-seed": "VERSIONED_FIRST_SEED" },
     env: { VERSIONED_SEEDS: "1000" },
   },
+  drafts: {
+    about: "generated programs and real libraries, on the state of a machine and on plain data",
+    files: [`${RAFT}/machine/differential.slow.test.ts`, `${RAFT}/machine/libraries.slow.test.ts`],
+    numbers: { seeds: "DIFFERENTIAL_SEEDS", "first-seed": "DIFFERENTIAL_FIRST_SEED" },
+    env: { DIFFERENTIAL_SEEDS: "1000" },
+  },
   deployment: {
     about: "simulated self-managing clusters under deploys, scaling, lost disks and faults",
     files: [`${RAFT}/sim/deployment`],

@@ -4,20 +4,23 @@ import { describe, expect, test } from "vitest";
 import { defineMachine, Rejection } from "../../src/index.js";
 import { LocalLeader, localClient, restored } from "./local.js";
 
-const isEqual = createRequire(import.meta.url)("lodash/isEqual") as (one: unknown, other: unknown) => boolean;
+const isEqual = createRequire(import.meta.url)("lodash/isEqual") as Equality;
+const { dequal } = createRequire(import.meta.url)("dequal") as { dequal: Equality };
 
+type Equality = (one: unknown, other: unknown) => boolean;
 type Table<Value> = Record<string, Value>;
 const initial = () => ({
   counts: {} as Table<number>,
-  indexes: [{}, {}, {}] as Table<number[]>[],
+  indexes: Array.from({ length: 20 }, () => ({})) as Table<number[]>[],
   accounts: {} as Table<{ balance: number }>,
   payments: [{ cents: 1 }, { cents: 2 }, { cents: 3 }],
+  baskets: [[1, 2]],
 });
 type State = ReturnType<typeof initial>;
 
 function start(body: (state: State) => unknown) {
   let calls = 0;
-  const run = (state: State): unknown => {
+  const run = (state: State, _text?: string): unknown => {
     calls += 1;
     return body(state);
   };
@@ -32,7 +35,7 @@ describe.each(["constructor", "__proto__"])("the word %s", (word) => {
       counts[word] = Object.keys(counts).length + (counts[word] ?? 0) + 1;
       return isEqual(payments[1], { cents: 2 });
     });
-    expect([await client.run(), await client.run(), calls()]).toEqual([true, true, 3]);
+    expect([await client.run(word), await client.run(word), calls()]).toEqual([true, true, 4]);
     expect(Object.entries(state().counts)).toEqual([[word, 3]]);
   });
 
@@ -44,13 +47,37 @@ describe.each(["constructor", "__proto__"])("the word %s", (word) => {
         index[word].push(7);
       }
     });
-    await client.run();
-    expect(state().indexes.map((index) => Object.entries(index))).toEqual([1, 2, 3].map(() => [[word, [7]]]));
+    await client.run(word);
+    expect(state().indexes.map((index) => Object.entries(index))).toEqual(Array.from({ length: 20 }, () => [[word, [7]]]));
   });
 
   test("is not found in several indexes", async () => {
-    const { client, run } = start(({ indexes }) => indexes.flatMap((index) => [...(index[word] ?? [])]));
-    expect([await client.run(), await client.read(run)]).toEqual([[], []]);
+    const { client, run } = start(({ indexes }) => indexes.slice(0, 3).flatMap((index) => [...(index[word] ?? [])]));
+    expect([await client.run(word), await client.read(run)]).toEqual([[], []]);
+  });
+
+  test("gets an ID, although the first call neither fails nor sets it", async () => {
+    const { client, state } = start(({ counts }) => {
+      counts[word] ??= 7;
+    });
+    await client.run(`the ${word} of a class`);
+    expect(Object.entries(state().counts)).toEqual([[word, 7]]);
+  });
+
+  test("is looked up twice before it is used, beside a library that compares arrays", async () => {
+    const { client } = start(({ indexes, baskets }) => {
+      const isKnown = dequal(baskets[0], [1, 2]);
+      const lists = indexes.map((index) => index[word] ?? []);
+      for (const [place, index] of indexes.entries()) index[word] = [...(lists[place] as number[]), 7];
+      return [isKnown, dequal(baskets[0], [1, 2]), indexes[0]?.[word]];
+    });
+    expect(await client.run(word)).toEqual([true, true, [7]]);
+  });
+
+  test("fails a query after a few calls if each call reaches only one more index", async () => {
+    const { client, run, calls } = start(({ indexes }) => indexes.flatMap((index) => [...(index[word] ?? [])]));
+    await expect(client.read(run)).rejects.toThrow(TypeError);
+    expect(calls()).toBeLessThanOrEqual(10);
   });
 
   test("is not an account", async () => {
@@ -59,29 +86,37 @@ describe.each(["constructor", "__proto__"])("the word %s", (word) => {
       if (account === undefined) throw new Rejection("no such account");
       account.balance += 1;
     });
-    await expect(client.run()).rejects.toThrow("no such account");
+    await expect(client.run(word)).rejects.toThrow("no such account");
     expect(["balance" in Object, "balance" in {}]).toEqual([false, false]);
   });
 });
 
-test.each([
-  [new Rejection("duplicate"), 1],
-  [new TypeError("duplicate"), 2],
-])("a duplicate check that throws %s after comparing records is not overruled", async (error, expectedCalls) => {
-  const { client, state, calls } = start(({ payments }) => {
-    if (payments.some((payment) => isEqual(payment, { cents: 2 }))) throw error;
-    payments.push({ cents: 2 });
+describe.each<[string, (state: State) => boolean]>([
+  ["lodash", ({ payments }) => payments.some((payment) => isEqual(payment, { cents: 2 }))],
+  ["dequal on records", ({ payments }) => payments.some((payment) => dequal(payment, { cents: 2 }))],
+  ["dequal on arrays", ({ baskets }) => baskets.some((basket) => dequal(basket, [1, 2]))],
+])("a duplicate check with %s", (_, isDuplicate) => {
+  test.each([
+    [new Rejection("duplicate"), "Acme Constructors", 1],
+    [new Rejection("duplicate"), "constructor", 1],
+    [new TypeError("duplicate"), "Acme Constructors", 3],
+    [new TypeError("duplicate"), "constructor", 3],
+  ])("that throws %s for %s is not overruled", async (error, text, expectedCalls) => {
+    const { client, state, calls } = start((current) => {
+      if (isDuplicate(current)) throw error;
+      current.payments.push({ cents: 2 });
+    });
+    await expect(client.run(text)).rejects.toThrow("duplicate");
+    expect([state().payments.length, calls()]).toEqual([3, expectedCalls]);
   });
-  await expect(client.run()).rejects.toThrow("duplicate");
-  expect([state().payments.length, calls()]).toEqual([3, expectedCalls]);
 });
 
-test("a TypeError after many reads of a constructor causes one more call, not one for each", async () => {
-  const { client, calls } = start(({ payments }) => {
-    throw new TypeError(String(payments.map((payment) => payment.constructor).length));
+test("a check for a plain object that throws a TypeError is not overruled", async () => {
+  const { client } = start((state) => {
+    if (state.counts.constructor === Object) throw new TypeError("it is a section");
+    state.counts = {};
   });
-  await expect(client.run()).rejects.toThrow("TypeError: 3");
-  expect(calls()).toBe(2);
+  await expect(client.run("counts")).rejects.toThrow("it is a section");
 });
 
 describe.each([

@@ -75,6 +75,14 @@ describe("a function that exceeds its limit", () => {
     expect(elapsedMs()).toBeLessThan(520);
   });
 
+  test("gets it at its next access, even if it slows down after a long scan", async () => {
+    const { leader, elapsedMs } = start((state, pass) => {
+      for (let step = 0; state.count >= 0; step += 1) pass(step < 5000 ? 0 : 50);
+    });
+    await expect(leader.client.work()).rejects.toThrow(STOPPED);
+    expect(elapsedMs()).toBe(600);
+  });
+
   test("gets it from `this` too", async () => {
     const { leader } = start(function (_state, pass) {
       for (;;) pass(this.version);

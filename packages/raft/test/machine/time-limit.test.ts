@@ -74,6 +74,12 @@ describe("termination", () => {
     expect(slices.damage).toBe(alerts[0]);
   });
 
+  test("with a custom codec, a termination between functions asks for a restart too", () => {
+    const slices = new TimeSlices({ ...createClock(), alert: () => undefined }, TIMING);
+    slices.run({ ms: LIMIT_MS, allowTermination: true, hasCustomCodec: true }, () => block() ?? false);
+    expect(slices.damage).toContain("restart member a");
+  });
+
   test("timeLimitMs replaces the default", async () => {
     const patient = worker(1, Number.POSITIVE_INFINITY);
     const leader = new LocalLeader(patient, patient(), { slices: realSlices() });

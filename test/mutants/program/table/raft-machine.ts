@@ -117,12 +117,12 @@ export const MACHINE: readonly Mutant[] = [
       replace: "void mapsOfImmutables;",
     },
   ]),
-  ...bugsIn("packages/raft/src/machine/drafts/call.ts", "machine/inherited-keys", [
+  ...bugsIn("packages/raft/src/machine/drafts/hidden-keys.ts", "machine/inherited-keys", [
     {
       id: "PD12",
       title: "a hidden constructor lets a duplicate pass its check",
-      find: "hiddenKeys?.mayHaveMisled === true",
-      replace: "hiddenKeys?.mayHaveMisled === true && isPolluted",
+      find: "return read.some(({ base }) => !this.#hidden.has(base));",
+      replace: "return false;",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/differential", [

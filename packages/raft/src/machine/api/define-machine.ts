@@ -48,7 +48,7 @@ export function defineMachine<
       `initial is ${shown(options.initial)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`,
     );
   const initial = new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, options.initial, "initial").bytes));
-  const timeLimit = checkTimeLimit(options);
+  const timeLimit = { ...checkTimeLimit(options), hasCustomCodec: codec !== defaultCodec };
   const versioned = checkVersioning(options, timeLimit);
   const definition = versioned === null ? null : new VersionedDefinition(versioned, initial, functions, codec);
   // Bound, so that a command can call another through `this`.

@@ -26,6 +26,7 @@ export async function readState<State, Result>(
   const { consistency = "linearizable", timeoutMs, signal } = options;
   const isStrict = consistency === "linearizable" || consistency === "lease";
   const isEarly = (machine: unknown): boolean => isStrict && machine instanceof VersionedMachine && machine.isPristine;
+  // With a time limit, the node passes its stopwatch as a second argument.
   const run = (machine: unknown, stopwatch?: Stopwatch): Result => (machine as Machine<State & object>).read(query, stopwatch);
   const result = await node.read(
     (machine, stopwatch?: Stopwatch) => (isEarly(machine) ? NOT_LOGGED : run(machine, stopwatch)),

@@ -7,7 +7,7 @@
  * - A proxy could not imitate its container: `structuredClone` refuses it, and `util.isDeepStrictEqual` finds no contents in the
  *   proxy of a Map. The next call gets a real copy of that container.
  * - A long query threw a TypeError, probably by writing to a frozen record. The next call gets only drafts.
- * - The function took an inherited `constructor` for a member of the state (hidden-keys.ts).
+ * - The function may have taken an inherited `constructor` for a member of the state (hidden-keys.ts).
  */
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import { Rejection } from "../values/errors.js";
@@ -31,8 +31,6 @@ export type Outcome<Result> = { readonly drafts: DraftScope } & (
 /** Throws only if the function has exceeded its time limit. */
 export function callWithDrafts<Result>(root: object, options: DraftOptions, call: (state: object) => Result): Outcome<Result> {
   const adjustments = noAdjustments();
-  /** The first failure that was blamed on an inherited key. */
-  let blamed: Outcome<Result> | null = null;
   for (;;) {
     const drafts = new DraftScope(root, options, adjustments);
     let outcome = attempt(drafts, call, options.stopwatch);
@@ -47,30 +45,28 @@ export function callWithDrafts<Result>(root: object, options: DraftOptions, call
     }
     if (isAsync) return outcome;
     if (isPolluted) outcome = { drafts, ok: false, error: new InvalidValue(MODIFIED_BUILT_IN) };
-    const isTypeError = !outcome.ok && outcome.error instanceof TypeError;
-    const { hiddenKeys } = adjustments;
-    if (!addCopy(root, outcome, adjustments) && hiddenKeys?.hideWritten() !== true) {
-      if (!isTypeError && !isPolluted) return hiddenKeys?.mayHaveMisled === true ? abandon(outcome, blamed) : outcome;
-      if (drafts.hasSharedFrozen) adjustments.mayShareFrozen = false;
-      else if (hiddenKeys?.hideSuspects(isPolluted ? "pollution" : "TypeError") === true) blamed ??= outcome;
-      else return outcome;
-    }
+    if (!needsAnotherCall(outcome, isPolluted, adjustments)) return outcome;
     drafts.close(AFTER_ITS_CALL);
-    hiddenKeys?.startCall();
+    adjustments.hiddenKeys?.startCall();
   }
 }
 
-function abandon<Result>(outcome: Outcome<Result>, earlier: Outcome<Result> | null): Outcome<Result> {
-  outcome.drafts.close(AFTER_ITS_CALL);
-  return earlier as Outcome<Result>;
+function needsAnotherCall(outcome: Outcome<unknown>, isPolluted: boolean, adjustments: Adjustments): boolean {
+  if (addCopy(outcome, adjustments)) return true;
+  const hasFailed = isPolluted || (!outcome.ok && outcome.error instanceof TypeError);
+  if (hasFailed && outcome.drafts.hasSharedFrozen) {
+    adjustments.mayShareFrozen = false;
+    return true;
+  }
+  return adjustments.hiddenKeys?.needsAnotherCall(hasFailed) === true;
 }
 
 /** Arranges for a real copy of the container whose proxy has failed the call. Returns false if there is none. */
-function addCopy(root: object, outcome: Outcome<unknown>, adjustments: Adjustments): boolean {
+function addCopy(outcome: Outcome<unknown>, adjustments: Adjustments): boolean {
   const { drafts } = outcome;
   let culprit: Draft | null = drafts.unimitable;
   // The engine's error does not say which proxy caused it.
-  if (!outcome.ok && refusesProxy(outcome.error) && adjustments.copied?.has(root) !== true)
+  if (!outcome.ok && refusesProxy(outcome.error) && adjustments.copied?.has(drafts.root) !== true)
     culprit ??= drafts.draftOf(drafts.latest) ?? drafts.draftOf(drafts.state) ?? null;
   if (culprit === null) return false;
   adjustments.copied ??= new Set();

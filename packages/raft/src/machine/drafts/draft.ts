@@ -42,7 +42,7 @@ export interface Scope {
   handOut(view: object): object;
   draftOf(view: unknown): Draft | undefined;
   /** Called before every access to a draft. Throws once the call has ended, or has exceeded its time limit. */
-  count(draft: { readonly path: string }, accesses?: number): void;
+  count(draft: { readonly path: string }, accesses?: number, isFrozenScan?: boolean): void;
   /** Called when the function changes a draft. */
   wrote(): void;
   /** Whether everything that the function could see of a draft is still as it is in the state. */
@@ -159,7 +159,7 @@ export class Draft {
     return new Cursor(() => {
       if (position < 0 && this.overlay !== null) others ??= this.keys();
       while (others === undefined) {
-        this.scope.count(this);
+        this.scope.count(this, 1, skipped > 0);
         position += 1;
         const { done, value: stored } = values.next();
         const isShared = holdsImmutables && this.scope.sharesFrozen && done !== true && this.#isUnseenFrom(position);

@@ -2,76 +2,85 @@
  * Decides on which objects a repeated call finds no inherited `constructor` or `__proto__`.
  *
  * Libraries compare these with `Object` and its prototype, so a function first gets the real ones. A word count or an index may
- * instead be looking up a caller's word, and must find nothing. Only what the function does next can tell the two apart.
+ * instead be looking up a caller's word, and must find nothing. Hiding the key from a library would let a duplicate pass its check,
+ * so it is hidden on an object only with evidence:
+ *
+ * 1. The function has read the key on that object, and then added it.
+ * 2. It has done so in a *trial*, which is one call that hides the key everywhere. A trial follows a call that has read the key and
+ *    then failed or added it. As `ids[word] ??= next` does neither, one also follows if the word is in a command's arguments, and the
+ *    key was read outside a library.
+ * 3. A query, or a command with the word in its arguments, has failed after reading the key on an object whose keys it has not
+ *    listed. A library that compares or copies an object lists its keys, and a lookup does not.
  */
+import { fileOfCaller, isLibrary } from "../values/caller.js";
+import { entriesOf, kindOf } from "../values/values.js";
 import type { Draft } from "./draft.js";
+
+/** By rule 3, each call may reveal only one more object. */
+const MAX_GUESSES = 8;
 
 export function isAmbiguousKey(key: PropertyKey): boolean {
   return key === "constructor" || key === "__proto__";
 }
 
-/** One instance serves all calls of a function on one state. Objects are identified by their bases. */
-export class HiddenKeys {
-  readonly #hidden = new Set<object>();
-  /** Those of the hidden objects that a library may have been examining. */
-  readonly #doubtful: object[] = [];
-  /** The objects on which earlier calls read such a key. */
-  readonly #readEarlier = new Set<object>();
-  /** The drafts on which this call has read such a key, most recent last, and the objects to which it has added one. */
-  readonly #read = new Set<Draft>();
-  readonly #written = new Set<object>();
-  /** The objects on which this call has read such a key, and then added it. */
-  readonly #misread: object[] = [];
+/** Whether a command could derive such a key from this value, for example by splitting a text into words. */
+function mentionsAmbiguousKey(value: unknown): boolean {
+  if (typeof value === "string") return /(?<![a-z])constructor(?![a-z])|__proto__/i.test(value);
+  return kindOf(value) !== null && entriesOf(value as object).some((entry) => entry.some(mentionsAmbiguousKey));
+}
 
-  hides(draft: Draft): boolean {
-    return this.#hidden.has(draft.base);
+/** One instance serves all calls of a function on one state. */
+export class HiddenKeys {
+  /** By base, because each call has new drafts. */
+  readonly #hidden = new Set<object>();
+  #trial: "possible" | "running" | "over" = "possible";
+  #guesses = 0;
+  readonly #isQuery: boolean;
+  readonly #isMentioned: boolean;
+  #mayHaveLookedUp = false;
+  /** The drafts on which this call has read such a key, and those of them to which it has then added one. */
+  readonly #read = new Set<Draft>();
+  readonly #added = new Set<Draft>();
+
+  /** `args` are the arguments of a command, or undefined for a query. */
+  constructor(args: unknown) {
+    this.#isQuery = args === undefined;
+    this.#isMentioned = mentionsAmbiguousKey(args);
   }
 
-  read(draft: Draft): void {
-    this.#read.delete(draft);
+  /** Notes a read through a running proxy trap. Returns whether it must find nothing. */
+  hides(draft: Draft, trap: (...args: never[]) => unknown): boolean {
+    if (this.#hidden.has(draft.base)) return true;
     this.#read.add(draft);
+    this.#mayHaveLookedUp ||= this.#isMentioned && draft.kind === "object" && !isLibrary(fileOfCaller(trap));
+    return this.#trial === "running";
   }
 
   added(draft: Draft): void {
-    this.#written.add(draft.base);
-    if (this.#read.has(draft)) this.#misread.push(draft.base);
+    if (this.#read.has(draft)) this.#added.add(draft);
   }
 
-  /** Hides the keys that the last call has evidently looked up. Returns whether there are any. */
-  hideWritten(): boolean {
-    for (const base of this.#misread) this.#hidden.add(base);
-    return this.#misread.length > 0;
-  }
-
-  /**
-   * Hides the keys that may have caused the last call's failure, and returns whether there are any. A TypeError follows its cause
-   * closely, whereas a call goes on after it has modified a built-in. Objects that an earlier call has reached are left out, so a
-   * function with a bug of its own is not called once for each object.
-   */
-  hideSuspects(failure: "TypeError" | "pollution"): boolean {
-    const read = [...this.#read].filter(({ base }) => !this.#readEarlier.has(base));
-    // A library that compares or copies an object lists its keys, and a lookup does not.
-    const unlisted = read.filter(({ wasListed }) => !wasListed);
-    const suspects = unlisted.length > 0 ? unlisted.slice(failure === "TypeError" ? -1 : 0) : read.slice(-1);
-    for (const { base, wasListed } of suspects) {
-      this.#hidden.add(base);
-      if (wasListed) this.#doubtful.push(base);
+  /** Whether the last call's outcome is void. `hasFailed` means that it threw a TypeError or modified a built-in. */
+  needsAnotherCall(hasFailed: boolean): boolean {
+    if (this.#read.size === 0 && this.#trial !== "running") return false;
+    const [read, before] = [[...this.#read], this.#hidden.size];
+    for (const { base } of this.#added) this.#hidden.add(base);
+    if (this.#trial === "running") {
+      this.#trial = "over";
+      return read.some(({ base }) => !this.#hidden.has(base));
     }
-    if (suspects.length > 0) for (const { base } of read) this.#readEarlier.add(base);
-    return suspects.length > 0;
-  }
-
-  /**
-   * Whether the last call may have misled a library. Hiding `constructor` makes equal records differ, so a duplicate check that
-   * threw a TypeError would pass. Only adding the key proves that it was looked up.
-   */
-  get mayHaveMisled(): boolean {
-    return this.#doubtful.some((base) => !this.#written.has(base));
+    if (hasFailed && this.#guesses < MAX_GUESSES && (this.#isQuery || this.#isMentioned)) {
+      this.#guesses += 1;
+      for (const { base, kind, wasListed } of read) if (kind === "object" && !wasListed) this.#hidden.add(base);
+    }
+    const hasHidden = this.#hidden.size > before;
+    if (this.#trial === "over" || !(hasFailed || hasHidden || this.#mayHaveLookedUp)) return hasHidden;
+    this.#trial = "running";
+    return true;
   }
 
   startCall(): void {
     this.#read.clear();
-    this.#written.clear();
-    this.#misread.length = 0;
+    this.#added.clear();
   }
 }

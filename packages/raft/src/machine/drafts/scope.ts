@@ -16,11 +16,16 @@ import type { Overlays } from "./overlay.js";
 import { createDraft, draftOfView, proxyOf, type ViewScope } from "./views.js";
 import { writeBack } from "./write-back.js";
 
+/** Reading the clock takes longer than a step in a scan of frozen records. */
+const FROZEN_READS_PER_CHECK = 16;
+
 export interface DraftOptions {
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
   readonly overlays?: Overlays;
   readonly mayMove?: boolean;
+  /** Decodes the arguments of a command. */
+  readonly args?: () => unknown;
   readonly stopwatch?: Stopwatch | undefined;
   /** After this many accesses, a query that has changed nothing gets frozen records instead of proxies. */
   readonly proxiedReads?: number;
@@ -40,6 +45,7 @@ export function noAdjustments(): Adjustments {
 }
 
 export class DraftScope implements ViewScope {
+  readonly root: object;
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
   readonly overlays: Overlays | undefined;
@@ -51,7 +57,7 @@ export class DraftScope implements ViewScope {
   latest: object | null = null;
   /** Whether the function has received frozen records. */
   hasSharedFrozen = false;
-  readonly #base: object;
+  readonly #args: DraftOptions["args"];
   readonly #stopwatch: Stopwatch | undefined;
   readonly #adjustments: Adjustments;
   #restoreBuiltIns: (() => boolean) | null = null;
@@ -69,23 +75,24 @@ export class DraftScope implements ViewScope {
     this.overlays = options.overlays?.size === 0 ? undefined : options.overlays;
     this.mayMove = options.mayMove ?? options.purpose === "query";
     this.placed = options.purpose === "command" ? [] : null;
+    this.#args = options.args;
     this.#stopwatch = options.stopwatch;
     this.#proxiedReads = adjustments.mayShareFrozen
       ? (options.proxiedReads ?? Number.POSITIVE_INFINITY)
       : Number.POSITIVE_INFINITY;
     this.#adjustments = adjustments;
     this.#copies = adjustments.copied === null ? null : new Map();
-    this.#base = root;
+    this.root = root;
   }
 
   /** Created on first use, because making a real copy can exceed the time limit. */
   get state(): object {
-    this.#state ??= this.view(this.#base, null, undefined);
+    this.#state ??= this.view(this.root, null, undefined);
     return this.#state;
   }
 
   get hiddenKeys(): HiddenKeys {
-    this.#adjustments.hiddenKeys ??= new HiddenKeys();
+    this.#adjustments.hiddenKeys ??= new HiddenKeys(this.#args?.());
     return this.#adjustments.hiddenKeys;
   }
 
@@ -145,11 +152,11 @@ export class DraftScope implements ViewScope {
     if (this.#proxiedReads >= 0) this.#proxiedReads = Number.POSITIVE_INFINITY;
   }
 
-  count(draft: { readonly path: string }, accesses = 1): void {
+  count(draft: { readonly path: string }, accesses = 1, isFrozenScan = false): void {
     if (this.#closedBecause !== null && !this.#staysUsable(draft))
       throw new TypeError(`${draft.path} was used ${this.#closedBecause}`);
     this.#proxiedReads -= accesses;
-    this.#stopwatch?.check();
+    if (!isFrozenScan || this.#proxiedReads % FROZEN_READS_PER_CHECK === 0) this.#stopwatch?.check();
   }
 
   /** Ends the use of the drafts. `reason` completes the error message "state.x was used". */

@@ -10,6 +10,8 @@ import { Draft, type Scope } from "./draft.js";
 import { type HiddenKeys, isAmbiguousKey } from "./hidden-keys.js";
 import { inherited, readOnly } from "./inherited.js";
 
+type Trap = (...args: never[]) => unknown;
+
 export interface ViewScope extends Scope {
   readonly hiddenKeys: HiddenKeys;
   /** Called before the function gets anything that leads to the built-in classes. */
@@ -112,10 +114,7 @@ class Handler implements ProxyHandler<object> {
   protected inherited(prototype: object | null, key: PropertyKey): unknown {
     const { scope, draft } = this;
     if (scope.purpose === "replayed" || prototype === null || !(key in Object.prototype)) return inherited(prototype, key);
-    if (isAmbiguousKey(key)) {
-      if (scope.hiddenKeys.hides(draft)) return undefined;
-      scope.hiddenKeys.read(draft);
-    }
+    if (isAmbiguousKey(key) && scope.hiddenKeys.hides(draft, Reflect.get(this, "get") as Trap)) return undefined;
     scope.exposeBuiltIns();
     return key === "__proto__" ? prototype : Reflect.get(prototype, key);
   }
@@ -141,7 +140,7 @@ class ObjectHandler extends Handler {
 
   has(base: object, key: PropertyKey): boolean {
     if (this.draft.has(key)) return true;
-    const isHidden = isAmbiguousKey(key) && this.scope.hiddenKeys.hides(this.draft);
+    const isHidden = isAmbiguousKey(key) && this.scope.hiddenKeys.hides(this.draft, Reflect.get(this, "has") as Trap);
     return !isHidden && key in (Object.getPrototypeOf(base) ?? Object.create(null));
   }
 

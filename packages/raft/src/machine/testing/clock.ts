@@ -7,9 +7,7 @@
  * - A library whose first use is to read a `constructor` is examining values, and sees the real class.
  * - All other code sees the stand-in.
  */
-import { fileOfCaller } from "../values/caller.js";
-
-const LIBRARY = /[\\/]node_modules[\\/]/;
+import { fileOfCaller, isLibrary } from "../values/caller.js";
 
 /**
  * Calls `body` while `Date.now` reports a fixed time. A library may have kept a reference to `Date`, so the method is replaced on
@@ -33,7 +31,7 @@ export function withStandIn<Result>(body: () => Result): Result {
   const getter = (original: unknown, isConstructor: boolean) =>
     function get(): unknown {
       const file = fileOfCaller(get);
-      if (!seesReal.has(file)) seesReal.set(file, isConstructor && LIBRARY.test(file));
+      if (!seesReal.has(file)) seesReal.set(file, isConstructor && isLibrary(file));
       return seesReal.get(file) === true ? original : standIn;
     };
   const restorers = [

@@ -13,3 +13,7 @@ export function fileOfCaller(callee: (...args: never[]) => unknown): string {
     Reflect.set(Error, "prepareStackTrace", prepareStackTrace);
   }
 }
+
+export function isLibrary(file: string): boolean {
+  return /^node:|[\\/]node_modules[\\/]/.test(file);
+}

@@ -74,14 +74,14 @@ export class CommandBatch {
   readonly #overruns: string[] = [];
   isBroken = false;
   /** Whether every member can apply moves. Otherwise, an element that moves is logged as a copy. */
-  readonly mayMove: boolean;
+  readonly #mayMove: boolean;
 
   constructor(applied: Applied, context: LeaderContext, listener: BatchListener) {
     this.#applied = applied;
     this.#context = context;
     this.#listener = listener;
     this.#staged = new StagedBacklog(applied);
-    this.mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
+    this.#mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
     // 52 random bits leave space to count up within the safe integers.
     const stamp = 1 + (context.nextUint32() >>> 12) * 2 ** 32 + context.nextUint32();
     this.#link = { base: applied.header.stamp, stamp };
@@ -190,7 +190,14 @@ export class CommandBatch {
   #call(work: Work, before: readonly Step[], failed: (reason: string) => Failure): Uint8Array | Failure {
     const { definition, tree } = this.#applied;
     const [overlays, stopwatch] = [this.#overlays, this.#stopwatch];
-    const options = { codec: definition.codec, purpose: "command", overlays, mayMove: this.mayMove, stopwatch } as const;
+    const options = {
+      codec: definition.codec,
+      purpose: "command",
+      overlays,
+      mayMove: this.#mayMove,
+      args: work.args,
+      stopwatch,
+    } as const;
     let scope!: Scope;
     const outcome = callWithDrafts(tree.draftBase, options, (state) => {
       scope = this.#staged.scope(before);
@@ -232,7 +239,7 @@ export class CommandBatch {
       name,
       result,
       changes: encodeChanges(this.#applied.definition.codec, logged),
-      steps: this.mayMove && changes.some(needsMoves) ? [{ kind: "moves" }, ...steps] : steps,
+      steps: this.#mayMove && changes.some(needsMoves) ? [{ kind: "moves" }, ...steps] : steps,
     });
     const { maxEntryBytes } = this.#context;
     if (entry.length > maxEntryBytes)

@@ -6,7 +6,6 @@ import type { Index, Role, Term } from "../../core/types.js";
 import type { LeaderHint } from "./errors.js";
 import type { MachineStatus } from "./executor.js";
 import type { StateMachine } from "./state-machine.js";
-import type { TimeLimit } from "./time-limit.js";
 
 /** The subset of `AbortSignal` that the library uses, so that its types do not depend on Node.js or the DOM. */
 export interface AbortSignalLike {
@@ -118,8 +117,8 @@ export type Consistency = "linearizable" | "lease" | "stale" | { readonly atLeas
 
 /** Options for `read`. */
 export interface ReadOptions {
-  /** @internal Stops the query at a time limit. The query then gets a Stopwatch as its second argument. */
-  readonly timeLimit?: TimeLimit & { name(): string };
+  /** @internal Stops the query at a time limit, which is the node's default if `ms` is undefined. */
+  readonly timeLimit?: { readonly ms: number | undefined; name(): string };
   readonly consistency?: Consistency;
   /** At most 86,400,000 (one day), default 5,000. */
   readonly timeoutMs?: number;

@@ -6,6 +6,8 @@ export interface TimeLimit {
   readonly ms: number | undefined;
   /** Default true. */
   readonly allowTermination?: boolean;
+  /** Such a codec is user code that runs between the functions, so a termination at any point may damage it. */
+  readonly hasCustomCodec?: boolean;
 }
 
 /** How a piece of work was stopped. */

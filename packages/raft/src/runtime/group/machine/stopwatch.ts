@@ -8,9 +8,6 @@ import type { Micros } from "../../../core/types.js";
 import { describeOverrun, type Overrun, type Stopwatch } from "../../api/time-limit.js";
 import type { Clock } from "../../ports.js";
 
-/** Reading the clock costs more than an access in a long scan, so only every `STRIDE`th one does it after this many. */
-const TIMED_ACCESSES = 1024;
-const STRIDE = 16;
 /** A function may always run for this long, so that a short one still finishes after a pause that outlasted the deadline. */
 const GRACE: Micros = 10_000;
 
@@ -24,7 +21,6 @@ export class SliceStopwatch implements Stopwatch {
   #start: Micros = 0;
   #lastAccess: Micros = 0;
   #longestGap: Micros = 0;
-  #accesses = 0;
 
   constructor(clock: Clock, limitMs: number, deadline: Micros) {
     this.#clock = clock;
@@ -37,7 +33,6 @@ export class SliceStopwatch implements Stopwatch {
     this.#start = now;
     this.#lastAccess = now;
     this.#longestGap = 0;
-    this.#accesses = 0;
   }
 
   time<Result>(call: () => Result): Result {
@@ -51,8 +46,7 @@ export class SliceStopwatch implements Stopwatch {
 
   check(): void {
     if (!this.isInFunction) return;
-    this.#accesses += 1;
-    if (this.#accesses <= TIMED_ACCESSES || this.#accesses % STRIDE === 0) this.overrun ??= this.#measure();
+    this.overrun ??= this.#measure();
     this.throwIfOverrun();
   }
 

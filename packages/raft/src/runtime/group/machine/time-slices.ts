@@ -18,7 +18,7 @@ import { SliceStopwatch } from "./stopwatch.js";
 export const SLICE_MICROS = 10_000;
 
 /** A time limit whose default has been filled in. */
-export interface SliceLimit {
+export interface SliceLimit extends TimeLimit {
   readonly ms: number;
   readonly allowTermination: boolean;
 }
@@ -67,7 +67,11 @@ export class TimeSlices {
     }
   }
 
-  #runLimited(start: Micros, { ms, allowTermination }: SliceLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null {
+  #runLimited(
+    start: Micros,
+    { ms, allowTermination, hasCustomCodec }: SliceLimit,
+    step: (stopwatch: Stopwatch) => boolean,
+  ): Overrun | null {
     const clock = this.#clock;
     const { errorMs, terminationMs } = deadlinesOf(ms, this.#options);
     const stopwatch = new SliceStopwatch(clock, ms, allowTermination ? start + errorMs * 1000 : Number.POSITIVE_INFINITY);
@@ -83,9 +87,9 @@ export class TimeSlices {
     };
     if (!allowTermination || clock.runWithin === undefined) steps();
     else if (!clock.runWithin(terminationMs, steps)) {
+      if (stopwatch.isInFunction || hasCustomCodec === true) this.#reportDamage(terminationMs);
       if (!stopwatch.isInFunction) return stopwatch.overrun ?? { kind: "interrupted", limitMs: ms };
       stopwatch.isInFunction = false;
-      this.#reportDamage(terminationMs);
       return { kind: "terminated", limitMs: ms };
     }
     return stopwatch.overrun;
@@ -135,5 +139,5 @@ function deadlinesOf(limitMs: number, { electionTimeoutMs, heartbeatIntervalMs }
 export function sliceLimitOf(limit: TimeLimit, raft: Raft | undefined, options: Timing): SliceLimit {
   const isAlone = raft?.configuration.members.length === 1;
   const ms = limit.ms ?? (isAlone ? Number.POSITIVE_INFINITY : Math.ceil(options.electionTimeoutMs / 2));
-  return { ms, allowTermination: limit.allowTermination ?? true };
+  return { ...limit, ms, allowTermination: limit.allowTermination ?? true };
 }
