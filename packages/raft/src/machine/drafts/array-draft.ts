@@ -69,12 +69,14 @@ export class ArrayDraft extends Draft {
   at(index: number): unknown {
     this.scope.count(this);
     const slot = this.#slotAt(index);
-    const value = this.#valueOf(slot);
-    if (typeof slot === "number" && isObject(value) && !this.hasView(value)) {
-      this.markChanged();
-      this.#put(index, { value, from: slot });
-    }
-    return value;
+    if (typeof slot !== "number") return slot?.value;
+    const value = this.#original.at(slot);
+    if (!isObject(value)) return value;
+    if (this.hasView(value)) return this.child(value, slot);
+    const copy = copyLeaf(this.scope.codec, value);
+    this.markChanged();
+    this.#put(index, { value: copy, from: slot });
+    return copy;
   }
 
   override peek(key: unknown): unknown {

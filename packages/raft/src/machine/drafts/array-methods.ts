@@ -5,7 +5,7 @@
 import { shown } from "../../runtime/api/given-options.js";
 import { withLength } from "../values/values.js";
 import type { ArrayDraft } from "./array-draft.js";
-import { Cursor, END } from "./cursor.js";
+import { cursor } from "./cursor.js";
 
 type Callback = (this: unknown, ...args: unknown[]) => unknown;
 type Method = (draft: ArrayDraft, ...args: never[]) => unknown;
@@ -76,9 +76,14 @@ function unshift(draft: ArrayDraft, ...added: unknown[]): number {
   return draft.length;
 }
 
-function values(draft: ArrayDraft): Cursor {
+function values(draft: ArrayDraft): Iterator<unknown> {
   let index = 0;
-  return new Cursor(() => (index < draft.length ? draft.at(index++) : END));
+  return cursor(() => {
+    const done = index >= draft.length;
+    // An iterator that has ended ignores later elements.
+    if (done) index = Number.POSITIVE_INFINITY;
+    return { value: done ? undefined : draft.at(index++), done };
+  });
 }
 
 /** Converts an argument such as the start of `slice`, which may count from the end. */

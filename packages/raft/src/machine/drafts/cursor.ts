@@ -1,36 +1,77 @@
 /**
- * The iterator of a draft. A generator would take as long as the rest of a long query's scan, and a `break` would close it, whereas
+ * The iterators of drafts. A generator would take as long as the rest of a long query's scan, and a `break` would close it, whereas
  * the iterators of arrays, maps and sets can be used further.
  */
+import { mapsOfImmutables } from "../values/read-only.js";
+import type { Draft } from "./draft.js";
 
-export const END: unique symbol = Symbol("end");
+type Step = IteratorResult<unknown, unknown>;
 
-export class Cursor {
-  /** Returns the next value, or END. */
-  #step: (() => unknown) | null;
+/** Checking the time limit takes longer than a step in a scan of frozen records. */
+const FROZEN_STEPS_PER_COUNT = 16;
+const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object;
 
-  constructor(step: () => unknown) {
-    this.#step = step;
-  }
-
-  static of(iterator: Iterator<unknown, unknown>): Cursor {
-    return new Cursor(() => {
-      const { done, value } = iterator.next();
-      return done === true ? END : value;
-    });
-  }
-
-  next(): IteratorResult<unknown, undefined> {
-    const value = this.#step === null ? END : this.#step();
-    const done = value === END;
-    if (done) this.#step = null;
-    return { value: done ? undefined : value, done } as IteratorResult<unknown, undefined>;
-  }
-
-  [Symbol.iterator](): this {
-    return this;
-  }
+/** Makes a `next` function iterable, and gives it the runtime's iterator helpers, such as `map` and `toArray`. */
+export function cursor(next: () => Step): IterableIterator<unknown> {
+  return Object.assign(Object.create(ITERATOR_PROTOTYPE) as IterableIterator<unknown>, { next });
 }
 
-// This gives it the runtime's iterator helpers, such as `map` and `toArray`.
-Object.setPrototypeOf(Cursor.prototype, Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object);
+/** The values or entries of a map, as `keys` and `get` would give them, but several times faster. */
+export class MapCursor {
+  readonly #draft: Draft;
+  readonly #wantsValues: boolean;
+  readonly #keys: Iterator<unknown, unknown>;
+  /** The stored values or entries. */
+  readonly #stored: Iterator<unknown, unknown>;
+  #position = 0;
+  #keysRead = 0;
+  /** How many more stored values can be handed out without further checks. */
+  #shared = 0;
+  /** The keys that are looked up instead, because the map has an overlay. */
+  #others: Iterator<unknown, unknown> | null = null;
+
+  constructor(draft: Draft, wants: "values" | "entries") {
+    this.#draft = draft;
+    this.#wantsValues = wants === "values";
+    this.#keys = (draft.base as Map<unknown, unknown>).keys();
+    this.#stored = (draft.base as Map<unknown, unknown>)[wants]();
+  }
+
+  /** This is kept short, so that V8 inlines it into a query's loop. */
+  next(): Step {
+    if (this.#shared === 0 || this.#draft.overlay !== null || !this.#draft.scope.sharesFrozen) return this.#checkedNext();
+    this.#shared -= 1;
+    this.#position += 1;
+    return this.#stored.next();
+  }
+
+  #checkedNext(): Step {
+    const draft = this.#draft;
+    this.#shared = 0;
+    if (this.#position === 0 && draft.overlay !== null) this.#others ??= draft.keys();
+    while (this.#others === null) {
+      draft.scope.count(draft);
+      const position = this.#position++;
+      const step = this.#stored.next();
+      if (step.done === true) {
+        this.#others = (draft.overlay?.added ?? new Map()).keys();
+        break;
+      }
+      if (draft.scope.sharesFrozen && draft.isUnseenFrom(position) && mapsOfImmutables.has(draft.base)) {
+        this.#shared = Math.min(FROZEN_STEPS_PER_COUNT, (draft.base as Map<unknown, unknown>).size - this.#position);
+        return step;
+      }
+      let key: unknown;
+      for (; this.#keysRead <= position; this.#keysRead += 1) key = this.#keys.next().value;
+      const value = this.#wantsValues ? step.value : (step.value as unknown[])[1];
+      if (draft.overlay?.deleted?.has(key) !== true) return this.#step(key, draft.valueInScan(value, key, position));
+    }
+    const key = this.#others.next();
+    return key.done === true ? key : this.#step(key.value, draft.get(key.value));
+  }
+
+  #step(key: unknown, value: unknown): Step {
+    return { value: this.#wantsValues ? value : [key, value], done: false };
+  }
+}
+Object.setPrototypeOf(MapCursor.prototype, ITERATOR_PROTOTYPE);

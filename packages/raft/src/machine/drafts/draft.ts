@@ -7,10 +7,9 @@
 import type { Change } from "../values/change.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
-import { mapsOfImmutables, unguarded } from "../values/read-only.js";
+import { unguarded } from "../values/read-only.js";
 import { checkedMembers, type Member } from "../values/round-trip.js";
 import { hasGaps, hasMember, InvalidValue, isObject, type Kind, kindOf, memberOf, pathTo } from "../values/values.js";
-import { Cursor, END } from "./cursor.js";
 import { Overlay, type Overlays } from "./overlay.js";
 
 /** A change, and the container that it belongs to. */
@@ -42,7 +41,7 @@ export interface Scope {
   handOut(view: object): object;
   draftOf(view: unknown): Draft | undefined;
   /** Called before every access to a draft. Throws once the call has ended, or has exceeded its time limit. */
-  count(draft: { readonly path: string }, accesses?: number, isFrozenScan?: boolean): void;
+  count(draft: { readonly path: string }, accesses?: number): void;
   /** Called when the function changes a draft. */
   wrote(): void;
   /** Whether everything that the function could see of a draft is still as it is in the state. */
@@ -61,7 +60,7 @@ export class Draft {
   /** Whether the function has listed the keys. */
   wasListed = false;
   /** Null while the container equals `base`. */
-  protected overlay: Overlay | null;
+  overlay: Overlay | null;
   /** The views of the original members. Scans only list them in order, because indexing them would take longer. */
   #children: Map<unknown, object> | (object | undefined)[] | null = null;
   /** The children that have changed, or null if nothing has changed in this container or inside it. */
@@ -146,42 +145,6 @@ export class Draft {
     return keys;
   }
 
-  /** The values or entries of a map, as `keys` and `get` would give them, but several times faster. */
-  scan(wants: "values" | "entries"): Cursor {
-    const base = this.base as Map<unknown, unknown>;
-    const [keys, values] = [base.keys(), base.values()];
-    const holdsImmutables = mapsOfImmutables.has(base);
-    let position = -1;
-    /** How far `keys` is behind `values`. A long query's scan of values does not need them. */
-    let skipped = 0;
-    /** The keys that are looked up instead, because the map has an overlay. */
-    let others: Iterator<unknown, unknown> | undefined;
-    return new Cursor(() => {
-      if (position < 0 && this.overlay !== null) others ??= this.keys();
-      while (others === undefined) {
-        this.scope.count(this, 1, skipped > 0);
-        position += 1;
-        const { done, value: stored } = values.next();
-        const isShared = holdsImmutables && this.scope.sharesFrozen && done !== true && this.#isUnseenFrom(position);
-        if (isShared && wants === "values") {
-          skipped += 1;
-          return stored;
-        }
-        for (; skipped > 0; skipped -= 1) keys.next();
-        const key: unknown = keys.next().value;
-        if (isShared) return [key, stored];
-        if (done === true) others = (this.overlay?.added ?? new Map()).keys();
-        else if (this.overlay?.deleted?.has(key) !== true) {
-          const value = this.#valueInScan(stored, key, position);
-          return wants === "values" ? value : [key, value];
-        }
-      }
-      const { done, value: key } = others.next();
-      if (done === true) return END;
-      return wants === "values" ? this.get(key) : [key, this.get(key)];
-    });
-  }
-
   /** The value of a key as it is stored, without a view or a copy. */
   peek(key: unknown): unknown {
     return this.overlay === null ? memberOf(this.base, key) : this.overlay.get(key);
@@ -203,13 +166,14 @@ export class Draft {
     return view === value ? view : this.scope.handOut(view);
   }
 
-  /** Whether the function has neither changed the map nor received a view of a value from this position on. */
-  #isUnseenFrom(position: number): boolean {
+  /** Whether a scan can hand out the stored values from this position on, provided that they are immutable. */
+  isUnseenFrom(position: number): boolean {
     const children = this.#children;
     return this.overlay === null && (children === null || (Array.isArray(children) && children.length <= position));
   }
 
-  #valueInScan(value: unknown, key: unknown, position: number): unknown {
+  /** Like `get`, for the value at a position of a map, but several times faster. */
+  valueInScan(value: unknown, key: unknown, position: number): unknown {
     if (this.overlay !== null) return this.get(key);
     if (!isObject(value)) return value;
     if (!this.hasView(value)) return this.get(key);

@@ -16,9 +16,6 @@ import type { Overlays } from "./overlay.js";
 import { createDraft, draftOfView, proxyOf, type ViewScope } from "./views.js";
 import { writeBack } from "./write-back.js";
 
-/** Reading the clock takes longer than a step in a scan of frozen records. */
-const FROZEN_READS_PER_CHECK = 16;
-
 export interface DraftOptions {
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
@@ -152,11 +149,11 @@ export class DraftScope implements ViewScope {
     if (this.#proxiedReads >= 0) this.#proxiedReads = Number.POSITIVE_INFINITY;
   }
 
-  count(draft: { readonly path: string }, accesses = 1, isFrozenScan = false): void {
+  count(draft: { readonly path: string }, accesses = 1): void {
     if (this.#closedBecause !== null && !this.#staysUsable(draft))
       throw new TypeError(`${draft.path} was used ${this.#closedBecause}`);
     this.#proxiedReads -= accesses;
-    if (!isFrozenScan || this.#proxiedReads % FROZEN_READS_PER_CHECK === 0) this.#stopwatch?.check();
+    this.#stopwatch?.check();
   }
 
   /** Ends the use of the drafts. `reason` completes the error message "state.x was used". */

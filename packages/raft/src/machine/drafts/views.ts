@@ -5,7 +5,7 @@ import { fileOfCaller } from "../values/caller.js";
 import { arrayIndex, copyTree, InvalidValue, isObject, kindOf } from "../values/values.js";
 import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS } from "./array-methods.js";
-import { Cursor } from "./cursor.js";
+import { cursor, MapCursor } from "./cursor.js";
 import { Draft, type Scope } from "./draft.js";
 import { type HiddenKeys, isAmbiguousKey } from "./hidden-keys.js";
 import { inherited, readOnly } from "./inherited.js";
@@ -249,7 +249,7 @@ class CollectionHandler extends Handler {
     if (key === "size") return draft.size;
     const method = (draft.kind === "map" ? MAP_METHODS : SET_METHODS).get(key);
     if (this.scope.purpose === "replayed") {
-      if (method !== undefined && ITERATORS.has(key)) return () => asGenerator(method(draft) as Cursor);
+      if (method !== undefined && ITERATORS.has(key)) return () => asGenerator(method(draft) as Iterable<unknown>);
       if (method !== undefined && !UPSERTS.has(key)) return (...args: never[]) => method(draft, ...args);
       return key === "__proto__" ? undefined : Reflect.get(base, key);
     }
@@ -278,21 +278,25 @@ const SHARED_METHODS = Object.entries({
   },
   entries,
   forEach(draft: Draft, visit: (...args: unknown[]) => void, self: unknown): void {
-    for (const [key, value] of entries(draft) as Iterable<unknown[]>) visit.call(self, value, key, draft.view);
+    for (const [key, value] of entries(draft) as IterableIterator<unknown[]>) visit.call(self, value, key, draft.view);
   },
 });
 
 /** A classic command can tell the difference, because a `break` closes a generator. */
-function* asGenerator(cursor: Cursor): Generator {
-  for (const value of cursor) yield value;
+function* asGenerator(iterator: Iterable<unknown>): Generator {
+  for (const value of iterator) yield value;
 }
 
-function keys(draft: Draft): Cursor {
-  return Cursor.of(draft.keys());
+function resumable(generator: Iterator<unknown>): Iterator<unknown> {
+  return cursor(() => generator.next());
 }
 
-function entries(draft: Draft): Cursor {
-  return draft.kind === "map" ? draft.scan("entries") : Cursor.of(entriesOfSet(draft));
+function keys(draft: Draft): Iterator<unknown> {
+  return resumable(draft.keys());
+}
+
+function entries(draft: Draft): Iterator<unknown> {
+  return draft.kind === "map" ? new MapCursor(draft, "entries") : resumable(entriesOfSet(draft));
 }
 
 function* entriesOfSet(draft: Draft): Generator {
@@ -321,7 +325,7 @@ const UPSERTS: Methods = new Map<PropertyKey, Method>(
 const MAP_METHODS: Methods = new Map<PropertyKey, Method>([
   ...SHARED_METHODS,
   [Symbol.iterator, entries],
-  ["values", (draft) => draft.scan("values")],
+  ["values", (draft) => new MapCursor(draft, "values")],
   ["get", (draft, key: unknown) => draft.get(key)],
   ["set", put],
   ...UPSERTS,
