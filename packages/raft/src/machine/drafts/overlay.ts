@@ -1,7 +1,7 @@
 /** Uncommitted changes to one container of the state, and the container as it would be with them. */
 import { headOf, rearrange, shiftOf } from "../values/arrays.js";
 import type { Change } from "../values/change.js";
-import { hasMember, memberOf } from "../values/values.js";
+import { hasMember, memberOf, withLength } from "../values/values.js";
 
 /** The overlays of a batch, by container. They hold the changes of the batch's earlier commands. */
 export type Overlays = Map<object, Overlay | ArrayOverlay>;
@@ -113,7 +113,8 @@ export class ArrayOverlay {
   add(change: Change): void {
     const shift = shiftOf(change);
     if (shift === 0 && (change.moves?.length ?? 0) > 0) {
-      const array = Array.from({ length: this.length }, (_, index) => this.at(index));
+      const array = withLength(this.length);
+      for (let index = 0; index < array.length; index += 1) array[index] = this.at(index);
       rearrange(array, change);
       [this.#array, this.#head, this.#shifted, this.#written] = [array, 0, 0, null];
     }
