@@ -1,6 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public types of RaftNode and their guarantees. ../group/group.ts assembles a node, and ../group/driver.ts runs it. */
-
 import type { RaftEvent } from "../../core/event.js";
 import type { Index, Role, Term } from "../../core/types.js";
 import type { LeaderHint } from "./errors.js";
