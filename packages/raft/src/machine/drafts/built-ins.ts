@@ -9,7 +9,8 @@
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, getPrototypeOf, ownKeys, setPrototypeOf } = Reflect;
 const { is } = Object;
 
-export const MODIFIED_BUILT_IN = "it modified a built-in object: use a Map for keys that callers choose";
+export const MODIFIED_BUILT_IN =
+  "it modified a built-in object, probably through a key such as __proto__ or constructor: use a Map for keys that callers choose";
 
 interface Saved {
   readonly object: object;

@@ -60,7 +60,7 @@ export function checkTimeLimit(options: { readonly timeLimitMs?: unknown; readon
   // Released versions ignored this key, so an invalid value cannot be an error.
   if (typeof allowTermination !== "boolean")
     process.emitWarning(
-      `defineMachine ignores allowTermination (${shown(allowTermination)}): pass true or false`,
+      `defineMachine ignores allowTermination (${shown(allowTermination)}), so termination stays on: pass true or false`,
       "QuorateWarning",
     );
   return { ms, allowTermination: allowTermination !== false };

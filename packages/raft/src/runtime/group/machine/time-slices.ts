@@ -97,7 +97,7 @@ export class TimeSlices {
 
   #reportDamage(terminationMs: number): void {
     if (this.damage !== null) return;
-    this.damage = `a function of the state machine was terminated after ${terminationMs} ms, which may have left libraries and streams in this process half updated: restart member ${this.#options.id}`;
+    this.damage = `state machine code was terminated after ${terminationMs} ms, which may have left libraries and streams in this process in an inconsistent state: restart member ${this.#options.id}. To block the process instead, pass allowTermination: false to defineMachine`;
     this.#clock.alert?.(this.damage);
   }
 
