@@ -35,7 +35,7 @@ describe.each(["constructor", "__proto__"])("the word %s", (word) => {
       counts[word] = Object.keys(counts).length + (counts[word] ?? 0) + 1;
       return isEqual(payments[1], { cents: 2 });
     });
-    expect([await client.run(word), await client.run(word), calls()]).toEqual([true, true, 4]);
+    expect([await client.run(word), await client.run(word), calls()]).toEqual([true, true, 3]);
     expect(Object.entries(state().counts)).toEqual([[word, 3]]);
   });
 
@@ -80,6 +80,24 @@ describe.each(["constructor", "__proto__"])("the word %s", (word) => {
     expect(calls()).toBeLessThanOrEqual(10);
   });
 
+  test("can be added to a record that a library has just compared", async () => {
+    const { client } = start(({ counts }) => {
+      const isEmpty = dequal(counts, {});
+      counts[word] = 1;
+      return isEmpty;
+    });
+    expect(await client.run(word)).toBe(true);
+  });
+
+  test("is indexed by a command that also checks for plain objects", async () => {
+    const { client } = start(({ indexes: [index = {}], accounts }) => {
+      const isPlain = accounts.constructor === Object;
+      index[word] ??= [];
+      return [isPlain, index[word].push(7)];
+    });
+    expect(await client.run(word)).toEqual([true, 1]);
+  });
+
   test("is not an account", async () => {
     const { client } = start(({ accounts }) => {
       const account = accounts[word];
@@ -112,11 +130,12 @@ describe.each<[string, (state: State) => boolean]>([
 });
 
 test("a check for a plain object that throws a TypeError is not overruled", async () => {
-  const { client } = start((state) => {
+  const { client, run } = start((state) => {
     if (state.counts.constructor === Object) throw new TypeError("it is a section");
     state.counts = {};
   });
-  await expect(client.run("counts")).rejects.toThrow("it is a section");
+  for (const text of ["counts", "see the constructor"]) await expect(client.run(text)).rejects.toThrow("it is a section");
+  await expect(client.read(run)).rejects.toThrow("it is a section");
 });
 
 describe.each([

@@ -306,6 +306,16 @@ test.each<[string, (record: { list: unknown[]; table: Record<string, number> }) 
   expect(await client.read((rows) => rows)).toEqual(before);
 });
 
+test("a map that a query has scanned and kept never returns the record of another key", async () => {
+  const initial = new Map(["a", "b", "c"].map((id) => [id, { id }]));
+  const machine = defineMachine({ version: 1, initial, commands: { remove: (rows) => rows.delete("a") } });
+  const { client } = new LocalLeader(machine).settle();
+  const kept: (typeof initial)[] = [];
+  for (const _ of [1, 2]) await client.read((rows) => [...rows.values()].length + kept.push(rows));
+  await client.remove();
+  expect([kept[0]?.get("b")?.id, Array.from(kept[1]?.values() ?? [], ({ id }) => id)]).toEqual(["b", ["b", "c"]]);
+});
+
 test("a watch reports a change of order", async () => {
   const machine = defineMachine({
     version: 1,

@@ -14,12 +14,14 @@ import { Rejection } from "../values/errors.js";
 import { InvalidValue, isPromise } from "../values/values.js";
 import { MODIFIED_BUILT_IN } from "./built-ins.js";
 import type { Draft } from "./draft.js";
+import type { Failure } from "./hidden-keys.js";
 import { type Adjustments, type DraftOptions, DraftScope, noAdjustments } from "./scope.js";
 
 /** After this many calls, each further one copies a level higher, so a loop over many containers ends with a copy of their parent. */
 const EXACT_COPIES = 3;
 /** How V8 and JavaScriptCore refuse to clone a proxy, or to call a method of Map or Set on it. */
 const REFUSED_PROXY = /(could|can) not be cloned|incompatible receiver|called on non-(Map|Set) object/;
+const MISUSED_VALUE = /is not (a function|iterable)/;
 
 export const AFTER_ITS_CALL = "after the call that received it had ended: keep an ID or a plainCopy instead";
 
@@ -53,12 +55,17 @@ export function callWithDrafts<Result>(root: object, options: DraftOptions, call
 
 function needsAnotherCall(outcome: Outcome<unknown>, isPolluted: boolean, adjustments: Adjustments): boolean {
   if (addCopy(outcome, adjustments)) return true;
-  const hasFailed = isPolluted || (!outcome.ok && outcome.error instanceof TypeError);
-  if (hasFailed && outcome.drafts.hasSharedFrozen) {
+  const failure = isPolluted ? "misuse" : failureOf(outcome);
+  if (failure !== null && outcome.drafts.hasSharedFrozen) {
     adjustments.mayShareFrozen = false;
     return true;
   }
-  return adjustments.hiddenKeys?.needsAnotherCall(hasFailed) === true;
+  return adjustments.hiddenKeys?.needsAnotherCall(failure) === true;
+}
+
+function failureOf(outcome: Outcome<unknown>): Failure {
+  if (outcome.ok || !(outcome.error instanceof TypeError)) return null;
+  return hasMessage(outcome.error, MISUSED_VALUE) ? "misuse" : "TypeError";
 }
 
 /** Arranges for a real copy of the container whose proxy has failed the call. Returns false if there is none. */
@@ -66,7 +73,7 @@ function addCopy(outcome: Outcome<unknown>, adjustments: Adjustments): boolean {
   const { drafts } = outcome;
   let culprit: Draft | null = drafts.unimitable;
   // The engine's error does not say which proxy caused it.
-  if (!outcome.ok && refusesProxy(outcome.error) && adjustments.copied?.has(drafts.root) !== true)
+  if (!outcome.ok && hasMessage(outcome.error, REFUSED_PROXY) && adjustments.copied?.has(drafts.root) !== true)
     culprit ??= drafts.draftOf(drafts.latest) ?? drafts.draftOf(drafts.state) ?? null;
   if (culprit === null) return false;
   adjustments.copied ??= new Set();
@@ -75,9 +82,9 @@ function addCopy(outcome: Outcome<unknown>, adjustments: Adjustments): boolean {
   return true;
 }
 
-function refusesProxy(error: unknown): boolean {
+function hasMessage(error: unknown, pattern: RegExp): boolean {
   try {
-    return !(error instanceof Rejection) && REFUSED_PROXY.test((error as Error).message);
+    return !(error instanceof Rejection) && pattern.test((error as Error).message);
   } catch {
     // A function can throw anything, including an object whose `message` throws.
     return false;

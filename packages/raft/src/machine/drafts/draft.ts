@@ -63,6 +63,8 @@ export class Draft {
   overlay: Overlay | null;
   /** The views of the original members. Scans only list them in order, because indexing them would take longer. */
   #children: Map<unknown, object> | (object | undefined)[] | null = null;
+  /** The keys of that list. A query may keep the draft of a map, whose positions change with later commands. */
+  #scannedKeys: unknown[] | null = null;
   /** The children that have changed, or null if nothing has changed in this container or inside it. */
   protected changed: Draft[] | null = null;
 
@@ -180,20 +182,21 @@ export class Draft {
     this.#children ??= [];
     const scanned = this.#children;
     if (!Array.isArray(scanned)) return this.child(value, key);
-    const view = (position < scanned.length ? scanned[position] : undefined) ?? this.scope.view(value, this, key);
+    this.#scannedKeys ??= [];
+    const known = position < scanned.length ? scanned[position] : undefined;
+    if (known !== undefined) return this.#scannedKeys[position] === key ? this.scope.handOut(known) : this.child(value, key);
+    const view = this.scope.view(value, this, key);
     if (view === value) return view;
     scanned[position] = view;
+    this.#scannedKeys[position] = key;
     return this.scope.handOut(view);
   }
 
   protected childAt(key: unknown): object | undefined {
     if (Array.isArray(this.#children)) {
-      const keys = (this.base as Map<unknown, unknown>).keys();
       const children = new Map<unknown, object>();
-      for (const view of this.#children) {
-        const each: unknown = keys.next().value;
-        if (view !== undefined) children.set(each, view);
-      }
+      for (const [position, view] of this.#children.entries())
+        if (view !== undefined) children.set(this.#scannedKeys?.[position], view);
       this.#children = children;
     }
     return this.#children?.get(key);

@@ -9,8 +9,8 @@
  * 2. It has done so in a *trial*, which is one call that hides the key everywhere. A trial follows a call that has read the key and
  *    then failed or added it. As `ids[word] ??= next` does neither, one also follows if the word is in a command's arguments, and the
  *    key was read outside a library.
- * 3. A query, or a command with the word in its arguments, has failed after reading the key on an object whose keys it has not
- *    listed. A library that compares or copies an object lists its keys, and a lookup does not.
+ * 3. A query, or a command with the word in its arguments, has evidently misused an inherited value, and only one object can be its
+ *    source. Objects whose keys it has listed are ruled out, because a library that compares or copies an object lists them.
  */
 import { fileOfCaller, isLibrary } from "../values/caller.js";
 import { entriesOf, kindOf } from "../values/values.js";
@@ -18,6 +18,11 @@ import type { Draft } from "./draft.js";
 
 /** By rule 3, each call may reveal only one more object. */
 const MAX_GUESSES = 8;
+
+/** How a call has failed. A `misuse` is a modified built-in, or a TypeError from treating `Object` as a list or a record. */
+export type Failure = "misuse" | "TypeError" | null;
+
+export type Trap = (...args: never[]) => unknown;
 
 export function isAmbiguousKey(key: PropertyKey): boolean {
   return key === "constructor" || key === "__proto__";
@@ -38,6 +43,8 @@ export class HiddenKeys {
   readonly #isQuery: boolean;
   readonly #isMentioned: boolean;
   #mayHaveLookedUp = false;
+  /** Set once the key has been added outside a library. Libraries are then only examining its object. */
+  #sparesLibraries = false;
   /** The drafts on which this call has read such a key, and those of them to which it has then added one. */
   readonly #read = new Set<Draft>();
   readonly #added = new Set<Draft>();
@@ -49,19 +56,22 @@ export class HiddenKeys {
   }
 
   /** Notes a read through a running proxy trap. Returns whether it must find nothing. */
-  hides(draft: Draft, trap: (...args: never[]) => unknown): boolean {
+  hides(draft: Draft, trap: Trap): boolean {
+    if (this.#sparesLibraries && isLibrary(fileOfCaller(trap))) return false;
     if (this.#hidden.has(draft.base)) return true;
     this.#read.add(draft);
     this.#mayHaveLookedUp ||= this.#isMentioned && draft.kind === "object" && !isLibrary(fileOfCaller(trap));
     return this.#trial === "running";
   }
 
-  added(draft: Draft): void {
-    if (this.#read.has(draft)) this.#added.add(draft);
+  added(draft: Draft, trap: Trap): void {
+    if (!this.#read.has(draft)) return;
+    this.#added.add(draft);
+    this.#sparesLibraries = !isLibrary(fileOfCaller(trap));
   }
 
-  /** Whether the last call's outcome is void. `hasFailed` means that it threw a TypeError or modified a built-in. */
-  needsAnotherCall(hasFailed: boolean): boolean {
+  /** Whether the last call's outcome is void. */
+  needsAnotherCall(failure: Failure): boolean {
     if (this.#read.size === 0 && this.#trial !== "running") return false;
     const [read, before] = [[...this.#read], this.#hidden.size];
     for (const { base } of this.#added) this.#hidden.add(base);
@@ -69,12 +79,13 @@ export class HiddenKeys {
       this.#trial = "over";
       return read.some(({ base }) => !this.#hidden.has(base));
     }
-    if (hasFailed && this.#guesses < MAX_GUESSES && (this.#isQuery || this.#isMentioned)) {
+    const suspects = read.filter(({ kind, wasListed }) => kind === "object" && !wasListed);
+    if (failure === "misuse" && suspects.length === 1 && this.#guesses < MAX_GUESSES && (this.#isQuery || this.#isMentioned)) {
       this.#guesses += 1;
-      for (const { base, kind, wasListed } of read) if (kind === "object" && !wasListed) this.#hidden.add(base);
+      this.#hidden.add((suspects[0] as Draft).base);
     }
     const hasHidden = this.#hidden.size > before;
-    if (this.#trial === "over" || !(hasFailed || hasHidden || this.#mayHaveLookedUp)) return hasHidden;
+    if (this.#trial === "over" || !(failure !== null || hasHidden || this.#mayHaveLookedUp)) return hasHidden;
     this.#trial = "running";
     return true;
   }

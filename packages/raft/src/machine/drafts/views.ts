@@ -7,10 +7,8 @@ import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS } from "./array-methods.js";
 import { cursor, MapCursor } from "./cursor.js";
 import { Draft, type Scope } from "./draft.js";
-import { type HiddenKeys, isAmbiguousKey } from "./hidden-keys.js";
+import { type HiddenKeys, isAmbiguousKey, type Trap } from "./hidden-keys.js";
 import { inherited, readOnly } from "./inherited.js";
-
-type Trap = (...args: never[]) => unknown;
 
 export interface ViewScope extends Scope {
   readonly hiddenKeys: HiddenKeys;
@@ -146,7 +144,7 @@ class ObjectHandler extends Handler {
 
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
     if (typeof key === "symbol") this.refuse("symbols as keys");
-    if (isAmbiguousKey(key)) this.scope.hiddenKeys.added(this.draft);
+    if (isAmbiguousKey(key)) this.scope.hiddenKeys.added(this.draft, Reflect.get(this, "set") as Trap);
     this.draft.set(key, value);
     return true;
   }
