@@ -5,6 +5,7 @@ import { defineMachine, Rejection } from "../../src/index.js";
 import { LocalLeader, localClient, restored } from "./local.js";
 
 const isEqual = createRequire(import.meta.url)("lodash/isEqual") as Equality;
+const get = createRequire(import.meta.url)("lodash/get") as (object: object, key: string, otherwise: number) => number;
 const { dequal } = createRequire(import.meta.url)("dequal") as { dequal: Equality };
 
 type Equality = (one: unknown, other: unknown) => boolean;
@@ -35,7 +36,7 @@ describe.each(["constructor", "__proto__"])("the word %s", (word) => {
       counts[word] = Object.keys(counts).length + (counts[word] ?? 0) + 1;
       return isEqual(payments[1], { cents: 2 });
     });
-    expect([await client.run(word), await client.run(word), calls()]).toEqual([true, true, 3]);
+    expect([await client.run(word), await client.run(word), calls()]).toEqual([true, true, 4]);
     expect(Object.entries(state().counts)).toEqual([[word, 3]]);
   });
 
@@ -82,11 +83,19 @@ describe.each(["constructor", "__proto__"])("the word %s", (word) => {
 
   test("can be added to a record that a library has just compared", async () => {
     const { client } = start(({ counts }) => {
-      const isEmpty = dequal(counts, {});
+      if (!dequal(counts, {})) return "conflict";
       counts[word] = 1;
-      return isEmpty;
+      return "added";
     });
-    expect(await client.run(word)).toBe(true);
+    expect(await client.run(word)).toBe("added");
+  });
+
+  test("is counted through a library, with a weight from another table", async () => {
+    const { client } = start(({ counts, accounts }) => {
+      counts[word] = get(counts, word, 0) + 2 * Number(accounts[word] ?? 1);
+      return counts[word];
+    });
+    expect(await client.run(word)).toBe(2);
   });
 
   test("is indexed by a command that also checks for plain objects", async () => {

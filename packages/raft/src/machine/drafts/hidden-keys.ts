@@ -5,10 +5,10 @@
  * instead be looking up a caller's word, and must find nothing. Hiding the key from a library would let a duplicate pass its check,
  * so it is hidden on an object only with evidence:
  *
- * 1. The function has read the key on that object, and then added it.
- * 2. It has done so in a *trial*, which is one call that hides the key everywhere. A trial follows a call that has read the key and
- *    then failed or added it. As `ids[word] ??= next` does neither, one also follows if the word is in a command's arguments, and the
- *    key was read outside a library.
+ * 1. The function has read the key on that object, and then stored garbage under it, such as the result of `Object + 1`.
+ * 2. It has added the key in a *trial*, which is one call that hides the key everywhere. A check of the object's class fails in the
+ *    trial, and so leads away from that write. A trial follows a call that has read the key and then failed or added it. As
+ *    `ids[word] ??= next` does neither, one also follows if the word is in a command's arguments, and was read outside a library.
  * 3. A query, or a command with the word in its arguments, has evidently misused an inherited value, and only one object can be its
  *    source. Objects whose keys it has listed are ruled out, because a library that compares or copies an object lists them.
  */
@@ -43,11 +43,10 @@ export class HiddenKeys {
   readonly #isQuery: boolean;
   readonly #isMentioned: boolean;
   #mayHaveLookedUp = false;
-  /** Set once the key has been added outside a library. Libraries are then only examining its object. */
-  #sparesLibraries = false;
-  /** The drafts on which this call has read such a key, and those of them to which it has then added one. */
+  /** The drafts on which this call has read such a key while it was not hidden. */
   readonly #read = new Set<Draft>();
-  readonly #added = new Set<Draft>();
+  /** What this call has then stored under the key, by base. */
+  readonly #stored = new Map<object, unknown>();
 
   /** `args` are the arguments of a command, or undefined for a query. */
   constructor(args: unknown) {
@@ -57,41 +56,46 @@ export class HiddenKeys {
 
   /** Notes a read through a running proxy trap. Returns whether it must find nothing. */
   hides(draft: Draft, trap: Trap): boolean {
-    if (this.#sparesLibraries && isLibrary(fileOfCaller(trap))) return false;
     if (this.#hidden.has(draft.base)) return true;
     this.#read.add(draft);
     this.#mayHaveLookedUp ||= this.#isMentioned && draft.kind === "object" && !isLibrary(fileOfCaller(trap));
     return this.#trial === "running";
   }
 
-  added(draft: Draft, trap: Trap): void {
-    if (!this.#read.has(draft)) return;
-    this.#added.add(draft);
-    this.#sparesLibraries = !isLibrary(fileOfCaller(trap));
+  stored(draft: Draft, value: unknown): void {
+    if (this.#read.has(draft) || this.#hidden.has(draft.base)) this.#stored.set(draft.base, value);
   }
 
   /** Whether the last call's outcome is void. */
   needsAnotherCall(failure: Failure): boolean {
     if (this.#read.size === 0 && this.#trial !== "running") return false;
     const [read, before] = [[...this.#read], this.#hidden.size];
-    for (const { base } of this.#added) this.#hidden.add(base);
+    // Garbage under a key that was already hidden comes from a lookup in another object, such as a table of weights.
+    const isMisuse =
+      failure === "misuse" || [...this.#stored].some(([base, value]) => this.#hidden.has(base) && isGarbage(value));
+    for (const [base, value] of this.#stored) if (this.#trial === "running" || isGarbage(value)) this.#hidden.add(base);
     if (this.#trial === "running") {
       this.#trial = "over";
       return read.some(({ base }) => !this.#hidden.has(base));
     }
     const suspects = read.filter(({ kind, wasListed }) => kind === "object" && !wasListed);
-    if (failure === "misuse" && suspects.length === 1 && this.#guesses < MAX_GUESSES && (this.#isQuery || this.#isMentioned)) {
+    if (isMisuse && suspects.length === 1 && this.#guesses < MAX_GUESSES && (this.#isQuery || this.#isMentioned)) {
       this.#guesses += 1;
       this.#hidden.add((suspects[0] as Draft).base);
     }
-    const hasHidden = this.#hidden.size > before;
-    if (this.#trial === "over" || !(failure !== null || hasHidden || this.#mayHaveLookedUp)) return hasHidden;
+    if (this.#trial === "over" || !(failure !== null || this.#stored.size > 0 || this.#mayHaveLookedUp))
+      return this.#hidden.size > before;
     this.#trial = "running";
     return true;
   }
 
   startCall(): void {
     this.#read.clear();
-    this.#added.clear();
+    this.#stored.clear();
   }
+}
+
+/** Whether a value looks like the result of arithmetic on `Object` or its prototype. */
+function isGarbage(value: unknown): boolean {
+  return Number.isNaN(value) || (typeof value === "string" && /\[native code\]|\[object Object\]/.test(value));
 }

@@ -144,7 +144,7 @@ class ObjectHandler extends Handler {
 
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
     if (typeof key === "symbol") this.refuse("symbols as keys");
-    if (isAmbiguousKey(key)) this.scope.hiddenKeys.added(this.draft, Reflect.get(this, "set") as Trap);
+    if (isAmbiguousKey(key)) this.scope.hiddenKeys.stored(this.draft, value);
     this.draft.set(key, value);
     return true;
   }
