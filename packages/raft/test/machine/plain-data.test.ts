@@ -316,6 +316,13 @@ test("a map that a query has scanned and kept never returns the record of anothe
   expect([kept[0]?.get("b")?.id, Array.from(kept[1]?.values() ?? [], ({ id }) => id)]).toEqual(["b", ["b", "c"]]);
 });
 
+test("a query that writes and then clones a large state gets no frozen records", () => {
+  const initial = Array.from({ length: 12_000 }, (_, id) => ({ id }));
+  const { machine } = new LocalLeader(defineMachine({ version: 1, initial, commands: { idle() {} } })).settle();
+  const query = (rows: typeof initial) => [Reflect.set(rows.at(-1) as object, "id", 0), structuredClone(rows).at(-1)];
+  expect(machine.read(query)).toEqual([true, { id: 0 }]);
+});
+
 test("a watch reports a change of order", async () => {
   const machine = defineMachine({
     version: 1,

@@ -146,7 +146,10 @@ export class DraftScope implements ViewScope {
   }
 
   wrote(): void {
-    if (this.#proxiedReads >= 0) this.#proxiedReads = Number.POSITIVE_INFINITY;
+    if (this.#proxiedReads < 0) return;
+    this.#proxiedReads = Number.POSITIVE_INFINITY;
+    // A repeated call could otherwise use up its reads on a real copy, before it reaches this write.
+    this.#adjustments.mayShareFrozen = false;
   }
 
   count(draft: { readonly path: string }, accesses = 1): void {
