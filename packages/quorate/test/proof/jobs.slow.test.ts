@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type Child, freePorts, Processes, present, until } from "@quorate/test-support";
 import { type JobAttempt, openStore } from "quorate";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 
 const PROGRAM = fileURLToPath(new URL("job-process.mjs", import.meta.url));
 const NEW = new URL("../../dist/index.js", import.meta.url).href;
@@ -217,14 +217,15 @@ test.skipIf(!OLD_HAS_JOBS).for([
   await expect.poll(() => call(own, "jobs"), { timeout: 60_000 }).toMatchObject([{ name: "report", processes: [runner] }]);
   await expect.poll(() => call(own, "removeJob"), { timeout: 60_000 }).toMatch(/is still scheduled in/);
   await tell(other, "stop");
-  for (const name of ["jobs", "jobRuns"]) {
-    const [one, two] = (await Promise.all([own, other].map((child) => call(child, name)))) as object[][];
+  const compare = async (name: string): Promise<void> => {
+    const [one, two] = (await Promise.all([own, other].map((child) => call(child, name)))) as [object[], object[]];
     const [newer, older] = first === "this build" ? [one, two] : [two, one];
-    // This build may report more fields, and the next tick depends on the time of the call.
-    const timeless = (rows: object[] = []): object[] => rows.map((each) => ({ ...each, nextTick: null }));
-    expect(timeless(newer)).toMatchObject(timeless(older));
+    // This build may report more fields.
+    expect(newer).toMatchObject(older);
     expect(one).not.toEqual([]);
-  }
+  };
+  // The next tick and the skipped ticks depend on the time of the call, so two calls differ if a tick falls between them.
+  for (const name of ["jobs", "jobRuns"]) await vi.waitFor(() => compare(name), { timeout: 60_000 });
   expect(await call(own, "removeJob")).toBe(true);
   expect([await call(other, "jobs"), await call(other, "jobRuns")]).toEqual([[], []]);
 
