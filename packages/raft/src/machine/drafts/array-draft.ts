@@ -16,7 +16,7 @@ type Slot = number | { readonly value: unknown; readonly from?: number } | undef
 
 type Edits = { readonly members: readonly Member[]; readonly length: number; readonly moves: readonly Move[] };
 
-/** After this many elements have been overwritten, or searched for in vain, one pass over the whole array is worth its cost. */
+/** After this many overwrites or failed searches, one pass over the whole array is worth its cost. */
 const FEW = 64;
 /** How far ahead an element is looked for, which is the number of consecutive elements that `filter` may have removed. */
 const LOOKAHEAD = 16;
