@@ -3,6 +3,7 @@
  * Everything runs in one thread, so the same seed gives the same run.
  */
 import type { Micros } from "../core/types.js";
+import { Heap } from "../runtime/heap.js";
 
 interface Planned {
   readonly at: Micros;
@@ -15,7 +16,7 @@ export type Cancel = () => void;
 
 /** @internal A scheduler with virtual time, which jumps straight to the next event. */
 export class Scheduler {
-  #heap: Planned[] = [];
+  readonly #heap = new Heap<Planned>();
   #now: Micros = 0;
   #order = 0;
   /** Steps taken so far. */
@@ -29,7 +30,7 @@ export class Scheduler {
   schedule(delay: Micros, run: () => void): Cancel {
     const planned: Planned = { at: this.#now + Math.max(0, Math.floor(delay)), order: this.#order, run, cancelled: false };
     this.#order += 1;
-    this.#push(planned);
+    this.#heap.push(planned);
     return () => {
       planned.cancelled = true;
     };
@@ -38,7 +39,7 @@ export class Scheduler {
   /** Runs the next callback. Returns false if none is scheduled. */
   step(): boolean {
     for (;;) {
-      const next = this.#pop();
+      const next = this.#heap.pop();
       if (next === undefined) return false;
       if (next.cancelled) continue;
       this.#now = next.at;
@@ -55,7 +56,7 @@ export class Scheduler {
   runUntil(done: () => boolean, limit: Micros): boolean {
     const end = this.#now + limit;
     while (!done()) {
-      const next = this.#heap[0];
+      const next = this.#heap.first;
       if (next === undefined || next.at > end) {
         this.#now = Math.max(this.#now, next === undefined ? this.#now : end);
         return done();
@@ -63,44 +64,5 @@ export class Scheduler {
       this.step();
     }
     return true;
-  }
-
-  #before(a: Planned, b: Planned): boolean {
-    return a.at < b.at || (a.at === b.at && a.order < b.order);
-  }
-
-  #push(planned: Planned): void {
-    const heap = this.#heap;
-    let at = heap.length;
-    heap.push(planned);
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      const above = heap[parent];
-      if (above === undefined || !this.#before(planned, above)) break;
-      heap[at] = above;
-      at = parent;
-    }
-    heap[at] = planned;
-  }
-
-  #pop(): Planned | undefined {
-    const heap = this.#heap;
-    const first = heap[0];
-    const last = heap.pop();
-    if (first === undefined || last === undefined || heap.length === 0) return first;
-    let at = 0;
-    for (;;) {
-      let child = 2 * at + 1;
-      const left = heap[child];
-      if (left === undefined) break;
-      const right = heap[child + 1];
-      if (right !== undefined && this.#before(right, left)) child += 1;
-      const smaller = heap[child];
-      if (smaller === undefined || !this.#before(smaller, last)) break;
-      heap[at] = smaller;
-      at = child;
-    }
-    heap[at] = last;
-    return first;
   }
 }

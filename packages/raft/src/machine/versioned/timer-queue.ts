@@ -1,8 +1,9 @@
 /** The leader's timers in the order of their deadlines. Only the backlog is replicated, and each leader rebuilds this queue from it. */
+import { Heap, type Timed } from "../../runtime/heap.js";
 import type { Backlog, Item } from "./backlog.js";
 import { nameOf } from "./pending.js";
 
-interface Queued {
+interface Queued extends Timed {
   /** The deadline, or the time of the next attempt after a failure. */
   readonly at: number;
   readonly timer: Item;
@@ -19,10 +20,10 @@ const POSTPONED_PER_TAKE = 1024;
 export class TimerQueue {
   readonly #backlog: Backlog;
   /** Canceled timers stay in it until they reach the top. */
-  #heap = new Heap();
+  #heap = new Heap<Queued>();
   /** The commands that have just exceeded the time limit. Their due timers wait in `#slow`, so that they cannot starve others. */
   readonly #slowCommands = new Set<string>();
-  #slow = new Heap();
+  #slow = new Heap<Queued>();
   /** The timers that have yet to be queued while the queue is being built. The iterator also sees later changes to the backlog. */
   #loading: Iterator<Item, undefined> | null;
   #nextId = 1;
@@ -40,7 +41,7 @@ export class TimerQueue {
     // Waiting for as long as the timer is overdue doubles the delay with each attempt.
     for (const timer of this.#taken.splice(0))
       if (items.has(timer.id))
-        this.#heap.push({ at: now + Math.min(Math.max(now - timer.at, MIN_RETRY_MS), MAX_RETRY_MS), timer });
+        this.#heap.push(queued(timer, now + Math.min(Math.max(now - timer.at, MIN_RETRY_MS), MAX_RETRY_MS)));
     if (this.#heap.size + this.#slow.size > 2 * items.size + SLACK) {
       this.#heap = new Heap();
       this.#slow = new Heap();
@@ -49,10 +50,10 @@ export class TimerQueue {
     for (let count = 0; this.#loading !== null; count += 1) {
       if (count === LOADED_PER_REFRESH) return now;
       const timer = this.#loading.next().value;
-      if (timer !== undefined) this.#heap.push({ at: timer.at, timer });
+      if (timer !== undefined) this.#heap.push(queued(timer));
       else [this.#loading, this.#nextId] = [null, nextId];
     }
-    for (const timer of this.#backlog.from(this.#nextId)) this.#heap.push({ at: timer.at, timer });
+    for (const timer of this.#backlog.from(this.#nextId)) this.#heap.push(queued(timer));
     this.#nextId = nextId;
     while (this.#heap.first !== undefined && !items.has(this.#heap.first.timer.id)) this.#heap.pop();
     const next = Math.min(this.#slow.size > 0 ? now : Number.POSITIVE_INFINITY, this.#heap.first?.at ?? Number.POSITIVE_INFINITY);
@@ -73,9 +74,8 @@ export class TimerQueue {
     return null;
   }
 
-  #take(heap: Heap): Item | null {
-    const timer = heap.first?.timer ?? null;
-    heap.pop();
+  #take(heap: Heap<Queued>): Item | null {
+    const timer = heap.pop()?.timer ?? null;
     if (timer !== null) this.#taken.push(timer);
     return timer;
   }
@@ -86,46 +86,7 @@ export class TimerQueue {
   }
 }
 
-/** A binary min-heap. */
-class Heap {
-  readonly #items: Queued[] = [];
-
-  get size(): number {
-    return this.#items.length;
-  }
-
-  get first(): Queued | undefined {
-    return this.#items[0];
-  }
-
-  push(queued: Queued): void {
-    const heap = this.#items;
-    let index = heap.length;
-    for (let parent = (index - 1) >> 1; index > 0 && isEarlier(queued, heap[parent]); parent = (index - 1) >> 1) {
-      heap[index] = heap[parent] as Queued;
-      index = parent;
-    }
-    heap[index] = queued;
-  }
-
-  pop(): void {
-    const heap = this.#items;
-    const last = heap.pop();
-    if (last === undefined || heap.length === 0) return;
-    let index = 0;
-    for (;;) {
-      const left = 2 * index + 1;
-      const child = isEarlier(heap[left + 1], heap[left]) ? left + 1 : left;
-      if (!isEarlier(heap[child], last)) break;
-      heap[index] = heap[child] as Queued;
-      index = child;
-    }
-    heap[index] = last;
-  }
-}
-
 /** Timers with the same deadline fire in the order in which they were set. */
-function isEarlier(one: Queued | undefined, other: Queued | undefined): boolean {
-  if (one === undefined || other === undefined) return false;
-  return one.at === other.at ? one.timer.id < other.timer.id : one.at < other.at;
+function queued(timer: Item, at = timer.at): Queued {
+  return { at, order: timer.id, timer };
 }
