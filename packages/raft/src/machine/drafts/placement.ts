@@ -1,6 +1,6 @@
 /** Checks what a command or migration has stored in the state: a tree of containers that their lists of members describe fully. */
 
-import { checkDepth, checkShape, entriesOf, kindOf, pathTo } from "../values/values.js";
+import { checkDepth, checkShape, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
 import type { Draft } from "./draft.js";
 import type { DraftScope } from "./scope.js";
 
@@ -16,8 +16,10 @@ export function* walk(
   checkDepth(depth, "the state");
   yield;
   if (kind === "set") return;
-  for (const [key, member] of entriesOf(value as object))
+  for (const key of keysIn(value as object)) {
+    const member = memberOf(value as object, key);
     if (kindOf(member) !== null) yield* walk(member, () => pathTo(path(), kind, key), visit, depth + 1);
+  }
 }
 
 /** Collects the containers of a new state. Throws InvalidValue for one that cannot be stored whole. */

@@ -2,7 +2,7 @@
  * The state at one moment, which can be read in small slices while commands continue to change it. It is copy-on-write: before a
  * container changes for the first time, the capture keeps the list of its members.
  */
-import { unguarded, writableLeaf } from "./read-only.js";
+import { unguarded } from "./read-only.js";
 import type { Member } from "./round-trip.js";
 import { checkDepth, isObject, type Kind, kindOf, setOwn } from "./values.js";
 
@@ -26,11 +26,13 @@ export const TOO_LARGE: unique symbol = Symbol("too large");
 export class Capture {
   readonly root: object;
   readonly release: () => void;
+  readonly #copyLeaf: (leaf: object) => unknown;
   readonly #preserved = new Map<object, Contents>();
   #weight = 0;
 
-  constructor(root: object, release: () => void) {
+  constructor(root: object, copyLeaf: (leaf: object) => unknown, release: () => void) {
     this.root = root;
+    this.#copyLeaf = copyLeaf;
     this.release = release;
   }
 
@@ -70,7 +72,7 @@ export class Capture {
     this.#weight += weightOf(value);
     if (!isObject(value)) return value;
     const kind = kindOf(value);
-    if (kind === null) return writableLeaf(value);
+    if (kind === null) return this.#copyLeaf(value);
     checkDepth(depth, "the state");
     const known = this.#preserved.get(value);
     // Do not list a large container only to count its members.

@@ -3,7 +3,7 @@
 import { headOf, LONG_ARRAY, rearrange, removeHead } from "./arrays.js";
 import { Capture } from "./capture.js";
 import type { Change } from "./change.js";
-import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded } from "./read-only.js";
+import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded, writableLeaf } from "./read-only.js";
 import type { Member } from "./round-trip.js";
 import { kindOf, memberOf, setOwn } from "./values.js";
 
@@ -95,8 +95,8 @@ export class StateTree {
   }
 
   /** Captures the current state, in constant time. Call `release` when the capture is no longer needed. */
-  capture(): Capture {
-    const capture = new Capture(this.root, () => this.#captures.delete(reference));
+  capture(copyLeaf: (leaf: object) => unknown = writableLeaf): Capture {
+    const capture = new Capture(this.root, copyLeaf, () => this.#captures.delete(reference));
     const reference: WeakRef<Capture> = new WeakRef(capture);
     this.#captures.add(reference);
     return capture;

@@ -80,6 +80,11 @@ export function keysOf(value: object): readonly PropertyKey[] {
   return symbols.length === 0 ? Object.keys(value) : [...Object.keys(value), ...symbols];
 }
 
+/** The keys of a container, without symbols. */
+export function keysIn(container: object): readonly unknown[] {
+  return container instanceof Map || container instanceof Set ? [...container.keys()] : Object.keys(container);
+}
+
 export function entriesOf(value: object): readonly (readonly [unknown, unknown])[] {
   if (value instanceof Map || value instanceof Set) return [...value.entries()];
   return keysOf(value).map((key) => [key, (value as Record<PropertyKey, unknown>)[key]]);

@@ -4,7 +4,7 @@ import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, isSameLeaf } from "../values/leaves.js";
 import { unguarded } from "../values/read-only.js";
 import type { Member } from "../values/round-trip.js";
-import { isObject, kindOf, memberOf, pathTo } from "../values/values.js";
+import { isObject, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
 
 /** Comparing this many members takes a few milliseconds. */
 const MEMBERS_PER_STEP = 8192;
@@ -23,7 +23,7 @@ export function* differences(codec: MachineCodec, before: object, after: object)
   let compared = 0;
 
   function* compare(container: object, next: object, path: readonly unknown[], name: () => string): Generator<null, void> {
-    const [oldKeys, keys] = [keysIn(container), keysIn(next)];
+    const [oldKeys, keys] = [keysIn(unguarded(container)), keysIn(next)];
     const deleted: unknown[] = [];
     const members: Member[] = [];
     // Changes keep keys in place and append new ones, so a key that has moved is deleted, and then set again.
@@ -38,6 +38,7 @@ export function* differences(codec: MachineCodec, before: object, after: object)
       }
       inPlace += 1;
       const [old, value] = [memberOf(container, key), memberOf(next, key)];
+      if (isSameRecord(old, value)) continue;
       if (kindOf(old) !== null && haveOneType(old, value))
         yield* compare(old as object, value as object, [...path, key], () => pathTo(name(), kindOf(container), key));
       else if (!isSame(codec, old, value)) members.push([key, value]);
@@ -54,8 +55,15 @@ export function* differences(codec: MachineCodec, before: object, after: object)
   return edits > MAX_EDITS ? null : found;
 }
 
-function keysIn(container: object): unknown[] {
-  return container instanceof Map || container instanceof Set ? [...container.keys()] : Object.keys(unguarded(container));
+/** A shortcut for most of a large state: a small object that holds the same primitives and dates as before. */
+function isSameRecord(old: unknown, value: unknown): boolean {
+  if (kindOf(old) !== "object" || !haveOneType(old, value) || unguarded(old as object) !== old) return false;
+  const [one, other] = [old, value] as [Record<string, unknown>, Record<string, unknown>];
+  const keys = Object.keys(other);
+  let index = 0;
+  for (const key in one)
+    if (key !== keys[index++] || !(Object.is(one[key], other[key]) || isSameLeaf(other[key], one[key]))) return false;
+  return index === keys.length;
 }
 
 function haveOneType(one: unknown, other: unknown): boolean {

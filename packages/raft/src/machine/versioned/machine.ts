@@ -9,15 +9,15 @@ import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
 import { Machine } from "../classic/machine.js";
 import { isPartEntry, isVersionedSnapshot } from "../classic/versioned-markers.js";
-import { walk } from "../drafts/placement.js";
 import { encodeRefusal, splitCommand } from "../values/messages.js";
-import type { StateTree } from "../values/state-tree.js";
+import { StateTree } from "../values/state-tree.js";
 import { checkShape, InvalidValue, isPromise } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import { Backlog } from "./backlog.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import { decodeChanges, decodeEffects, decodePart, type Effects, type Link, type Part, type Step } from "./entries.js";
 import { Leader } from "./leader.js";
+import { placementOf, writableCopy } from "./migration.js";
 import { runQuery } from "./query.js";
 import { type Header, IncomingState, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 
@@ -154,28 +154,20 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   // ---- Offline changes ----
 
   rewrite(change: () => unknown): void {
-    this.tree = this.#copyState("copy");
+    this.tree = new StateTree(finished(writableCopy(this.codec, this.tree)), false);
     if (isPromise(change())) throw new Refusal("change returned a promise: it must be synchronous");
-    const check = (container: object, path: () => string): boolean => {
-      checkShape(container, path);
-      return true;
-    };
     try {
-      for (const _ of walk(this.tree.root, () => "state", check));
-      this.tree = this.#copyState("state");
+      finished(placementOf(this.tree.root, checkShape));
+      // The values are checked like those of a command, and become read-only.
+      const reader = new RecordReader(this.codec, "state");
+      for (const record of stateRecords(this.codec, this.tree.capture(), true)) reader.push(record, false);
+      this.tree = reader.tree as StateTree;
     } catch (error) {
       throw error instanceof InvalidValue ? new Refusal(`the changed state cannot be stored: ${error.message}`) : error;
     }
     // Snapshots omit a pristine state, and the first leader would log its own `initial` instead of the changed one.
     if (this.isPristine && this.code.allowed > 0) this.header = { version: this.code.version, stamp: 1, convertedAt: 0 };
     this.isPristine = false;
-  }
-
-  /** A `copy` is writable. A `state` is read-only, and its values are checked like those of a command. */
-  #copyState(kind: "copy" | "state"): StateTree {
-    const reader = new RecordReader(this.codec, kind);
-    for (const record of stateRecords(this.codec, this.tree.capture(), kind === "state")) reader.push(record, false);
-    return reader.tree as StateTree;
   }
 
   // ---- Executor ----
@@ -217,4 +209,9 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   lead(context: LeaderContext): MachineLeader {
     return new Leader(this, context);
   }
+}
+
+/** Runs sliced work without pauses. */
+function finished<Result>(work: Generator<null, Result>): Result {
+  for (let step = work.next(); ; step = work.next()) if (step.done === true) return step.value;
 }

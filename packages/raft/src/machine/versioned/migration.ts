@@ -8,15 +8,16 @@ import { cut } from "../classic/snapshot.js";
 import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
 import type { DraftChange } from "../drafts/draft.js";
 import { Placement, walk } from "../drafts/placement.js";
-import { TOO_LARGE } from "../values/capture.js";
+import { emptyLike, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
+import { copyLeaf } from "../values/leaves.js";
 import { checkedMembers, decode } from "../values/round-trip.js";
-import { StateTree } from "../values/state-tree.js";
+import { put, StateTree } from "../values/state-tree.js";
 import { checkShape, entriesOf, InvalidValue, isPromise, type Kind, kindOf } from "../values/values.js";
 import type { VersionedDefinition } from "./definition.js";
 import { type Difference, differences } from "./difference.js";
 import type { Migration } from "./options.js";
-import { RecordReader, stateRecords } from "./snapshot.js";
+import { stateRecords } from "./snapshot.js";
 
 /** Visiting this many containers takes a few milliseconds. */
 const CONTAINERS_PER_STEP = 4096;
@@ -40,12 +41,7 @@ export function* runMigration(
   tree: StateTree,
   migrator: Migrator,
 ): Generator<null, Migrated> {
-  const reader = new RecordReader(codec, "copy");
-  for (const record of stateRecords(codec, tree.capture(), false)) {
-    reader.push(record, false);
-    yield null;
-  }
-  const { root } = reader.tree as StateTree;
+  const root = yield* writableCopy(codec, tree);
   const result = withoutPollution(() => migrator.migrate(root));
   const returned = meaningOf(result, root);
   const migrated = returned === "a container" ? (result as object) : root;
@@ -66,6 +62,23 @@ export function* runMigration(
   if (alias !== null) migrator.warn(alias);
   const next = new StateTree(migrated, false);
   return { tree: next, changes: found === null || migrated !== root ? null : checkedIfSmall(codec, next, found) };
+}
+
+/** Returns plain data that shares nothing with the state. Yields between slices. */
+export function* writableCopy(codec: MachineCodec, tree: StateTree): Generator<null, object> {
+  const capture = tree.capture((leaf) => copyLeaf(codec, leaf));
+  function* copyOf(container: object, depth: number): Generator<null, object> {
+    const copy = emptyLike(container);
+    for (const slice of capture.slices(container, depth)) {
+      if ("large" in slice) put(copy, slice.key, yield* copyOf(slice.large, depth + 1));
+      else for (const [key, value] of slice.members) put(copy, key, value);
+      yield null;
+    }
+    return copy;
+  }
+  const root = yield* copyOf(capture.root, 0);
+  capture.release();
+  return root;
 }
 
 function withoutPollution(migrate: () => unknown): unknown {
@@ -98,7 +111,7 @@ function meaningOf(result: unknown, state: object): "nothing" | "a member" | "a 
   return (state instanceof Map ? [...state.values()] : Object.values(state)).includes(result) ? "a member" : "a container";
 }
 
-function* placementOf(root: object, check?: typeof checkShape): Generator<null, Placement> {
+export function* placementOf(root: object, check?: typeof checkShape): Generator<null, Placement> {
   const placement = new Placement();
   const visit = (container: object, path: () => string): boolean => {
     check?.(container, path);

@@ -128,13 +128,10 @@ export class RecordReader {
   /** The new state that was being logged when the snapshot was taken. */
   incoming: IncomingState | null = null;
   readonly #codec: MachineCodec;
-  readonly #isReadOnly: boolean;
   readonly #cutter: ChunkCutter;
 
-  /** A `copy` is a state that stays writable. */
-  constructor(codec: MachineCodec, source: "snapshot" | "state" | "copy") {
+  constructor(codec: MachineCodec, source: "snapshot" | "state") {
     this.#codec = codec;
-    this.#isReadOnly = source !== "copy";
     this.#cutter = new ChunkCutter(this.#read(source === "snapshot"));
   }
 
@@ -164,7 +161,7 @@ export class RecordReader {
       this.events.nextId = reader.u64();
       if (reader.remaining > 0 && reader.flag()) header.hasMoves = true;
     } else if (kind === RECORD.root) {
-      this.tree = new StateTree(decode(this.#codec, bytes) as object, this.#isReadOnly);
+      this.tree = new StateTree(decode(this.#codec, bytes) as object, true);
     } else if (kind === RECORD.slice && tree !== null) {
       for (const change of decodeChanges(this.#codec, bytes)) tree.apply(change, true);
     } else if (kind === RECORD.timers || kind === RECORD.events) {
