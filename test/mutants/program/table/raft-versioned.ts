@@ -138,6 +138,34 @@ export const VERSIONED: readonly Mutant[] = [
       replace: "now - this.#start;",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/machine/execution.ts", "machine/handover", [
+    {
+      id: "VL23",
+      title: "a leader keeps leading after a termination",
+      find: "if (this.#mayAppend) this.#handOverIfDamaged();",
+      replace: "if (this.#term < 0) this.#handOverIfDamaged();",
+    },
+    {
+      id: "VL24",
+      title: "a damaged leader runs the later requests of its batch",
+      find: "this.#mustLeave && !wasDamaged;",
+      replace: "wasDamaged && false;",
+    },
+    {
+      id: "VL25",
+      title: "damaged members pass leadership around forever",
+      find: 'this.#hasLeftDamaged = "target" in',
+      replace: 'this.#hasLeftDamaged = "never" in',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/platform/termination.ts", "proof/user-code", [
+    {
+      id: "VL26",
+      title: "a timeout is started without free descriptors, which aborts the process",
+      find: "return !lacksDescriptors(error as NodeJS.ErrnoException);",
+      replace: "return !lacksDescriptors(error as NodeJS.ErrnoException) || true;",
+    },
+  ]),
   ...bugsIn("packages/raft/src/machine/drafts/call.ts", "machine/slow-work", [
     {
       id: "VL22",
