@@ -28,8 +28,10 @@ function start(id: string, cluster: readonly object[]): Member {
     const response = JSON.parse(line) as { id: number; outcome: never };
     waiting[response.id]?.(response.outcome);
   });
+  // A crash must fail the test's assertions, and not leave it waiting for a response.
+  const exited = child.ended.then(({ code, signal }) => `${id} exited with ${signal ?? code}` as never);
   const ask = <Outcome>(action: string) =>
-    new Promise<Outcome>((resolve) => child.send(`${waiting.push(resolve) - 1} ${action}`));
+    Promise.race([new Promise<Outcome>((resolve) => child.send(`${waiting.push(resolve) - 1} ${action}`)), exited]);
   return Object.assign(ask, { child });
 }
 
@@ -51,7 +53,7 @@ test("endless commands, endless queries and 100,000 failing events cause no elec
   const pings: unknown[] = [];
   const done = new AbortController();
   const pinging = (async () => {
-    while (!done.signal.aborted) pings.push(await bystander("ping"));
+    while (!done.signal.aborted && bystander.child.running) pings.push(await bystander("ping"));
   })();
 
   for (let count = 0; count < 100; count += 1) await caller("sell");
@@ -100,7 +102,7 @@ test("innocent commands survive pauses beyond the limit, and a shortage of descr
   const results: unknown[] = [];
   const done = new AbortController();
   const load = Array.from({ length: 32 }, async () => {
-    while (!done.signal.aborted) results.push(await caller("split"));
+    while (!done.signal.aborted && caller.child.running) results.push(await caller("split"));
   });
   const progress = async (): Promise<void> => {
     const goal = results.length + 100;
