@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { describe, expect, test } from "vitest";
 import { defineMachine, plainCopy } from "../../src/index.js";
+import { createTestMachine } from "../../src/machine/testing/test-machine.js";
 import { decodeEffects } from "../../src/machine/versioned/entries.js";
 import type { VersionedMachine } from "../../src/machine/versioned/machine.js";
 import type { CodeVersion } from "../../src/runtime/api/executor.js";
@@ -335,4 +336,39 @@ test("a watch reports a change of order", async () => {
   await leader.client.touch("a");
   expect([...((await results.next()).value ?? [])]).toEqual(["b", "a"]);
   await results.return();
+});
+
+describe("a migration that changes a class instance", () => {
+  class Money {
+    #cents: number;
+    constructor(cents: number) {
+      this.#cents = cents;
+    }
+    double(): void {
+      this.#cents *= 2;
+    }
+    toJSON(): object {
+      return { cents: this.#cents };
+    }
+  }
+  const buffer = Buffer.alloc(1024);
+  const codec = {
+    encode: (value: unknown) => buffer.subarray(0, buffer.write(JSON.stringify(value))),
+    decode: (bytes: Uint8Array): unknown =>
+      JSON.parse(Buffer.from(bytes).toString(), (_, value) => (value?.cents === undefined ? value : new Money(value.cents))),
+  };
+  const options = { codec, initial: { price: new Money(15) }, commands: { nothing() {} } };
+  const migrated = (migration: (state: { price: Money }) => void) =>
+    createTestMachine(defineMachine({ ...options, version: 1 })).deploy(
+      defineMachine({ ...options, version: 2, migrations: { 2: migration } }),
+    );
+
+  test("keeps a change to a private field, even if the codec reuses its buffer", async () => {
+    const { client } = migrated(({ price }) => price.double());
+    expect(await client.read(({ price }) => price.toJSON())).toEqual({ cents: 30 });
+  });
+
+  test("fails if it adds a property that the codec would drop", () => {
+    expect(() => migrated(({ price }) => void Object.assign(price, { currency: "EUR" }))).toThrow("state.price.currency");
+  });
 });

@@ -1,4 +1,5 @@
 /** Finds the changes that turn one state into another, as long as they are few. */
+import { isDeepStrictEqual } from "node:util";
 import type { DraftChange } from "../drafts/draft.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, isSameLeaf } from "../values/leaves.js";
@@ -70,10 +71,11 @@ function haveOneType(one: unknown, other: unknown): boolean {
   return isObject(one) && isObject(other) && Reflect.getPrototypeOf(one) === Reflect.getPrototypeOf(other);
 }
 
-/** Only the codec can see all of a class instance. */
+/** Only the codec can see the private fields of a class instance, but it may overlook a property that was added. */
 function isSame(codec: MachineCodec, old: unknown, value: unknown): boolean {
   if (!isObject(old) || !isObject(value)) return Object.is(old, value);
   if (isSameLeaf(value, old)) return true;
   const isCustom = haveOneType(old, value) && copyDateOrBytes(old) === old;
-  return isCustom && Buffer.compare(codec.encode([old]), codec.encode([value])) === 0;
+  // A codec may reuse its buffer, so the first encoding is copied.
+  return isCustom && isDeepStrictEqual(old, value) && Buffer.from(codec.encode([old])).equals(codec.encode([value]));
 }
