@@ -124,6 +124,12 @@ export const MACHINE: readonly Mutant[] = [
       find: "return read.some(({ base }) => !this.#hidden.has(base));",
       replace: "return false;",
     },
+    {
+      id: "PD13",
+      title: "a probe's result is committed, with the wrong spelling",
+      find: 'this.#probe = "over";\n      return true;',
+      replace: 'this.#probe = "over";\n      return false;',
+    },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/differential", [
     {

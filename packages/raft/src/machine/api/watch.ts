@@ -78,7 +78,7 @@ export class ChangeFeed {
   }
 }
 
-export function hasCode(error: unknown, code: RaftError["code"]): boolean {
+function hasCode(error: unknown, code: RaftError["code"]): boolean {
   return error instanceof RaftError && error.code === code;
 }
 

@@ -25,13 +25,15 @@ const MISUSED_VALUE = /is not (a function|iterable)/;
 
 export const AFTER_ITS_CALL = "after the call that received it had ended: keep an ID or a plainCopy instead";
 
+type Call<Result> = (state: object, ...args: unknown[]) => Result;
+
 export type Outcome<Result> = { readonly drafts: DraftScope } & (
   | { readonly ok: true; readonly result: Result }
   | { readonly ok: false; readonly error: unknown }
 );
 
 /** Throws only if the function has exceeded its time limit. */
-export function callWithDrafts<Result>(root: object, options: DraftOptions, call: (state: object) => Result): Outcome<Result> {
+export function callWithDrafts<Result>(root: object, options: DraftOptions, call: Call<Result>): Outcome<Result> {
   const adjustments = noAdjustments();
   for (;;) {
     const drafts = new DraftScope(root, options, adjustments);
@@ -91,9 +93,9 @@ function hasMessage(error: unknown, pattern: RegExp): boolean {
   }
 }
 
-function attempt<Result>(drafts: DraftScope, call: (state: object) => Result, stopwatch = NO_LIMIT): Outcome<Result> {
+function attempt<Result>(drafts: DraftScope, call: Call<Result>, stopwatch = NO_LIMIT): Outcome<Result> {
   try {
-    return { drafts, ok: true, result: stopwatch.time(() => call(drafts.state)) };
+    return { drafts, ok: true, result: stopwatch.time(() => call(drafts.state, ...drafts.args())) };
   } catch (error) {
     return { drafts, ok: false, error };
   }

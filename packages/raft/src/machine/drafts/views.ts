@@ -1,7 +1,7 @@
 /** Presents a draft to a user's function as an ordinary object, array, Map or Set. */
 
 import { shown } from "../../runtime/api/given-options.js";
-import { fileOfCaller } from "../values/caller.js";
+import { siteOfCaller } from "../values/caller.js";
 import { arrayIndex, copyTree, InvalidValue, isObject, kindOf } from "../values/values.js";
 import { ArrayDraft } from "./array-draft.js";
 import { ARRAY_METHODS } from "./array-methods.js";
@@ -110,11 +110,17 @@ class Handler implements ProxyHandler<object> {
 
   /** Libraries compare classes and the methods of `Object.prototype` by identity, so only a classic command gets stand-ins. */
   protected inherited(prototype: object | null, key: PropertyKey): unknown {
-    const { scope, draft } = this;
-    if (scope.purpose === "replayed" || prototype === null || !(key in Object.prototype)) return inherited(prototype, key);
-    if (isAmbiguousKey(key) && scope.hiddenKeys.hides(draft, Reflect.get(this, "get") as Trap)) return undefined;
+    const { scope } = this;
+    if (scope.purpose === "replayed" || prototype === null) return inherited(prototype, key);
+    if (this.hides(key, "get")) return undefined;
+    if (!(key in Object.prototype)) return inherited(prototype, key);
     scope.exposeBuiltIns();
     return key === "__proto__" ? prototype : Reflect.get(prototype, key);
+  }
+
+  protected hides(key: PropertyKey, trap: "get" | "has"): boolean {
+    if (!isAmbiguousKey(key) || this.draft.kind !== "object") return false;
+    return this.scope.hiddenKeys.hides(this.draft, key, Reflect.get(this, trap) as Trap);
   }
 
   refuse(operation: string): never {
@@ -137,9 +143,7 @@ class ObjectHandler extends Handler {
   }
 
   has(base: object, key: PropertyKey): boolean {
-    if (this.draft.has(key)) return true;
-    const isHidden = isAmbiguousKey(key) && this.scope.hiddenKeys.hides(this.draft, Reflect.get(this, "has") as Trap);
-    return !isHidden && key in (Object.getPrototypeOf(base) ?? Object.create(null));
+    return this.draft.has(key) || (!this.hides(key, "has") && key in (Object.getPrototypeOf(base) ?? Object.create(null)));
   }
 
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
@@ -258,7 +262,7 @@ class CollectionHandler extends Handler {
     // Code that asks for the tag is about to look into the container in a way that a proxy cannot follow.
     if (key === Symbol.toStringTag) this.scope.needsCopy(draft);
     // So is the runtime. From Node.js 24 on, `util.isDeepStrictEqual` reads nothing else from its second operand.
-    if (key === "constructor" && fileOfCaller(Reflect.get(this, "get")).startsWith("node:")) this.scope.needsCopy(draft);
+    if (key === "constructor" && siteOfCaller(Reflect.get(this, "get")).startsWith("node:")) this.scope.needsCopy(draft);
     return key === INSPECT ? contents : this.inherited(Reflect.getPrototypeOf(base), key);
   }
 

@@ -7,7 +7,7 @@
  * - A library whose first use is to read a `constructor` is examining values, and sees the real class.
  * - All other code sees the stand-in.
  */
-import { fileOfCaller, isLibrary } from "../values/caller.js";
+import { isLibrary, siteOfCaller } from "../values/caller.js";
 
 /**
  * Calls `body` while `Date.now` reports a fixed time. A library may have kept a reference to `Date`, so the method is replaced on
@@ -30,7 +30,7 @@ export function withStandIn<Result>(body: () => Result): Result {
   const seesReal = new Map<string, boolean>();
   const getter = (original: unknown, isConstructor: boolean) =>
     function get(): unknown {
-      const file = fileOfCaller(get);
+      const file = siteOfCaller(get).replace(/:\d+:\d+$/, "");
       if (!seesReal.has(file)) seesReal.set(file, isConstructor && isLibrary(file));
       return seesReal.get(file) === true ? original : standIn;
     };

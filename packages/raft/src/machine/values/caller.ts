@@ -1,9 +1,13 @@
-/** Returns the file of the code that has called `callee`, which is a running getter or proxy trap. It takes a few microseconds. */
-export function fileOfCaller(callee: (...args: never[]) => unknown): string {
+/** Returns "file:line:column" for the code that has called `callee`, a running getter or proxy trap. It takes a few microseconds. */
+export function siteOfCaller(callee: (...args: never[]) => unknown): string {
   const { prepareStackTrace, stackTraceLimit } = Error as { prepareStackTrace?: unknown; stackTraceLimit?: unknown };
   // Unlike an assignment, this does not throw in a process that has frozen its built-ins.
   Reflect.set(Error, "stackTraceLimit", 1);
-  Reflect.set(Error, "prepareStackTrace", (_: Error, [site]: NodeJS.CallSite[]) => site?.getFileName() ?? "");
+  Reflect.set(
+    Error,
+    "prepareStackTrace",
+    (_: Error, [site]: NodeJS.CallSite[]) => `${site?.getFileName()}:${site?.getLineNumber()}:${site?.getColumnNumber()}`,
+  );
   try {
     const trace = { stack: "" };
     Error.captureStackTrace(trace, callee);
@@ -14,6 +18,6 @@ export function fileOfCaller(callee: (...args: never[]) => unknown): string {
   }
 }
 
-export function isLibrary(file: string): boolean {
-  return /^node:|[\\/]node_modules[\\/]/.test(file);
+export function isLibrary(site: string): boolean {
+  return /^node:|[\\/]node_modules[\\/]/.test(site);
 }

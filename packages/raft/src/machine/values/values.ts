@@ -75,7 +75,7 @@ export function checkDepth(depth: number, path: string): void {
 }
 
 /** The enumerable own keys, including symbols. */
-export function keysOf(value: object): readonly PropertyKey[] {
+function keysOf(value: object): readonly PropertyKey[] {
   const symbols = Object.getOwnPropertySymbols(value).filter((key) => Object.prototype.propertyIsEnumerable.call(value, key));
   return symbols.length === 0 ? Object.keys(value) : [...Object.keys(value), ...symbols];
 }
