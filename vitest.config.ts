@@ -1,19 +1,22 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, relative, resolve } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { defaultServerConditions, type Plugin } from "vite";
 import { defineConfig } from "vitest/config";
-import { CountReporter } from "./scripts/count-reporter.ts";
+import { CONTRACT_FILES } from "./test/contract/files.mjs";
+import { CountReporter } from "./test/runner/count-reporter.ts";
 
-/** These files leave no global state, sockets or processes behind, so they share workers and load each module only once. */
+/**
+ * The tests in these folders leave no global state, sockets or processes behind, so they share workers and load each module only
+ * once. Every other test file gets a process of its own.
+ */
 const PURE = [
   "test/architecture/**/*.test.ts",
   "packages/raft/test/{check,core,machine,runtime,sim}/**/*.test.ts",
   "packages/quorate/test/{protocol,store}/**/*.test.ts",
 ];
-/** The packages' other quick tests may open sockets, but close them again. They share workers too, unless they change global state. */
-const CHANGES_GLOBALS = /\bvi\.|\bprocess\.(on|once|chdir|env\[.*\] =)|setPauseChecks|\/(warnings|ways|scripted-cluster)\.js/;
-const ALL = ["{test,scripts,examples,bench}/**/*.test.ts", "packages/*/test/**/*.test.ts"];
+const ALL = ["{test,examples,bench}/**/*.test.ts", "packages/*/test/**/*.test.ts"];
 
 /**
  * A file's name determines when it runs: `x.test.ts` always, `x.slow.test.ts` with TESTS=all, and `x.suite.test.ts` only through
@@ -31,13 +34,8 @@ for (const word of process.argv)
 delete process.env["NODE_EXTRA_CA_CERTS"];
 
 const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...excludedLevels().map((level) => `**/*.${level}.test.ts`)];
-
-const sharedFiles = ["console", "quorate", "raft"]
-  .map((name) => resolve(import.meta.dirname, "packages", name, "test"))
-  .filter((folder) => existsSync(folder))
-  .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).map((file) => resolve(folder, file)))
-  .filter((path) => /(?<!\.slow|\.suite)\.test\.ts$/.test(path) && !CHANGES_GLOBALS.test(readFileSync(path, "utf8")))
-  .map((path) => relative(import.meta.dirname, path).replaceAll("\\", "/"));
+// CI runs these through their suite, which adds more back ends.
+if (process.env["WITHOUT_CONTRACT"] === "1") EXCLUDED.push(...CONTRACT_FILES);
 
 /**
  * By default tests load the TypeScript sources, so `npx vitest` never runs against a stale build. `npm test` and `npm run suite` have
@@ -81,12 +79,12 @@ export default defineConfig({
   ssr: { resolve: { conditions } },
   test: {
     projects: [
-      { extends: true, test: { name: "pure", include: [...PURE, ...sharedFiles], exclude: EXCLUDED, isolate: false } },
-      { extends: true, test: { name: "real", include: ALL, exclude: [...EXCLUDED, ...PURE, ...sharedFiles] } },
+      { extends: true, test: { name: "pure", include: PURE, exclude: EXCLUDED, isolate: false } },
+      { extends: true, test: { name: "real", include: ALL, exclude: [...EXCLUDED, ...PURE] } },
     ],
     server: { deps },
     pool: "forks",
-    maxWorkers: 2,
+    maxWorkers: availableParallelism(),
     retry: 0,
     // These limits only catch hangs.
     testTimeout: 120_000,

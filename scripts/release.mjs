@@ -3,11 +3,11 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
+import { pack, ROOT, run } from "../test/tools/user-project.mjs";
 import { readManifest } from "./package/files.mjs";
 import { dryRun } from "./release/dry-run.mjs";
 import { missingDetails } from "./release/missing-details.mjs";
 import { changelogFor, checkVersion, setVersion } from "./release/version.mjs";
-import { pack, ROOT, run } from "./user-project.mjs";
 
 const CHANGELOG = join(ROOT, "CHANGELOG.md");
 const TARBALLS = join(ROOT, "dist/release");
@@ -29,8 +29,8 @@ function step(title, args, tarballs) {
 function buildAndCheck(version, installOptions) {
   step("Build", ["scripts/prepare.mjs"]);
   const tarballs = pack(TARBALLS);
-  step("Check the packages", ["scripts/package/lint.mjs"], tarballs);
-  step("Install them and run the examples", ["scripts/install-test.mjs", "--from", "tarballs", ...installOptions], tarballs);
+  step("Check the packages", ["test/package/run.mjs"], tarballs);
+  step("Install them and run the examples", ["test/install/run.mjs", "--from", "tarballs", ...installOptions], tarballs);
   console.log("\nDry run of npm publish");
   for (const tarball of tarballs) console.log(`ok      ${basename(tarball)}: ${dryRun(tarball, version)}`);
 }

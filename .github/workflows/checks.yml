@@ -11,8 +11,22 @@ permissions:
 
 jobs:
   checks:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together, these run every step in test/ci/levels.mjs, which a test checks.
+        include:
+          - { name: Lint and docs, steps: --only lint --only generate --only site }
+          - { name: Tests 1, steps: --only TESTS=all, shard: 1/4 }
+          - { name: Tests 2, steps: --only TESTS=all, shard: 2/4 }
+          - { name: Tests 3, steps: --only TESTS=all, shard: 3/4 }
+          - { name: Tests 4, steps: --only TESTS=all, shard: 4/4 }
+          - { name: Compatibility, steps: --only contract --only upgrade }
+          - { name: Faults and cost, steps: --only simulate --only partitions --only bench }
+          - { name: Packages, steps: --only package --only tarballs --only portability }
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 30
     # .ci/run installs Debian packages as root, and the partition tests create network namespaces.
     container:
       image: node:20-bookworm
@@ -29,4 +43,6 @@ jobs:
           cache: false
       # The checkout belongs to the runner's user, not to the container's.
       - run: git config --global --add safe.directory '*'
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.steps }}
+        env:
+          TEST_SHARD: ${{ matrix.shard }}

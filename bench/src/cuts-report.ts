@@ -1,4 +1,4 @@
-/** What scripts/cuts.mjs measured, as tables for docs/reference/benchmarks.md. */
+/** What test/partitions/run.mjs measured, as tables for docs/reference/benchmarks.md. */
 import { cpus } from "node:os";
 import { updateDocument } from "./output.js";
 

@@ -21,7 +21,7 @@ interface Calls {
 }
 
 function buildLoad(): string {
-  const program = buildProgram("go-load.mjs", "go-load");
+  const program = buildProgram("build-go-load.mjs", "go-load");
   if (program === null) throw new BenchFailure("the load can't be built: it needs Go and its module proxy");
   return program;
 }

@@ -94,7 +94,7 @@ function servers(options: BenchOptions, { etcd, otherEtcd, h2load }: MachineFact
 /** Builds it with Go if need be. */
 function otherEtcd({ otherEtcd: version }: BenchOptions): string | null {
   if (version === null) return null;
-  const program = buildProgram("etcd.mjs", version);
+  const program = buildProgram("build-etcd.mjs", version);
   if (program === null) throw new BenchFailure(`--other-etcd ${version}: this version of etcd cannot be built`);
   return program;
 }

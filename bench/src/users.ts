@@ -65,7 +65,7 @@ async function bench(given: Given): Promise<void> {
   const rounds = whole(given, "rounds", 3, 1, 100);
   const profile = text(given, "cpu-prof");
   const parent = resolve(text(given, "dir") ?? "bench-data");
-  const etcd = peers.has("etcd") ? buildProgram("etcd.mjs", text(given, "etcd") ?? ETCD) : null;
+  const etcd = peers.has("etcd") ? buildProgram("build-etcd.mjs", text(given, "etcd") ?? ETCD) : null;
   const postgres = findPostgres();
   const versions = { etcd: versionOf(etcd), redis: versionOf("redis-server"), postgres: versionOf(postgres) };
   const available = new Set<System>(["quorate"]);
@@ -85,7 +85,7 @@ async function bench(given: Given): Promise<void> {
   };
   const workloads = WORKLOADS.filter((workload) => workload.rows.some(({ id }) => rows.has(id)));
   const needsGo = [FRESH_PUTS, RESTARTS, PACED].some((workload) => workloads.includes(workload));
-  const goPuts = needsGo ? buildProgram("go-load.mjs", "go-puts") : "";
+  const goPuts = needsGo ? buildProgram("build-go-load.mjs", "go-puts") : "";
   if (goPuts === null)
     throw new BenchFailure("the rows put-*, restart-* and paced* need Go: install it, or select others with --rows");
 

@@ -9,8 +9,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { freePorts } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
+import { ROOT, run } from "../../test/tools/user-project.mjs";
 import { readManifest } from "../package/files.mjs";
-import { ROOT, run } from "../user-project.mjs";
 
 const QUORATE = join(ROOT, "packages/quorate/dist/cli/main.js");
 const fixture = join(ROOT, `packages/quorate/test/released/${readManifest(ROOT).version}.json`);

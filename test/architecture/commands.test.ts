@@ -9,11 +9,14 @@ const scripts = Object.keys((readJson("package.json") as { readonly scripts: obj
 
 /** The names that a runner lists when it is called without arguments. */
 function namesOf(runner: string): string[] {
-  const listing = execFileSync(process.execPath, [fileURLToPath(new URL(`scripts/${runner}.mjs`, ROOT))], { encoding: "utf8" });
+  const listing = execFileSync(process.execPath, [fileURLToPath(new URL(`test/runner/${runner}`, ROOT))], { encoding: "utf8" });
   return [...listing.matchAll(/^ {2}(\S+)/gm)].map(([, name = ""]) => name);
 }
 
-const runners = new Map(["suite", "bench"].map((runner) => [runner, namesOf(runner)]));
+const runners = new Map([
+  ["suite", namesOf("run-suite.mjs")],
+  ["bench", namesOf("run-benchmark.mjs")],
+]);
 
 function unknownCommands(text: string): string[] {
   return [...text.matchAll(/npm\s+run\s+(?:--silent\s+)?(\w[\w:-]*\w)(?: --silent)?(?:\s+--\s+([a-z][\w-]*))?/g)]
@@ -36,7 +39,7 @@ test("unknown scripts, suites and benchmarks are detected", () => {
 });
 
 test("every command in a Markdown file or in the checks exists", () => {
-  const paths = [...listFiles(/\.md$/), ".ci/run", "scripts/checks/levels.mjs"];
+  const paths = [...listFiles(/\.md$/), ".ci/run", "test/ci/levels.mjs"];
   expect(paths).toContain("README.md");
   expect(paths.flatMap((path) => unknownCommands(readText(path)).map((command) => `${path}: ${command}`))).toEqual([]);
 });

@@ -29,7 +29,7 @@ function commit(path: string, text: string): void {
 
 // The copy has no build script, so the command stops after it has edited the files.
 beforeAll(() => {
-  const scripts = ["release.mjs", "release", "user-project.mjs", "package/files.mjs"].map((name) => `scripts/${name}`);
+  const scripts = ["scripts/release.mjs", "scripts/release", "scripts/package/files.mjs", "test/tools/user-project.mjs"];
   for (const path of [...MANIFESTS, ...READMES, ...scripts]) cpSync(new URL(path, ROOT), join(clone, path), { recursive: true });
   git("init", "--quiet");
   commit("SECURITY.md", "# Security policy\n");

@@ -26,7 +26,8 @@ const COPIED = [
   "tsconfig.base.json",
   "tsconfig.node.json",
   "vitest.config.ts",
-  "scripts/count-reporter.ts",
+  "test/runner/count-reporter.ts",
+  "test/contract/files.mjs",
   "packages/test-support",
   // Passwords are hashed in a worker thread, which cannot load the sources.
   "packages/quorate/dist/api/auth/password-worker.js",

@@ -4,7 +4,7 @@
  * must be linearizable. The same is measured for etcd where that is asked for.
  *
  * `npm run suite -- partitions` makes the namespaces that this needs, and sets CUTS and CUTS_RESULTS, the file for what was measured: see
- * scripts/cuts.mjs.
+ * test/partitions/run.mjs.
  */
 import { appendFileSync } from "node:fs";
 import { Processes, pause } from "@quorate/test-support";

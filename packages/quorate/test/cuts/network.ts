@@ -2,7 +2,7 @@
  * Hosts with a network between them, on one machine: a network namespace each, joined by a bridge. Packets between two hosts
  * can be dropped in either direction; the test itself reaches every host at all times.
  *
- * scripts/cuts.mjs starts the test in namespaces of its own (network, mounts, processes), so nothing here touches the
+ * test/partitions/run.mjs starts the test in namespaces of its own (network, mounts, processes), so nothing here touches the
  * machine's network, and all of it is gone when the test has ended, whatever ended it.
  */
 import { execFileSync } from "node:child_process";

@@ -1,0 +1,58 @@
+// The shell commands of the two levels above `npm test`. They run in order, and do not depend on the commit or on the time left.
+
+/** The releases that must stay compatible, newest first. */
+const RELEASES = ["fd1625d4", "5c6f2fc", "9c846f3", "da4d1ac", "2f13935"];
+const NODE_VERSIONS = ["22", "24", "26"];
+/** The seeded bugs take hours, so they run in parts, and an interrupted check repeats only one. */
+const MUTANT_PARTS = 12;
+
+/** @param {string} words the name and the options of one of the suites that `npm run suite` lists */
+const suite = (words) => `npm run suite --silent -- ${words}`;
+
+/** The steps that the release check shares with CI. On GitHub, TEST_SHARD divides the tests among several jobs. */
+const COMMON = [
+  "npm run lint --silent",
+  "npm run generate --silent -- --check",
+  "npm run site --silent",
+  "if command -v actionlint >/dev/null; then actionlint; else echo 'skipped: actionlint is not installed'; fi",
+  "npm run bench --silent -- calls",
+  suite("contract"),
+  // Some of these tests are skipped without etcd 3.7.
+  'node test/tools/build-etcd.mjs 3.7.5; TESTS=all WITHOUT_CONTRACT=1 npm test --silent -- --shard "$TEST_SHARD"',
+  suite(`upgrade --from ${RELEASES[0]}`),
+  suite("package"),
+  suite("install --from tarballs"),
+];
+
+/** What .ci/run runs on every commit. Its last steps are samples of suites that the release check runs in full. */
+export const CI = [
+  ...COMMON,
+  "npm run simulate --silent -- --first-seed 1 --seeds 20",
+  suite("partitions --short"),
+  suite("portability --only pnpm10,esm,windows --scenarios embedded,connect"),
+];
+
+/** What `.ci/run --release` runs: every suite. The architecture suite is a part of `npm test`. */
+export const RELEASE = [
+  ...COMMON,
+  ...RELEASES.slice(1).map((release) => suite(`upgrade --from ${release}`)),
+  `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
+
+  "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
+  `bash test/same-runs/run.sh ${NODE_VERSIONS.join(" ")}`,
+  ...["power", "crash", "groups", "store", "client-simulation --seeds 500"].map(suite),
+  ...["versioned --seeds 200", "drafts", "deployment --seeds 200"].map(suite),
+
+  ...["kill --kills 50", "watches --leaders 30", "faults --seeds 200"].map(suite),
+  ...["members", "growth", "discovery", "pm2", "partitions --kinds quorate"].map(suite),
+
+  ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"].map(suite),
+  ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
+
+  ...["install --from git --npm 10", "install --from git --npm 12.2.3", "frameworks", "portability"].map(suite),
+  ...NODE_VERSIONS.flatMap((version) =>
+    ["npm test --silent", suite("platform")].map((command) => `bash test/tools/with-node.sh ${version} ${command}`),
+  ),
+
+  ...Array.from({ length: MUTANT_PARTS }, (_, index) => suite(`mutants --part ${index + 1}/${MUTANT_PARTS}`)),
+];

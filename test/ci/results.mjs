@@ -1,0 +1,56 @@
+// Turns what the steps of a check printed into their results, and the results into a verdict.
+
+/**
+ * @typedef {object} StepResult
+ * @property {string} command
+ * @property {number} seconds
+ * @property {number} passed
+ * @property {number} failed
+ * @property {readonly string[]} skipped what the step reported on lines that start with `skipped: `
+ * @property {readonly string[]} passedTests the names of its Vitest tests that passed
+ */
+
+/**
+ * A step reports its counts on its last line of the form `N passed, N failed`. Without such a line, it counts as one test.
+ * @param {string} output @param {boolean} succeeded whether its exit code was 0
+ * @returns {Pick<StepResult, "passed" | "failed" | "skipped">}
+ */
+export function countsOf(output, succeeded) {
+  const skipped = [...output.matchAll(/^skipped: (.*)$/gm)].map(([, name = ""]) => name);
+  const line = [...output.matchAll(/^(\d+) passed, (\d+) failed/gm)].at(-1);
+  const passed = line === undefined ? Number(succeeded && skipped.length === 0) : Number(line[1]);
+  const failed = Number(line?.[2] ?? 0);
+  const ranNothing = passed === 0 && skipped.length === 0;
+  return { passed, failed: Math.max(failed, Number(!succeeded || ranNothing)), skipped };
+}
+
+/**
+ * Adds a step's version of Node.js to the names of its tests, so that a pass on one version does not make up for a skip on another.
+ * @param {string} command @param {readonly string[]} names
+ */
+export function onRuntime(command, names) {
+  const version = /with-node\.sh (\S+)/.exec(command)?.[1];
+  return version === undefined ? names : names.map((name) => `${name} (Node.js ${version})`);
+}
+
+/**
+ * Returns the closing report, whose last line has the totals. A test that one step skips and another passes has not been skipped:
+ * some tests need a program that only their suite provides, or apply only to an upgrade from certain releases.
+ * @param {readonly StepResult[]} results @param {{ skipsFail: boolean }} level
+ */
+export function summarize(results, { skipsFail }) {
+  const passedTests = new Set(results.flatMap((result) => result.passedTests));
+  const skipped = [...new Set(results.flatMap((result) => result.skipped))].filter((name) => !passedTests.has(name));
+  /** @param {"passed" | "failed" | "seconds"} column */
+  const sum = (column) => results.reduce((total, result) => total + result[column], 0);
+  const failed = sum("failed") + (skipsFail ? skipped.length : 0);
+  const lines = [
+    ...results.map(
+      (result) => `${String(result.seconds).padStart(6)} s  ${result.failed > 0 ? "FAILED  " : ""}${result.command}`,
+    ),
+    `${String(sum("seconds")).padStart(6)} s  in total`,
+    ...skipped.map((name) => `${skipsFail ? "FAILED, because it was skipped" : "skipped"}: ${name}`),
+    `${sum("passed")} passed, ${failed} failed${skipsFail || skipped.length === 0 ? "" : `, ${skipped.length} skipped`}`,
+  ];
+  return { report: lines.join("\n"), succeeded: failed === 0 };
+}

@@ -1,0 +1,213 @@
+// The suites of `npm run suite`. docs/internals/test-suites.md describes them.
+
+/**
+ * A suite that runs test files with Vitest. Each option sets an environment variable that the tests read.
+ * @typedef {object} VitestSuite
+ * @property {string} about
+ * @property {readonly string[]} files
+ * @property {Readonly<Record<string, string>>} [numbers] options that take a positive integer, and their variables
+ * @property {Readonly<Record<string, string>>} [executables] options that take the name or path of a program, and their variables
+ * @property {Readonly<Record<string, string>>} [env] values of the variables unless an option overrides them
+ * @property {readonly Parameters<typeof import("../tools/go-program.mjs").buildGoProgram>[0][]} [goPrograms] built into the cache first
+ */
+
+/**
+ * A suite with a program of its own, which parses the options.
+ * @typedef {object} ProgramSuite
+ * @property {string} about
+ * @property {string} program
+ * @property {string} [synopsis] the options, for --help. Without it, the program handles --help itself.
+ */
+
+const RAFT = "packages/raft/test";
+const QUORATE = "packages/quorate/test";
+const ETCD_SERVER = "go.etcd.io/etcd/server/v3";
+
+/** @type {Readonly<Record<string, VitestSuite | ProgramSuite>>} */
+export const SUITES = {
+  architecture: { about: "import rules, package manifests, links and generated pages", files: ["test/architecture"] },
+  power: {
+    about: "simulated clusters lose power",
+    files: [`${RAFT}/sim/power.slow.test.ts`, `${RAFT}/sim/power-more.slow.test.ts`],
+    numbers: { seeds: "POWER_SEEDS", "first-seed": "POWER_FIRST_SEED" },
+    env: { POWER_SEEDS: "1000" },
+  },
+  crash: {
+    about: "a simulated crash after every disk operation",
+    files: [`${RAFT}/sim/crash-points`],
+    numbers: { seeds: "CRASH_SEEDS", "first-seed": "CRASH_FIRST_SEED" },
+    env: { CRASH_SEEDS: "1" },
+  },
+  groups: {
+    about: "many Raft groups per process, under simulated faults",
+    files: [`${RAFT}/sim/groups`],
+    numbers: { seeds: "GROUP_SEEDS", "first-seed": "GROUP_FIRST_SEED" },
+    env: { GROUP_SEEDS: "200" },
+  },
+  store: {
+    about: "the expiry of the key-value store's leases, under simulated faults",
+    files: [`${QUORATE}/sim/leases.slow.test.ts`],
+    numbers: { seeds: "LEASE_SEEDS", "first-seed": "LEASE_FIRST_SEED" },
+    env: { LEASE_SEEDS: "200" },
+  },
+  "client-simulation": {
+    about: "the real client, with its locks, jobs, watches and sessions, in simulated processes under faults",
+    files: [`${QUORATE}/sim/client.slow.test.ts`],
+    numbers: { seeds: "CLIENT_SEEDS", "first-seed": "CLIENT_FIRST_SEED" },
+    env: { CLIENT_SEEDS: "100" },
+  },
+  versioned: {
+    about: "versioned state machines under simulated faults, rolling deploys and rollbacks",
+    files: [`${RAFT}/sim/versioned`],
+    numbers: { seeds: "VERSIONED_SEEDS", "first-seed": "VERSIONED_FIRST_SEED" },
+    env: { VERSIONED_SEEDS: "1000" },
+  },
+  drafts: {
+    about: "generated programs and real libraries, on the state of a machine and on plain data",
+    files: [`${RAFT}/machine/differential.slow.test.ts`, `${RAFT}/machine/libraries.slow.test.ts`],
+    numbers: { seeds: "DIFFERENTIAL_SEEDS", "first-seed": "DIFFERENTIAL_FIRST_SEED" },
+    env: { DIFFERENTIAL_SEEDS: "1000" },
+  },
+  deployment: {
+    about: "simulated self-managing clusters under deploys, scaling, lost disks and faults",
+    files: [`${RAFT}/sim/deployment`],
+    numbers: { seeds: "DEPLOYMENT_SEEDS", "first-seed": "DEPLOYMENT_FIRST_SEED" },
+    env: { DEPLOYMENT_SEEDS: "1000" },
+  },
+  discovery: {
+    about: "real replicas find each other through DNS, and are deployed, scaled and killed under load",
+    files: [`${QUORATE}/discovery/deployments.suite.test.ts`],
+  },
+  kill: {
+    about: "servers are killed under load, and the history is checked for linearizability",
+    files: [`${QUORATE}/proof/kill.slow.test.ts`],
+    numbers: { kills: "KILLS" },
+    env: { KILLS: "200" },
+  },
+  watches: {
+    about: "leaders are killed and paused while clients watch and hold locks",
+    files: [`${QUORATE}/proof/watches.slow.test.ts`],
+    numbers: { leaders: "LEADERS" },
+    env: { LEADERS: "100" },
+  },
+  members: {
+    about: "every server of a cluster is replaced under load",
+    files: [`${QUORATE}/proof/replace.slow.test.ts`],
+    numbers: { rounds: "ROUNDS" },
+    env: { ROUNDS: "1", GAP: "1" },
+  },
+  growth: {
+    about: "one key is overwritten continuously on servers with little memory",
+    files: [`${QUORATE}/proof/growth.suite.test.ts`, `${QUORATE}/server/overwriting.slow.test.ts`],
+    numbers: { megabytes: "MEGABYTES" },
+    env: { MEGABYTES: "2000", SIMULATED_SECONDS: "3600" },
+  },
+  faults: {
+    about: "the client behind a proxy that injects faults",
+    files: [`${QUORATE}/faults/seeds.slow.test.ts`],
+    numbers: { seeds: "FAULT_SEEDS", "first-seed": "FAULT_FIRST_SEED" },
+    executables: { etcd: "FAULT_ETCD" },
+    env: { FAULT_SEEDS: "500" },
+  },
+  partitions: {
+    about: "network partitions between servers in network namespaces",
+    program: "test/partitions/run.mjs",
+    synopsis: "[--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd] [--update-docs]",
+  },
+  upgrade: {
+    about: "a rolling upgrade from an older revision, and back",
+    program: "test/upgrade/run.mjs",
+    synopsis: "[--from <revision or built checkout>]",
+  },
+  differential: {
+    about: "random requests to etcd and to Quorate, whose responses must match",
+    files: [`${QUORATE}/server/beside-etcd.slow.test.ts`, `${QUORATE}/server/auth-beside-etcd.slow.test.ts`],
+    numbers: { requests: "BESIDE_REQUESTS", "auth-requests": "BESIDE_AUTH_REQUESTS", seed: "BESIDE_SEED" },
+    executables: { etcd: "BESIDE_ETCD" },
+    env: { BESIDE_REQUESTS: "1000000", BESIDE_AUTH_REQUESTS: "50000" },
+    goPrograms: [{ name: "etcd", package: ETCD_SERVER, module: ETCD_SERVER, version: "3.7.5" }],
+  },
+  contract: {
+    about: "the client against Quorate, the installed etcd and etcd 3.7, with and without TLS",
+    program: "test/contract/run.mjs",
+    synopsis: "",
+  },
+  pm2: {
+    about: "four workers share a directory under PM2, and are reloaded and killed",
+    program: "test/pm2/run.mjs",
+    synopsis: "",
+  },
+  manifests: {
+    about: "the example manifests are validated by kube-apiserver and Docker Compose",
+    files: [`${QUORATE}/deploy/manifests.suite.test.ts`],
+    executables: { apiserver: "MANIFESTS_APISERVER", controllers: "MANIFESTS_CONTROLLERS", compose: "MANIFESTS_COMPOSE" },
+    env: {
+      MANIFESTS_APISERVER: "kube-apiserver",
+      MANIFESTS_CONTROLLERS: "kube-controller-manager",
+      MANIFESTS_COMPOSE: "docker-compose",
+    },
+  },
+  containers: {
+    about: "the example image, Compose file and manifests are operated on real Docker and Kubernetes, under writes",
+    program: "test/containers/run.mjs",
+    synopsis: "[--only servers,app,compose] [--directory <path>]",
+  },
+  etcdctl: { about: "etcdctl 3.5 and 3.6, and etcd's Go client", program: "test/etcdctl/run.mjs", synopsis: "" },
+  "etcd-common": {
+    about: "etcd's own tests/common, against quorate etcd and against etcd",
+    program: "test/etcd-common/run.mjs",
+    synopsis: "[--run <regular expression>] [--only quorate|etcd]",
+  },
+  robustness: {
+    about: "etcd's robustness checker, against three quorate etcd members under faults",
+    program: "test/robustness/run.mjs",
+    synopsis: "[--rounds <regular expression for fault/workload>] [--count <n>] [--etcd <program>]",
+  },
+  grpc: {
+    about: "gRPC clients in several languages, curl and h2load",
+    program: "test/grpc/run.mjs",
+    synopsis: "[--only python,java]",
+  },
+  clients: {
+    about: "the test suites of etcd's clients for Node.js, Python and Rust",
+    program: "test/clients/run.mjs",
+    synopsis: "[--only node,python,rust]",
+  },
+  patroni: {
+    about: "Patroni fails over between two PostgreSQL servers, on Quorate and on etcd",
+    program: "test/patroni/run.mjs",
+    synopsis: "[--only quorate,etcd] [--etcd <program>] [--postgres <directory>]",
+  },
+  migration: {
+    about: "keys with history, leases and users go from etcd to Quorate and back",
+    program: "test/migration/run.mjs",
+    synopsis: "[--keys <n>]",
+  },
+  kubernetes: {
+    about: "kube-apiserver is migrated from etcd to Quorate and back, and survives a leader kill",
+    program: "test/kubernetes/run.mjs",
+    synopsis: "[--apiserver <program>]",
+  },
+  h2spec: { about: "HTTP/2 conformance", program: "test/h2spec/run.mjs", synopsis: "" },
+  install: {
+    about: "the packages are installed from tarballs and from git, and used",
+    program: "test/install/run.mjs",
+    synopsis: "[--from tarballs|git] [--npm <version>] [--port-shift <n>]",
+  },
+  frameworks: {
+    about: "the NestJS, Next.js and Fastify examples are installed, built, tested, reloaded and shut down",
+    program: "test/frameworks/run.mjs",
+    synopsis: "[--only nestjs,nextjs,fastify] [--from tarballs|git]",
+  },
+  package: { about: "publint and arethetypeswrong check the packed packages", program: "test/package/run.mjs", synopsis: "" },
+  portability: {
+    about: "an application runs with pnpm, as esbuild bundles, on Bun and Deno, and on an emulation of Windows",
+    program: "test/portability/run.mjs",
+    synopsis: "[--only pnpm,pnpm10,esm,cjs,windows,bun,deno] [--scenarios embedded,connect,…]",
+  },
+  platform: {
+    about: "the tests that depend most on Node.js, for use with test/tools/with-node.sh",
+    files: [`${RAFT}/platform`, `${QUORATE}/transport`, `${QUORATE}/server`, `${QUORATE}/cli`, "examples"],
+  },
+  mutants: { about: "seeded bugs, each of which a test must catch", program: "test/mutants/program/dist/main.js" },
+};
