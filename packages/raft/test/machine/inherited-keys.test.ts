@@ -1,6 +1,9 @@
 /** Libraries see the real `constructor`, a caller's word that happens to be an inherited key works, and pollution fails the call. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { describe, expect, test } from "vitest";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, describe, expect, test } from "vitest";
 import { defineMachine, Rejection } from "../../src/index.js";
 import { LocalLeader, localClient, restored } from "./local.js";
 
@@ -8,6 +11,13 @@ const isEqual = createRequire(import.meta.url)("lodash/isEqual") as Equality;
 const get = createRequire(import.meta.url)("lodash/get") as (object: object, key: string, otherwise: number) => number;
 const cloneDeep = createRequire(import.meta.url)("lodash/cloneDeep") as <Value>(value: Value) => Value;
 const { dequal } = createRequire(import.meta.url)("dequal") as { dequal: Equality };
+
+/** A copy outside node_modules and on one line, as in an application's bundle. */
+const folder = mkdtempSync(join(tmpdir(), "quorate-bundle-"));
+const source = readFileSync(createRequire(import.meta.url).resolve("fast-deep-equal"), "utf8");
+writeFileSync(join(folder, "app.cjs"), source.replaceAll(/\/\/.*|\n/g, ""));
+const bundled = createRequire(import.meta.url)(join(folder, "app.cjs")) as Equality;
+afterAll(() => rmSync(folder, { recursive: true }));
 
 type Equality = (one: unknown, other: unknown) => boolean;
 type Table<Value> = Record<string, Value>;
@@ -37,7 +47,7 @@ describe.each(["constructor", "__proto__"])("the word %s in an argument", (given
       counts[word] = Object.keys(counts).length + (counts[word] ?? 0) + 1;
       return isEqual(payments[1], { cents: 2 });
     });
-    expect([await client.run(given), await client.run(given), calls()]).toEqual([true, true, 4]);
+    expect([await client.run(given), await client.run(given), calls()]).toEqual([true, true, 2]);
     expect(Object.entries(state().counts)).toEqual([[given, 3]]);
   });
 
@@ -63,11 +73,11 @@ describe.each(["constructor", "__proto__"])("the word %s in an argument", (given
     ) as State;
     const result = await client.run(given);
     expect(JSON.stringify([result, state()])).toBe(JSON.stringify([command(model, given), model]));
-    expect(calls()).toBe(3);
+    expect(calls()).toBe(1);
   });
 
   test("is looked up in an object whose class the command also checks", async () => {
-    const { client } = start(({ counts }, word) => [counts.constructor === Object, counts[word] ?? 0, dequal(counts, {})]);
+    const { client } = start(({ counts }, word) => [bundled(counts, {}), counts[word] ?? 0, dequal(counts, {})]);
     expect(await client.run(given)).toEqual([true, 0, true]);
   });
 
@@ -97,7 +107,7 @@ describe.each(["constructor", "__proto__"])("the word %s from a closure", (word)
       counts[word] = Object.keys(counts).length + (counts[word] ?? 0) + 1;
       return isEqual(payments[1], { cents: 2 });
     });
-    expect([await client.run(), await client.run(), calls()]).toEqual([true, true, 4]);
+    expect([await client.run(), await client.run(), calls()]).toEqual([true, true, 3]);
     expect(Object.entries(state().counts)).toEqual([[word, 3]]);
   });
 
@@ -123,15 +133,9 @@ describe.each(["constructor", "__proto__"])("the word %s from a closure", (word)
     expect(await client.run()).toEqual([true, true, [7]]);
   });
 
-  test("fails a query after a few calls if each call reaches only one more index", async () => {
-    const { client, run, calls } = start(({ indexes }) => indexes.flatMap((index) => [...(index[word] ?? [])]));
-    await expect(client.read(run)).rejects.toThrow(TypeError);
-    expect(calls()).toBeLessThanOrEqual(10);
-  });
-
   test("is indexed by a command that also checks for plain objects", async () => {
     const { client } = start(({ indexes: [index = {}], accounts }) => {
-      const isPlain = accounts.constructor === Object;
+      const isPlain = bundled(accounts, {});
       index[word] ??= [];
       return [isPlain, index[word].push(7)];
     });
@@ -139,7 +143,7 @@ describe.each(["constructor", "__proto__"])("the word %s from a closure", (word)
   });
 
   test("is not found in several indexes by a query", async () => {
-    const { client, run } = start(({ indexes }) => indexes.slice(0, 3).flatMap((index) => [...(index[word] ?? [])]));
+    const { client, run } = start(({ indexes }) => indexes.flatMap((index) => [...(index[word] ?? [])]));
     expect(await client.read(run)).toEqual([]);
   });
 });
@@ -147,27 +151,27 @@ describe.each(["constructor", "__proto__"])("the word %s from a closure", (word)
 describe.each<[string, (state: State) => boolean]>([
   ["lodash", ({ payments }) => payments.some((payment) => isEqual(payment, { cents: 2 }))],
   ["dequal on records", ({ payments }) => payments.some((payment) => dequal(payment, { cents: 2 }))],
+  ["a bundled library", ({ payments }) => payments.some((payment) => bundled(payment, { cents: 2 }))],
   ["dequal on arrays", ({ baskets }) => baskets.some((basket) => dequal(basket, [1, 2]))],
 ])("a duplicate check with %s", (_, isDuplicate) => {
   test.each([
-    [new Rejection("duplicate"), "Acme Constructors", 1],
-    [new Rejection("duplicate"), "constructor", 1],
-    [new TypeError("duplicate"), "Acme Constructors", 3],
-    [new TypeError("duplicate"), "constructor", 5],
-  ])("that throws %s for %s is not overruled", async (error, text, maxCalls) => {
+    [new Rejection("duplicate"), "Acme Constructors"],
+    [new Rejection("duplicate"), "constructor"],
+    [new TypeError("duplicate"), "Acme Constructors"],
+    [new TypeError("duplicate"), "Acme Builders"],
+  ])("that throws %s for %s is neither overruled nor repeated", async (error, text) => {
     const { client, state, calls } = start((current) => {
       if (isDuplicate(current)) throw error;
       current.payments.push({ cents: 2 });
     });
     await expect(client.run(text)).rejects.toThrow("duplicate");
-    expect(state().payments).toHaveLength(3);
-    expect(calls()).toBeLessThanOrEqual(maxCalls);
+    expect([state().payments.length, calls()]).toEqual([3, 1]);
   });
 });
 
 test("a check for a plain object that throws a TypeError is not overruled", async () => {
   const { client, run } = start((state) => {
-    if (state.counts.constructor === Object) throw new TypeError("it is a section");
+    if (bundled(state.counts, {})) throw new TypeError("it is a section");
     state.counts = {};
   });
   for (const text of ["counts", "see the constructor"]) await expect(client.run(text)).rejects.toThrow("it is a section");

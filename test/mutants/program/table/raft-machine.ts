@@ -121,14 +121,14 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD12",
       title: "a hidden constructor lets a duplicate pass its check",
-      find: "return read.some(({ base }) => !this.#hidden.has(base));",
-      replace: "return false;",
+      find: "(before + after).includes(key)",
+      replace: "before === key",
     },
     {
       id: "PD13",
-      title: "a probe's result is committed, with the wrong spelling",
-      find: 'this.#probe = "over";\n      return true;',
-      replace: 'this.#probe = "over";\n      return false;',
+      title: "a library that looks up a caller's word finds Object",
+      find: "!COMPUTED.test(after)",
+      replace: "COMPUTED.source !== after",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/differential", [

@@ -14,7 +14,6 @@ import { Rejection } from "../values/errors.js";
 import { InvalidValue, isPromise } from "../values/values.js";
 import { MODIFIED_BUILT_IN } from "./built-ins.js";
 import type { Draft } from "./draft.js";
-import type { Failure } from "./hidden-keys.js";
 import { type Adjustments, type DraftOptions, DraftScope, noAdjustments } from "./scope.js";
 
 /** After this many calls, each further one copies a level higher, so a loop over many containers ends with a copy of their parent. */
@@ -25,15 +24,13 @@ const MISUSED_VALUE = /is not (a function|iterable)/;
 
 export const AFTER_ITS_CALL = "after the call that received it had ended: keep an ID or a plainCopy instead";
 
-type Call<Result> = (state: object, ...args: unknown[]) => Result;
-
 export type Outcome<Result> = { readonly drafts: DraftScope } & (
   | { readonly ok: true; readonly result: Result }
   | { readonly ok: false; readonly error: unknown }
 );
 
 /** Throws only if the function has exceeded its time limit. */
-export function callWithDrafts<Result>(root: object, options: DraftOptions, call: Call<Result>): Outcome<Result> {
+export function callWithDrafts<Result>(root: object, options: DraftOptions, call: (state: object) => Result): Outcome<Result> {
   const adjustments = noAdjustments();
   for (;;) {
     const drafts = new DraftScope(root, options, adjustments);
@@ -51,23 +48,17 @@ export function callWithDrafts<Result>(root: object, options: DraftOptions, call
     if (isPolluted) outcome = { drafts, ok: false, error: new InvalidValue(MODIFIED_BUILT_IN) };
     if (!needsAnotherCall(outcome, isPolluted, adjustments)) return outcome;
     drafts.close(AFTER_ITS_CALL);
-    adjustments.hiddenKeys?.startCall();
   }
 }
 
 function needsAnotherCall(outcome: Outcome<unknown>, isPolluted: boolean, adjustments: Adjustments): boolean {
   if (addCopy(outcome, adjustments)) return true;
-  const failure = isPolluted ? "misuse" : failureOf(outcome);
-  if (failure !== null && outcome.drafts.hasSharedFrozen) {
+  const error = !outcome.ok && outcome.error instanceof TypeError ? outcome.error : null;
+  if ((isPolluted || error !== null) && outcome.drafts.hasSharedFrozen) {
     adjustments.mayShareFrozen = false;
     return true;
   }
-  return adjustments.hiddenKeys?.needsAnotherCall(failure) === true;
-}
-
-function failureOf(outcome: Outcome<unknown>): Failure {
-  if (outcome.ok || !(outcome.error instanceof TypeError)) return null;
-  return hasMessage(outcome.error, MISUSED_VALUE) ? "misuse" : "TypeError";
+  return adjustments.hiddenKeys?.needsAnotherCall(isPolluted || (error !== null && hasMessage(error, MISUSED_VALUE))) === true;
 }
 
 /** Arranges for a real copy of the container whose proxy has failed the call. Returns false if there is none. */
@@ -93,9 +84,9 @@ function hasMessage(error: unknown, pattern: RegExp): boolean {
   }
 }
 
-function attempt<Result>(drafts: DraftScope, call: Call<Result>, stopwatch = NO_LIMIT): Outcome<Result> {
+function attempt<Result>(drafts: DraftScope, call: (state: object) => Result, stopwatch = NO_LIMIT): Outcome<Result> {
   try {
-    return { drafts, ok: true, result: stopwatch.time(() => call(drafts.state, ...drafts.args())) };
+    return { drafts, ok: true, result: stopwatch.time(() => call(drafts.state)) };
   } catch (error) {
     return { drafts, ok: false, error };
   }

@@ -22,7 +22,7 @@ export interface DraftOptions {
   readonly overlays?: Overlays;
   readonly mayMove?: boolean;
   /** Decodes the arguments of a command. */
-  readonly args?: () => unknown[];
+  readonly args?: () => unknown;
   readonly stopwatch?: Stopwatch | undefined;
   /** After this many accesses, a query that has changed nothing gets frozen records instead of proxies. */
   readonly proxiedReads?: number;
@@ -86,12 +86,6 @@ export class DraftScope implements ViewScope {
   get state(): object {
     this.#state ??= this.view(this.root, null, undefined);
     return this.#state;
-  }
-
-  /** Decodes the arguments for this call. */
-  args(): unknown[] {
-    const args = this.#args?.() ?? [];
-    return this.#adjustments.hiddenKeys?.adjusted(args) ?? args;
   }
 
   get hiddenKeys(): HiddenKeys {

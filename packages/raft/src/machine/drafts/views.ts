@@ -111,15 +111,14 @@ class Handler implements ProxyHandler<object> {
   /** Libraries compare classes and the methods of `Object.prototype` by identity, so only a classic command gets stand-ins. */
   protected inherited(prototype: object | null, key: PropertyKey): unknown {
     const { scope } = this;
-    if (scope.purpose === "replayed" || prototype === null) return inherited(prototype, key);
+    if (scope.purpose === "replayed" || prototype === null || !(key in Object.prototype)) return inherited(prototype, key);
     if (this.hides(key, "get")) return undefined;
-    if (!(key in Object.prototype)) return inherited(prototype, key);
     scope.exposeBuiltIns();
     return key === "__proto__" ? prototype : Reflect.get(prototype, key);
   }
 
   protected hides(key: PropertyKey, trap: "get" | "has"): boolean {
-    if (!isAmbiguousKey(key) || this.draft.kind !== "object") return false;
+    if (this.scope.purpose === "replayed" || !isAmbiguousKey(key)) return false;
     return this.scope.hiddenKeys.hides(this.draft, key, Reflect.get(this, trap) as Trap);
   }
 
@@ -148,7 +147,7 @@ class ObjectHandler extends Handler {
 
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
     if (typeof key === "symbol") this.refuse("symbols as keys");
-    if (isAmbiguousKey(key)) this.scope.hiddenKeys.stored(this.draft, value);
+    if (isAmbiguousKey(key)) this.scope.hiddenKeys.stored(this.draft);
     this.draft.set(key, value);
     return true;
   }

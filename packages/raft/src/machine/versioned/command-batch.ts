@@ -199,9 +199,9 @@ export class CommandBatch {
       stopwatch,
     } as const;
     let scope!: Scope;
-    const outcome = callWithDrafts(tree.draftBase, options, (state, ...args) => {
+    const outcome = callWithDrafts(tree.draftBase, options, (state) => {
       scope = this.#staged.scope(before);
-      return definition.within(scope, () => work.handler(state, ...args), stopwatch);
+      return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch);
     });
     const named = (entry: Uint8Array | Failure): Uint8Array | Failure =>
       entry instanceof Uint8Array ? entry : failed(entry.message);
