@@ -26,7 +26,7 @@ export function checkVersion(version, current) {
 }
 
 /**
- * Returns the changelog with `version` as the heading of its first section, which must be "Unreleased" or that version already.
+ * Returns the changelog with `version` and today's date on its first section, which must be "Unreleased" or that version already.
  * A prerelease leaves the heading as it is, because its entries also belong to the final release.
  * @param {string} changelog @param {string} version
  */
@@ -37,7 +37,8 @@ export function changelogFor(changelog, version) {
     throw new Error(`CHANGELOG.md has no entries for ${version}: add them at the top, under "## Unreleased"`);
   if (changelog.includes(`\n## ${version}\n`))
     throw new Error(`CHANGELOG.md has unreleased entries above those of ${version}: use a later version`);
-  return version.includes("-") ? changelog : changelog.replace(/^## Unreleased$/m, `## ${version}`);
+  const heading = `## ${version}\n\nReleased on ${new Date().toISOString().slice(0, 10)}.`;
+  return version.includes("-") ? changelog : changelog.replace(/^## Unreleased$/m, heading);
 }
 
 /**

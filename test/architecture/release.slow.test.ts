@@ -65,7 +65,7 @@ test("a new version reaches the changelog, every manifest and the lock file, and
   const dependencies = () => read("package-lock.json").match(/^ {4}"node_modules\/.*?^ {4}}/gms);
   const before = dependencies();
   expect(release("99.0.0").stderr).toContain("The version is now 99.0.0");
-  expect(read("CHANGELOG.md")).toBe(`## 99.0.0\n\n## ${version}\n`);
+  expect(read("CHANGELOG.md").replace(/\d{4}-\d\d-\d\d/, "DATE")).toBe(`## 99.0.0\n\nReleased on DATE.\n\n## ${version}\n`);
   for (const path of MANIFESTS) {
     expect(JSON.parse(read(path)), path).toMatchObject({ version: "99.0.0" });
     expect(read(path), path).not.toMatch(/"(@quorate\/[\w-]+|quorate)": "(?!99\.0\.0)\d/);
