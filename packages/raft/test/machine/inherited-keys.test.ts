@@ -1,8 +1,8 @@
 /** Libraries see the real `constructor`, a caller's word that happens to be an inherited key works, and pollution fails the call. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { defineMachine, Rejection } from "../../src/index.js";
 import { LocalLeader, localClient, restored } from "./local.js";
@@ -107,7 +107,7 @@ describe.each(["constructor", "__proto__"])("the word %s from a closure", (word)
       counts[word] = Object.keys(counts).length + (counts[word] ?? 0) + 1;
       return isEqual(payments[1], { cents: 2 });
     });
-    expect([await client.run(), await client.run(), calls()]).toEqual([true, true, 3]);
+    expect([await client.run(), await client.run(), calls()]).toEqual([true, true, word === "constructor" ? 3 : 2]);
     expect(Object.entries(state().counts)).toEqual([[word, 3]]);
   });
 
@@ -167,6 +167,33 @@ describe.each<[string, (state: State) => boolean]>([
     await expect(client.run(text)).rejects.toThrow("duplicate");
     expect([state().payments.length, calls()]).toEqual([3, 1]);
   });
+});
+
+test("a lookup is not mistaken for a class check because of a name near it", async () => {
+  const file = join(folder, "teams.cjs");
+  writeFileSync(file, "module.exports = ({ counts: constructors }, constructorId) => constructors[constructorId] ?? 0;");
+  expect(await start(createRequire(import.meta.url)(file)).client.run("constructor")).toBe(0);
+});
+
+test("a package's lookups find nothing, in any syntax and after its file is removed", async () => {
+  const file = join(folder, "node_modules", "index.cjs");
+  mkdirSync(dirname(file));
+  writeFileSync(
+    file,
+    "module.exports = ({ counts }, word) => { const { [word]: old } = counts; return [old, counts[word] ??= 7]; };",
+  );
+  const command = createRequire(import.meta.url)(file);
+  expect(await start(command).client.run("constructor")).toEqual([undefined, 7]);
+  writeFileSync(`${file}.cjs`, readFileSync(file));
+  const removed = createRequire(import.meta.url)(`${file}.cjs`);
+  rmSync(`${file}.cjs`);
+  expect(await start(removed).client.run("constructor")).toEqual([undefined, 7]);
+});
+
+test("__proto__ is not found in an object whose keys were listed, wherever the word comes from", async () => {
+  const word = "__proto__";
+  const { client, run } = start(({ counts }) => [Object.keys(counts), counts[word] ?? 0]);
+  expect([await client.run(), await client.read(run)].flat()).toEqual([[], 0, [], 0]);
 });
 
 test("a check for a plain object that throws a TypeError is not overruled", async () => {

@@ -121,14 +121,14 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD12",
       title: "a hidden constructor lets a duplicate pass its check",
-      find: "(before + after).includes(key)",
-      replace: "before === key",
+      find: "NAMED_AFTER.test(after)",
+      replace: "NAMED_AFTER.source === after",
     },
     {
       id: "PD13",
       title: "a library that looks up a caller's word finds Object",
-      find: "!COMPUTED.test(after)",
-      replace: "COMPUTED.source !== after",
+      find: 'site.startsWith("node:")',
+      replace: "isLibrary(site)",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/migration.ts", "machine/differential", [

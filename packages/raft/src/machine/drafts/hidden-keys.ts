@@ -14,8 +14,9 @@ import type { Draft } from "./draft.js";
 
 export type Trap = (...args: never[]) => unknown;
 
-/** The position of a computed read is that of its operator. */
-const COMPUTED = /^((\?\.)?\[|in\b)/;
+/** Source code that names the key: after the position of a read, as in `a.constructor`, or before it, as in `"constructor" in a`. */
+const NAMED_AFTER = /^(\??\.)?(\[\s*["'`])?(constructor|__proto__)\b/;
+const NAMED_BEFORE = /\b(constructor|__proto__)["':]\s*$/;
 
 export function isAmbiguousKey(key: PropertyKey): key is string {
   return key === "constructor" || key === "__proto__";
@@ -41,14 +42,12 @@ export class HiddenKeys {
 
   /** Notes a read through a running proxy trap. Returns whether it must find nothing. */
   hides(draft: Draft, key: string, trap: Trap): boolean {
-    if (this.#lookup !== "unexpected" || (key === "__proto__" && !draft.wasListed)) {
+    if (this.#lookup !== "unexpected" || key === "__proto__") {
       const site = siteOfCaller(trap);
       const [before, after] = sourceAround(site);
-      if ((before + after).includes(key)) return false;
-      // A loader may have transformed the file, whose text then proves nothing. Only a library gets the benefit of that doubt.
-      if (!isLibrary(site)) return true;
-      if (!COMPUTED.test(after)) return false;
-      if (this.#lookup === "likely" || !draft.wasListed) return true;
+      // If the file was transformed or has been replaced, its text matches nothing, and the read counts as a lookup.
+      if (site.startsWith("node:") || NAMED_AFTER.test(after) || NAMED_BEFORE.test(before)) return false;
+      if (this.#lookup === "likely" || !draft.wasListed || !isLibrary(site)) return true;
     }
     this.#read.add(draft);
     return false;

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 
 type Excerpt = readonly [before: string, after: string];
 
-const EXCERPT_LENGTH = "?.['constructor".length;
+const EXCERPT_LENGTH = "?.[ 'constructor']".length;
 /** By site. The program's size bounds their number. */
 const excerpts = new Map<string, Excerpt>();
 
@@ -28,7 +28,8 @@ export function siteOfCaller(callee: (...args: never[]) => unknown): string {
 }
 
 export function isLibrary(site: string): boolean {
-  return /^node:|[\\/]node_modules[\\/]/.test(site);
+  // With frozen built-ins, a site is a whole stack trace, which also names our own files.
+  return !site.includes("\n") && /^node:|[\\/]node_modules[\\/]/.test(site);
 }
 
 /** Returns a few characters of source code on each side of a site. They are empty if the file cannot be read. */
