@@ -40,7 +40,7 @@ export const RELEASE = [
 
   "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
   `bash test/same-runs/run.sh ${NODE_VERSIONS.join(" ")}`,
-  ...["power", "crash", "groups", "store", "client-simulation --seeds 500"].map(suite),
+  ...["power", "crash", "recovery", "groups", "store", "client-simulation --seeds 500"].map(suite),
   ...["versioned --seeds 200", "drafts", "deployment --seeds 200"].map(suite),
 
   ...["kill --kills 50", "watches --leaders 30", "faults --seeds 200"].map(suite),

@@ -38,6 +38,12 @@ export const SUITES = {
     numbers: { seeds: "CRASH_SEEDS", "first-seed": "CRASH_FIRST_SEED" },
     env: { CRASH_SEEDS: "1" },
   },
+  recovery: {
+    about: "a simulated operator prepares, cancels, recovers, restores and restarts, with a crash at every step",
+    files: [`${RAFT}/runtime/offline/in-place`],
+    numbers: { seeds: "RECOVERY_SEEDS", "first-seed": "RECOVERY_FIRST_SEED" },
+    env: { RECOVERY_SEEDS: "1000" },
+  },
   groups: {
     about: "many Raft groups per process, under simulated faults",
     files: [`${RAFT}/sim/groups`],

@@ -11,7 +11,7 @@ export { isDirectoryLocked, lockDirectory, shortPathTo } from "./platform/direct
 export { locateFile } from "./platform/disk.js";
 export { watchFileIdentity } from "./platform/file-identity.js";
 export { freeBuffer } from "./platform/free-buffer.js";
-export { finishRecovery, planRecoveryInPlace, prepareRecovery } from "./platform/in-place.js";
+export { checkLeaderless, finishRecovery, planRecoveryInPlace, prepareRecovery } from "./platform/in-place.js";
 export { describeEvent, type EventLine, roleWord } from "./platform/log/event-lines.js";
 export { EventLog } from "./platform/log/event-log.js";
 export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";
@@ -46,6 +46,7 @@ export { decodeSessionEntry } from "./runtime/group/sessions/request.js";
 export { type BackupHead, BackupReader } from "./runtime/group/snapshots/backup-file.js";
 export { worstOf } from "./runtime/log/finding.js";
 export { incarnationText } from "./runtime/member-id.js";
+export type { ServerStatus } from "./runtime/offline/in-place-decisions.js";
 export { overriding } from "./runtime/overriding.js";
 export { DiskError } from "./runtime/ports.js";
 export { BLOCK_PATH } from "./runtime/process/block.js";

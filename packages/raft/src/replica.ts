@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** Opens a replica of a self-managing cluster on the real ports, and wraps it in promises. */
+import { createProber } from "./platform/create-transport.js";
 import { finishRecovery } from "./platform/in-place.js";
 import {
   createClock,
@@ -15,6 +16,7 @@ import { peerSecurityOf } from "./platform/tls/peer-security.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
 import { asOpeningError } from "./runtime/api/given-options.js";
 import { PEER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
+import { findWorkingCluster } from "./runtime/discovery/working-cluster.js";
 import {
   checkReplicaOptions,
   createNodeApi,
@@ -28,7 +30,7 @@ import {
   type StateMachine,
 } from "./runtime/index.js";
 import { exposition, type Metric } from "./runtime/prometheus.js";
-import { asError } from "./runtime/task.js";
+import { asError, runTask } from "./runtime/task.js";
 
 /** A member of a self-managing cluster. See docs/guides/discovery.md. */
 export interface Replica<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
@@ -71,11 +73,7 @@ const REPLICA_METRICS: readonly Metric<ReplicaStatus>[] = [
 ];
 
 const BEFORE_RECOVERY = "before-recovery";
-const RECOVERY_NOTICES = {
-  recovered: `recovered as the only member of a new cluster. Empty replicas join it, so empty the directories of the other survivors. The old files are in the subdirectory ${BEFORE_RECOVERY}, which you can delete`,
-  discarded:
-    "the prepared recovery was discarded, because it was cancelled, is more than 15 minutes old, or the cluster has had a leader since `quorate recover --in-place` ran. If the cluster has no quorum, repeat the command",
-};
+const RECOVERED = `recovered as the only member of a new cluster. Empty replicas join it, so empty the directories of the other survivors. The old files are in the subdirectory ${BEFORE_RECOVERY}, which you can delete`;
 
 /** @internal Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
 export function validateReplicaOptions(given: ReplicaOptions): void {
@@ -110,20 +108,23 @@ export async function openReplica<Machine extends StateMachine>(
   const { options } = resolveAliases<ReplicaOptions<Machine>>(given, PEER_ALIASES, (message) => log("warn", message));
   const settings = checkReplicaOptions(options, defaultReplicaName());
   for (const warning of settings.warnings) log("warn", warning);
-  const recovery = await finishRecovery(options.directory, BEFORE_RECOVERY).catch((error: unknown) => {
+  const lookup = createLookup(options.discover);
+  const recovery = await finishRecovery(options.directory, BEFORE_RECOVERY, (done) =>
+    runTask<string | null>(() => findWorkingCluster(settings, lookup, createProber(options)), done),
+  ).catch((error: unknown) => {
     throw asOpeningError("dataDirectory", asError(error));
   });
-  // The lock may be free a moment later, and the old member would then start with the recovery still waiting.
-  if (recovery === "locked") {
-    const message = `${options.directory} is in use, so its prepared recovery cannot finish: stop the other process`;
-    throw asOpeningError("dataDirectory", new Error(message));
-  }
-  if (recovery !== null) log("warn", RECOVERY_NOTICES[recovery]);
+  if (recovery === "recovered") log("warn", RECOVERED);
+  else if (recovery !== null)
+    log(
+      "warn",
+      `the prepared recovery was discarded, because ${recovery.discarded}. If the cluster has no quorum, repeat \`quorate recover --in-place\``,
+    );
   const ports: ReplicaPorts = {
     clock: createClock(),
     random: createRandom(),
     disk: createDisk(options.directory),
-    lookup: createLookup(options.discover),
+    lookup,
     findOwnAddress: (addresses, done) => void findOwnAddress(addresses, options.listenAddress).then(done, () => done(null)),
     transportAt: (address) => createTransport(options, address),
     wrapNodePorts: (nodePorts) => wrappedPorts(nodePorts, extras),

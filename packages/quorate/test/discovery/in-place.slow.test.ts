@@ -95,13 +95,35 @@ test.for([
   expect(warnings).toContainEqual(expect.stringContaining("recovery was discarded"));
 });
 
+test("a stopped member of a working cluster does not recover, although the command could not check", async (context) => {
+  const { survivor, cwd, warnings, open } = await withoutQuorum(context);
+  await survivor.close();
+  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 .*could not check/s);
+  const [other] = await Promise.all([open(1), open(2)]);
+  await other.put("key", "later");
+
+  expect(await (await open(0)).get("key")).toBe("later");
+  expect(warnings).toContainEqual(expect.stringMatching(/discarded, because the replica at .* has a leader/));
+});
+
+test("a directory that was recovered elsewhere stays blocked, although a recovery in place is waiting", async (context) => {
+  const { survivor, cwd, open } = await withoutQuorum(context);
+  await survivor.close();
+  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 /);
+  const elsewhere = `recover . --to ${processes.folder()} --name n --peer-address 127.0.0.1:${(await freePorts(1))[0]} --yes`;
+  expect(await quorate(elsewhere, { cwd })).toMatch(/^0 /);
+
+  await expect(open(0)).rejects.toThrow("must not be started (recovered: this directory's cluster");
+  expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^1 .*do-not-start, so it cannot be recovered in place/s);
+});
+
 test("a server is asked for its leader on its client port, and the command warns if it cannot ask", async () => {
   const [a, b, c, own = "", other = "", third = "", closed = ""] = (await freePorts(7)).map((port) => `127.0.0.1:${port}`);
   const cwd = processes.folder();
   const flags = ["serve", `--discover=${a},${b},${c}`, "--insecure", "--min-voters=3"];
   const serve = (data: string, peer: string | undefined, client: string) =>
     processes.node("server", CLI, [...flags, `--data=${data}`, `--peer-address=${peer}`, `--client-listen=${client}`]);
-  serve(cwd, a, own);
+  const first = serve(cwd, a, own);
   const others = [serve(processes.folder(), b, other), serve(processes.folder(), c, third)];
   const recover = (QUORATE_ENDPOINTS: string, more = "") => quorate(RECOVER + more, { cwd, env: { QUORATE_ENDPOINTS } });
   const patient = { timeout: 60_000, interval: 500 };
@@ -109,13 +131,20 @@ test("a server is asked for its leader on its client port, and the command warns
 
   expect(await recover(`${closed},${own}`, " --yes")).toMatch(/^1 .*has a leader, so a recovery would split it/s);
   expect(await recover(closed)).toMatch(new RegExp(`^2 .*could not check .*${closed}.*pass --yes`, "s"));
-  expect(await recover(own, ` --endpoints ${other}`)).toMatch(/^2 .*could not check .*is another member.*pass --yes/s);
+  expect(await recover(own, ` --endpoints ${other}`)).toMatch(new RegExp(`^1 .*would split it: ${other} reports one`, "s"));
   expect(existsSync(join(cwd, "new-cluster"))).toBe(false);
 
-  for (const server of others) server.kill("SIGKILL");
+  others[0]?.kill("SIGKILL");
+  first.kill("SIGKILL");
+  await expect.poll(() => recover(third), patient).toMatch(/^2 .*could not check .*no member is running.*pass --yes/s);
+  others[1]?.kill("SIGKILL");
+  serve(cwd, a, own);
   await expect.poll(() => recover(own, " --yes"), patient).toMatch(/^0 (?!.*could not check).*restart this replica/s);
 });
 
+/** The marker and the renames of a swap, as version 0.5.0 writes them. */
+const SWAP_MARKER =
+  "recovered: these files were replaced by a recovery in place, which the next start finishes if it was interrupted\n";
 const SWAP = [
   ["new-cluster/old-end", "before-recovery/old-end"],
   ["replica", "before-recovery/replica"],
@@ -133,7 +162,7 @@ test.concurrent.for([...SWAP.keys(), SWAP.length])(
     const { clusterId } = survivor.node.status();
     await survivor.close();
     expect(await quorate(`${RECOVER} --yes`, { cwd })).toMatch(/^0 /);
-    writeFileSync(join(cwd, "do-not-start"), "recovered: interrupted");
+    writeFileSync(join(cwd, "do-not-start"), SWAP_MARKER);
     for (const folder of ["before-recovery", "snapshots"]) mkdirSync(join(cwd, folder), { recursive: true });
     for (const [from = "", to = ""] of SWAP.slice(0, count)) renameSync(join(cwd, from), join(cwd, to));
 

@@ -2,9 +2,12 @@
 import { invalidValue } from "../runtime/api/given-options.js";
 import type { RaftNodeOptions } from "../runtime/api/node-options.js";
 import { isEveryAddress } from "../runtime/api/reachable-address.js";
+import type { Transport } from "../runtime/ports.js";
 import { parseAddress } from "./tcp-address.js";
-import { timeoutsFor } from "./tcp-options.js";
+import { DEFAULT_SETTINGS, timeoutsFor } from "./tcp-options.js";
+import { sendProbe } from "./tcp-probe.js";
 import { TcpTransport } from "./tcp-transport.js";
+import { peerSecurityOf } from "./tls/peer-security.js";
 
 type TransportOptions = Pick<RaftNodeOptions, "listenAddress" | "electionTimeoutMs" | "tls" | "secret">;
 
@@ -20,4 +23,11 @@ export function createTransport(options: TransportOptions, own: string): TcpTran
     ...("secret" in options && { secret: options.secret }),
     ...(dialled !== null && { dialledHost: dialled.host }),
   });
+}
+
+/** Sends probes as that transport would, for a caller that does not listen yet. */
+export function createProber(options: TransportOptions): NonNullable<Transport["probe"]> {
+  const security = peerSecurityOf(options);
+  const settings = { ...DEFAULT_SETTINGS, ...timeoutsFor(options.electionTimeoutMs) };
+  return (address, request, done) => void sendProbe(address, request, security, settings, done);
 }

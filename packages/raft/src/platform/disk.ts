@@ -41,7 +41,7 @@ export function lacksDescriptors(error: SystemError | null): boolean {
   return error?.code === "EMFILE" || error?.code === "ENFILE";
 }
 
-function diskError(error: SystemError, operation: string, path: string): DiskError {
+export function diskError(error: SystemError, operation: string, path: string): DiskError {
   const code = error.code === "EPERM" ? "EACCES" : error.code === "EDQUOT" ? "ENOSPC" : (error.code ?? "");
   if (Object.hasOwn(WORDS, code))
     return new DiskError(code as keyof typeof WORDS, operation, path, WORDS[code as keyof typeof WORDS]);

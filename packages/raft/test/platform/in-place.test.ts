@@ -13,10 +13,13 @@ const stateMachine = (): StateMachine => ({
   restore: () => undefined,
 });
 
+const noObjection = (done: (error: null, reason: null) => void): void => done(null, null);
+
 test.for([
   { minutes: 14, hasLogChanged: false, result: "recovered" },
-  { minutes: 16, hasLogChanged: false, result: "discarded" },
-  { minutes: 0, hasLogChanged: true, result: "discarded" },
+  { minutes: 16, hasLogChanged: false, result: { discarded: "it is more than 15 minutes old" } },
+  { minutes: -16, hasLogChanged: false, result: { discarded: "it is more than 15 minutes old" } },
+  { minutes: 0, hasLogChanged: true, result: { discarded: "the log has changed, so the cluster has had a leader since then" } },
 ])("a prepared recovery: %j", async ({ minutes, hasLogChanged, result }, { onTestFinished }) => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-in-place-"));
   const member = { name: "a", address: `127.0.0.1:${(await freePorts(1))[0]}` };
@@ -28,8 +31,9 @@ test.for([
   await node.propose(Uint8Array.of(1));
   await prepareRecovery(directory, { ...member, token: "new", dropAfter: null });
   if (hasLogChanged) await node.propose(Uint8Array.of(2));
+  await expect(finishRecovery(directory, "previous", noObjection)).rejects.toMatchObject({ reason: "directoryLocked" });
   await node.close();
   const preparedAt = new Date(Date.now() - minutes * 60_000);
   utimesSync(join(directory, "new-cluster/old-end"), preparedAt, preparedAt);
-  expect(await finishRecovery(directory, "previous")).toBe(result);
+  expect(await finishRecovery(directory, "previous", noObjection)).toEqual(result);
 });

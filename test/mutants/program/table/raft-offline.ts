@@ -131,18 +131,46 @@ export const OFFLINE: readonly Mutant[] = [
       replace: "if (hasPeers && this.#group.mayReturn) return false;",
     },
   ]),
-  ...bugsIn("packages/raft/src/platform/in-place.ts", "platform/in-place", [
+  ...bugsIn("packages/raft/src/runtime/offline/in-place-decisions.ts", "runtime/offline/in-place/operator", [
     {
       id: "OF19",
       title: "a prepared recovery is swapped in although the log has changed",
-      find: ' || readFileSync(path, "utf8") !== endText(await scan(directory))',
-      replace: ' || readFileSync(path, "utf8") === ""',
+      find: "waiting.oldEnd !== endText(waiting.last)",
+      replace: 'waiting.oldEnd === ""',
     },
     {
       id: "OF20",
       title: "a prepared recovery is swapped in however old it is",
-      find: "statSync(path).mtimeMs < MAX_AGE_MS",
-      replace: "statSync(path).mtimeMs < MAX_AGE_MS * Infinity",
+      find: ">= MAX_AGE_MINUTES * 60_000",
+      replace: ">= MAX_AGE_MINUTES * Infinity",
+    },
+    {
+      id: "OF21",
+      title: "any marker is taken for that of an interrupted swap, so a blocked directory starts as a second cluster",
+      find: 'if (marker !== null && marker !== SWAP_MARKER) return { kind: "stayBlocked" };',
+      replace: 'if (marker !== null && marker !== SWAP_MARKER) return { kind: "resume" };',
+    },
+    {
+      id: "OF22",
+      title: "a recovery in place ignores the other servers that report a leader",
+      find: "hasLeader && hexadecimal(member.clusterId).startsWith(clusterId)",
+      replace: "hasLeader && hexadecimal(member.clusterId).startsWith(clusterId) && statuses.every((each) => each.hasLeader)",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/discovery/working-cluster.ts", "runtime/offline/in-place/operator", [
+    {
+      id: "OF23",
+      title: "a replica recovers in place although the replicas that it discovers have a leader",
+      find: "results.indexOf(true)",
+      replace: "results.indexOf(true, results.length)",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/offline/in-place.ts", "runtime/offline/in-place/interference", [
+    {
+      id: "OF24",
+      title: "the files of an earlier recovery pass for the commit of a cancelled one",
+      find: "  yield* deleteFolder(disk, previous);\n",
+      replace: "",
     },
   ]),
 ];

@@ -61,8 +61,10 @@ export type OfflineCommand = { readonly json?: boolean } & (
   | {
       readonly kind: "recoverInPlace";
       readonly directory: string;
-      /** Where to ask the directory's member for its leader, if it has no local socket. */
+      /** The servers to ask for their leader. */
       readonly connection: Connection;
+      /** False if the endpoints are only the default. */
+      readonly hasEndpoints: boolean;
       readonly dropAfter: number | null;
       readonly yes: boolean;
       readonly bumpRevision?: number;
@@ -230,7 +232,7 @@ function addRecover(program: Command, take: Take): void {
     .option("--drop-after <index>", "discard all entries after this index, if the log is damaged beyond it")
     .option(
       "--endpoints <list>",
-      "with --in-place: the running server's client address, to check that it has no leader; or set QUORATE_ENDPOINTS",
+      "with --in-place: the client addresses of all servers, to check that none has a leader; or set QUORATE_ENDPOINTS",
       DEFAULT_ENDPOINT,
     );
   addLoginOptions(addTlsOptions(recover), () => recover.getOptionValue("inPlace") === true)
@@ -239,7 +241,8 @@ function addRecover(program: Command, take: Take): void {
     .action((directory: string, args: RecoverArgs) => {
       const dropAfter = args.dropAfter === undefined ? null : parseWhole("--drop-after", args.dropAfter);
       const common = { directory, dropAfter, yes: args.yes === true, ...bumpOf(args), ...asJson(args) };
-      if (args.inPlace === true) return take({ kind: "recoverInPlace", connection: connectionOf(args), ...common });
+      const hasEndpoints = recover.getOptionValueSource("endpoints") !== "default";
+      if (args.inPlace === true) return take({ kind: "recoverInPlace", connection: connectionOf(args), hasEndpoints, ...common });
       const required = (flags: string): never =>
         recover.error(`error: required option '${flags}' not specified, unless you pass --in-place`);
       const name = args.name ?? required("--name <name>");

@@ -16,7 +16,14 @@ import {
   type ScannedDirectory,
   writeBackupFile,
 } from "@quorate/raft";
-import { checkName, hexadecimal, incarnationText, planRecoveryInPlace, prepareRecovery } from "@quorate/raft/internal";
+import {
+  BLOCK_PATH,
+  checkName,
+  hexadecimal,
+  incarnationText,
+  planRecoveryInPlace,
+  prepareRecovery,
+} from "@quorate/raft/internal";
 import { hasLiveSocket } from "../../embedded/attach.js";
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
 import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../failure.js";
@@ -261,9 +268,10 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
 }
 
 async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineHost): Promise<ExitCode> {
-  const { directory, connection, dropAfter, json = false } = command;
-  // Other members take their cluster from their options, which would no longer match after the swap.
-  if (!existsSync(join(directory, "replica")))
+  const { directory, dropAfter, json = false } = command;
+  // Other members take their cluster from their options, which would no longer match after the swap. The plan refuses a directory
+  // with a marker, which may lack the replica file because a swap was interrupted.
+  if (!["replica", BLOCK_PATH].some((file) => existsSync(join(directory, file))))
     throw new Refusal(
       `${directory} is not the data directory of a replica that uses discovery: check the path, or stop the member and omit --in-place`,
     );
@@ -273,7 +281,7 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
   }));
   if (!json) for (const line of planLines(plan, directory)) host.print(line);
   const bump = bumpOf(command, await holdsCustomMachine(directory), host);
-  const doubt = await refuseIfLed(directory, member, connection);
+  const doubt = await refuseIfLed(command, member);
   if (doubt !== null)
     host.warn(
       `could not check whether the cluster has a leader, because ${doubt}. Make sure that the quorum is lost: a recovery splits a working cluster`,
@@ -283,7 +291,7 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
     return 1;
   }
   // The quorum may have returned during the prompt.
-  if (!command.yes) await refuseIfLed(directory, member, connection);
+  if (!command.yes) await refuseIfLed(command, member);
   const made = await prepareRecovery(directory, request, bump);
   const lines = [
     ...(bump?.lines ?? []),

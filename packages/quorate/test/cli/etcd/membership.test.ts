@@ -1,8 +1,12 @@
 /** Which cluster and address a member of `quorate etcd` starts with, on servers in this process. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { askClusterId, importDirectory, inspectDirectory } from "@quorate/raft";
+import { prepareRecovery } from "@quorate/raft/internal";
 import { freePorts, Processes } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
-import { forceNewCluster } from "../../../src/cli/etcd/force-new-cluster.js";
+import { finishForcing, forceNewCluster } from "../../../src/cli/etcd/force-new-cluster.js";
 import { findMembership, recordMembership } from "../../../src/cli/etcd/membership.js";
 import { Maintenance } from "../../../src/protocol/gen/maintenance_pb.js";
 import { openServer, type ServerOptions } from "../../../src/server/index.js";
@@ -73,6 +77,20 @@ test("--force-new-cluster has no effect while it is left in a unit file", async 
 
   for (const isForced of [false, true]) await (await start(isForced)).server.close();
   expect(await memberCount()).toBe(1);
+});
+
+test("--force-new-cluster does not override a marker, and is not finished by a later start without it", async () => {
+  const directory = processes.folder();
+  const server = await open({ name: "default", cluster: [{ name: "default", address: a }], directory });
+  await server.node.membership.add({ address: b }, { learner: true, waitFor: "committed" });
+  await server.close();
+  const { owner } = await inspectDirectory(directory);
+
+  await prepareRecovery(directory, { name: "default", address: a, token: "interrupted", dropAfter: null });
+  await finishForcing(directory);
+  writeFileSync(join(directory, "do-not-start"), "recovered: elsewhere");
+  expect(await forceNewCluster(await settingsOf(flags({ "data-dir": directory, "force-new-cluster": true })))).toBeNull();
+  expect(await inspectDirectory(directory)).toMatchObject({ owner, blocked: "recovered: elsewhere" });
 });
 
 test("an imported member starts as an initial member, which reports peers that were imported from other data", async () => {

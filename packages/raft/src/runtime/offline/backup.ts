@@ -13,6 +13,7 @@ import { Refusal, refusalOf } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import {
+  checkNotSwapping,
   checkSource,
   endOf,
   firstUnreadable,
@@ -59,6 +60,7 @@ export function* stateInDirectory(
   disk: Disk,
   options: Pick<BackupOptions, "uncommitted">,
 ): Task<Pick<DirectoryBackup, "leftOut"> & { readonly owner: Owner; readonly state: SourceState }> {
+  yield* checkNotSwapping(disk);
   const found = yield* scanDirectory(disk, () => true);
   const committed = Math.max(found.hardState.commitIndex, newestWhole(found.snapshots)?.lastIncludedIndex ?? 0);
   checkWhole(found, committed, options);

@@ -21,6 +21,7 @@ import { entriesText, Refusal, refusalOf } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import {
+  checkNotSwapping,
   checkSource,
   endOf,
   firstUnreadable,
@@ -141,6 +142,7 @@ function droppedOf(
 /** @internal Scans a directory and plans its recovery, without modifying anything. */
 export function* lookForRecovery(disk: Disk, request: RecoveryRequest): Task<RecoveryPlan> {
   return yield* lookingAt(disk, function* () {
+    yield* checkNotSwapping(disk);
     return planRecovery(yield* scanDirectory(disk), request);
   });
 }
@@ -165,6 +167,7 @@ export function* recoverDirectory(
   rewrite?: StateRewrite,
 ): Task<RecoveryMade> {
   return yield* lookingAt(disk, function* () {
+    yield* checkNotSwapping(disk);
     const found = yield* scanDirectory(disk, () => true);
     const plan = planRecovery(found, request);
     const state = yield* rewritten(stateOf(disk, found, plan.last.index), rewrite);

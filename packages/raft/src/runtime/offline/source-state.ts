@@ -3,8 +3,12 @@ import { type Entry, type Index, type LogPosition, NO_POSITION, type Term } from
 import { clusterIdOf } from "../cluster-id.js";
 import { eachChunk, positionOf } from "../group/snapshots/snapshot-file.js";
 import type { Owner } from "../log/owner-block.js";
+import { listFolder } from "../log/read.js";
 import type { Disk, Random } from "../ports.js";
+import { readBlock } from "../process/block.js";
+import type { Task } from "../task.js";
 import type { SourceState } from "./fresh-directory.js";
+import { PREPARED, SWAP_MARKER } from "./in-place-decisions.js";
 import { Refusal } from "./refusal.js";
 import { newestWhole, type ScannedDirectory } from "./scan-directory.js";
 
@@ -27,6 +31,12 @@ export interface NewClusterMade extends Owner {
 export function newOwner({ name, token }: NewCluster, random: Random): Owner {
   const incarnation = (BigInt(random.nextUint32()) << 32n) | BigInt(random.nextUint32());
   return { clusterId: clusterIdOf([name], token), name, incarnation };
+}
+
+/** Throws a Refusal during the swap of a recovery in place, when the directory may hold some files of each member. */
+export function* checkNotSwapping(disk: Disk): Task<void> {
+  if ((yield* readBlock(disk))?.reason === SWAP_MARKER && (yield* listFolder(disk, "")).includes(PREPARED))
+    throw new Refusal(`${disk.location} is in the middle of a recovery: start its member, which finishes that recovery`);
 }
 
 /** Throws a Refusal if the directory has several groups, or if no intact snapshot covers the start of its log. */

@@ -1,0 +1,34 @@
+/** Generated sequences of an operator's commands. operator.ts states the promises. */
+import { expect, test } from "vitest";
+import { Operator } from "./operator.js";
+
+const SEEDS = Number(process.env["RECOVERY_SEEDS"] ?? 20);
+const FIRST_SEED = Number(process.env["RECOVERY_FIRST_SEED"] ?? 1);
+
+const traces: string[] = [];
+
+test.for(Array.from({ length: SEEDS }, (_, offset) => FIRST_SEED + offset))("seed %i", { timeout: 60_000 }, (seed) => {
+  const operator = new Operator(seed);
+  try {
+    operator.run();
+  } catch (error) {
+    const replay = `Replay it with \`npm run suite -- recovery --seeds 1 --first-seed ${seed}\`.`;
+    throw new Error([String(error), replay, ...operator.trace].join("\n"), { cause: error });
+  }
+  traces.push(...operator.trace);
+});
+
+test
+  .skipIf(SEEDS < 20)
+  .for([
+    'starts: "recovered"',
+    "starts: crashed",
+    "it was cancelled",
+    "minutes old",
+    "the log has changed",
+    "so there would be two clusters",
+    "so a recovery would split it",
+    "cannot be recovered in place",
+  ])("the seeds reach: %s", (situation) => {
+  expect(traces.filter((line) => line.includes(situation))).not.toEqual([]);
+});
