@@ -30,7 +30,7 @@ export interface DirectoryLock {
 const MAX_SOCKET_PATH_BYTES = 103;
 const ATTEMPTS = 200;
 
-/** @internal Returns null if another process holds the lock. Throws the system error if that cannot be determined. */
+/** @internal Returns null if another process holds the lock. Throws if that cannot be determined. */
 export async function lockDirectory(directory: string): Promise<DirectoryLock | null> {
   if (process.platform === "win32") return lockWithPipe(directory);
   const { path: sockets, dispose } = shortPathTo(directory);
@@ -88,20 +88,36 @@ function highestLock(directory: string): number {
 /** Whether the owner of any number other than `own` is alive. */
 async function isHeld(directory: string, sockets: string, own = 0): Promise<boolean> {
   for (const number of lockNumbers(directory).reverse())
-    if (number !== own && (await isAlive(join(sockets, `lock.${number}`)))) return true;
+    if (number !== own && (await isAlive(directory, sockets, `lock.${number}`))) return true;
   return false;
 }
 
-/** Only a refused connection or a missing file proves that the owner is dead. Any other result counts as alive. */
-function isAlive(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path);
+/** The errors of a connection to a socket that was listening: its queue was full, or it has just been closed. */
+const LISTENING: ReadonlySet<string | undefined> = new Set(["EAGAIN", "ECONNRESET", "EPIPE"]);
+
+/** Only a refused connection or a missing file proves that the owner is dead. Rejects if an error proves nothing either way. */
+function isAlive(directory: string, sockets: string, name: string): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const socket = connect(join(sockets, name));
     socket.once("connect", () => {
       socket.destroy();
       resolve(true);
     });
-    socket.once("error", (error: NodeJS.ErrnoException) => resolve(error.code !== "ECONNREFUSED" && error.code !== "ENOENT"));
+    socket.once("error", (error: NodeJS.ErrnoException) => {
+      if (error.code === "ECONNREFUSED" || error.code === "ENOENT") resolve(false);
+      else if (LISTENING.has(error.code)) resolve(true);
+      else reject(undecidedError(join(directory, name), error));
+    });
   });
+}
+
+/** The error has no code, because the offline tools take EACCES for a read-only directory, which they use without the lock. */
+function undecidedError(path: string, cause: NodeJS.ErrnoException): Error {
+  const isDenied = cause.code === "EACCES" || cause.code === "EPERM";
+  const why = isDenied
+    ? `permission denied for ${path}, which another user has created, for example in a run as root. If no such process is running, make user ${process.geteuid?.()} the owner of the directory and all its files (chown -R)`
+    : `connecting to ${path} failed with ${cause.code}`;
+  return new Error(`cannot tell whether this directory is in use: ${why}`, { cause });
 }
 
 const TEMPORARY = "lock.tmp-";
@@ -132,7 +148,8 @@ async function claim(directory: string, sockets: string, number: number): Promis
   } finally {
     removeQuietly(join(directory, temporary));
   }
-  if (linked && highestLock(directory) === number && !(await isHeld(directory, sockets, number))) {
+  // If this check fails, the caller's next one reports why.
+  if (linked && highestLock(directory) === number && !(await isHeld(directory, sockets, number).catch(() => true))) {
     for (const lower of lockNumbers(directory)) if (lower < number) removeQuietly(join(directory, `lock.${lower}`));
     for (const name of readdirSync(directory)) if (name.startsWith(TEMPORARY)) removeQuietly(join(directory, name));
     const isIntact = watchFileIdentity(own);

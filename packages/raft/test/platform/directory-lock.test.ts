@@ -56,6 +56,22 @@ test("the owner keeps the directory when a slow process leaves a lock file with 
   if (lock !== null) await release(lock);
 });
 
+test.for([
+  ["EACCES", /cannot tell whether .* permission denied for .*lock\.1, .* run as root.*chown/],
+  ["EMFILE", /cannot tell whether .*lock\.1 failed with EMFILE/],
+  ["EAGAIN", /another process uses this data directory/],
+] as const)("a lock that responds with %s is reported as what it proves", async ([code, message]) => {
+  writeFileSync(join(directory, "lock.1"), "");
+  const net = await vi.importActual<typeof import("node:net")>("node:net");
+  vi.doMock("node:net", () => ({ ...net, connect: () => new net.Socket().destroy(Object.assign(new Error(code), { code })) }));
+  vi.resetModules();
+  const { inspectDirectory } = await import("../../src/offline.js");
+  const error = await inspectDirectory(directory).catch((thrown: unknown) => thrown);
+  expect(error).toMatchObject({ message: expect.stringMatching(message) });
+  expect(Reflect.get(error as object, "reason")).toBe(code === "EAGAIN" ? "directoryLocked" : undefined);
+  expect(readdirSync(directory)).toEqual(["lock.1"]);
+});
+
 /** Loads the module as on macOS, which has no /proc. Records the socket addresses that it uses. */
 async function starterWithoutProc(addresses: string[]): Promise<Module> {
   const [fs, net] = [await import("node:fs"), await import("node:net")];
