@@ -60,11 +60,18 @@ jobs:
           publish() {
             # A rerun skips a package that the failed run has already published.
             if [ "$(npm view "$1@$version" version 2>/dev/null)" = "$version" ]; then return; fi
-            npm publish "./$2-$version.tgz" --access public --tag "$DIST_TAG"
+            # Without --tag, npm uses `latest`, and itself refuses to move that tag backward.
+            tag=
+            latest=$(npm view "$1" dist-tags.latest 2>/dev/null || true)
+            if [[ $version == *-* ]]; then
+              tag=next
+            elif [ "$(printf '%s\n' "$version" "${latest%%-*}" | sort -V | tail -n 1)" != "$version" ]; then
+              tag=release-${version%.*}
+            fi
+            npm publish "./$2-$version.tgz" --access public ${tag:+--tag "$tag"}
           }
           publish @quorate/raft quorate-raft
           publish quorate quorate
         env:
-          DIST_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
           NPM_CONFIG_PROVENANCE: "true"
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}

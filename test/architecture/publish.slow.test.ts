@@ -16,12 +16,16 @@ const VERSION = "1.2.3";
 const PUBLISHED = ["@quorate/raft", "quorate"].map((name) => ({ name, access: "public", "dist-tags": { latest: VERSION } }));
 const STEP = /^ +run: \|\n(.*?)^ +env:/ms.exec(readText(".github/workflows/publish.yml"))?.[1] ?? "exit 1";
 
-async function setUp() {
+/** `latest` is a version of both packages that the registry already has. */
+async function setUp(version = VERSION, latest?: string) {
   const published: { readonly name: string }[] = [];
+  const earlier = PUBLISHED.flatMap(({ name }) =>
+    latest === undefined ? [] : { name, "dist-tags": { latest }, versions: { [latest]: { name, version: latest } } },
+  );
   const server = createServer((request, response) => {
     void text(request).then((body) => {
       if (request.method !== "PUT") {
-        const found = published.find(({ name }) => decodeURIComponent(request.url ?? "") === `/npm/${name}`);
+        const found = [...published, ...earlier].find(({ name }) => decodeURIComponent(request.url ?? "") === `/npm/${name}`);
         return response.writeHead(found === undefined ? 404 : 200).end(JSON.stringify(found ?? {}));
       }
       if (request.headers.authorization !== `Bearer ${TOKEN}`) return response.writeHead(401).end("{}");
@@ -40,8 +44,8 @@ async function setUp() {
   const tarballs = join(home, "dist/release");
   for (const folder of [tarballs, join(home, "package")]) mkdirSync(folder, { recursive: true });
   for (const { name } of PUBLISHED) {
-    writeFileSync(join(home, "package/package.json"), JSON.stringify({ name, version: VERSION }));
-    const file = `${name.replace("@", "").replace("/", "-")}-${VERSION}.tgz`;
+    writeFileSync(join(home, "package/package.json"), JSON.stringify({ name, version }));
+    const file = `${name.replace("@", "").replace("/", "-")}-${version}.tgz`;
     execFileSync("tar", ["czf", join(tarballs, file), "package"], { cwd: home });
   }
 
@@ -52,8 +56,7 @@ async function setUp() {
     npm_config_globalconfig: join(home, "none"),
     npm_config_registry: `http:${registry}`,
     npm_config_update_notifier: "false",
-    GITHUB_REF_NAME: `v${VERSION}`,
-    DIST_TAG: "latest",
+    GITHUB_REF_NAME: `v${version}`,
   };
   const run = (script: string, cwd: string, token = "") =>
     promisify(execFile)("bash", ["-e", "-c", script], { cwd, env: { ...env, NODE_AUTH_TOKEN: token } });
@@ -65,6 +68,16 @@ test("the workflow publishes both packages with a token, and does not store the 
   await run(STEP, tarballs, TOKEN);
   expect(published).toMatchObject(PUBLISHED);
   expect(readFileSync(join(home, ".npmrc"), "utf8")).not.toContain(TOKEN);
+});
+
+test.for([
+  ["1.10.0", "1.9.0", "latest"],
+  ["1.9.1", "1.10.0", "release-1.9"],
+  ["2.0.0-rc.1", "1.10.0", "next"],
+] as const)("version %s after %s gets the tag %s", { timeout: 60_000 }, async ([version, latest, tag]) => {
+  const { published, tarballs, run } = await setUp(version, latest);
+  await run(STEP, tarballs, TOKEN);
+  expect(published).toMatchObject(PUBLISHED.map(({ name }) => ({ name, "dist-tags": { [tag]: version } })));
 });
 
 test("after the manual first publication, the workflow succeeds without credentials and publishes nothing", async () => {
