@@ -52,6 +52,10 @@ export const STORAGE_WARNINGS = {
   tornWrite: "the last write to the log was torn and was discarded; it had not been acknowledged",
 } as const;
 
+/** The usual reason for another cluster ID is that someone has edited the initial members to grow the cluster. */
+const HOW_TO_ADD =
+  "To add members, keep the initial members as they were at the first start, on every node. Start each new node with the join option, and add it with node.membership.add or quorate member add (docs/guides/membership.md)";
+
 /** The recovered state of a group that does not appear in the log. */
 const NOTHING: RecoveredGroup = { ...EMPTY_BOUNDS, entries: [] };
 
@@ -123,13 +127,11 @@ function* openLocked(
     incarnation: options.incarnation ?? newIncarnation(random),
   };
   const foreign = foreignOwner({ clusterId, name, incarnation: options.incarnation ?? owner.incarnation }, owner);
-  if (foreign !== null)
-    throw new StructuredError(
-      `${disk.location} ${foreign}. Nothing was changed; check the directory, the initial members, the cluster token and, if leases are enabled, the election timeout`,
-      hexadecimal(owner.clusterId) === hexadecimal(clusterId)
-        ? {}
-        : { reason: "otherCluster", value: hexadecimal(owner.clusterId) },
-    );
+  if (foreign !== null) {
+    const message = `${disk.location} ${foreign}. Nothing was changed; check the directory, the initial members, the cluster token and, if leases are enabled, the election timeout`;
+    if (hexadecimal(owner.clusterId) === hexadecimal(clusterId)) throw new StructuredError(message);
+    throw new StructuredError(`${message}. ${HOW_TO_ADD}`, { reason: "otherCluster", value: hexadecimal(owner.clusterId) });
+  }
   if (found === null && segments > 0)
     throw new Error(`${disk.location} holds a log but no identity: this node's identity and votes are unknown. ${REMEDY}`);
   if (found !== null && found.boot > 0 && segments === 0)
