@@ -75,7 +75,6 @@ const TARGETS = {
   node26: node("26"),
   esm: { command: (folder) => bundle(folder, "esm", "--format=esm", "--minify", WORKER) },
   cjs: { command: (folder) => bundle(folder, "cjs", "--format=cjs"), refuses: { thread: /mark "quorate" as external/ } },
-  // Worker threads inherit NODE_OPTIONS.
   windows: { command: () => ["env", "NODE_OPTIONS=--import=./like-windows.mjs", NODE, "app.mjs"] },
   bun: { command: () => [tool("@oven/bun-linux-x64", "1.5.0", "bin/bun"), "--no-install", "app.mjs"], refuses: NO_PSK },
   deno: { command: () => [tool("@deno/linux-x64-glibc", "2.9.6", "deno"), "run", "--allow-all", "app.mjs"], refuses: NO_PSK },

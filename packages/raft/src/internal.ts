@@ -15,6 +15,7 @@ export { checkLeaderless, finishRecovery, planRecoveryInPlace, prepareRecovery }
 export { describeEvent, type EventLine, roleWord } from "./platform/log/event-lines.js";
 export { EventLog } from "./platform/log/event-log.js";
 export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";
+export { startWorker } from "./platform/start-worker.js";
 export { listenOptions } from "./platform/tcp-address.js";
 export { isLoopbackByName } from "./platform/tcp-loopback-name.js";
 export { WarningLimiter } from "./platform/tcp-warnings.js";

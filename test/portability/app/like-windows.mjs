@@ -3,6 +3,7 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
+import threads from "node:worker_threads";
 
 Object.defineProperty(process, "platform", { value: "win32" });
 
@@ -65,5 +66,13 @@ wrap(fs, "rename", (rename, args) =>
   isOpen(args[1]) || isBeingScanned(args[0]) ? refuse(args, "the file is in use") : rename(...args),
 );
 wrap(fs, "unlink", (unlink, args) => (isBeingScanned(args[0]) ? refuse(args, "the file is in use") : unlink(...args)));
+
+// Quorate keeps preloaded modules out of its threads, but these need the emulation too.
+threads.Worker = class extends threads.Worker {
+  /** @param {string | URL} file @param {import("node:worker_threads").WorkerOptions} [options] */
+  constructor(file, options = {}) {
+    super(file, { ...options, execArgv: [...(options.execArgv ?? []), `--import=${import.meta.url}`] });
+  }
+};
 
 syncBuiltinESMExports();

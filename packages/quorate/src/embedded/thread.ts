@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { Worker } from "node:worker_threads";
+import { startWorker } from "@quorate/raft/internal";
 import { messageOf } from "../client/basics/errors.js";
 import { invalid, type Log, StoreError } from "../client/index.js";
 import { errorFromData } from "./control/protocol.js";
@@ -118,9 +119,10 @@ function createWorker(options: MemberOptions, log: Log): Worker {
     hasLogger: log.logger !== null,
   };
   try {
-    // The application's flags may be invalid for a worker (--input-type), or preload code that is not meant for it.
-    // Bundlers follow only a literal URL.
-    return new Worker(new URL("./quorate-worker.js", import.meta.url), { workerData, execArgv: [], name: "quorate" });
+    return startWorker(
+      "environment",
+      (inherited) => new Worker(new URL("./quorate-worker.js", import.meta.url), { ...inherited, workerData, name: "quorate" }),
+    );
   } catch (error) {
     throw invalid(`thread is true, but the worker could not be started: ${(error as Error).message}`);
   }

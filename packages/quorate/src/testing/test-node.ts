@@ -1,6 +1,7 @@
 /** One node of a test cluster, as the test sees it: a thread that is started, paused and killed. */
 
 import { Worker } from "node:worker_threads";
+import { startWorker } from "@quorate/raft/internal";
 import { builtFile } from "../api/package-files.js";
 import type { ServerOptions } from "../server/index.js";
 import type { Control } from "./control.js";
@@ -68,8 +69,11 @@ export class TestNode implements ClusterNode {
     this.#leadership = null;
     const workerData: NodeThreadData = { server, place, members, control: memory };
     const file = builtFile("testing/node-thread.js");
-    // Do not inherit the test's flags and environment, which may enable loaders, inspectors or coverage.
-    const thread = new Worker(file, { workerData, execArgv: [], env: {}, name: `quorate ${this.name}` });
+    // The test's environment may enable inspectors or coverage.
+    const thread = startWorker(
+      "resolution",
+      (inherited) => new Worker(file, { ...inherited, workerData, name: `quorate ${this.name}` }),
+    );
     this.#thread = thread;
     return new Promise((resolve, reject) => {
       const ended = (reason: string): void => {

@@ -11,6 +11,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import { accelerateCrc32c } from "../runtime/crc32c.js";
 import { type Disk, type DiskCallback, DiskError, type DiskErrorCode, type DiskFile, type DiskResult } from "../runtime/ports.js";
 import { createSimdFolder } from "./crc32c-simd.js";
+import { lacksDescriptors } from "./descriptors.js";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.js";
 import { canBypassPool, type Done, fileCalls, realTimers } from "./file-calls.js";
 import { QuickSyncs } from "./quick-syncs.js";
@@ -36,10 +37,6 @@ const MAX_BYTES_PER_CALL = 2 ** 30;
 const DESCRIPTOR_RETRY_MS = 50;
 
 type SystemError = NodeJS.ErrnoException;
-
-export function lacksDescriptors(error: SystemError | null): boolean {
-  return error?.code === "EMFILE" || error?.code === "ENFILE";
-}
 
 export function diskError(error: SystemError, operation: string, path: string): DiskError {
   const code = error.code === "EPERM" ? "EACCES" : error.code === "EDQUOT" ? "ENOSPC" : (error.code ?? "");

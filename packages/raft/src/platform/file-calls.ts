@@ -15,6 +15,8 @@ import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import * as timers from "node:timers";
 import { Worker, type WorkerOptions } from "node:worker_threads";
+import { hasSpareDescriptors } from "./descriptors.js";
+import { startWorker } from "./start-worker.js";
 
 /** Captured now, because a test may fake the timers while a node is running, and the disk must keep working. */
 export const realTimers = { setTimeout: timers.setTimeout, setImmediate: timers.setImmediate };
@@ -52,6 +54,8 @@ const TICK_MS = 50;
 const LATE_TICKS = 2;
 /** The worker exits once the pool has responded promptly for this many ticks. */
 const CALM_TICKS = 200;
+/** A worker that could not start, or has exited, is replaced this many ticks after its own start at the earliest. */
+const RESTART_TICKS = 20;
 const POOL_THREADS = Math.max(1, Number.parseInt(process.env["UV_THREADPOOL_SIZE"] ?? "4", 10) || 1);
 
 /** The source is inline, so that it survives bundling. Loading a file could also need the pool. */
@@ -80,16 +84,20 @@ interface Reply {
 class FileWorker {
   /** False while the worker is starting, and for good if it cannot start or has exited. */
   isReady = false;
+  hasEnded = false;
   readonly #waiting: ((reply: Reply) => void)[] = [];
   readonly #worker: Worker | null = null;
 
   constructor(onReady: () => void) {
     try {
-      // The application's preloaded modules are left out, and so is most of the address space that V8 would reserve for code.
-      const options: WorkerOptions = { eval: true, execArgv: [], env: {}, resourceLimits: { codeRangeSizeMb: 8 } };
+      // This leaves out most of the address space that V8 would reserve for code.
+      const options: WorkerOptions = { eval: true, resourceLimits: { codeRangeSizeMb: 8 } };
       // A bundler may take the first argument of `new Worker` for the path of a module.
-      this.#worker = Reflect.construct(Worker, [WORKER_SOURCE, options]);
+      this.#worker = startWorker("nothing", (inherited) =>
+        Reflect.construct(Worker, [WORKER_SOURCE, { ...inherited, ...options }]),
+      );
     } catch {
+      this.hasEnded = true;
       return;
     }
     this.#waiting.push(({ error }) => {
@@ -104,6 +112,7 @@ class FileWorker {
     this.#worker.on("error", () => undefined);
     this.#worker.on("exit", () => {
       this.isReady = false;
+      this.hasEnded = true;
       for (const done of this.#waiting.splice(0)) done({ error: { code: "", message: "the thread for disk I/O has exited" } });
     });
   }
@@ -139,6 +148,7 @@ class FileCalls {
   /** What is waiting or running in the pool, oldest first. */
   readonly #queued = new Set<Queued>();
   #worker: FileWorker | null = null;
+  #workerStartedAt = Number.NEGATIVE_INFINITY;
   #isTicking = false;
   #ticks = 0;
   /** The last tick at which the pool was full. */
@@ -224,13 +234,19 @@ class FileCalls {
     // If these calls can occupy every thread themselves, the disk may be slow, and one more thread would not help.
     if (probes.some(isLate) && queued.length - probes.length < POOL_THREADS) {
       this.#fullAt = this.#ticks;
-      if (canBypassPool()) this.#worker ??= new FileWorker(() => this.#rescue());
+      if (canBypassPool()) this.#ensureWorker();
     } else if (this.#ticks - this.#fullAt > CALM_TICKS && queued.length === probes.length && this.#worker?.isIdle === true) {
       this.#worker.stop();
       this.#worker = null;
     }
     if (probes.length === 0 && (this.#worker !== null || queued.some(isLate))) this.#probe(null);
     if (this.#queued.size > 0 || this.#worker !== null) this.#keepTicking();
+  }
+
+  #ensureWorker(): void {
+    if (this.#worker?.hasEnded === false || this.#ticks - this.#workerStartedAt < RESTART_TICKS || !hasSpareDescriptors()) return;
+    this.#workerStartedAt = this.#ticks;
+    this.#worker = new FileWorker(() => this.#rescue());
   }
 
   #rescue(): void {

@@ -1,11 +1,8 @@
 /** Terminates a function that does not return, with the timeout of `node:vm`. */
-import { closeSync, openSync, writeSync } from "node:fs";
-import { devNull } from "node:os";
+import { writeSync } from "node:fs";
 import { type Context, createContext, Script } from "node:vm";
-import { lacksDescriptors } from "./disk.js";
+import { hasSpareDescriptors } from "./descriptors.js";
 
-/** The timeout's event loop takes up to six descriptors. The rest is for files that other threads open in the meantime. */
-const SPARE_DESCRIPTORS = 12;
 const STANDARD_ERROR = 2;
 
 /** Only a script can have a timeout, so one calls the function. Its context is created on first use, which takes a millisecond. */
@@ -40,18 +37,6 @@ export function runWithin(limitMs: number, body: () => void): boolean {
   }
   if (thrown.length > 0) throw thrown[0];
   return hasEnded;
-}
-
-function hasSpareDescriptors(): boolean {
-  const opened: number[] = [];
-  try {
-    while (opened.length < SPARE_DESCRIPTORS) opened.push(openSync(devNull, "r"));
-    return true;
-  } catch (error) {
-    return !lacksDescriptors(error as NodeJS.ErrnoException);
-  } finally {
-    for (const descriptor of opened) closeSync(descriptor);
-  }
 }
 
 /** Bypasses `process.stderr`, which stays stuck if a function was terminated while it wrote to that stream. */

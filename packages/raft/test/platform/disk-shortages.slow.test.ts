@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { Worker } from "node:worker_threads";
+import threads, { Worker } from "node:worker_threads";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { Disk, DiskCallback, DiskFile } from "../../src/runtime/ports.js";
 
@@ -87,6 +87,20 @@ test.runIf(IS_LINUX)("a stuck sync is repeated through another descriptor, and i
 
   finish(failure("EIO"));
   expect(await outcome((done) => file.sync(done))).toContain("EIO");
+  await outcome((done) => file.close(done));
+});
+
+test.runIf(IS_LINUX)("a worker that cannot start is tried again", async () => {
+  const file = await create();
+  let attempts = 0;
+  const refusing = vi.spyOn(threads, "Worker").mockImplementation(function refuse() {
+    attempts += 1;
+    refusing.mockRestore();
+    syncBuiltinESMExports();
+    throw failure("ERR_WORKER_INIT_FAILED");
+  });
+  fillPool();
+  expect([await outcome((done) => file.sync(done)), attempts]).toEqual(["ok", 1]);
   await outcome((done) => file.close(done));
 });
 

@@ -6,6 +6,7 @@
 import { existsSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
+import { startWorker } from "@quorate/raft/internal";
 import type { CallContext } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { SERVER_STOPPED, TOO_MANY_REQUESTS } from "../errors.js";
@@ -113,8 +114,10 @@ export class Passwords {
 
   #spawn(): Worker {
     checkWorkerFile();
-    // The host's flags, such as --input-type or a loader, may be invalid in a thread. Bundlers follow only a literal URL.
-    const worker = new Worker(new URL("./password-worker.js", import.meta.url), { execArgv: [] });
+    const worker = startWorker(
+      "environment",
+      (inherited) => new Worker(new URL("./password-worker.js", import.meta.url), { ...inherited }),
+    );
     worker.on("message", (result: string | boolean) => {
       const state = this.#threads.get(worker);
       if (state === undefined || !("job" in state)) return;

@@ -5,6 +5,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
+import { startWorker } from "@quorate/raft/internal";
 import {
   explainFinding,
   explainPlan,
@@ -123,7 +124,10 @@ async function runSeeds(
 /** Runs one worker thread, and feeds it one seed at a time until none is left. */
 function work(workload: string, next: () => Task | null, take: (outcome: Outcome) => void): Promise<void> {
   return new Promise((resolve, reject) => {
-    const worker = new Worker(builtFile("cli/simulate/worker.js"), { workerData: workload });
+    const worker = startWorker(
+      "preloads",
+      (inherited) => new Worker(builtFile("cli/simulate/worker.js"), { ...inherited, workerData: workload }),
+    );
     const feed = (): void => {
       const task = next();
       if (task === null) void worker.terminate();
