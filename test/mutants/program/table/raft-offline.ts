@@ -131,13 +131,15 @@ export const OFFLINE: readonly Mutant[] = [
       replace: "if (hasPeers && this.#group.mayReturn) return false;",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/offline/in-place-decisions.ts", "runtime/offline/in-place/operator", [
+  ...bugsIn("packages/raft/src/runtime/offline/in-place-decisions.ts", "platform/in-place", [
     {
       id: "OF19",
       title: "a prepared recovery is swapped in although the log has changed",
       find: "waiting.oldEnd !== endText(waiting.last)",
       replace: 'waiting.oldEnd === ""',
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/offline/in-place-decisions.ts", "runtime/offline/in-place/operator", [
     {
       id: "OF20",
       title: "a prepared recovery is swapped in however old it is",
