@@ -86,6 +86,7 @@ test.each<[string, string, string, Handler]>([
   ["an invalid request", "refused", "not-executed", refuse(CallCode.INVALID_ARGUMENT, "etcdserver: key is not provided")],
   ["HTTP 401", "refused", "not-executed", httpError(401, "unauthorized")],
   ["HTTP 403", "refused", "unknown", httpError(403, "forbidden")],
+  ["HTTP 413", "tooLarge", "unknown", httpError(413, "request entity too large")],
   ["a malformed response", "timeout", "unknown", malformed],
 ])("%s is reported as %s, %s", async (_, code, outcome, fail) => {
   const server = await mockServer(fail);

@@ -69,6 +69,7 @@ const TABLE: readonly (readonly [Match, StoreErrorCode | Denial, Outcome, "trans
   // request: nginx responds with 404 if the upstream fails and its error page is missing.
   [http(401), "refused", "not-executed", "final"],
   [http(403, 404), "refused", "unknown", "final"],
+  [http(413), "tooLarge", "unknown", "final"],
   [noStatus, "unavailable", "unknown", "transient"],
 
   // The server rejected the request before it entered the log.

@@ -149,11 +149,14 @@ export class GrpcCall {
 }
 
 function httpError(status: number): HttpError {
-  const message =
-    status === 429 || status >= 500
-      ? `HTTP status ${status}; is there a proxy in front of the server?`
-      : `does not speak gRPC (HTTP status ${status}); is it the client port?`;
-  return new HttpError(CODE_OF_HTTP_STATUS[status] ?? CallCode.UNKNOWN, message, status);
+  return new HttpError(CODE_OF_HTTP_STATUS[status] ?? CallCode.UNKNOWN, describeHttpStatus(status), status);
+}
+
+function describeHttpStatus(status: number): string {
+  if (status === 413)
+    return "the request is too large for a proxy in front of the server (HTTP status 413): send less, or raise the proxy's limit, such as client_max_body_size in nginx";
+  if (status === 429 || status >= 500) return `HTTP status ${status}; is there a proxy in front of the server?`;
+  return `does not speak gRPC (HTTP status ${status}); is it the client port?`;
 }
 
 /** Decodes `%XX`. Text that can't be decoded stays as it is. */
