@@ -6,7 +6,9 @@ import type { TlsCredentials } from "@quorate/raft/internal";
 import { PROCESS_LOG } from "../client/basics/log.js";
 import { parseAddress, urlOf } from "../client/transport/address.js";
 import { CallCode, CallError } from "../client/transport/channel.js";
+import { askRefusal } from "../client/transport/http2/ask-refusal.js";
 import { describeConnectionError } from "../client/transport/http2/connection-errors.js";
+import { dial } from "../client/transport/http2/dial.js";
 import { secureOptions, warnIfPlaintext } from "../client/transport/tls.js";
 
 export interface HttpSettings {
@@ -53,8 +55,11 @@ export async function httpRequest(
     });
     sent.once("response", resolve).on("error", reject);
     sent.end(json ?? "");
-  }).catch((error: NodeJS.ErrnoException) => {
-    throw asCallError(error, timeoutMs);
+  }).catch(async (error: NodeJS.ErrnoException) => {
+    // A server that refuses the certificate closes an HTTP/1.1 connection without a word.
+    const mayBeRefused = target?.isSecure === true && (error.code === "ECONNRESET" || error.code === "EPIPE");
+    const refusal = mayBeRefused ? await askRefusal(dial(target, credentials, 0), timeoutMs) : null;
+    throw refusal === null ? asCallError(error, timeoutMs) : new CallError(CallCode.UNAVAILABLE, refusal);
   });
   return { status: response.statusCode ?? 0, body: bodyOf(response, timeoutMs) };
 }

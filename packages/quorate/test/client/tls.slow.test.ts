@@ -1,6 +1,6 @@
 /** `connect` over TLS: whom it trusts, what it shows, and what it says when that does not fit. */
 
-import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "@quorate/test-support";
+import { type Authority, type Certificate, CertificateFolder, freePorts, hasOpenssl, replaceFile } from "@quorate/test-support";
 import { type ConnectTlsOptions, connect } from "quorate";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { clientCredentials, Endpoint, normalizeAddress } from "../../src/client/index.js";
@@ -102,6 +102,25 @@ describe.skipIf(!hasOpenssl)("connect", () => {
     await start(server, true, { listenClient: `127.0.0.1:${port}` });
     await store.put("a", "2");
     expect(await store.get("a")).toBe("2");
+  });
+
+  test("fails over from a server that refuses its certificate, and gives up only if all of them do", async () => {
+    const theirs = { ...server, trustedCaFile: folder.authority("others").certFile };
+    const [first, second] = [await start(server, true, { clientTls: theirs }), await start(server, true, { clientTls: theirs })];
+    await using store = connect({ endpoints: [first, await start(server, true), second], tls: client });
+    for (let count = 1; count <= 30; count += 1) expect(await store.increment("count")).toBe(count);
+
+    await using refused = connect({ endpoints: [first, second], tls: client });
+    const why = expect.stringContaining("was rejected because its certificate is not signed by a trusted CA");
+    // The timeout exceeds that of the test.
+    for (const call of [refused.put("a", "1", { timeoutMs: 600_000 }), refused.get("a", { timeoutMs: 600_000 })].map((each) =>
+      each.catch((error: unknown) => error),
+    ))
+      expect(await call).toMatchObject({ code: "refused", outcome: "not-executed", message: why });
+
+    // A server that is down might accept the certificate.
+    await using waiting = connect({ endpoints: [first, `127.0.0.1:${(await freePorts(1))[0]}`], tls: client });
+    await expect(waiting.put("a", "1", { timeoutMs: 500 })).rejects.not.toMatchObject({ code: "refused" });
   });
 
   test("warns that an http:// endpoint is used in plaintext although TLS options are set", async () => {

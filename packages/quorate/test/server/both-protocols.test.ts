@@ -90,9 +90,9 @@ describe.skipIf(!hasOpenssl)("a client that offers both protocols", () => {
     expect(await send("POST", "/v3/kv/range", "{}", { origin: "https://page.example" })).toMatchObject({ status: 403 });
   });
 
-  test("is told that it needs a certificate", async () => {
-    const { send } = await openSession(await start(), false);
-    expect(await send("GET", "/health")).toMatchObject({ status: 403, text: expect.stringContaining("client certificate") });
+  test("gets no response without a certificate", async () => {
+    const health = openSession(await start(), false).then(({ send }) => send("GET", "/health"));
+    await expect(health).rejects.toMatchObject({ code: expect.stringMatching(/^ERR_HTTP2_/) });
   });
 
   test("is identified by its address and its certificate", async () => {

@@ -57,9 +57,9 @@ describe.skipIf(!hasOpenssl)("over TLS", () => {
       expect(String(etcdctl(program, client, ["endpoint", "status"]).stdout).match(/https:/g)).toHaveLength(3);
       expect(etcdctl(program, client, ["endpoint", "health"])).toMatchObject({ status: 0 });
       for (const shown of [null, stranger]) {
-        const refused = etcdctl(program, shown, ["put", name, "two"]);
+        const refused = etcdctl(program, shown, ["--dial-timeout=1s", "--command-timeout=1s", "put", name, "two"]);
         expect(refused.status).not.toBe(0);
-        expect(String(refused.stderr)).toMatch(/this server requires a client certificate signed by its trusted CA/);
+        expect(String(refused.stderr)).toContain("context deadline exceeded");
       }
       expect(etcdctl(program, client, ["get", name])).toMatchObject({ stdout: `${name}\none\n` });
     },
@@ -73,7 +73,7 @@ describe.skipIf(!hasOpenssl)("over TLS", () => {
     for (const { certFile, keyFile } of [{ certFile: "", keyFile: "" }, stranger])
       expect(use(certFile, keyFile)).toMatchObject({
         status: 1,
-        stderr: expect.stringContaining("this server requires a client certificate signed by its trusted CA"),
+        stderr: expect.stringContaining("context deadline exceeded"),
       });
   });
 

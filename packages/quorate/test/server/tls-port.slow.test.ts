@@ -8,6 +8,8 @@ import { connect as connectPlain } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile, until } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { clientCredentials } from "../../src/client/index.js";
+import { httpRequest as httpRequestOfCli } from "../../src/embedded/http-request.js";
 import { GrpcServer, type ServerOptions } from "../../src/server/index.js";
 import { guardOf } from "../../src/server/tls/guard.js";
 import { ClientPort } from "../../src/transport/port/client-port.js";
@@ -181,12 +183,14 @@ describe.skipIf(!hasOpenssl)("a port that requires client certificates", () => {
       [ours.issue("late", { isExpired: true }), "this client was rejected because its certificate has expired"],
       [server, "this client was rejected because its certificate has the wrong key usage"],
     ];
-    for (const [stranger, why] of strangers)
-      expect(await range(url, stranger)).toMatchObject({
-        status: "16",
-        message: expect.stringContaining(`this server requires a client certificate signed by its trusted CA: ${why}`),
-      });
-    expect(await page("https", port, "/metrics")).toMatchObject({ status: 403 });
+    for (const [stranger, why] of strangers) {
+      // Any response, even an error, would keep etcd's clients from trying another member.
+      await expect(range(url, stranger)).rejects.toMatchObject({ code: expect.stringMatching(/^ERR_HTTP2_/) });
+      await expect(page("https", port, "/metrics", stranger)).rejects.toMatchObject({ code: "ECONNRESET" });
+      const credentials = clientCredentials({ ...stranger, trustedCaFile: ours.certFile });
+      const message = `this server requires a client certificate signed by its trusted CA: ${why}`;
+      await expect(httpRequestOfCli(url, "/metrics", null, { timeoutMs: 30_000, credentials })).rejects.toThrow(message);
+    }
     expect(warnings).toEqual([
       "a client at 127.0.0.1 is refused: it presented no certificate",
       "a client at 127.0.0.1 is refused: its certificate is not signed by a trusted CA",
@@ -213,11 +217,10 @@ describe.skipIf(!hasOpenssl)("a port that requires client certificates", () => {
           socket.on("session", (given) => {
             session = given;
           });
-          // The answer comes after the session.
-          socket.once("data", () => {
+          socket.once("secureConnect", () => {
             isReused = socket.isSessionReused();
-            socket.end();
           });
+          socket.resume();
           socket.once("close", () => resolve({ session, isReused }));
           socket.once("error", reject);
           socket.write("GET /health HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");

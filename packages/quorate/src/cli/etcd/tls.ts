@@ -64,7 +64,13 @@ export function peerTlsOf(given: GivenFlags, listen: EtcdUrl): PeerTlsOptions | 
     throw misconfigured(
       `the peer URL ${listen.text} uses TLS: set --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, or --peer-auto-tls`,
     );
-  return { certFile, keyFile, trustedCaFile, policy: { ...protocol, ...certificatePolicy(given, "peer") } };
+  // etcd does not examine its own certificate, and single-member setups rely on that.
+  return {
+    certFile,
+    keyFile,
+    trustedCaFile,
+    policy: { ...protocol, ...certificatePolicy(given, "peer"), allowsUnfitCertificate: true },
+  };
 }
 
 /** Where etcd keeps the certificate of --auto-tls. */

@@ -1,7 +1,4 @@
-/**
- * Decides who may use the client port. Rejected callers still get a response (refusal.ts) that tells them how to fix their TLS
- * settings.
- */
+/** Decides who may use the client port. A rejected caller is logged, and is told why if that is safe (refusal.ts). */
 import type { Socket } from "node:net";
 import {
   invalidOption,
@@ -13,10 +10,10 @@ import {
 } from "@quorate/raft/internal";
 import type { Routes } from "../../transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import type { PortGuard, Protocol, ProtocolServers } from "../../transport/port/client-port.js";
+import type { PortGuard, Protocol } from "../../transport/port/client-port.js";
 import type { Accepts } from "../listener.js";
 import { type ClientTlsOptions, readCredentials } from "./options.js";
-import { refusalOf } from "./refusal.js";
+import { failConnection, refusalOf } from "./refusal.js";
 
 export interface Guard extends PortGuard {
   /** The guard for one of several addresses, which accepts TLS, plaintext or both. */
@@ -108,24 +105,15 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
       "clients without TLS are accepted too: once all clients use TLS, restart this server without that option (--tls-optional, or clientTls.optional in a program)",
     );
   const plain = refusalOf(routes, new GrpcError(GrpcCode.FAILED_PRECONDITION, NEEDS_TLS), 400);
-  /** Cached by reason. There are only a few distinct reasons. */
-  const refusals = new Map<string, ProtocolServers>();
-  const refusalFor = (objection: string): ProtocolServers => {
-    const known = refusals.get(objection);
-    if (known !== undefined) return known;
-    const why = objection === NO_CERTIFICATE ? HOW_TO_SHOW : `this client was rejected because ${objection}`;
-    const made = refusalOf(routes, new GrpcError(GrpcCode.UNAUTHENTICATED, `${NEEDS_CERTIFICATE}: ${why}`), 403);
-    refusals.set(objection, made);
-    return made;
-  };
   const guardFor = (acceptsPlaintext: boolean): PortGuard => ({
     accept(socket, speak, preferred) {
       acceptors[preferred].accept(socket, {
         secured(inner, objection) {
-          if (objection !== null) say(socket, `is refused: ${objection}`);
           if (objection === null) return speak(inner, null);
+          say(socket, `is refused: ${objection}`);
           endAfter(refusedForMs, socket);
-          speak(inner, refusalFor(objection));
+          const why = objection === NO_CERTIFICATE ? HOW_TO_SHOW : `this client was rejected because ${objection}`;
+          failConnection(inner, `${NEEDS_CERTIFICATE}: ${why}`);
         },
         plain() {
           if (acceptsPlaintext) return speak(socket, null);

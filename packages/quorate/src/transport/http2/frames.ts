@@ -45,6 +45,7 @@ export const ErrorCode = {
   CANCEL: 0x8,
   COMPRESSION_ERROR: 0x9,
   ENHANCE_YOUR_CALM: 0xb,
+  INADEQUATE_SECURITY: 0xc,
 } as const;
 
 /** The defaults before a side has seen the other's settings. */

@@ -5,7 +5,8 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import { join } from "node:path";
-import { askClusterId } from "@quorate/raft";
+import { askClusterId, type PeerTlsOptions } from "@quorate/raft";
+import { TlsCredentials } from "@quorate/raft/internal";
 import { type Certificate, CertificateFolder, freePorts, hasOpenssl, Processes } from "@quorate/test-support";
 import { afterAll, afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { dualStackAddress, dualStackListeners } from "../../../src/cli/etcd/dual-stack.js";
@@ -26,11 +27,16 @@ beforeEach(async () => {
 });
 afterEach(() => processes.endAll());
 
+/** The warnings of the latest server. */
+let warnings: string[] = [];
+
 async function open(values: Parameters<typeof flags>[0], peerScheme = "http") {
   const address = `127.0.0.1:${peerPort}`;
   const common = { "data-dir": folder, "advertise-client-urls": "http://a:1", "listen-peer-urls": `${peerScheme}://${address}` };
   const { options } = await settingsOf(flags({ ...common, ...values }));
-  const server = await openServer({ ...options, name: "a", cluster: [{ name: "a", address }] }, { warn: () => {} });
+  warnings = [];
+  const warn = (message: string): void => void warnings.push(message);
+  const server = await openServer({ ...options, name: "a", cluster: [{ name: "a", address }] }, { warn });
   onTestFinished(() => server.close());
   await server.ready;
   return server;
@@ -84,11 +90,11 @@ describe("listeners", () => {
     const files = { "cert-file": certFile, "key-file": keyFile, "trusted-ca-file": trustedCaFile };
     await open({ "listen-client-urls": `unixs://${socketPath}`, ...files });
     const identity = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
-    const expected = Array.from({ length: 20 }, (_, place) => (place % 2 === 0 ? "200" : "403"));
+    const expected = Array.from({ length: 20 }, (_, place) => (place % 2 === 0 ? "200" : "ECONNRESET"));
     const results = expected.map((status) =>
       health({ socketPath, ca: readFileSync(trustedCaFile), ...(status === "200" && identity) }, httpsRequest),
     );
-    expect((await Promise.all(results)).map((result) => result.slice(0, 3))).toEqual(expected);
+    expect((await Promise.all(results)).map((result) => result.split(" ")[0])).toEqual(expected);
   });
 
   it("accepts IPv6 on 0.0.0.0, unless an IPv6 address has the same port", async () => {
@@ -188,14 +194,14 @@ describe.skipIf(!hasOpenssl)("TLS restrictions", () => {
     const list = revoke("PEM");
     await openWithTls({ "client-crl-file": list });
     const results = (): Promise<string[]> => Promise.all([node, other, below].map((client) => healthAs(client)));
-    const [accepted, revoked, unchecked] = [/^200/, /^403.*is revoked/, /^403.*cannot be checked/].map((text): unknown =>
-      expect.stringMatching(text),
-    );
+    const [accepted, refused] = [/^200/, /^ECONNRESET$/].map((text): unknown => expect.stringMatching(text));
     expect(await results()).toEqual([accepted, accepted, accepted]);
     revoke("DER", other.certFile, intermediate);
-    expect(await results()).toEqual([accepted, revoked, revoked]);
+    expect(await results()).toEqual([accepted, refused, refused]);
+    expect(warnings).toContainEqual(expect.stringMatching(/is refused: .*is revoked/));
     writeFileSync(list, readFileSync(list).subarray(0, 100));
-    expect(await results()).toEqual([unchecked, unchecked, unchecked]);
+    expect(await results()).toEqual([refused, refused, refused]);
+    expect(warnings).toContainEqual(expect.stringMatching(/is refused: .*cannot be checked/));
   });
 
   it("accepts only the allowed hosts and cipher suites", async () => {
@@ -206,7 +212,8 @@ describe.skipIf(!hasOpenssl)("TLS restrictions", () => {
       "tls-max-version": "TLS1.2",
     });
     expect(await healthAs(other)).toMatch(/^200/);
-    expect(await healthAs(node)).toMatch(/^403.*not for an allowed host/);
+    expect(await healthAs(node)).toBe("ECONNRESET");
+    expect(warnings).toContainEqual(expect.stringMatching(/is refused: .*not for an allowed host/));
     expect(await healthAs(other, { ciphers: "ECDHE-ECDSA-AES128-GCM-SHA256" })).toMatch(/^E/);
     expect(await healthAs(other, { minVersion: "TLSv1.3" })).toMatch(/^E/);
   });
@@ -215,6 +222,18 @@ describe.skipIf(!hasOpenssl)("TLS restrictions", () => {
     await openWithTls({ "tls-min-version": "TLS1.3" });
     expect(await healthAs(issue().node)).toMatch(/^200/);
     expect(await healthAs(issue().node, { maxVersion: "TLSv1.2" })).toMatch(/^E/);
+  });
+
+  it("serves clients, and warns, if the peer CA has not signed its own peer certificate", async () => {
+    const peer = { ...filesFor("peer-"), "peer-trusted-ca-file": certificates.authority("unrelated").certFile };
+    const values = { "listen-client-urls": `http://127.0.0.1:${port}`, ...peer };
+    await open(values, "https");
+    await put({ port }, "k", "v");
+    // The transport reports the result of this check every second.
+    const urls = { "advertise-client-urls": "http://a:1", "listen-peer-urls": `https://127.0.0.1:${peerPort}` };
+    const { options } = await settingsOf(flags({ ...values, ...urls }));
+    const credentials = new TlsCredentials(options.peerTls as PeerTlsOptions, { isMember: true });
+    expect(await credentials.look()).toContain("the other members would refuse it");
   });
 
   it("applies allowed names to peers in both directions, and tells only accepted peers the cluster ID", async () => {

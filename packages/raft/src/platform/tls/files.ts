@@ -35,6 +35,8 @@ export interface TlsMaterial {
   /** This side's certificate followed by any intermediate certificates. Empty if there is no certificate. */
   readonly chain: readonly X509Certificate[];
   readonly authorities: readonly X509Certificate[];
+  /** Why peers would refuse the certificate, to complete "its certificate …". Null if they would not, or if it is not a member's. */
+  readonly unfit: string | null;
 }
 
 const SERVER_USE = "1.3.6.1.5.5.7.3.1";
@@ -91,15 +93,8 @@ export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsT
   const [own] = chain;
   if (key !== null && own === undefined)
     throw wrong("keyFile", `which is not the key of a certificate in ${shown(files.certFile)}`);
-  if (isMember && own !== undefined) {
-    const objection = objectionToMember(own);
-    if (objection !== null) throw wrong("certFile", `whose certificate ${objection}`);
-    if (authorities !== null && !comesFrom(chain, authorities))
-      throw wrong(
-        "certFile",
-        `whose certificate is not signed by a CA in ${shown(files.trustedCaFile)}, so the other members would refuse it: put the issuing CA in that file, and add any intermediate certificates to ${shown(files.certFile)}`,
-      );
-  }
+  const unfit = isMember && own !== undefined ? whyUnfitForPeers(files, own, chain, authorities) : null;
+  if (unfit !== null && files.policy?.allowsUnfitCertificate !== true) throw wrong("certFile", `whose certificate ${unfit}`);
   const { minVersion, maxVersion, ciphers } = files.policy ?? {};
   const options: SecureContextOptions = {
     minVersion: minVersion === "TLSv1.3" ? minVersion : "TLSv1.2",
@@ -120,7 +115,18 @@ export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsT
   } catch (error) {
     throw wrong("certFile", `which cannot be used: ${(error as Error).message}`);
   }
-  return { options, chain, authorities: authorities ?? [] };
+  return { options, chain, authorities: authorities ?? [], unfit };
+}
+
+function whyUnfitForPeers(
+  files: TlsFiles,
+  own: X509Certificate,
+  chain: readonly X509Certificate[],
+  authorities: readonly X509Certificate[] | null,
+): string | null {
+  const objection = objectionToMember(own);
+  if (objection !== null || authorities === null || comesFrom(chain, authorities)) return objection;
+  return `is not signed by a CA in ${shown(files.trustedCaFile)}, so the other members would refuse it: put the issuing CA in that file, and add any intermediate certificates to ${shown(files.certFile)}`;
 }
 
 /** Moves the certificate that matches the key to the front. TLS requires that order, but files often use another. */

@@ -11,7 +11,7 @@ export interface Remark {
 
 /** A reason why peers would reject a certificate. `kind` is used to compare the faults of two certificates. */
 export interface Fault extends Remark {
-  readonly kind: "early" | "ended" | "name";
+  readonly kind: "early" | "ended" | "name" | "unfit";
 }
 
 const DAY_MS = 86_400_000;
@@ -22,13 +22,14 @@ const LONGEST_NOTICE_MS = 60 * DAY_MS;
 const REPLACE = "replace the file and its key; they are reloaded without a restart";
 
 /** `host` is the host that others use to reach this side, or undefined if it is unknown or this side is only a client. */
-export function faultsOf({ chain }: TlsMaterial, host: string | undefined): readonly Fault[] {
+export function faultsOf({ chain, unfit }: TlsMaterial, host: string | undefined): readonly Fault[] {
   const [own] = chain;
   if (own === undefined) return [];
   const faults: Fault[] = [];
   const add = (kind: Fault["kind"], what: string): void => {
     faults.push({ kind, option: "certFile", clause: `whose certificate ${what}` });
   };
+  if (unfit !== null) add("unfit", unfit);
   const now = Date.now();
   const early = chain.find((each) => now < Date.parse(each.validFrom));
   if (early !== undefined) add("early", `is not valid until ${dateOf(early.validFrom)}: check this machine's clock`);

@@ -42,6 +42,8 @@ export interface TlsPolicy {
    * reason such as "its certificate is revoked".
    */
   readonly judge?: (chain: readonly Uint8Array[]) => string | null;
+  /** Makes it a warning, instead of an error, if peers would refuse this member's own certificate. Default false. */
+  readonly allowsUnfitCertificate?: boolean;
 }
 
 /** A logger such as `console`, or one from pino or winston. See docs/guides/monitoring.md. */

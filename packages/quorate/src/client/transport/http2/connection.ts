@@ -47,6 +47,8 @@ export class Connection implements CallHost {
   /** Resolves with the reason when the connection has ended. */
   readonly ended: Promise<string>;
   isBroken = false;
+  /** The server sent something that is not valid HTTP/2. */
+  hasProtocolError = false;
   isLeader = false;
   /** A call timed out, and nothing has arrived since. */
   isSilent = false;
@@ -96,7 +98,10 @@ export class Connection implements CallHost {
       else this.destroy(new Error(`the server closed the connection with HTTP/2 error ${code}`));
     });
     socket.on("error", (error) => this.destroy(error));
-    session.on("error", (error: Error) => this.destroy(error));
+    session.on("error", (error: NodeJS.ErrnoException) => {
+      this.hasProtocolError = error.code === "ERR_HTTP2_ERROR";
+      this.destroy(error);
+    });
     session.once("close", () => this.destroy(null));
   }
 

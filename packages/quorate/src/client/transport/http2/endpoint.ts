@@ -11,6 +11,7 @@ import { parseAddress, urlOf } from "../address.js";
 import { CallCode, CallError, HttpError, type StreamListener } from "../channel.js";
 import { renew, warnIfPlaintext } from "../tls.js";
 import { verdictOf } from "../verdicts.js";
+import { askRefusal } from "./ask-refusal.js";
 import type { Http2Call } from "./call.js";
 import { Connection } from "./connection.js";
 import { dial } from "./dial.js";
@@ -48,6 +49,8 @@ export class Endpoint {
   readonly address: string;
   /** Why the last connection failed or was closed. */
   failure = "no connection has been attempted yet";
+  /** The server's reason, if it refused this client's certificate in the latest attempt to connect. */
+  refusal: string | null = null;
 
   readonly #connectTimeoutMs: number;
   readonly #needsLeader: boolean;
@@ -100,10 +103,10 @@ export class Endpoint {
   }
 
   /** Connects if necessary. Returns null while the endpoint is backing off after a failure. Rejects with a CallError. */
-  connect(): Promise<void> | null {
+  connect({ skipsBackoff = false } = {}): Promise<void> | null {
     if (this.#dialing !== null) return this.#dialing;
     if (this.isConnected) return Promise.resolve();
-    return this.#isClosed || performance.now() < this.#backoffUntil ? null : this.#redial();
+    return this.#isClosed || (!skipsBackoff && performance.now() < this.#backoffUntil) ? null : this.#redial();
   }
 
   open({ path, isStale, isBackground, token }: CallTarget, listener: StreamListener): Http2Call {
@@ -190,13 +193,24 @@ export class Endpoint {
     try {
       await connection.ready;
     } catch (error) {
+      this.refusal = connection.hasProtocolError ? await this.#askRefusal() : null;
       this.#failedDials += 1;
       this.#backOff();
-      throw error;
+      if (this.refusal === null) throw error;
+      this.failure = this.refusal;
+      throw new CallError(CallCode.UNAVAILABLE, this.refusal, false);
     }
+    this.refusal = null;
     this.#failedDials = 0;
     this.#current?.drain();
     this.#current = connection;
+  }
+
+  /** Asks the server that was just dialed. */
+  async #askRefusal(): Promise<string | null> {
+    const target = parseAddress(this.address);
+    if (target?.isSecure !== true || this.#isClosed) return null;
+    return await askRefusal(dial(target, this.#credentials, this.#dials - 1), this.#connectTimeoutMs);
   }
 
   #backOff(): void {
@@ -207,5 +221,6 @@ export class Endpoint {
 
 /** Whether the error suggests trying another member. Overload does not, because it affects the whole cluster. */
 function blamesServer(error: CallError): boolean {
-  return error instanceof HttpError || verdictOf(error).code === "unavailable";
+  const { code } = verdictOf(error);
+  return error instanceof HttpError ? code !== "tooLarge" : code === "unavailable";
 }

@@ -4,9 +4,15 @@
  */
 import type { TlsCredentials } from "@quorate/raft/internal";
 import type { Log } from "../../basics/log.js";
-import { CallCode, CallError, type CallOptions, type Channel, type StreamListener } from "../channel.js";
+import { CallCode, CallError, type CallOptions, type Channel, RefusedCall, type StreamListener } from "../channel.js";
 import type { Http2Call } from "./call.js";
 import { type CallTarget, Endpoint } from "./endpoint.js";
+
+/**
+ * How often the endpoints are dialed again, without backoff, before their refusal of the client's certificate is final. The files may
+ * have been replaced since the last attempt, and one address may lead to several members, of which only some refuse.
+ */
+const REDIALS_AFTER_REFUSAL = 2;
 
 export class RemoteChannel implements Channel {
   readonly #endpoints: readonly Endpoint[];
@@ -81,9 +87,12 @@ export class RemoteChannel implements Channel {
   }
 
   /** Picks an endpoint. Also dials the disconnected ones, so that later calls are balanced over all servers. */
-  async #choose(): Promise<Endpoint> {
+  async #choose(redials = 0): Promise<Endpoint> {
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
-    const dialled = this.#endpoints.flatMap((endpoint) => (endpoint.isConnected ? [] : (endpoint.connect() ?? [])));
+    const skipsBackoff = redials > 0;
+    const dialled = this.#endpoints.flatMap((endpoint) =>
+      endpoint.isConnected ? [] : (endpoint.connect({ skipsBackoff }) ?? []),
+    );
     for (const each of dialled) each.catch(() => undefined);
     // A server that failed recently may have recovered, for example after an election. Trying it is quicker than waiting for a dial.
     const ready = this.#next(isHealthy) ?? this.#next(isResponsive);
@@ -91,6 +100,11 @@ export class RemoteChannel implements Channel {
     await Promise.any(dialled).catch(() => undefined);
     const next = this.#next(isResponsive) ?? this.#next(({ isConnected }) => isConnected);
     if (next !== null) return next;
+    const refusals = this.#endpoints.map(({ refusal }) => refusal);
+    if (!refusals.includes(null)) {
+      if (redials < REDIALS_AFTER_REFUSAL) return this.#choose(redials + 1);
+      throw new RefusedCall(CallCode.UNAUTHENTICATED, [...new Set(refusals)].join("; "));
+    }
     const reasons = this.#endpoints.map(({ address, failure }) => `${address}: ${failure}`);
     throw new CallError(CallCode.UNAVAILABLE, `no server is reachable: ${reasons.join("; ")}`, false);
   }
