@@ -35,6 +35,7 @@ export {
   type Entry,
   type IncrementOptions,
   type JobAttempt,
+  type JobGap,
   type JobMetricsOptions,
   type JobRun,
   type JobStatus,

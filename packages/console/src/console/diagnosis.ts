@@ -53,7 +53,7 @@ const JOB_PROBLEMS = [
     tone: "warn",
     verbs: ["is late", "are late"],
     detail: "A tick is long past, and has not succeeded.",
-    remedy: "Check that a process schedules the job, and that no run is stuck. `quorate jobs backfill` runs missed ticks.",
+    remedy: "Check that the job is scheduled, and neither paused nor stuck. `quorate jobs backfill` runs missed ticks.",
   },
   {
     problem: "paused",

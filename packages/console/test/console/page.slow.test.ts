@@ -65,6 +65,8 @@ describe.skipIf(chromiumMissing)("the console", () => {
       }
       expect(await page.locator("body img, body script").count()).toBe(0);
     };
+    await store.pauseJob("report");
+    await shows(page, "1 job is paused");
     await shows(page, "1 job has failed");
     await page.locator("canvas").nth(5).waitFor();
     await check();
@@ -98,7 +100,8 @@ describe.skipIf(chromiumMissing)("the console", () => {
     const { tick } = await store.runJob("report", { wait: true });
     await shows(page, "1 job has failed");
     expect(await page.getByText("Healthy").count()).toBe(0);
-    await page.getByRole("link", { name: "report" }).click();
+    await store.resumeJob("report");
+    await page.getByRole("link", { name: "report" }).first().click();
     await shows(page, "no paper");
     await press(page, "Run now…");
     expect(await accessibilityViolations(page)).toEqual([]);

@@ -40,7 +40,7 @@ export type { JobRun } from "./jobs/job.js";
 export type { JobMetricsOptions } from "./jobs/metrics.js";
 export type { RunJobOptions } from "./jobs/request.js";
 export type { ScheduledJob, ScheduleOptions } from "./jobs/schedule.js";
-export type { JobAttempt, JobStatus, JobsOptions } from "./jobs/status.js";
+export type { JobAttempt, JobGap, JobStatus, JobsOptions } from "./jobs/status.js";
 export { Store, type WriteOptions } from "./store.js";
 export { normalizeAddress, parseAddress, urlOf } from "./transport/address.js";
 export { Login } from "./transport/auth/login.js";

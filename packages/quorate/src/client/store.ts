@@ -558,6 +558,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   /**
    * Runs a job once for each of its ticks in a past period, in order, whether or not the tick has run before. Stops after the first
    * run that does not succeed, and resolves with the last attempt of each run. The period may have at most 1,000 ticks.
+   * If the job is paused with a retry pending, that attempt runs first.
    *
    * ```ts
    * await using job = await store.schedule("rollup", "0 3 * * *", ({ tick }) => {});

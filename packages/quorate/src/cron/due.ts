@@ -1,10 +1,10 @@
 /**
- * When a job is due: at its first tick that no success has covered. The late-job alert, the command line and the console all use this.
+ * When a job is due: at its first tick that no success has covered.
  *
- * A scheduled run covers every tick until it finishes, because those during the run are skipped by design. A manual run covers
- * only the ticks up to the one that it was given, so a job stays late until its latest tick has succeeded.
+ * A success covers the ticks up to its own, so a job stays late until its latest tick has succeeded. A scheduled attempt that
+ * starts before the next tick also covers the ticks until it finishes, because those are skipped by design.
  */
-import { isInTotals, isJobTime, type JobPattern, type JobRecord, type JobTotals, type StoredJob } from "../protocol/index.js";
+import { isInTotals, isJobTime, type JobRecord, type JobTotals, type StoredJob } from "../protocol/index.js";
 import type { TickAfter } from "./patterns.js";
 
 type Progress = Pick<JobTotals, "cron" | "timeZone" | "dueAt" | "lastSuccessAt" | "coveredUntil" | "coveredAsOf">;
@@ -26,7 +26,10 @@ export function progressWith(before: Progress | null, record: JobRecord): Progre
     return { cron, timeZone, dueAt: due, lastSuccessAt: success, coveredUntil, coveredAsOf: success };
   };
   const next = isJobTime(nextTick) ? nextTick : null;
-  if (record.state === "succeeded" && manualTick === undefined) return progress(next, finishedAt, Date.parse(finishedAt));
+  // A retry can start days after its tick, for example after a pause. It has not done the work of the ticks in between.
+  const isOvertaken = next !== null && next <= record.startedAt;
+  if (record.state === "succeeded" && manualTick === undefined)
+    return progress(next, finishedAt, Date.parse(isOvertaken ? tick : finishedAt));
   if (record.state === "succeeded" && manualTick !== undefined)
     return progress(dueAt ?? next, finishedAt, Math.max(covered, Math.min(Date.parse(manualTick), Date.parse(finishedAt))));
   if (manualTick !== undefined) return progress(dueAt, lastSuccessAt, covered);
@@ -61,12 +64,4 @@ export function dueAtOf(job: StoredJob, after: TickAfter): number | null {
 function earliest(times: readonly (number | null | undefined)[]): number | null {
   const known = times.filter((time) => typeof time === "number");
   return known.length === 0 ? null : Math.min(...known);
-}
-
-/** The first tick of the current pattern that has passed since the last scheduled run without being claimed, or null. */
-export function skippedSince(pattern: JobPattern, last: JobRecord | null, until: number, after: TickAfter): number | null {
-  // The time at which a pattern was edited is not stored, so the ticks around an edit are unknown.
-  if (last === null || last.removed === true || last.cron !== pattern.cron || last.timeZone !== pattern.timeZone) return null;
-  const first = after(pattern, Date.parse(last.tick)) ?? until;
-  return first < until ? first : null;
 }

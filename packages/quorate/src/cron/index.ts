@@ -1,3 +1,5 @@
-/** Cron patterns, and when a job is due. The client and the console share this. */
-export { dueAtOf, progressWith, skippedSince } from "./due.js";
+/** Cron patterns, and how a job stands. The client and the console share this. */
+export { progressWith } from "./due.js";
+export { backfilledWith, type Gap, skippedSince } from "./gaps.js";
 export { loadCronParser, loadTickAfter, type TickAfter } from "./patterns.js";
+export { type Standing, standingOf } from "./standing.js";

@@ -159,4 +159,26 @@ export const CLIENT_JOBS: readonly Mutant[] = [
       replace: "coveredAsOf === null ? undefined : coveredUntil",
     },
   ]),
+  ...bugsIn("packages/quorate/src/cron/due.ts", "client/job-standing", [
+    {
+      id: "JS01",
+      title: "a late retry covers the ticks that never ran",
+      find: "isOvertaken ? tick : finishedAt",
+      replace: "isOvertaken ? finishedAt : finishedAt",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/cron/gaps.ts", "client/job-standing", [
+    {
+      id: "JS02",
+      title: "a backfill of one tick hides the skipped ticks before it",
+      find: "if (from < start) parts.push({ from, until: start });",
+      replace: "",
+    },
+    {
+      id: "JS03",
+      title: "a manual run that has failed fills a gap",
+      find: 'run.state !== "succeeded" || ',
+      replace: "",
+    },
+  ]),
 ];

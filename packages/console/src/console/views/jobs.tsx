@@ -1,6 +1,6 @@
 /** Scheduled jobs: whether each one ran, the history of one of them, and buttons to run and pause it. */
 import { Badge, Button, Empty, Panel, type Tone } from "../../ui/components.js";
-import { act, type JobRow, query, type RunRow } from "../api.js";
+import { act, type GapRow, type HistoryRow, type JobRow, query, type RunRow } from "../api.js";
 import { capitalized, formatCount, formatDuration, formatRelative, NONE, visible } from "../format.js";
 import { usePolled } from "../poll.js";
 import { linkTo, place } from "../state.js";
@@ -14,8 +14,6 @@ const TONES: ReadonlyMap<string, Tone> = new Map([
   ["timedOut", "bad"],
   ["interrupted", "warn"],
 ]);
-/** A job that is not running is overdue if a tick that has not succeeded is this far in the past. */
-const OVERDUE_MS = 60_000;
 /** The list shows only this much of a name or an error. */
 const MAX_LISTED_LENGTH = 120;
 
@@ -77,6 +75,11 @@ function JobHistory({ name, nowMs, actions }: Props & { readonly name: string })
       </Panel>
       {job !== null && (
         <Panel title="History" flush>
+          {job.gaps.length > 0 && (
+            <div class="open-gaps">
+              <Gaps gaps={job.gaps} />
+            </div>
+          )}
           {job.runs.length === 0 && <Empty>The job has never run.</Empty>}
           {job.runs.length > 0 && (
             <Table columns={runColumns(nowMs)} rows={job.runs} keyOf={(run) => `${run.tick} ${run.attempt} ${run.startedAt}`} />
@@ -132,8 +135,6 @@ function askToRun({ name, lastRun, retryAt }: JobRow): void {
 }
 
 function jobColumns(nowMs: number): Column<JobRow>[] {
-  const isOverdue = ({ lastRun, dueAt }: JobRow): boolean =>
-    lastRun?.state !== "running" && nowMs - Date.parse(dueAt ?? "") > OVERDUE_MS;
   return [
     {
       title: "Last run",
@@ -152,15 +153,12 @@ function jobColumns(nowMs: number): Column<JobRow>[] {
     { title: "Last success", cell: ({ lastSuccessAt }) => <When time={lastSuccessAt} nowMs={nowMs} /> },
     {
       title: "Next",
-      cell: (job) =>
-        job.pausedAt !== null ? (
-          <Badge tone="warn">Paused</Badge>
-        ) : (
-          <>
-            <When time={job.retryAt ?? job.nextTick} nowMs={nowMs} />{" "}
-            {job.retryAt === null ? isOverdue(job) && <Badge tone="warn">Overdue</Badge> : <Badge>Retry</Badge>}
-          </>
-        ),
+      cell: ({ pausedAt, retryAt, nextTick, isLate }) => (
+        <>
+          {pausedAt === null ? <When time={retryAt ?? nextTick} nowMs={nowMs} /> : <Badge tone="warn">Paused</Badge>}{" "}
+          {pausedAt === null && retryAt !== null ? <Badge>Retry</Badge> : isLate && <Badge tone="warn">Overdue</Badge>}
+        </>
+      ),
     },
     { title: "Processes", cell: ({ processes }) => (processes === 0 ? <Badge tone="warn">None</Badge> : formatCount(processes)) },
     {
@@ -175,19 +173,15 @@ function jobColumns(nowMs: number): Column<JobRow>[] {
   ];
 }
 
-function runColumns(nowMs: number): Column<RunRow>[] {
+function runColumns(nowMs: number): Column<HistoryRow>[] {
   return [
     {
       title: "Tick",
       kind: "text",
-      cell: ({ tick, isManual, skippedFrom }) => (
+      cell: ({ tick, isManual, gaps }) => (
         <>
           <span class="mono tick">{timeOf(tick)}</span> {isManual && <Badge>Manual</Badge>}
-          {skippedFrom !== null && (
-            <div class="muted">
-              <Badge tone="warn">Gap</Badge> skipped from <span class="mono tick">{timeOf(skippedFrom)}</span>
-            </div>
-          )}
+          <Gaps gaps={gaps} />
         </>
       ),
     },
@@ -202,6 +196,20 @@ function runColumns(nowMs: number): Column<RunRow>[] {
     { title: "Process", kind: "text", cell: ({ runner }) => <span class="runner">{visible(runner)}</span> },
     { title: "Error", kind: "text", cell: ({ error }) => error !== null && visible(error) },
   ];
+}
+
+/** Newest first, like the attempts. */
+function Gaps({ gaps }: { readonly gaps: readonly GapRow[] }) {
+  return (
+    <>
+      {gaps.toReversed().map(({ from, until }) => (
+        <div class="muted" key={from}>
+          <Badge tone="warn">Gap</Badge> skipped from <span class="mono tick">{timeOf(from)}</span> until{" "}
+          {until === null ? "now" : <span class="mono tick">{timeOf(until)}</span>}
+        </div>
+      ))}
+    </>
+  );
 }
 
 function State({ run: { state } }: { readonly run: RunRow }) {

@@ -75,7 +75,9 @@ async function perform(
       const runs = await store.backfillJob(name, { ...options, from, to, onRun: (run) => report(attemptText(name, run)) });
       const stop = runs.find(({ state }) => state !== "succeeded");
       if (stop === undefined) return { json: { runs }, text: "The backfill is complete." };
-      return { json: { runs }, text: `The backfill has stopped. Continue it with --from ${timeOf(stop.tick)}`, exitCode: 1 };
+      // The first run may be the pending retry of a paused job, whose tick says nothing about the rest of the period.
+      const rest = stop === runs[0] && stop.attempt > 1 ? from : stop.tick;
+      return { json: { runs }, text: `The backfill has stopped. Continue it with --from ${timeOf(rest)}`, exitCode: 1 };
     }
     case "pause": {
       const changed = await store.pauseJob(name, options);

@@ -1,14 +1,10 @@
 /** Jobs and their runs as text. Any client can write a job's keys, so every string passes through `cell` or `printable`. */
-import type { JobAttempt, JobStatus } from "../../client/index.js";
+import type { JobAttempt, JobGap, JobStatus } from "../../client/index.js";
 import { alignColumns, printable } from "../table.js";
 
 const NONE = "-";
 const MAX_CELL_LENGTH = 60;
 const MAX_ERROR_LENGTH = 200;
-/** A job that has not succeeded this long after its tick, and is not working on it, is called late. */
-const LATE_MS = 60_000;
-/** A tick that is younger than this may be about to start. */
-const CLAIM_MS = 5000;
 
 export function jobsText(jobs: readonly JobStatus[], now: number): string {
   if (jobs.length === 0) return "No jobs are scheduled.";
@@ -37,21 +33,18 @@ function nextOf({ pausedAt, processes, retryAt, nextTick }: JobStatus, now: numb
   return retryAt === null ? relative(nextTick, now) : `retry ${relative(retryAt, now)}`;
 }
 
-function problemsOf({ lastRun, retryAt, dueAt, pausedAt, processes }: JobStatus, now: number): string[] {
+function problemsOf({ lastRun, dueAt, isLate, pausedAt, processes }: JobStatus, now: number): string[] {
   const problems: string[] = [];
   if (lastRun !== null && lastRun.error !== null)
     problems.push(`${stateOf(lastRun)} for ${timeOf(lastRun.tick)}: ${cell(lastRun.error, MAX_ERROR_LENGTH)}`);
-  else if (dueAt !== null && now - dueAt.getTime() > LATE_MS && lastRun?.state !== "running" && retryAt === null)
-    problems.push(`has not succeeded for ${timeOf(dueAt)}`);
+  else if (isLate && dueAt !== null) problems.push(`has not succeeded for ${timeOf(dueAt)}`);
   if (pausedAt !== null) problems.push(`paused ${relative(pausedAt, now)}`);
   if (processes.length === 0) problems.push("no process is known to schedule it");
   return problems;
 }
 
-export function historyText({ skippedFrom }: JobStatus, runs: readonly JobAttempt[], now: number): string {
+export function historyText({ gaps }: JobStatus, runs: readonly JobAttempt[], now: number): string {
   if (runs.length === 0) return "The job has never run.";
-  const gap = (from: Date | null, until: string): string[][] =>
-    from === null ? [] : [[timeOf(from), NONE, "skipped", NONE, NONE, NONE, `no tick ran from this one until ${until}`]];
   const rows = runs.flatMap((run) => [
     [
       timeOf(run.tick) + (run.isManual ? " (manual)" : ""),
@@ -62,11 +55,18 @@ export function historyText({ skippedFrom }: JobStatus, runs: readonly JobAttemp
       cell(run.runner),
       cell(run.error ?? "", MAX_ERROR_LENGTH),
     ],
-    ...gap(run.skippedFrom, timeOf(run.tick)),
+    ...gapRows(run.gaps),
   ]);
-  if (skippedFrom !== null && now - skippedFrom.getTime() > CLAIM_MS) rows.unshift(...gap(skippedFrom, "now"));
   const headings = ["TICK", "ATTEMPT", "RESULT", "STARTED", "TOOK", "PROCESS", "ERROR"];
-  return alignColumns(headings, rows, new Set(["ATTEMPT", "TOOK"])).join("\n");
+  return alignColumns(headings, [...gapRows(gaps), ...rows], new Set(["ATTEMPT", "TOOK"])).join("\n");
+}
+
+/** Newest first, like the attempts. */
+function gapRows(gaps: readonly JobGap[]): string[][] {
+  return gaps.toReversed().map(({ from, until }) => {
+    const note = `no tick has succeeded from this one until ${until === null ? "now" : timeOf(until)}`;
+    return [timeOf(from), NONE, "skipped", NONE, NONE, NONE, note];
+  });
 }
 
 export function attemptText(name: string, run: JobAttempt): string {

@@ -1,5 +1,5 @@
 /** `store.backfillJob`: one manual run for each tick of a period, in order. */
-import { whyJobDidNotStart } from "../../protocol/index.js";
+import { isInForce, type StoredJob, whyJobDidNotStart } from "../../protocol/index.js";
 import { describeValue, invalid, isRefusal, StoreError } from "../basics/errors.js";
 import type { RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
@@ -60,7 +60,17 @@ async function ticksOf({ calls, presence }: JobContext, name: string, options: B
       throw invalid(`job "${name}" has more than ${MAX_TICKS} ticks from ${from} to ${to}: backfill a shorter period`);
     ticks.push(new Date(tick));
   }
-  if (ticks.length > 0) return ticks;
+  if (ticks.length > 0) return withHeldRetryFirst(job, ticks);
   const schedule = `"${job.cron}" in ${job.timeZone}`;
   throw invalid(`job "${name}" has no past tick from ${from} to ${to}: choose a period in which ${schedule} matches`);
+}
+
+/**
+ * No other tick can run while a retry is pending. The backfill waits for the retries of an active job, but those of a paused job
+ * start only on request.
+ */
+function withHeldRetryFirst({ record, retryAt, pause }: StoredJob, ticks: Date[]): Date[] {
+  if (record === null || retryAt === null || !isInForce(pause)) return ticks;
+  const retried = new Date(record.manualTick ?? record.tick);
+  return [retried, ...ticks.filter((tick) => tick.getTime() !== retried.getTime())];
 }

@@ -101,7 +101,7 @@ export class Claims {
     const claim = new Claim(this.#context, JOBS_PREFIX + name, key, lease);
     const record = startedRecord(this.#job, run, { runner: runnerName(), lease: lease.id.toString(16) }, calls.clock.wallMs());
     const value = jsonBytes(record);
-    const { totals, writes } = archivePrevious(name, keys);
+    const { totals, writes } = archivePrevious(this.#job, keys);
     const request = {
       compare: [isAtRevision(key, keys.recordRevision), isAtRevision(jobKey(name, JobKey.pause), keys.pauseRevision)],
       success: [putOp({ key, value }), putOp({ key: claim.key, value: keyBytes(record.runner), lease: lease.id }), ...writes],
@@ -146,8 +146,8 @@ export class Claims {
 }
 
 /** The previous run is not in the history yet if its process died, or is of release 0.3.0. */
-function archivePrevious(name: string, { last, totals }: JobKeys): { totals: JobTotals | null; writes: RequestOp[] } {
+function archivePrevious(job: Job, { last, totals }: JobKeys): { totals: JobTotals | null; writes: RequestOp[] } {
   if (last === null || last.is === "unstarted" || last.record.removed === true || isInTotals(last.record, totals))
     return { totals, writes: [] };
-  return archive(name, totals, last.is === "dead" ? asDead(last.record) : last.record);
+  return archive(job, totals, last.is === "dead" ? asDead(last.record) : last.record);
 }

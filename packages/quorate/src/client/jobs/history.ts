@@ -2,7 +2,7 @@
  * Adds an attempt to a job's history and totals. The writes join the transaction that records the attempt's end or, if its process
  * could not do that, the claim of the next attempt. Both compare the record's revision, so no attempt is added twice.
  */
-import { progressWith } from "../../cron/index.js";
+import { backfilledWith, progressWith } from "../../cron/index.js";
 import {
   JobKey,
   type JobPattern,
@@ -14,6 +14,8 @@ import {
   RUN_RESULTS,
   runIdOf,
 } from "../../protocol/index.js";
+import type { Ticks } from "./cron.js";
+import type { Job } from "./job.js";
 import { jobKey, jsonBytes } from "./records.js";
 
 /**
@@ -37,13 +39,14 @@ export function attemptCountOf(totals: JobTotals | null | undefined): number {
   return RUN_RESULTS.reduce((sum, result) => sum + (totals?.counts[result] ?? 0), 0);
 }
 
-export function totalsWith(before: JobTotals | null, ended: JobRecord): JobTotals {
+function totalsWith(before: JobTotals | null, ended: JobRecord, ticks: Ticks): JobTotals {
   const totals = before ?? emptyTotals(ended, null);
   const result = RUN_RESULTS.find((each) => each === ended.state) ?? "interrupted";
   const durationMs = durationMsOf(ended);
   return {
     ...totals,
     ...progressWith(totals, ended),
+    backfilled: backfilledWith(totals, ended, (_, time) => ticks.after(time)),
     counts: { ...totals.counts, [result]: totals.counts[result] + 1 },
     timedCount: totals.timedCount + (durationMs === undefined ? 0 : 1),
     durationMs: totals.durationMs + (durationMs ?? 0),
@@ -51,8 +54,12 @@ export function totalsWith(before: JobTotals | null, ended: JobRecord): JobTotal
   };
 }
 
-export function archive(name: string, before: JobTotals | null, ended: JobRecord): { totals: JobTotals; writes: RequestOp[] } {
-  const totals = totalsWith(before, ended);
+export function archive(
+  { name, ticks }: Job,
+  before: JobTotals | null,
+  ended: JobRecord,
+): { totals: JobTotals; writes: RequestOp[] } {
+  const totals = totalsWith(before, ended, ticks);
   const { succeeded } = totals.counts;
   const number = attemptCountOf(totals);
   const slot =

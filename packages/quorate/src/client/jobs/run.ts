@@ -69,7 +69,7 @@ async function recordEnd({ calls }: LockContext, job: Job, { claim, record, tota
   const request = {
     // A cluster that was restored from a backup uses the same revisions again.
     compare: [isAtRevision(key, claim.token), hasValue(key, jsonBytes(record))],
-    success: [putOp({ key, value: jsonBytes(ended) }), ...archive(job.name, totals, ended).writes],
+    success: [putOp({ key, value: jsonBytes(ended) }), ...archive(job, totals, ended).writes],
   };
   await recordResult(calls, request, state === "succeeded").catch((error: unknown) => job.reports.unrecorded(ended, error));
 }

@@ -1,6 +1,6 @@
 /** `store.jobs` and `store.jobRuns`. */
 
-import { dueAtOf, loadTickAfter, skippedSince } from "../../cron/index.js";
+import { type Gap, loadTickAfter, standingOf } from "../../cron/index.js";
 import { isInForce, type RunFields, type StoredJob } from "../../protocol/index.js";
 import { describeValue, invalid } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
@@ -12,6 +12,14 @@ import { readJob, readJobs } from "./records.js";
 export interface JobsOptions extends ReadOptions {
   /** Selects the jobs whose name starts with this text. A user who may read only some jobs needs it. */
   readonly prefix?: string | undefined;
+}
+
+/** Consecutive ticks that the schedule has skipped, and that no manual run has made up for. */
+export interface JobGap {
+  /** The first of these ticks. */
+  readonly from: Date;
+  /** The first tick after them, or null if they include the latest tick. */
+  readonly until: Date | null;
 }
 
 /** One attempt to run a job. Times are by the clock of the process that ran it. */
@@ -31,7 +39,9 @@ export interface JobAttempt {
   readonly finishedAt: Date | null;
   /** Why the attempt did not succeed: the messages of the error and of its causes, in at most 1,000 characters. */
   readonly error: string | null;
-  /** If this is set, the ticks from this one up to the attempt's own did not run. Only a first attempt has it. */
+  /** The ticks since the previous scheduled run that are still missing, oldest first. Only a first attempt has any. */
+  readonly gaps: readonly JobGap[];
+  /** The first tick in `gaps`, or null. */
   readonly skippedFrom: Date | null;
 }
 
@@ -50,9 +60,13 @@ export interface JobStatus {
   readonly retryAt: Date | null;
   /** The next time that matches the pattern. */
   readonly nextTick: Date | null;
-  /** The first tick that no successful run has covered. If it is long past, the job is late. */
+  /** The first tick that no successful run has covered. */
   readonly dueAt: Date | null;
-  /** If this is set, the ticks from this one until now have not run. */
+  /** Whether `dueAt` is more than a minute ago, or more than an hour while an attempt is running. A paused job can be late too. */
+  readonly isLate: boolean;
+  /** The ticks since the last scheduled run that are still missing, oldest first. */
+  readonly gaps: readonly JobGap[];
+  /** The first tick in `gaps`, or null. */
   readonly skippedFrom: Date | null;
   /** When the job was paused, or null if it is not paused. */
   readonly pausedAt: Date | null;
@@ -65,7 +79,9 @@ export async function listJobs(context: JobContext, options: JobsOptions): Promi
 }
 
 export async function listRuns(calls: Calls, name: string, options: RequestOptions): Promise<JobAttempt[]> {
-  return (await readJob(calls, name, true, options)).job?.runs.map(attemptOf) ?? [];
+  const { job } = await readJob(calls, name, true, options);
+  if (job === null) return [];
+  return standingOf(job, calls.clock.wallMs(), await loadTickAfter()).runs.map(({ run, gaps }) => attemptOf(run, gaps));
 }
 
 export function selectJobs(calls: Calls, { prefix = "", stale, signal, timeoutMs }: JobsOptions): Promise<StoredJob[]> {
@@ -76,22 +92,24 @@ export function selectJobs(calls: Calls, { prefix = "", stale, signal, timeoutMs
 export async function statusOf(job: StoredJob, now: number): Promise<JobStatus> {
   const { name, cron, timeZone, record, lastSuccessAt, pause } = job;
   const after = await loadTickAfter();
+  const { dueAt, isLate, gaps, runs } = standingOf(job, now, after);
   return {
     name,
     cron,
     timeZone,
     processes: job.processes.map(({ runner }) => runner).sort(),
-    lastRun: record === null ? null : attemptOf(record),
+    lastRun: record === null ? null : attemptOf(record, runs[0]?.gaps),
     lastSuccessAt: dateOf(lastSuccessAt),
     retryAt: dateOf(job.retryAt),
     nextTick: dateOf(after(job, now)),
-    dueAt: dateOf(dueAtOf(job, after)),
-    skippedFrom: dateOf(skippedSince(job, record, now, after)),
+    dueAt: dateOf(dueAt),
+    isLate,
+    ...gapFieldsOf(gaps),
     pausedAt: isInForce(pause) ? dateOf(pause.pausedAt) : null,
   };
 }
 
-export function attemptOf(run: RunFields): JobAttempt {
+export function attemptOf(run: RunFields, gaps: readonly Gap[] = []): JobAttempt {
   const tick = dateOf(run.manualTick ?? run.tick) ?? new Date(0);
   return {
     tick,
@@ -102,7 +120,14 @@ export function attemptOf(run: RunFields): JobAttempt {
     startedAt: dateOf(run.startedAt) ?? tick,
     finishedAt: dateOf(run.finishedAt),
     error: run.error ?? null,
-    skippedFrom: dateOf(run.skippedFrom),
+    ...gapFieldsOf(gaps),
+  };
+}
+
+function gapFieldsOf(gaps: readonly Gap[]): Pick<JobStatus, "gaps" | "skippedFrom"> {
+  return {
+    gaps: gaps.map(({ from, until }) => ({ from: new Date(from), until: dateOf(until) })),
+    skippedFrom: dateOf(gaps[0]?.from),
   };
 }
 

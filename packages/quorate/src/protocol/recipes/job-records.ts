@@ -82,6 +82,9 @@ export interface JobSchedule extends JobPattern {
   readonly since: string;
 }
 
+/** The times from the first up to, but not including, the second. */
+export type Period = readonly [from: string, until: string];
+
 /** The sum of all attempts that have entered the history. */
 export interface JobTotals extends JobPattern {
   readonly counts: Readonly<Record<RunResult, number>>;
@@ -95,6 +98,8 @@ export interface JobTotals extends JobPattern {
   readonly coveredUntil?: string | undefined;
   /** The value of `lastSuccessAt` when `coveredUntil` was written. */
   readonly coveredAsOf?: string | null | undefined;
+  /** Periods in which every tick has succeeded in a manual run, oldest first. Earlier releases copy the field without adding to it. */
+  readonly backfilled?: readonly Period[] | undefined;
   /** The `runIdOf` the last attempt that is included. */
   readonly lastRunId: string | null;
 }
@@ -135,6 +140,7 @@ type Checks = Readonly<Record<string, Check>>;
 const isText = (value: unknown): value is string => typeof value === "string";
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 const isTimeOrNull: Check = (value) => value === null || isJobTime(value);
+const isPeriod: Check = (value) => Array.isArray(value) && value.length === 2 && value.every(isJobTime);
 
 export function isJobTime(value: unknown): boolean {
   return isText(value) && TIME.test(value);
@@ -186,5 +192,5 @@ export const parseJobTotals = parser<JobTotals>(
     lastSuccessAt: isTimeOrNull,
     dueAt: isTimeOrNull,
   },
-  { coveredUntil: isJobTime },
+  { coveredUntil: isJobTime, backfilled: (periods) => Array.isArray(periods) && periods.every(isPeriod) },
 );

@@ -94,12 +94,13 @@ export function asksForRetry(tick: string | undefined, record: JobRecord): boole
 }
 
 /** Why the job's last run keeps a request for this tick from starting, or null if it does not. */
-export function whyJobIsBusy({ name, record }: StoredJob, tick?: string): string | null {
+export function whyJobIsBusy({ name, record, pause }: StoredJob, tick?: string): string | null {
   if (record?.state === "running")
     return `job "${name}" is already running in ${record.runner}, since ${record.startedAt}: wait until that run has ended`;
   if (record?.retryAt === undefined || asksForRetry(tick, record)) return null;
   const retried = record.manualTick ?? record.tick;
-  return `job "${name}" is waiting to retry its run for ${retried}: run it without a tick to start that attempt now`;
+  const other = isInForce(pause) ? "resume the job" : "wait until its retries have ended";
+  return `job "${name}" is waiting to retry its run for ${retried}: run that tick first, which starts the retry now, or ${other}`;
 }
 
 /** Why a request was not taken up. */

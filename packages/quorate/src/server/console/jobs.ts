@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import type { InnerCall } from "../../api/pipeline/inner-call.js";
 import { joined } from "../../api/pipeline/store-calls.js";
-import { dueAtOf, loadTickAfter, type TickAfter } from "../../cron/index.js";
+import { type Gap, loadTickAfter, type Standing, standingOf, type TickAfter } from "../../cron/index.js";
 import { Lease } from "../../protocol/gen/lease_pb.js";
 import {
   deleteOp,
@@ -34,16 +34,13 @@ import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Readable } from "./readable.js";
 import { prefixRange, range, readableRange, txn } from "./store-calls.js";
 import { shortened, text } from "./text.js";
-import type { JobDetails, JobProblems, JobRow, Listing, RunRow } from "./wire.js";
+import type { GapRow, JobDetails, JobProblems, JobRow, Listing, RunRow } from "./wire.js";
 
 const MAX_ROWS = 100;
 /** A job with a full history has about 110 keys. */
 const MAX_JOB_KEYS = 50_000;
 const JOBS_PER_TURN = 16;
 const MAX_PROBLEM_NAMES = 5;
-const LATE_MS = 60_000;
-/** As in examples/deploy/job-alerts.yaml. */
-const LATE_WHILE_RUNNING_MS = 3_600_000;
 const MAX_ERROR_LENGTH = 1000;
 const START_TIMEOUT_MS = 5000;
 const POLL_MS = 50;
@@ -69,7 +66,7 @@ export async function listJobs(
     // A local read resolves without I/O, so many jobs would otherwise block the event loop.
     if (place % JOBS_PER_TURN === JOBS_PER_TURN - 1) await setImmediate();
     const job = await readJob(call, readable, name, false);
-    if (job !== null) rows.push(jobRowOf(job, after));
+    if (job !== null) rows.push(jobRowOf(job, standingOf(job, Date.now(), after)));
   }
   return { rows, total: names.length > maxRows ? names.length : rows.length };
 }
@@ -80,25 +77,26 @@ async function loadPastTickAfter(): Promise<TickAfter> {
   return (pattern, time) => (time > Date.now() ? time + 1 : after(pattern, time));
 }
 
-/** Each job is listed under at most one problem. */
+/** A job that has failed is not also listed as late. A pause hides neither. */
 export async function findJobProblems(call: InnerCall, readable: Readable): Promise<JobProblems> {
   const { rows } = await listJobs(call, readable, "", Number.POSITIVE_INFINITY, loadPastTickAfter);
-  const problemOf = ({ pausedAt, lastRun, dueAt }: JobRow): keyof JobProblems | null => {
-    if (pausedAt !== null) return "paused";
-    const isRunning = lastRun?.state === "running";
-    if (lastRun !== null && !isRunning && lastRun.state !== "succeeded") return "failed";
-    return Date.now() - Date.parse(dueAt ?? "") > (isRunning ? LATE_WHILE_RUNNING_MS : LATE_MS) ? "late" : null;
-  };
-  const listing = (problem: keyof JobProblems): Listing<string> => {
-    const names = rows.filter((row) => problemOf(row) === problem).map(({ name }) => name);
+  const listing = (hasProblem: (row: JobRow) => boolean): Listing<string> => {
+    const names = rows.filter(hasProblem).map(({ name }) => name);
     return { rows: names.slice(0, MAX_PROBLEM_NAMES), total: names.length };
   };
-  return { failed: listing("failed"), late: listing("late"), paused: listing("paused") };
+  return {
+    failed: listing(({ hasFailed }) => hasFailed),
+    late: listing(({ hasFailed, isLate }) => isLate && !hasFailed),
+    paused: listing(({ pausedAt }) => pausedAt !== null),
+  };
 }
 
 export async function describeJob(call: InnerCall, readable: Readable, name: string): Promise<JobDetails | null> {
   const job = await readJob(call, readable, name, true);
-  return job === null ? null : { ...jobRowOf(job, await loadTickAfter()), runs: job.runs.map(runRowOf) };
+  if (job === null) return null;
+  const standing = standingOf(job, Date.now(), await loadTickAfter());
+  const runs = standing.runs.map(({ run, gaps }) => ({ ...runRowOf(run), gaps: gaps.map(gapRowOf) }));
+  return { ...jobRowOf(job, standing), gaps: standing.gaps.map(gapRowOf), runs };
 }
 
 export async function setPaused(call: InnerCall, readable: Readable, name: string, isPaused: boolean): Promise<void> {
@@ -146,9 +144,8 @@ async function readJob(call: InnerCall, readable: Readable, name: string, withHi
   return storedJobIn(name, found, text);
 }
 
-function jobRowOf(job: StoredJob, after: TickAfter): JobRow {
+function jobRowOf(job: StoredJob, { dueAt, isLate, hasFailed }: Standing): JobRow {
   const { name, cron, timeZone, record, totals, processes, pause, lastSuccessAt, retryAt } = job;
-  const dueAt = dueAtOf(job, after);
   const nextTick = record === null ? totals?.dueAt : record.nextTick;
   return {
     name,
@@ -160,21 +157,17 @@ function jobRowOf(job: StoredJob, after: TickAfter): JobRow {
     retryAt,
     nextTick: typeof nextTick === "string" ? nextTick : null,
     dueAt: dueAt === null ? null : new Date(dueAt).toISOString(),
+    isLate,
+    hasFailed,
     pausedAt: isInForce(pause) ? pause.pausedAt : null,
   };
 }
 
-function runRowOf({
-  tick,
-  manualTick,
-  attempt = 1,
-  state,
-  runner,
-  startedAt,
-  finishedAt,
-  error,
-  skippedFrom,
-}: RunFields): RunRow {
+function gapRowOf({ from, until }: Gap): GapRow {
+  return { from: new Date(from).toISOString(), until: until === null ? null : new Date(until).toISOString() };
+}
+
+function runRowOf({ tick, manualTick, attempt = 1, state, runner, startedAt, finishedAt, error }: RunFields): RunRow {
   return {
     tick: manualTick ?? tick,
     isManual: manualTick !== undefined,
@@ -184,6 +177,5 @@ function runRowOf({
     startedAt,
     finishedAt: finishedAt ?? null,
     error: error === undefined ? null : shortened(error, MAX_ERROR_LENGTH),
-    skippedFrom: skippedFrom ?? null,
   };
 }

@@ -201,8 +201,18 @@ export interface RunRow {
   readonly startedAt: string;
   readonly finishedAt: string | null;
   readonly error: string | null;
-  /** The ticks from this one up to the attempt's own did not run. */
-  readonly skippedFrom: string | null;
+}
+
+/** Skipped ticks that have not succeeded since. */
+export interface GapRow {
+  readonly from: string;
+  /** The first tick after them, or null if they include the latest tick. */
+  readonly until: string | null;
+}
+
+export interface HistoryRow extends RunRow {
+  /** The gaps between the previous scheduled run and this one, oldest first. */
+  readonly gaps: readonly GapRow[];
 }
 
 export interface JobRow {
@@ -218,6 +228,8 @@ export interface JobRow {
   readonly nextTick: string | null;
   /** The first tick that no success has covered. */
   readonly dueAt: string | null;
+  readonly isLate: boolean;
+  readonly hasFailed: boolean;
   readonly pausedAt: string | null;
 }
 
@@ -231,8 +243,10 @@ export interface JobProblems {
 }
 
 export interface JobDetails extends JobRow {
+  /** The gaps since the last scheduled run, oldest first. */
+  readonly gaps: readonly GapRow[];
   /** Newest first. */
-  readonly runs: readonly RunRow[];
+  readonly runs: readonly HistoryRow[];
 }
 
 /** The first rows of a list. */

@@ -168,7 +168,7 @@ test("a job runs on request, for the given tick, and otherwise the response says
   });
 });
 
-test("failed, late and paused jobs are found, and a job can be paused and resumed", async () => {
+test("failed and late jobs are found even while paused, and a job can be paused and resumed", async () => {
   const { port, store } = await open();
   const tick = "2020-01-01T00:00:00.000Z";
   const run = { cron: "@daily", timeZone: "UTC", tick, nextTick: "2020-01-02T00:00:00.000Z", runner: "w 1", lease: "a1" };
@@ -177,11 +177,15 @@ test("failed, late and paused jobs are found, and a job can be paused and resume
   await using _job = await store.schedule("fine", "0 0 0 1 1 * 2999", () => undefined);
   await store.jobs();
   expect((await post(port, "pause-job", { name: "typo", isPaused: true })).text).toContain('there is no job "typo"');
-  await post(port, "pause-job", { name: "fine", isPaused: true });
+  for (const name of ["failed", "fine", "succeeded"]) await post(port, "pause-job", { name, isPaused: true });
   expect(await query(port, "job-problems", {})).toMatchObject({
     failed: { rows: ["failed"] },
     late: { rows: ["succeeded"] },
-    paused: { rows: ["fine"] },
+    paused: { rows: ["failed", "fine", "succeeded"] },
+  });
+  expect(await query(port, "job", { name: "succeeded" })).toMatchObject({
+    isLate: true,
+    gaps: [{ from: run.nextTick, until: null }],
   });
   await post(port, "pause-job", { name: "fine", isPaused: false });
   expect(await store.resumeJob("fine")).toBe(false);
