@@ -180,7 +180,7 @@ test("a backfill that is longer than the history leaves no gap, and the totals k
   await store.backfillJob("bill", { from: night(1) });
   expect((await shown(store)).missing).toEqual([]);
   for (const number of nightsFrom(1, 25)) await store.runJob("bill", { tick: night(-2 * number), wait: true });
-  expect(JSON.parse((await store.get("_quorate/jobs/bill/@totals")) ?? "").backfilled).toHaveLength(20);
+  expect(JSON.parse((await store.get("_quorate/jobs/bill/@totals")) ?? "")).toHaveProperty("backfilled.length", 20);
   expect((await shown(store)).missing).toEqual([]);
 });
 
