@@ -38,6 +38,20 @@ export {
 } from "./runtime/api/given-options.js";
 export { parseCluster } from "./runtime/api/member-options.js";
 export type { Founder } from "./runtime/api/node-options.js";
+export {
+  BOOLEAN,
+  coercing,
+  FUNCTION,
+  ignoring,
+  nullable,
+  numberFrom,
+  type OptionRule,
+  type OptionRules,
+  orInfinity,
+  readOptions,
+  STRING,
+  wholeFrom,
+} from "./runtime/api/option-rules.js";
 export { checkAddress, checkName, NUMERIC_OPTIONS } from "./runtime/api/options.js";
 export { isEveryAddress } from "./runtime/api/reachable-address.js";
 export { checkSecret } from "./runtime/api/secret.js";

@@ -1,9 +1,9 @@
 /** The public interface of an embedded or remote store. */
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
-import { checkName, type Method, warnAboutOptions } from "./basics/call-options.js";
+import { checkName, type Method, readCallOptions } from "./basics/call-options.js";
 import { type Codec, isPending } from "./basics/codec.js";
 import { describeValue, invalid, type StoreError } from "./basics/errors.js";
-import type { Log } from "./basics/log.js";
+import { type Log, PROCESS_LOG } from "./basics/log.js";
 import { Calls, type RequestOptions } from "./calls/calls.js";
 import { listLocks } from "./coordination/inspect.js";
 import { type Leadership, type LeadOptions, lead } from "./coordination/lead.js";
@@ -87,9 +87,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   static over<Value, Input = Value>(
     channel: Channel,
     codec: Codec<Value, Input>,
-    { log, drainTimeoutMs, member, replacesByName }: StoreSettings = {},
+    { log = PROCESS_LOG, drainTimeoutMs, member, replacesByName }: StoreSettings = {},
   ): Store<Value, Input> {
-    const calls = new Calls(channel, log, drainTimeoutMs);
+    const calls = new Calls(channel, log, readCallOptions(log, "store", { drainTimeoutMs }).drainTimeoutMs);
     const jobs = createJobContext(calls, replacesByName);
     const context = { ...jobs, counters: new Counters(calls, jobs.expiring) };
     // The holders must not work on until their TTL has passed. If the directory was deleted, a new cluster may already be using it.
@@ -124,7 +124,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async get(key: string, options?: ReadOptions): Promise<Value | undefined> {
-    this.#checkOptions("get", options);
+    options = this.#readOptions("get", options);
     return (await this.#entry(key, options))?.value;
   }
 
@@ -137,7 +137,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async entry(key: string, options?: ReadOptions): Promise<Entry<Value> | undefined> {
-    this.#checkOptions("entry", options);
+    options = this.#readOptions("entry", options);
     return this.#entry(key, options);
   }
 
@@ -157,7 +157,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async list(keys: Keys, options: ListOptions = {}): Promise<Entry<Value>[]> {
-    this.#checkOptions("list", options);
+    options = this.#readOptions("list", options);
     const entries: Entry<Value>[] = [];
     let skipped = 0;
     for await (const { keyValues } of readVisiblePages(this.#shared.calls, rangeOf(keys), options, 0, () => skipped))
@@ -181,7 +181,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async *scan(keys: Keys, options: ScanOptions = {}): AsyncGenerator<Entry<Value>, void> {
-    this.#checkOptions("scan", options);
+    options = this.#readOptions("scan", options);
     const { calls } = this.#shared;
     const rest = rangeAfter(rangeOf(keys), options.startAfter);
     if (rest === null) return;
@@ -203,7 +203,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async put(key: string, value: Input, options?: WriteOptions): Promise<number> {
-    this.#checkOptions("put", options);
+    options = this.#readOptions("put", options);
     return (await this.#write(key, value, options, put)).header.revision;
   }
 
@@ -217,7 +217,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async compareAndSwap(key: string, revision: number, value: Input, options?: WriteOptions): Promise<number | null> {
-    this.#checkOptions("compareAndSwap", options);
+    options = this.#readOptions("compareAndSwap", options);
     const { header, response } = await this.#write(key, value, options, (calls, write, rest) =>
       txn(calls, { compare: [isAtRevision(write.key, revision)], success: [putOp(write)] }, "write", rest),
     );
@@ -248,7 +248,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   increment(key: string, by = 1, options: IncrementOptions = {}): Promise<number> {
-    this.#checkOptions("increment", options);
+    options = this.#readOptions("increment", options);
     return this.#shared.counters.increment(key, by, options, this.#codec);
   }
 
@@ -260,7 +260,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async delete(key: string, options?: RequestOptions): Promise<boolean> {
-    this.#checkOptions("delete", options);
+    options = this.#readOptions("delete", options);
     const { response } = await deleteRange(this.#shared.calls, { key: keyBytes(key) }, options);
     return response.deleted > 0;
   }
@@ -275,7 +275,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async deleteAll(keys: Keys, options?: RequestOptions): Promise<number> {
-    this.#checkOptions("deleteAll", options);
+    options = this.#readOptions("deleteAll", options);
     const selected = rangeOf(keys);
     const deletion = deleteRange(this.#shared.calls, selected, options);
     for (const claim of this.#shared.held) if (contains(selected, claim.key)) claim.expectDeletion(deletion);
@@ -296,7 +296,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     work: (transaction: Transaction<Value, Input>) => Result | Promise<Result>,
     options: RequestOptions = {},
   ): Promise<Result> {
-    this.#checkOptions("transact", options);
+    options = this.#readOptions("transact", options);
     return transact(this.#shared, this.#codec, work, options);
   }
 
@@ -309,7 +309,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async revision(options?: RequestOptions): Promise<number> {
-    this.#checkOptions("revision", options);
+    options = this.#readOptions("revision", options);
     return (await currentHeader(this.#shared.calls, options)).revision;
   }
 
@@ -327,7 +327,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
-    this.#checkOptions("watch", options);
+    options = this.#readOptions("watch", options);
     const { calls, watches } = this.#shared;
     yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options);
     this.#endedByClose();
@@ -344,7 +344,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   mirror(keys: Keys, options: MirrorOptions = {}): Promise<Mirror<Value>> {
-    this.#checkOptions("mirror", options);
+    options = this.#readOptions("mirror", options);
     return MirrorMap.open(this.#shared, this.#codec, keys, options);
   }
 
@@ -356,8 +356,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * await store.put("workers/7", "10.0.0.7", { lease });
    * ```
    */
-  lease(options?: LeaseOptions): Promise<Lease> {
-    this.#checkOptions("lease", options);
+  async lease(options?: LeaseOptions): Promise<Lease> {
+    options = this.#readOptions("lease", options);
     const caller = this.#shared.callers.current;
     const onLoss = (reason: unknown): void => caller?.running?.tell(reason);
     return this.#shared.leases.grant(options).then((lease) => Object.assign(lease, { onLoss }));
@@ -375,13 +375,13 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   lock(name: string, options?: LockOptions): Promise<Lock>;
   lock<Result>(name: string, options: LockOptions | undefined, work: (lock: Lock) => Result | Promise<Result>): Promise<Result>;
   lock<Result>(name: string, work: (lock: Lock) => Result | Promise<Result>, options?: LockOptions): Promise<Result>;
-  lock<Result>(
+  async lock<Result>(
     name: string,
     first?: LockOptions | Work<Lock, Result>,
     second?: LockOptions | Work<Lock, Result>,
   ): Promise<Lock | Result> {
-    const { work, options } = inEitherOrder(first, second);
-    this.#checkOptions("lock", options);
+    const { work, options: given } = inEitherOrder(first, second);
+    const options = this.#readOptions("lock", given);
     return this.#holding(acquireLock(this.#shared, name, options), work);
   }
 
@@ -394,8 +394,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * console.log(lock === null ? "someone else is cleaning up" : "cleaning up"); // cleaning up
    * ```
    */
-  tryLock(name: string, options: TryLockOptions = {}): Promise<Lock | null> {
-    this.#checkOptions("tryLock", options);
+  async tryLock(name: string, options: TryLockOptions = {}): Promise<Lock | null> {
+    options = this.#readOptions("tryLock", options);
     if (typeof options === "function")
       return Promise.reject(
         invalid(`tryLock("${name}") takes no function: use the lock that it resolves with, unless that is null`),
@@ -424,14 +424,14 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     work: (permit: Lock) => Result | Promise<Result>,
     options?: LockOptions,
   ): Promise<Result>;
-  semaphore<Result>(
+  async semaphore<Result>(
     name: string,
     permits: number,
     first?: LockOptions | Work<Lock, Result>,
     second?: LockOptions | Work<Lock, Result>,
   ): Promise<Lock | Result> {
-    const { work, options } = inEitherOrder(first, second);
-    this.#checkOptions("semaphore", options);
+    const { work, options: given } = inEitherOrder(first, second);
+    const options = this.#readOptions("semaphore", given);
     return this.#holding(acquirePermit(this.#shared, name, permits, options), work);
   }
 
@@ -446,7 +446,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async locks(prefix = "", options: RequestOptions = {}): Promise<LockStatus[]> {
-    this.#checkOptions("locks", options);
+    options = this.#readOptions("locks", options);
     if (typeof prefix !== "string") throw invalid(`locks was given the prefix ${describeValue(prefix)}: pass a string`);
     return await listLocks(this.#shared.calls, prefix, options);
   }
@@ -460,8 +460,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * console.log(await store.unlock("imports/weekly", stuck.token)); // true
    * ```
    */
-  unlock(name: string, token: number, options: UnlockOptions = {}): Promise<boolean> {
-    this.#checkOptions("unlock", options);
+  async unlock(name: string, token: number, options: UnlockOptions = {}): Promise<boolean> {
+    options = this.#readOptions("unlock", options);
     return unlock(this.#shared.calls, name, token, options);
   }
 
@@ -481,7 +481,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async once(name: string, work: (lock: Lock) => unknown, options: OnceOptions = {}): Promise<boolean> {
-    this.#checkOptions("once", options);
+    options = this.#readOptions("once", options);
     checkTask("once", name, work);
     return await this.#shared.callers.own(once(this.#shared, name, work, options));
   }
@@ -509,8 +509,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     work: (run: JobRun) => unknown,
     options: ScheduleOptions = {},
   ): Promise<ScheduledJob> {
-    this.#checkOptions("schedule", options);
     checkTask("schedule", name, work);
+    options = this.#readOptions("schedule", options, `job "${name}"`);
     return await this.#shared.callers.own(schedule(this.#shared, { name, cron, work }, options));
   }
 
@@ -523,7 +523,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async jobs(options: JobsOptions = {}): Promise<JobStatus[]> {
-    this.#checkOptions("jobs", options);
+    options = this.#readOptions("jobs", options);
     return await listJobs(this.#shared, options);
   }
 
@@ -535,7 +535,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async jobRuns(name: string, options: RequestOptions = {}): Promise<JobAttempt[]> {
-    this.#checkOptions("jobRuns", options);
+    options = this.#readOptions("jobRuns", options);
     checkName("jobRuns", name);
     return await listRuns(this.#shared.calls, name, options);
   }
@@ -550,7 +550,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async runJob(name: string, options: RunJobOptions = {}): Promise<JobAttempt> {
-    this.#checkOptions("runJob", options);
+    options = this.#readOptions("runJob", options);
     checkName("runJob", name);
     return await this.#shared.callers.own(runJob(this.#shared, name, options));
   }
@@ -567,7 +567,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async backfillJob(name: string, options: BackfillJobOptions): Promise<JobAttempt[]> {
-    this.#checkOptions("backfillJob", options);
+    options = this.#readOptions("backfillJob", options);
     checkName("backfillJob", name);
     return await this.#shared.callers.own(backfillJob(this.#shared, name, { ...options }));
   }
@@ -582,7 +582,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async pauseJob(name: string, options: RequestOptions = {}): Promise<boolean> {
-    this.#checkOptions("pauseJob", options);
+    options = this.#readOptions("pauseJob", options);
     checkName("pauseJob", name);
     return await setPaused(this.#shared, name, true, options);
   }
@@ -597,7 +597,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async resumeJob(name: string, options: RequestOptions = {}): Promise<boolean> {
-    this.#checkOptions("resumeJob", options);
+    options = this.#readOptions("resumeJob", options);
     checkName("resumeJob", name);
     return await setPaused(this.#shared, name, false, options);
   }
@@ -611,7 +611,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async removeJob(name: string, options: RequestOptions = {}): Promise<boolean> {
-    this.#checkOptions("removeJob", options);
+    options = this.#readOptions("removeJob", options);
     checkName("removeJob", name);
     return await removeJob(this.#shared, name, options);
   }
@@ -626,7 +626,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async jobMetrics(options: JobMetricsOptions = {}): Promise<string> {
-    this.#checkOptions("jobMetrics", options);
+    options = this.#readOptions("jobMetrics", options);
     return await jobMetrics(this.#shared, options);
   }
 
@@ -651,13 +651,13 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     work: (leadership: Leadership) => Result | Promise<Result>,
     options?: LeadOptions,
   ): Promise<Result | undefined>;
-  lead<Result>(
+  async lead<Result>(
     name: string,
     first?: LeadOptions | Work<Leadership, Result>,
     second?: LeadOptions | Work<Leadership, Result>,
   ): Promise<Result | undefined> {
-    const { work, options } = inEitherOrder(first, second);
-    this.#checkOptions("lead", options);
+    const { work, options: given } = inEitherOrder(first, second);
+    const options = this.#readOptions("lead", given);
     if (work === undefined) return Promise.reject(invalid(`lead("${name}") needs a function to run while this process leads`));
     return lead(this.#shared, name, work, options);
   }
@@ -672,7 +672,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   leader(name: string, options: RequestOptions = {}): Promise<Leader | undefined> {
-    this.#checkOptions("leader", options);
+    options = this.#readOptions("leader", options);
     return readLeader(this.#shared.calls, name, options);
   }
 
@@ -688,7 +688,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async *observeLeader(name: string, options: ObserveOptions = {}): AsyncGenerator<Leader | undefined, void> {
-    this.#checkOptions("observeLeader", options);
+    options = this.#readOptions("observeLeader", options);
     yield* observeLeader(this.#shared, name, options);
     this.#endedByClose();
   }
@@ -699,8 +699,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     callers.current?.tell(calls.drain.signal.reason);
   }
 
-  #checkOptions(method: Method, options: unknown): void {
-    warnAboutOptions(this.#shared.calls.log, method, options);
+  #readOptions<Options>(method: Method, options: Options, label?: string): Options {
+    return readCallOptions(this.#shared.calls.log, method, options, label);
   }
 
   /**

@@ -127,7 +127,7 @@ test("a backfill waits for a run in progress", async () => {
 test.each([
   [{ from: new Date("2020-01-01") }, "has more than 1000 ticks"],
   [{ from: day(2) }, "has no past tick from 2030-01-02"],
-  [{ from: "yesterday" }, "from is 'yesterday': pass a valid Date"],
+  [{ from: "yesterday" }, 'from is "yesterday": it must be a valid Date'],
   [undefined, "from is undefined"],
 ])("a backfill of %j runs nothing", async (options, message) => {
   const store = await open();

@@ -216,12 +216,12 @@ describe("retries", () => {
     expect(calls).toEqual(["new", "new", "new"]);
   });
 
-  test.each<ScheduleOptions>([{ retries: -1 }, { retries: "3" as never }, { retryDelayMs: 0.5 }, { runTimeoutMs: 0 }])(
+  test.each<ScheduleOptions>([{ retries: -1 }, { retries: "three" as never }, { retryDelayMs: 0.5 }, { runTimeoutMs: 0 }])(
     "%j is ignored with a warning",
     async (options) => {
       await start(fail, options);
       await until(2 * HOUR - 1);
-      expect([calls.length, messages()[0]]).toEqual([1, expect.stringContaining(`ignores ${Object.keys(options)[0]}, which is`)]);
+      expect([calls.length, messages()[0]]).toEqual([1, expect.stringContaining(`job "job": ${Object.keys(options)[0]} is`)]);
     },
   );
 });
@@ -323,7 +323,7 @@ describe("runJob", () => {
 
   test("rejects an unknown job and invalid arguments", async () => {
     await expect(within(2, store.runJob("typo"))).rejects.toThrow('there is no job "typo"');
-    for (const options of [{ tick: new Date(Number.NaN) }, { tick: "today" as never }, { wait: 1 as never }])
+    for (const options of [{ tick: new Date(Number.NaN) }, { tick: "today" as never }, { wait: "yes" as never }])
       await expect(store.runJob("job", options)).rejects.toMatchObject({ code: "invalidArgument" });
     await expect(store.runJob("")).rejects.toMatchObject({ code: "invalidArgument" });
     expect(await store.list("_quorate/")).toEqual([]);

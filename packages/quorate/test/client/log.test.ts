@@ -16,7 +16,7 @@ test("warnings about options and arguments go to the logger, once per store", as
       await store.put("a", "", { lease: {} as Lease });
       await store.transact((transaction) => transaction.list("a/", { limit: -1 }));
     }
-    const topics = ["auth option", "without TLS", '"timeout"', "ttlMs is -1", "lease is ignored", "limit is -1"];
+    const topics = ["auth option", "without TLS", '"timeout"', "ttlMs is -1", "lease is an object", "limit is -1"];
     expect(logger.lines).toMatchObject(topics.map((topic) => ({ level: "warn", message: expect.stringContaining(topic) })));
   }
   expect(warnings).toEqual([]);

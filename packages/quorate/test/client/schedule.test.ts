@@ -625,8 +625,6 @@ test.each<[string, ScheduleOptions, string]>([
   ["61 * * * *", {}, "Invalid value for minute: 61"],
   ["03:00", {}, 'like "0 3 * * *"'],
   ["0 0 31 2 *", {}, "matches no future date"],
-  ["0 3 * * *", { timeZone: "Berlin" }, "timeZone is 'Berlin'"],
-  ["0 3 * * *", { ttlMs: 0 }, "ttlMs is 0"],
 ])("%s with %j is rejected", async (cron, options, message) => {
   await expect(start(undefined, options, cron)).rejects.toMatchObject({
     code: "invalidArgument",

@@ -1,5 +1,5 @@
 /** Evicts one holder of a lock, by deleting its key. The holder watches that key (own-key.ts). */
-import { deleteOp, isAtRevision, LOCK_KINDS, type LockStatus } from "../../protocol/index.js";
+import { deleteOp, isAtRevision, type LockStatus } from "../../protocol/index.js";
 import { checkName } from "../basics/call-options.js";
 import { describeValue, invalid } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
@@ -21,8 +21,6 @@ export async function unlock(calls: Calls, name: string, token: number, { kind, 
   checkName("unlock", name);
   if (!Number.isSafeInteger(token) || token < 1)
     throw invalid(`unlock("${name}") was given the token ${describeValue(token)}: pass the holder's token, as locks() lists it`);
-  if (kind !== undefined && !LOCK_KINDS.includes(kind))
-    throw invalid(`kind is ${describeValue(kind)}: it must be one of ${LOCK_KINDS.join(", ")}`);
   for (;;) {
     const { locks, keys } = await locksNamed(calls, name, kind, options);
     const matches = locks.filter(({ holders }) => holders.some((each) => each.token === token));

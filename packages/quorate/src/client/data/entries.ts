@@ -2,7 +2,7 @@
 import { isNamedAfterItsLease, type KeyValue } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
 import { type Codec, isPending, validationOf } from "../basics/codec.js";
-import { describeValue, invalid, messageOf, StoreError } from "../basics/errors.js";
+import { messageOf, StoreError } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import { contains, type KeyRange, keyAfter, keyBytes, keyText } from "./keys.js";
@@ -78,8 +78,6 @@ export function toWrite<Input>(
   lease: Lease | undefined,
 ): { readonly write: Write; readonly validated: Promise<unknown> | null } {
   const write = { key: keyBytes(key), value: encodeValue(codec, key, value), lease: lease?.id ?? 0n };
-  if (lease && lease.id === undefined)
-    log.warnOnce("the option lease is ignored, so the key does not expire: pass the object that `await store.lease()` returns");
   warnIfOmitted(log, write);
   return { write, validated: validateWrite(log, codec, key, write.value, value) };
 }
@@ -147,7 +145,7 @@ export function toEntryOrSkip<Value>(
   keyValue: KeyValue,
   { onBadValue }: BadValueOptions,
 ): Entry<Value> | Promise<Entry<Value> | null> {
-  if (typeof onBadValue !== "function") return toEntry(codec, keyValue);
+  if (onBadValue === undefined) return toEntry(codec, keyValue);
   const skip = async (error: unknown): Promise<null> => {
     const { key, value, modRevision: revision } = keyValue;
     await onBadValue({ key: keyText(key), bytes: Uint8Array.from(value), revision, error: error as StoreError });
@@ -206,15 +204,6 @@ export async function* readPages(
   }
 }
 
-/** Earlier releases ignored `limit`, so an invalid one causes a warning instead of an error. */
-export function limitOf(log: Log, { limit }: LimitOptions): number {
-  if (limit === undefined || limit === null) return Number.POSITIVE_INFINITY;
-  const number = typeof limit === "string" && limit !== "" ? Number(limit) : limit;
-  if (number >= 0 && Math.floor(number) === number) return number;
-  log.warnOnce(`limit is ${describeValue(limit)}, so it is ignored: it must be a whole number, 0 or greater`, "limit");
-  return Number.POSITIVE_INFINITY;
-}
-
 /**
  * Like `readPages`, but omits lock keys unless the options include them, and stops at the options' limit. `skipped` is the number
  * of keys that the caller has discarded so far, which do not count toward the limit.
@@ -227,8 +216,7 @@ export async function* readVisiblePages(
   skipped = (): number => 0,
 ): AsyncGenerator<Page, void> {
   const omits = omitsLockKeys(keyRange, options);
-  const { stale, signal, timeoutMs } = options;
-  const limit = limitOf(calls.log, options);
+  const { stale, signal, timeoutMs, limit = Number.POSITIVE_INFINITY } = options;
   let yielded = 0;
   const left = (): number => limit - yielded + skipped();
   // A request with the limit 0 would have no limit.
@@ -246,8 +234,6 @@ export async function* readVisiblePages(
 /** The part of the range after this key, or null if nothing is left of it. */
 export function rangeAfter({ key, rangeEnd }: KeyRange, startAfter: string | undefined): KeyRange | null {
   if (startAfter === undefined) return { key, rangeEnd };
-  if (typeof startAfter !== "string")
-    throw invalid(`startAfter is ${describeValue(startAfter)}: pass the last key that you have seen`);
   const start = keyAfter(new TextEncoder().encode(startAfter));
   if (Buffer.compare(start, key) <= 0) return { key, rangeEnd };
   return contains({ key, rangeEnd }, start) ? { key: start, rangeEnd } : null;

@@ -3,8 +3,9 @@
  * long TTL share a lease, because servers limit the number of leases.
  */
 import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
+import { MAX_KEY_TTL_MS } from "../basics/call-options.js";
 import { type Moment, now } from "../basics/clock.js";
-import { describeValue, hasCode } from "../basics/errors.js";
+import { hasCode } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
@@ -22,8 +23,6 @@ export interface LifetimeOptions {
   readonly ttlMs?: number | undefined;
 }
 
-/** The limit of Quorate and etcd. */
-const MAX_TTL_MS = 9_000_000_000_000;
 /** A shared lease gets this fraction of extra time, and is handed out for as long. */
 const SHARED_FRACTION = 0.05;
 const MAX_SHARED_SECONDS = 60;
@@ -31,13 +30,12 @@ const MAX_SHARED_SECONDS = 60;
 const MAX_KEYS_PER_LEASE = 1000;
 const MAX_SHARED_LEASES = 1000;
 
-/** The TTL in whole seconds, or null for none. Earlier releases ignored `ttlMs`, so misuse causes a warning instead of an error. */
-export function ttlSecondsOf(log: Log, options: LifetimeOptions | undefined, name = "ttlMs"): number | null {
+/** The TTL in whole seconds, or null for none. Earlier releases ignored `ttlMs`, so a conflict causes a warning instead of an error. */
+export function ttlSecondsOf(log: Log, options: LifetimeOptions | undefined): number | null {
   const { lease, ttlMs } = options ?? {};
-  if (ttlMs === undefined || ttlMs === null) return null;
-  if (lease) log.warnOnce("the option ttlMs is ignored, because lease is set too: pass only one of them");
-  else if (ttlMs >= 1 && ttlMs <= MAX_TTL_MS) return Math.ceil(ttlMs / 1000);
-  else log.warnOnce(`${name} is ${describeValue(ttlMs)}, so the key does not expire: it must be from 1 to ${MAX_TTL_MS}`, name);
+  if (ttlMs === undefined) return null;
+  if (lease === undefined) return Math.ceil(ttlMs / 1000);
+  log.warnOnce("the option ttlMs is ignored, because lease is set too: pass only one of them");
   return null;
 }
 
@@ -85,7 +83,7 @@ export class ExpiringKeys {
   }
 
   async #leaseFor(seconds: number, remaining: () => RequestOptions): Promise<bigint> {
-    const extra = Math.min(Math.floor(seconds * SHARED_FRACTION), MAX_SHARED_SECONDS, MAX_TTL_MS / 1000 - seconds);
+    const extra = Math.min(Math.floor(seconds * SHARED_FRACTION), MAX_SHARED_SECONDS, MAX_KEY_TTL_MS / 1000 - seconds);
     // A test expects a key to be gone as soon as it has advanced the time by the TTL.
     if (extra === 0 || this.#calls.clock.isVirtual) return await this.#grant(seconds, remaining());
     const shared = this.#shared.get(seconds);

@@ -3,7 +3,7 @@
 import { Lease as LeaseService } from "../../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../../protocol/index.js";
 import { type Moment, now } from "../basics/clock.js";
-import { invalid, StoreError } from "../basics/errors.js";
+import { StoreError } from "../basics/errors.js";
 import type { Deadlines, Expiry } from "../basics/expiry.js";
 import { createController } from "../basics/signals.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
@@ -19,13 +19,8 @@ export interface LeaseOptions extends RequestOptions {
 }
 
 export const DEFAULT_TTL_MS = 10_000;
-const MAX_TTL_MS = 24 * 3_600_000;
 /** How long closing a store waits for an unresponsive cluster to revoke a lease. */
 const CLOSE_TIMEOUT_MS = 2000;
-
-export function checkTtl(ttlMs: number): void {
-  if (!(ttlMs >= 1 && ttlMs <= MAX_TTL_MS)) throw invalid(`ttlMs is ${ttlMs}: it must be from 1 to ${MAX_TTL_MS}`);
-}
 
 /** All leases of a store. */
 export class Leases {
@@ -43,7 +38,6 @@ export class Leases {
 
   async grant(options: LeaseOptions = {}): Promise<Lease> {
     const { ttlMs = DEFAULT_TTL_MS } = options;
-    checkTtl(ttlMs);
     const request = new LeaseRequest(() => now(this.#calls.clock));
     const wanted = { TTL: BigInt(Math.ceil(ttlMs / 1000)) };
     // If the response is lost, the granted lease expires by itself.

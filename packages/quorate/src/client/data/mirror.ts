@@ -81,7 +81,7 @@ export class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value
     const keeps = (key: string): boolean => options.keepLastValid === true && this.has(key);
     const onBadValue = async (bad: BadValue): Promise<void> => {
       try {
-        if (typeof options.onBadValue === "function") await options.onBadValue(bad);
+        if (options.onBadValue !== undefined) await options.onBadValue(bad);
         else log.warnOnce(`a mirror ${keeps(bad.key) ? "keeps the last valid value of" : "omits"} a key: ${bad.error.message}`);
       } catch (error) {
         log.failure("the onBadValue function of a mirror failed", error, { key: bad.key });

@@ -3,11 +3,11 @@
  * atomically, and only if nothing that the function read has changed. Otherwise the function runs again.
  */
 import { deleteOp, isAtRevision, isOlderThan, type KeyValue, putOp } from "../../protocol/index.js";
-import { warnAboutOptions } from "../basics/call-options.js";
+import { readCallOptions } from "../basics/call-options.js";
 import type { Codec } from "../basics/codec.js";
 import { StoreError } from "../basics/errors.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, pauses, type RequestOptions } from "../calls/calls.js";
-import { type Entry, type LimitOptions, limitOf, readVisiblePages, toEntry, toWrite } from "./entries.js";
+import { type Entry, type LimitOptions, readVisiblePages, toEntry, toWrite } from "./entries.js";
 import { type ExpiringKeys, type LifetimeOptions, ttlSecondsOf } from "./expiring-keys.js";
 import { type KeyRange, type Keys, keyAfter, keyBytes, rangeOf } from "./keys.js";
 import { range, txn } from "./kv.js";
@@ -62,9 +62,9 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
   }
 
   async list(keys: Keys, options: LimitOptions = {}): Promise<Entry<Value>[]> {
-    warnAboutOptions(this.#calls.log, "transaction.list", options);
+    options = readCallOptions(this.#calls.log, "transaction.list", options);
     const whole = rangeOf(keys);
-    const limit = limitOf(this.#calls.log, options ?? {});
+    const limit = options?.limit ?? Number.POSITIVE_INFINITY;
     if (limit === 0) return [];
     const reading = { ...this.#options, limit, includeLockKeys: options?.includeLockKeys };
     const found = await this.#atOneRevision(async (at) => {
@@ -106,7 +106,7 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
 
   put(key: string, value: Input, options: LifetimeOptions = {}): void {
     const { log } = this.#calls;
-    warnAboutOptions(log, "transaction.put", options);
+    options = readCallOptions(log, "transaction.put", options);
     const { write, validated } = toWrite(log, this.#codec, key, value, options.lease);
     if (validated !== null) this.#validations.push(validated);
     this.#writes.set(key, { ...write, ttlSeconds: ttlSecondsOf(log, options) });

@@ -1,12 +1,12 @@
 /** `store.backfillJob`: one manual run for each tick of a period, in order. */
 import { isInForce, type StoredJob, whyJobDidNotStart } from "../../protocol/index.js";
-import { describeValue, invalid, isRefusal, StoreError } from "../basics/errors.js";
+import { invalid, isRefusal, StoreError } from "../basics/errors.js";
 import type { RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
 import type { JobContext } from "./context.js";
 import { parseTicks } from "./cron.js";
 import { readJob } from "./records.js";
-import { runJob, timeOf } from "./request.js";
+import { runJob } from "./request.js";
 import type { JobAttempt } from "./status.js";
 
 /** Options of `store.backfillJob`. `timeoutMs` limits the wait for each run to start. */
@@ -26,7 +26,7 @@ const BUSY_RETRY_MS = 250;
 export async function backfillJob(context: JobContext, name: string, given: BackfillJobOptions): Promise<JobAttempt[]> {
   const { calls } = context;
   const { signal, timeoutMs, onRun } = given;
-  if (onRun !== undefined && typeof onRun !== "function") throw invalid(`onRun is ${describeValue(onRun)}: pass a function`);
+  if (given.from === undefined) throw invalid("from is undefined: pass the Date at which the period starts");
   const runs: JobAttempt[] = [];
   const ticks = await ticksOf(context, name, given);
   for (let tick = ticks[0]; tick !== undefined; tick = ticks[runs.length]) {
@@ -48,7 +48,7 @@ export async function backfillJob(context: JobContext, name: string, given: Back
 
 async function ticksOf({ calls, presence }: JobContext, name: string, options: BackfillJobOptions): Promise<Date[]> {
   const now = calls.clock.wallMs();
-  const [from, to] = [timeOf("from", options.from), timeOf("to", options.to ?? new Date(now))];
+  const [from, to] = [options.from.toISOString(), (options.to ?? new Date(now)).toISOString()];
   await presence.untilAnnounced(options);
   const { job } = await readJob(calls, name, false, options);
   if (job === null) throw new StoreError("refused", whyJobDidNotStart(name, job));

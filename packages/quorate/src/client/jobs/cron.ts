@@ -22,11 +22,6 @@ export async function parseTicks(cron: string, timeZone: string, now = Date.now(
   const example = 'write five fields, like "0 3 * * *", or six to start with seconds';
   // The library would read a string with a colon as a single date.
   if (typeof cron !== "string" || cron.includes(":")) throw invalid(`the cron pattern is ${describeValue(cron)}: ${example}`);
-  try {
-    new Intl.DateTimeFormat("en", { timeZone }).format();
-  } catch {
-    throw invalid(`timeZone is ${describeValue(timeZone)}: pass an IANA name, like "Europe/Berlin"`);
-  }
   const parse = await loadCronParser();
   const ticksOf = (given: Pattern): Ticks => {
     const after = parse(given);

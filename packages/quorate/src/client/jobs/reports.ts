@@ -1,7 +1,9 @@
 /** Tells the application about every run that did not succeed, and about ticks that could not run. */
+import { doubtsAbout } from "../../cron/index.js";
 import { JOBS_PREFIX, type JobRecord } from "../../protocol/index.js";
 import { messageOf, withNeededPrefix } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
+import type { Ticks } from "./cron.js";
 import type { Report } from "./scheduler.js";
 
 /** A hung run blocks every tick, and a job may tick every second. */
@@ -80,6 +82,11 @@ export class JobReports {
   cannotStart(error: unknown): void {
     const reason = withNeededPrefix(error, "it", JOBS_PREFIX + this.#name);
     this.#log.warnOnce(`job "${this.#name}" cannot start, still retrying: ${messageOf(reason)}`);
+  }
+
+  doubtSchedule(ticks: Ticks, now: number): void {
+    for (const doubt of doubtsAbout(ticks, (time) => ticks.after(time), now))
+      this.#log.warn(`job "${this.#name}" may run at the wrong time, because ${doubt}`, { job: this.#name });
   }
 
   scheduledTwice(hasSamePattern: boolean): void {

@@ -3,11 +3,9 @@
  * this process's lease, so a request that nobody is waiting for cannot start a run later.
  */
 import { randomUUID } from "node:crypto";
-import { types } from "node:util";
 import {
   deleteOp,
   isInForce,
-  isJobTime,
   JobKey,
   type JobRequest,
   putOp,
@@ -17,7 +15,7 @@ import {
   whyJobDidNotStart,
   whyJobIsBusy,
 } from "../../protocol/index.js";
-import { describeValue, invalid, StoreError } from "../basics/errors.js";
+import { StoreError } from "../basics/errors.js";
 import { DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
 import { txn } from "../data/kv.js";
@@ -43,8 +41,7 @@ export async function runJob(context: JobContext, name: string, given: RunJobOpt
   const { calls, watches } = context;
   const { tick, wait = false, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = given;
   const options = { signal, timeoutMs };
-  if (typeof wait !== "boolean") throw invalid(`wait is ${describeValue(wait)}: pass true or false`);
-  const request = { id: randomUUID(), tick: tick === undefined ? undefined : timeOf("tick", tick) };
+  const request = { id: randomUUID(), tick: tick?.toISOString() };
   calls.drain.check();
   await context.presence.untilAnnounced(options);
   if ((await offer(context, name, request, options)) === "withdrawn") {
@@ -122,10 +119,4 @@ function busyError(job: StoredJob | null, { tick }: JobRequest): StoreError | nu
 function notStarted(name: string, job: StoredJob | null, request: JobRequest): StoreError {
   const code = (job?.processes.length ?? 0) > 0 ? "timeout" : "refused";
   return busyError(job, request) ?? new StoreError(code, whyJobDidNotStart(name, job));
-}
-
-export function timeOf(option: string, date: Date): string {
-  const time: unknown = types.isDate(date) ? date.toJSON() : null;
-  if (!isJobTime(time)) throw invalid(`${option} is ${describeValue(date)}: pass a valid Date`);
-  return date.toISOString();
 }

@@ -1,10 +1,8 @@
 /** `store.schedule`: validates the arguments, and starts the job's loop. */
 import { JOB_KEY_SUFFIX } from "../../protocol/index.js";
-import { describeValue, invalid, StoreError } from "../basics/errors.js";
-import type { Log } from "../basics/log.js";
+import { StoreError } from "../basics/errors.js";
 import { link } from "../basics/signals.js";
-import { MAX_TIMER_MS } from "../calls/calls.js";
-import { checkTtl, DEFAULT_TTL_MS } from "../data/lease.js";
+import { DEFAULT_TTL_MS } from "../data/lease.js";
 import type { RetryPolicy } from "./attempts.js";
 import type { JobContext } from "./context.js";
 import { isSamePattern, parseTicks } from "./cron.js";
@@ -41,7 +39,6 @@ export interface ScheduledJob extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-const MAX_RETRIES = 1000;
 const DEFAULT_RETRY_DELAY_MS = 10_000;
 const DEFAULT_MAX_RETRY_DELAY_MS = 3_600_000;
 
@@ -51,8 +48,6 @@ export async function schedule(
   { timeZone = "UTC", catchUp = false, ttlMs = DEFAULT_TTL_MS, signal, ...limits }: ScheduleOptions,
 ): Promise<ScheduledJob> {
   const { calls } = context;
-  checkTtl(ttlMs);
-  if (typeof catchUp !== "boolean") throw invalid(`catchUp is ${describeValue(catchUp)}: pass true or false`);
   const start = calls.clock.wallMs();
   const ticks = await parseTicks(cron, timeZone, start);
   calls.check(signal);
@@ -60,9 +55,10 @@ export async function schedule(
   const stopped = new AbortController();
   const any = link(stopped.signal, signal, calls.drain.signal);
   const reports = new JobReports(calls.log, name);
+  reports.doubtSchedule(ticks, start);
   if (JOB_KEY_SUFFIX.test(name))
     calls.log.warnOnce(`job "${name}" shares its key with the job "${name.replace(JOB_KEY_SUFFIX, "")}": give it another name`);
-  const job = { ...limitsOf(calls.log, name, limits), name, ticks, catchUp, ttlMs, work, signal: any.signal, reports };
+  const job = { ...limitsOf(limits), name, ticks, catchUp, ttlMs, work, signal: any.signal, reports };
   const ended = runLoop(context, new JobLoop(context, job, start)).finally(any[Symbol.dispose]);
   const stop = (): Promise<void> => {
     stopped.abort(new StoreError("aborted", `job "${name}" was stopped`, { outcome: "unknown" }));
@@ -71,21 +67,13 @@ export async function schedule(
   return { stop, [Symbol.asyncDispose]: stop };
 }
 
-/** Earlier releases ignored these options, so an invalid value causes a warning instead of an error. */
-function limitsOf(log: Log, name: string, options: ScheduleOptions): RetryPolicy & Pick<Job, "runTimeoutMs"> {
-  const read = (option: keyof RetryPolicy | "runTimeoutMs", min: number, max: number): number | undefined => {
-    const value = options[option];
-    if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) return value;
-    log.warnOnce(`job "${name}" ignores ${option}, which is ${describeValue(value)}: pass a whole number from ${min} to ${max}`);
-    return undefined;
-  };
-  const retryDelayMs = read("retryDelayMs", 0, MAX_TIMER_MS) ?? DEFAULT_RETRY_DELAY_MS;
-  return {
-    retries: read("retries", 0, MAX_RETRIES) ?? 0,
-    retryDelayMs,
-    maxRetryDelayMs: read("maxRetryDelayMs", 0, MAX_TIMER_MS) ?? Math.max(retryDelayMs, DEFAULT_MAX_RETRY_DELAY_MS),
-    runTimeoutMs: read("runTimeoutMs", 1, MAX_TIMER_MS),
-  };
+function limitsOf({
+  retries = 0,
+  retryDelayMs = DEFAULT_RETRY_DELAY_MS,
+  maxRetryDelayMs = Math.max(retryDelayMs, DEFAULT_MAX_RETRY_DELAY_MS),
+  runTimeoutMs,
+}: ScheduleOptions): RetryPolicy & Pick<Job, "runTimeoutMs"> {
+  return { retries, retryDelayMs, maxRetryDelayMs, runTimeoutMs };
 }
 
 async function runLoop({ calls, jobLoops, replacesByName }: JobContext, loop: JobLoop): Promise<void> {

@@ -2,7 +2,6 @@
 
 import { type Gap, loadTickAfter, standingOf } from "../../cron/index.js";
 import { isInForce, type RunFields, type StoredJob } from "../../protocol/index.js";
-import { describeValue, invalid } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import type { ReadOptions } from "../data/entries.js";
 import type { JobContext } from "./context.js";
@@ -85,7 +84,6 @@ export async function listRuns(calls: Calls, name: string, options: RequestOptio
 }
 
 export function selectJobs(calls: Calls, { prefix = "", stale, signal, timeoutMs }: JobsOptions): Promise<StoredJob[]> {
-  if (typeof prefix !== "string") throw invalid(`prefix is ${describeValue(prefix)}: pass the start of a job's name`);
   return readJobs(calls, prefix, { stale, signal, timeoutMs });
 }
 

@@ -9,12 +9,11 @@ import type { Applied } from "../versioned/applied.js";
 import type { Item } from "../versioned/backlog.js";
 import { encodeRepair } from "../versioned/definition.js";
 import type { BacklogName } from "../versioned/entries.js";
-import { checkWhole } from "../versioned/options.js";
+import { readMachineOptions } from "../versioned/options.js";
 import { pendingEvent, pendingTimer } from "../versioned/pending.js";
 import type { MachineAdmin, MachineAdminOptions, PageOptions, RepairContext } from "../versioned/types.js";
 import type { WatchedNode } from "./watch.js";
 
-const MAX_PAGE_ITEMS = 10_000;
 /** Decoding this much takes some tens of milliseconds. */
 const MAX_PAGE_BYTES = 4 * 1024 * 1024;
 
@@ -24,8 +23,7 @@ export function createAdmin(node: WatchedNode, codec: MachineCodec, options: Mac
 
   async function list(backlog: BacklogName, page: PageOptions = {}): Promise<Item[]> {
     checkOptionNames(backlog, page, ["after", "limit"], "an object");
-    const after = checkWhole("after", page.after ?? 0, 0, Number.MAX_SAFE_INTEGER);
-    const limit = checkWhole("limit", page.limit ?? 100, 1, MAX_PAGE_ITEMS);
+    const { after = 0, limit = 100 } = readMachineOptions("page", page);
     return await read((applied) => pageOf(applied[backlog].items.values(), after, limit));
   }
 

@@ -9,13 +9,14 @@ import { setMaxListeners } from "node:events";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { RaftError } from "../../runtime/api/errors.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import { DAY_MS, MAX_RETRY_DELAY_MS } from "../../runtime/api/machine-options.js";
 import type { MachineCodec } from "../values/codec.js";
 import { describeThrown } from "../values/errors.js";
 import type { Applied } from "../versioned/applied.js";
 import type { Backlog, Item } from "../versioned/backlog.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import { describeFailure } from "../versioned/location.js";
-import { checkWhole, DAY_MS } from "../versioned/options.js";
+import { readMachineOptions } from "../versioned/options.js";
 import { keyOf, nameOf, pendingEvent } from "../versioned/pending.js";
 import type { EventContext, EventHandling, HandleOptions } from "../versioned/types.js";
 import { WarningLimit } from "../versioned/warning-limit.js";
@@ -35,7 +36,6 @@ interface Term {
   nextId: number;
 }
 
-const MAX_RETRY_DELAY_MS = 300_000;
 /** One turn of the event loop starts no further handler after this time. */
 const SLICE_MS = 10;
 const QUEUED_PER_TURN = 4096;
@@ -67,8 +67,8 @@ export class EventDelivery implements EventHandling {
     void this.#follow();
   }
 
-  async close({ timeoutMs = DAY_MS }: { readonly timeoutMs?: number } = {}): Promise<void> {
-    const deadline = setTimeout(() => this.#stop(), checkWhole("timeoutMs", timeoutMs, 0, DAY_MS));
+  async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
+    const deadline = setTimeout(() => this.#stop(), readMachineOptions("close", options).timeoutMs ?? DAY_MS);
     this.#leave("closing");
     await Promise.all(this.#running);
     clearTimeout(deadline);
@@ -265,13 +265,9 @@ function checkHandlers(handlers: unknown): ReadonlyMap<string, EventHandler> {
 
 function checkOptions(options: HandleOptions, handlers: ReadonlyMap<string, EventHandler>): Required<HandleOptions> {
   checkOptionNames("handle", options, ["concurrency", "timeoutMs", "retryDelayMs", "onError"], "an object");
-  const { concurrency = 16, timeoutMs = 60_000, retryDelayMs = 1000, onError = warnOfFailures(handlers) } = options;
-  return {
-    concurrency: checkWhole("concurrency", concurrency, 1, 1024),
-    timeoutMs: checkWhole("timeoutMs", timeoutMs, 1, DAY_MS),
-    retryDelayMs: checkWhole("retryDelayMs", retryDelayMs, 1, MAX_RETRY_DELAY_MS),
-    onError,
-  };
+  const read = readMachineOptions("handle", options);
+  const { concurrency = 16, timeoutMs = 60_000, retryDelayMs = 1000, onError = warnOfFailures(handlers) } = read;
+  return { concurrency, timeoutMs, retryDelayMs, onError };
 }
 
 function warnOfFailures(handlers: ReadonlyMap<string, EventHandler>): Required<HandleOptions>["onError"] {

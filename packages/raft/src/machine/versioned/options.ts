@@ -1,5 +1,7 @@
 /** Validates the options of a versioned definition. */
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import { MACHINE_OPTIONS } from "../../runtime/api/machine-options.js";
+import { readOption, readOptions, wholeFrom } from "../../runtime/api/option-rules.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
 import { kindOf } from "../values/values.js";
 import type { VersioningOptions } from "./types.js";
@@ -18,17 +20,14 @@ export interface Versioning {
 const NAMES = ["version", "migrations", "holdAtVersion", "events", "limits", "timeLimitMs"];
 /** Each version takes a log entry, so this also rules out timestamps and similar numbers. */
 const MAX_VERSION = 10_000;
-/** Below the capacity of a Map. */
-const MAX_LIMIT = 10_000_000;
-export const DAY_MS = 86_400_000;
 
 /** Returns null for a definition without `version`. */
 export function checkVersioning(
   options: VersioningOptions<never, unknown> & { readonly version?: unknown },
   timeLimit: TimeLimit,
 ): Versioning | null {
-  const { migrations = {}, limits = {} } = options;
-  if (!isWhole(options.version, 1, MAX_VERSION)) {
+  const { version, migrations = {}, limits = {} } = options;
+  if (typeof version !== "number" || !wholeFrom(1, MAX_VERSION).accepts(version)) {
     // Released versions ignored unknown options, such as the `version` of a spread package.json, so these cannot be errors.
     for (const [name, value] of Object.entries(options))
       if (value !== undefined && /^(versions?|verison|migrations|holdAtVersion|events)$/i.test(name))
@@ -40,30 +39,27 @@ export function checkVersioning(
   }
   checkOptionNames("defineMachine", options, NAMES, "{ version }");
   checkOptionNames("limits", limits, ["timers", "events"], "{ timers } or { events }");
-  const { version } = options;
+  const { timers = 1_000_000, events = 100_000 } = readMachineOptions("limits", limits);
   return {
     version,
     allowed: checkWhole("holdAtVersion", options.holdAtVersion ?? version, 0, version),
     migrations: checkMigrations(migrations, version),
-    limits: {
-      timers: checkWhole("limits.timers", limits.timers ?? 1_000_000, 1, MAX_LIMIT),
-      events: checkWhole("limits.events", limits.events ?? 100_000, 1, MAX_LIMIT),
-    },
+    limits: { timers, events },
     timeLimit,
   };
 }
 
-export function checkTimeLimit(options: { readonly timeLimitMs?: unknown; readonly allowTermination?: unknown }): TimeLimit {
-  const { timeLimitMs: ms, allowTermination = true } = options;
-  if (ms !== undefined && ms !== Number.POSITIVE_INFINITY && !isWhole(ms, 1, DAY_MS))
-    throw invalid(`timeLimitMs is ${shown(ms)}: it must be a whole number from 1 to ${DAY_MS}, or Infinity`);
-  // Released versions ignored this key, so an invalid value cannot be an error.
-  if (typeof allowTermination !== "boolean")
-    process.emitWarning(
-      `defineMachine ignores allowTermination (${shown(allowTermination)}), so termination stays on: pass true or false`,
-      "QuorateWarning",
-    );
-  return { ms, allowTermination: allowTermination !== false };
+export function checkTimeLimit(options: {
+  readonly timeLimitMs?: number | undefined;
+  readonly allowTermination?: unknown;
+}): TimeLimit {
+  const { timeLimitMs, allowTermination } = readMachineOptions("defineMachine", options);
+  return { ms: timeLimitMs, allowTermination: allowTermination !== false };
+}
+
+export function readMachineOptions<Options extends object>(call: keyof typeof MACHINE_OPTIONS, given: Options): Options {
+  const warn = (message: string): void => process.emitWarning(`${call}: ${message}`, "QuorateWarning");
+  return readOptions(MACHINE_OPTIONS[call], given, warn, call === "limits" ? "limits." : "");
 }
 
 function checkMigrations(given: unknown, version: number): ReadonlyMap<number, Migration> {
@@ -82,11 +78,7 @@ function checkMigrations(given: unknown, version: number): ReadonlyMap<number, M
   return migrations;
 }
 
-function isWhole(value: unknown, lowest: number, highest: number): value is number {
-  return typeof value === "number" && Number.isInteger(value) && value >= lowest && value <= highest;
-}
-
+/** For a value whose range depends on another one. */
 export function checkWhole(name: string, value: unknown, lowest: number, highest: number): number {
-  if (isWhole(value, lowest, highest)) return value;
-  throw invalid(`${name} is ${shown(value)}: it must be a whole number from ${lowest} to ${highest}`);
+  return readOption(name, wholeFrom(lowest, highest), value) as number;
 }

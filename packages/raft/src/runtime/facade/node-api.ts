@@ -20,6 +20,7 @@ import type {
   Session,
   TransferOptions,
 } from "../api/node.js";
+import { asNumber } from "../api/option-rules.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
@@ -50,10 +51,10 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.blocker };
   }
 
-  function propose(
-    command: Uint8Array,
-    { timeoutMs, signal, caller = "", onlyInTerm = 0, session }: ProposeOptions = NO_OPTIONS,
-  ): Promise<ProposeResult> {
+  function propose(command: Uint8Array, options: ProposeOptions = NO_OPTIONS): Promise<ProposeResult> {
+    const { signal, caller = "", session } = options;
+    const timeoutMs = asNumber(options.timeoutMs);
+    const onlyInTerm = options.onlyInTerm === undefined ? 0 : asNumber(options.onlyInTerm);
     if (session !== undefined) {
       if (onlyInTerm !== 0) return Promise.reject(invalid("onlyInTerm cannot be combined with session: remove one of them"));
       return promised(signal, (settle) => relayCommand(node, session, command, timeoutMs, caller, settle));
@@ -69,7 +70,9 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
 
   function openSession({ signal, ...request }: OpenSessionOptions = {}): Promise<Session> {
     return promised(signal, (settle) =>
-      openClientSession(node, request, (error, session) => settle(error, session === null ? null : sessionApi(session))),
+      openClientSession(node, { ...request, timeoutMs: asNumber(request.timeoutMs) }, (error, session) =>
+        settle(error, session === null ? null : sessionApi(session)),
+      ),
     );
   }
 
@@ -83,7 +86,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
       submitQuery(
         node,
         consistency,
-        timeoutMs,
+        asNumber(timeoutMs),
         caught(query),
         (error, response) => {
           if (response === null) settle(error, null);
@@ -97,7 +100,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   }
 
   function transferLeadership({ to, timeoutMs, signal }: TransferOptions = {}): Promise<string> {
-    return promised(signal, (settle) => submitTransfer(node, to ?? null, timeoutMs, settle));
+    return promised(signal, (settle) => submitTransfer(node, to ?? null, asNumber(timeoutMs), settle));
   }
 
   function close({ handOver = true }: CloseOptions = {}): Promise<void> {
@@ -107,7 +110,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
 
   function change(wanted: WantedChange, options: ChangeOptions = {}): Promise<MembershipResult> {
     const { expectedIndex = null, timeoutMs, signal, onProgress = null, waitFor = "done" } = options;
-    const asked = { expectedIndex, timeoutMs, onProgress, untilCommitted: waitFor === "committed" };
+    const asked = { expectedIndex, timeoutMs: asNumber(timeoutMs), onProgress, untilCommitted: waitFor === "committed" };
     return promised(signal, (settle) => {
       const abandon = submitChange(node, wanted, asked, settle);
       return () => abandon?.(unknownOutcome("aborted", "the signal was aborted; the change is still in progress"));
@@ -232,13 +235,14 @@ function sessionApi<Machine extends StateMachine>(session: ClientSession<Machine
     get nextSequence() {
       return session.nextSequence;
     },
-    propose: (command, { timeoutMs, signal } = {}) => promised(signal, (settle) => session.propose(command, timeoutMs, settle)),
+    propose: (command, { timeoutMs, signal } = {}) =>
+      promised(signal, (settle) => session.propose(command, asNumber(timeoutMs), settle)),
     keepAlive: async ({ timeoutMs, signal } = {}) => {
-      await promised<true>(signal, (settle) => session.keepAlive(timeoutMs, done(settle)));
+      await promised<true>(signal, (settle) => session.keepAlive(asNumber(timeoutMs), done(settle)));
     },
     detach: () => session.detach(),
     close: async ({ timeoutMs, signal } = {}) => {
-      await promised<true>(signal, (settle) => session.close(timeoutMs, done(settle)));
+      await promised<true>(signal, (settle) => session.close(asNumber(timeoutMs), done(settle)));
     },
   };
 }

@@ -5,6 +5,7 @@ import { checkOptionNames, invalid } from "../api/given-options.js";
 import { checkFactory } from "../api/machine-factory.js";
 import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeStatus, RaftNode } from "../api/node.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
+import { asNumber } from "../api/option-rules.js";
 import { checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
@@ -134,9 +135,11 @@ export function createHostApi<Machine extends StateMachine>(host: GroupHost<Mach
 
   return {
     createGroup: async (name, { members, timeoutMs, signal } = {}) =>
-      apiOf(await promised<HostedGroup<Machine>>(signal, (settle) => host.create(name, members ?? null, timeoutMs, settle))),
+      apiOf(
+        await promised<HostedGroup<Machine>>(signal, (settle) => host.create(name, members ?? null, asNumber(timeoutMs), settle)),
+      ),
     removeGroup: async (name, { timeoutMs, signal } = {}) => {
-      await promised<true>(signal, (settle) => host.remove(name, timeoutMs, settle));
+      await promised<true>(signal, (settle) => host.remove(name, asNumber(timeoutMs), settle));
     },
     group: (name) => {
       const found = host.find(name);

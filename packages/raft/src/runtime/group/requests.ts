@@ -380,7 +380,7 @@ export function checkCaller(caller: string): RaftError | null {
 
 export function checkTimeout(timeoutMs: number | undefined): RaftError | null {
   if (timeoutMs === undefined || (Number.isFinite(timeoutMs) && timeoutMs > 0 && timeoutMs <= MAX_TIMEOUT_MS)) return null;
-  return invalid(`timeoutMs is ${timeoutMs}: it must be above 0 and at most ${MAX_TIMEOUT_MS}`);
+  return invalid(`timeoutMs is ${shown(timeoutMs)}: it must be a number above 0 and at most ${MAX_TIMEOUT_MS}`);
 }
 
 /** JavaScript callers can pass any value here. */

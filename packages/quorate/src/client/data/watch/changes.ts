@@ -105,13 +105,8 @@ async function* currentEntries<Value>(
   return start;
 }
 
-/** A revision that was saved in a file or a database often comes back as a string or a bigint. */
-async function startAfter(calls: Calls, after: unknown, signal: AbortSignal | undefined): Promise<WatchStart> {
-  const revision = Number(after);
-  if (Number.isSafeInteger(revision) && revision >= 0) return { revision };
-  calls.log.warnOnce(
-    `watch was given after: ${String(after)}, which is not a revision, so it starts at the current revision`,
-    "after",
-  );
+/** `revision` is NaN if the option `after` was invalid. */
+async function startAfter(calls: Calls, revision: number, signal: AbortSignal | undefined): Promise<WatchStart> {
+  if (!Number.isNaN(revision)) return { revision };
   return currentHeader(calls, { signal, timeoutMs: Number.POSITIVE_INFINITY });
 }

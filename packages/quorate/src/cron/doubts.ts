@@ -1,0 +1,51 @@
+/** Recognizes schedules that are valid, but probably run at other times than their author meant. */
+import type { JobPattern } from "../protocol/index.js";
+
+const SHOWN_RUNS = 3;
+/** Abbreviations that the IANA list has too, with the meaning that people expect, including daylight saving time. */
+const CLEAR_ABBREVIATIONS = ["GMT", "UCT", "CET", "EET", "MET", "WET", "HST"];
+
+/** Returns one sentence for each doubt, with the remedy and the next runs. `after` gives the first tick after a time. */
+export function doubtsAbout({ cron, timeZone }: JobPattern, after: (time: number) => number | null, now: number): string[] {
+  const runsIn = (zone: string): string => `Its next runs are ${nextRuns(after, now, zone).join("; ")} (${zone})`;
+  const [dialect, abbreviation] = [doubtAboutDialect(cron), doubtAboutZone(timeZone)];
+  return [
+    ...(dialect === null ? [] : [`the pattern "${cron}" ${dialect}. ${runsIn(timeZone)}`]),
+    // In the zone itself, the times would look right.
+    ...(abbreviation === null ? [] : [`timeZone "${timeZone}" ${abbreviation}. ${runsIn("UTC")}`]),
+  ];
+}
+
+/** Quartz, Spring and AWS write a question mark for one of the two days, so its position reveals where a pattern comes from. */
+function doubtAboutDialect(cron: string): string | null {
+  const fields = cron.trim().split(/\s+/);
+  const [second, minute, hour, day, month, weekday = ""] = fields.length === 5 ? ["0", ...fields] : fields;
+  if (fields.length === 6 && (hour === "?") !== (month === "?") && ![second, minute, day, weekday].includes("?"))
+    return "looks like one for AWS, but the first of six fields is the second: remove the year at the end, and write weekdays as names";
+  if ([second, minute, hour, month].includes("?"))
+    return 'has a "?" in a field that is not a day, where it matches every value: write "*" or a number instead';
+  if (fields.length > 5 && day === "?" && dependsOnFirstWeekday(weekday))
+    return "may be one for Quartz, where Sunday is 1, but here Monday is 1: write weekdays as names, like MON-FRI";
+  return null;
+}
+
+/** Quartz has no weekday 0. A number after `/` or `#` is not a weekday. */
+function dependsOnFirstWeekday(field: string): boolean {
+  const weekdays: readonly string[] = field.match(/(?<![\d/#])\d+/g) ?? [];
+  return weekdays.length > 0 && !weekdays.includes("0") && field !== "1-7";
+}
+
+/** The runtime accepts some abbreviations as aliases: BST is Dhaka's, and EST never changes to daylight saving time. */
+function doubtAboutZone(timeZone: string): string | null {
+  if (!/^[a-z]{2}t$/i.test(timeZone) || CLEAR_ABBREVIATIONS.includes(timeZone.toUpperCase())) return null;
+  const meaning = new Intl.DateTimeFormat("en", { timeZone }).resolvedOptions().timeZone;
+  const effect = meaning === timeZone.toUpperCase() ? "has no daylight saving time" : `is read as ${meaning}`;
+  return `is an abbreviation that ${effect}: pass the IANA name of your city, like "Europe/London"`;
+}
+
+function nextRuns(after: (time: number) => number | null, now: number, timeZone: string): string[] {
+  const format = new Intl.DateTimeFormat("en-GB", { timeZone, dateStyle: "full", timeStyle: "medium" });
+  const runs: string[] = [];
+  for (let tick = after(now); tick !== null && runs.length < SHOWN_RUNS; tick = after(tick)) runs.push(format.format(tick));
+  return runs;
+}
