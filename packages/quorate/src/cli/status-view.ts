@@ -1,5 +1,5 @@
 /** The output of `quorate status`: a table of the reachable endpoints, and a line for each unreachable one. */
-import { alignColumns } from "./table.js";
+import { alignColumns, printableJson } from "./table.js";
 
 export interface EndpointStatus {
   readonly endpoint: string;
@@ -46,7 +46,7 @@ export function statusJson(answers: readonly Answer[]): string {
     const { endpoint, memberId, ...rest } = answer;
     return { endpoint, reachable: true, memberId: memberId.toString(16), ...rest };
   });
-  return JSON.stringify({ endpoints });
+  return printableJson({ endpoints });
 }
 
 function cellsOf(status: EndpointStatus): string[] {

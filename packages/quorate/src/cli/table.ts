@@ -38,3 +38,8 @@ export function foldLine(line: string, columns: number, indent: number): string[
 export function printable(text: string): string {
   return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
+
+/** One line of JSON for a terminal. `JSON.stringify` leaves some control characters in place, and their escapes are valid JSON too. */
+export function printableJson(value: object): string {
+  return printable(JSON.stringify(value));
+}

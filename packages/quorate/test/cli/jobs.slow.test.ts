@@ -89,6 +89,13 @@ test("a job is paused, backfilled, repeated and resumed", async () => {
   ]);
 });
 
+test("locks, unlock and get escape control characters in JSON, as jobs does", async () => {
+  const { token } = await store.lock("printer", { value: CONTROLS });
+  await store.put("banner", CONTROLS);
+  for (const words of ["locks printer", `unlock printer --token ${token}`, "get banner"])
+    expect(await quorate(`${words} --json --data ${directory}`)).toContain(String.raw`"value":"\u001b[2J\u009b\u202e\n"`);
+});
+
 test.concurrent.each([
   ["pause typo", '1 quorate: there is no job "typo"'],
   ["backfill typo --from 2020-01-01T00:00Z", '1 quorate: there is no job "typo"'],

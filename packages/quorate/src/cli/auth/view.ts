@@ -1,7 +1,7 @@
 /** The output of `quorate user`, `role` and `auth`. */
 import { type Permission, Permission_Type } from "../../protocol/gen/authpb_pb.js";
 import { bytesJson } from "../kv/view.js";
-import { printable } from "../table.js";
+import { printable, printableJson } from "../table.js";
 import { ACCESS_TYPES, type AccessType, type KeyRange } from "./settings.js";
 
 export interface Report {
@@ -16,7 +16,7 @@ export const PERMISSION_TYPES: Readonly<Record<AccessType, Permission_Type>> = {
 };
 
 export function render({ lines, json }: Report, asJson: boolean): string {
-  return asJson ? `${JSON.stringify(json)}\n` : lines.map((line) => `${printable(line)}\n`).join("");
+  return asJson ? `${printableJson(json)}\n` : lines.map((line) => `${printable(line)}\n`).join("");
 }
 
 export function roleReport(role: string, permissions: readonly Permission[]): Report {

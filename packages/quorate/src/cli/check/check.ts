@@ -2,6 +2,7 @@
  * `quorate check`: checks whether a recorded history is linearizable. The exit code is the verdict: 0 if it is, 1 if it is not,
  * and 2 if the search hit a limit or the history could not be read. No other outcome may exit with 0 or 1.
  */
+
 import {
   type CheckResult,
   checkHistory,
@@ -15,6 +16,7 @@ import {
   parseHistory,
 } from "@quorate/raft/check";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
+import { printableJson } from "../table.js";
 import { nameOf, readHistoryText, type StandardInput, writePage } from "./input.js";
 import type { CheckSettings } from "./settings.js";
 
@@ -44,7 +46,7 @@ async function check(settings: CheckSettings, terminal: CheckTerminal): Promise<
   const begin = terminal.nowMs();
   const result = judge(operations, settings, () => terminal.nowMs() - begin > settings.maxSeconds * 1000);
   const seconds = (terminal.nowMs() - begin) / 1000;
-  if (json) terminal.print(JSON.stringify(asData(result, seconds)));
+  if (json) terminal.print(printableJson(asData(result, seconds)));
   else terminal.print(`${explain(result)}\n${adviceOf(result, settings)}checked in ${seconds.toFixed(2)} s`);
   if (html !== null) {
     writePage(html, explainHtml(result, { title: nameOf(history) }));

@@ -2,7 +2,7 @@
 import { type JobAttempt, type RequestOptions, Store, StoreError, text } from "../../client/index.js";
 import { openChannel } from "../channels.js";
 import { CommandFailure, type ExitCode, messageOf } from "../failure.js";
-import { printable } from "../table.js";
+import { printable, printableJson } from "../table.js";
 import type { JobsCommand, JobsSettings } from "./commands.js";
 import { attemptText, historyText, jobsText, timeOf } from "./view.js";
 
@@ -19,8 +19,7 @@ export async function jobsCommand(
   await using store = Store.over(await openChannel(connection), text);
   try {
     const result = await perform(store, command, { timeoutMs }, (line) => json || write(`${line}\n`));
-    // JSON.stringify leaves some control characters in place, and their escapes are valid JSON too.
-    await write(`${json ? printable(JSON.stringify(result.json)) : result.text}\n`);
+    await write(`${json ? printableJson(result.json) : result.text}\n`);
     return result.exitCode ?? 0;
   } catch (error) {
     throw error instanceof StoreError ? new CommandFailure((name) => printable(messageOf(error, name)), 1, error) : error;

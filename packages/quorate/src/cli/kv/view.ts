@@ -10,6 +10,7 @@ import type {
   ResponseOp,
   TxnResponse,
 } from "../../protocol/index.js";
+import { printableJson } from "../table.js";
 
 /** Output in chunks, because a response may exceed the maximum length of a string. */
 export type Printed = Iterable<string | Uint8Array>;
@@ -82,7 +83,7 @@ export function keyValueFields(keyValue: KeyValue, withValue: boolean): object {
 }
 
 function keyValueJson(keyValue: KeyValue, withValue: boolean): string {
-  return JSON.stringify(keyValueFields(keyValue, withValue));
+  return printableJson(keyValueFields(keyValue, withValue));
 }
 
 function* listJson(kvs: readonly KeyValue[], withValue: boolean): Printed {
@@ -133,7 +134,7 @@ export function* jsonLine(revision: number, fields: Printed): Printed {
 
 export function alarmsJson(alarms: readonly AlarmMember[]): Printed {
   const listed = alarms.map(({ memberID, alarm }) => ({ memberId: memberID.toString(16), alarm: alarmName(alarm) }));
-  return [`${JSON.stringify({ alarms: listed })}\n`];
+  return [`${printableJson({ alarms: listed })}\n`];
 }
 
 function alarmName(type: AlarmType): string {

@@ -6,7 +6,7 @@ import { listLocks, StoreError } from "../../client/index.js";
 import { type Contender, JOBS_PREFIX, type LockStatus } from "../../protocol/index.js";
 import { openChannel } from "../channels.js";
 import { CommandFailure, messageOf } from "../failure.js";
-import { alignColumns, printable } from "../table.js";
+import { alignColumns, printable, printableJson } from "../table.js";
 import type { LocksSettings } from "./commands.js";
 
 const REQUEST = { timeoutMs: 5000 };
@@ -21,7 +21,7 @@ export async function locks({ prefix, json, evict, ...connection }: LocksSetting
   try {
     if (evict !== undefined) return `${await evictHolder(calls, prefix, evict, json)}\n`;
     const found = await listLocks(calls, prefix, REQUEST);
-    return `${json ? JSON.stringify({ locks: found }) : locksText(found)}\n`;
+    return `${json ? printableJson({ locks: found }) : locksText(found)}\n`;
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
     throw new CommandFailure((name) => messageOf(error, name), error.code === "invalidArgument" ? 2 : 1, error);
@@ -42,7 +42,7 @@ async function evictHolder(
   const holder = (await look()).flatMap(({ holders }) => holders).find((each) => each.token === token);
   if (holder === undefined || !(await unlock(calls, name, token, { ...REQUEST, kind })))
     throw new CommandFailure(printable(`nothing was changed: ${whyNotEvicted(name, token, await look())}`));
-  if (json) return JSON.stringify({ name, evicted: holder });
+  if (json) return printableJson({ name, evicted: holder });
   const done = printable(`Evicted the holder of ${name} with ${described(holder)}.`);
   return holder.owner === null && !holder.key.startsWith(JOBS_PREFIX) ? `${done}\n${UNKNOWN_HOLDER}` : done;
 }

@@ -4,9 +4,11 @@
  * A change runs to completion even across leader changes and reconnects. After an interruption, the command reads the membership
  * again, and either waits for the change in progress or resubmits it. Transient rejections are retried until the timeout.
  */
+
 import type { ChangeProgress, MembersView, WantedMemberChange } from "../../server/http/members/protocol.js";
 import { noEndpoint } from "../channels.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
+import { printableJson } from "../table.js";
 import { MemberAccess } from "./access.js";
 import { addressesIn, askForChange, type ChangeEnd, type Found, findMembers } from "./requests.js";
 import type { MemberSettings } from "./settings.js";
@@ -30,7 +32,7 @@ export async function memberCommand(settings: MemberSettings, host: MemberHost):
   if (change !== null) return new ChangeRun(settings, change, host, access).run();
   const found = await findMembers(settings.endpoints, settings.timeoutMs, access);
   if ("why" in found) throw noEndpoint(settings, found.why);
-  for (const line of json ? [JSON.stringify(found.view)] : renderMembers(found.view)) host.print(line);
+  for (const line of json ? [printableJson(found.view)] : renderMembers(found.view)) host.print(line);
   return 0;
 }
 
@@ -150,7 +152,7 @@ class ChangeRun {
       if (neverCame.length > 0) return this.#takeOff(neverCame);
     }
     this.#host.redraw?.("");
-    this.#printEnd(this.#settings.json === true ? JSON.stringify(view) : renderDone(view));
+    this.#printEnd(this.#settings.json === true ? printableJson(view) : renderDone(view));
     return 0;
   }
 

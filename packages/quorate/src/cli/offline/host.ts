@@ -1,4 +1,5 @@
 /** What the offline commands need from their process. */
+import { printableJson } from "../table.js";
 import type { Facts } from "./facts.js";
 
 export interface OfflineHost {
@@ -26,6 +27,6 @@ export function tell(
   lines: readonly string[],
   facts: Facts,
 ): void {
-  if (json === true) print(JSON.stringify(facts));
+  if (json === true) print(printableJson(facts));
   else for (const line of lines) print(line);
 }

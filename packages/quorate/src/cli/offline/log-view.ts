@@ -1,7 +1,9 @@
 /** What `quorate log inspect` and `quorate log verify` print. */
+
 import type { Finding, ScannedDirectory } from "@quorate/raft";
 import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/internal";
 import type { ExitCode } from "../failure.js";
+import { printableJson } from "../table.js";
 import type { EntryRange } from "./commands.js";
 import { configurationText, entryText } from "./entry-text.js";
 
@@ -87,7 +89,7 @@ export function inspectLines(found: ScannedDirectory, range: EntryRange, isCusto
 export function inspectJson(found: ScannedDirectory, range: EntryRange, isCustom: boolean): string {
   const { owner, identity, founders, hardState, start, last, segments, snapshots, configurations, findings, endIsLost, blocked } =
     found;
-  return JSON.stringify({
+  return printableJson({
     directory: found.location,
     verdict: worstOf(findings),
     clusterId: owner === null ? null : hexadecimal(owner.clusterId),

@@ -1,4 +1,5 @@
 /** `quorate watch`: prints changes as raw bytes or JSON until it is interrupted. */
+
 import { Calls } from "../../client/calls/calls.js";
 import { range } from "../../client/data/kv.js";
 import { Watches } from "../../client/data/watch/watches.js";
@@ -6,6 +7,7 @@ import type { WatchEvent } from "../../protocol/watch-client.js";
 import { openChannel } from "../channels.js";
 import type { ExitCode } from "../failure.js";
 import { bytesJson, keyValueFields } from "../kv/view.js";
+import { printableJson } from "../table.js";
 import type { WatchSettings } from "./commands.js";
 
 /** `write` applies backpressure: it resolves when the output can accept more. */
@@ -31,5 +33,5 @@ function eventJson({ isDelete, keyValue }: WatchEvent): Buffer {
   const event = isDelete
     ? { type: "delete", revision, key: bytesJson(key) }
     : { type: "put", revision, ...keyValueFields(keyValue, true) };
-  return Buffer.from(`${JSON.stringify(event)}\n`);
+  return Buffer.from(`${printableJson(event)}\n`);
 }
