@@ -4,7 +4,9 @@ import { SHORT_WAIT_MS } from "../../src/client/coordination/hand-offs.js";
 import type { Lock } from "../../src/client/coordination/lock.js";
 import { acquireLock } from "../../src/client/coordination/lock-queue.js";
 import { acquirePermit } from "../../src/client/coordination/semaphore.js";
-import { deleteOp, putOp, txnRequest } from "../../src/protocol/index.js";
+import { KV } from "../../src/protocol/gen/kv_pb.js";
+import { deleteOp, putOp, SortTarget, txnRequest } from "../../src/protocol/index.js";
+import { decode, encode, pathOf } from "../../src/protocol/rpc.js";
 import { ScriptedCluster, settle, type Tracked } from "./scripted-cluster.js";
 
 let cluster: ScriptedCluster;
@@ -59,6 +61,27 @@ test.each([
   expect([count("Txn"), count("ReadTxn"), count("Range")]).toEqual([2 * callers * rounds, 0, 0]);
   expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
   expect(new Set(tokens).size).toBe(callers * rounds);
+});
+
+test("a hand-off takes no read if the server omits leases from listings of keys, as etcd 3.7 does", async () => {
+  const { txn } = KV.method;
+  const unary = cluster.unary.bind(cluster);
+  cluster.unary = async (path, request) => {
+    const bytes = await unary(path, request);
+    if (path !== pathOf(txn)) return bytes;
+    const [{ success, failure }, answer] = [decode(txn.input, request), decode(txn.output, bytes)];
+    for (const [place, { response }] of answer.responses.entries()) {
+      const asked = (answer.succeeded ? success : failure)[place]?.request;
+      if (asked?.case !== "requestRange" || response.case !== "responseRange") continue;
+      if (asked.value.keysOnly && asked.value.sortTarget !== SortTarget.VALUE)
+        for (const each of response.value.kvs) each.lease = 0n;
+    }
+    return encode(txn.output, answer);
+  };
+  const calls = await queueUp(2);
+  void calls[0]?.value?.release();
+  await moment();
+  expect([holding(calls)[1], count("ReadTxn"), count("Range")]).toEqual([true, 0, 0]);
 });
 
 describe("during a short wait", () => {

@@ -10,7 +10,7 @@ import {
   leaseInName,
   MAX_TXN_OPS,
   rangeOp,
-  SortTarget,
+  WITH_LEASE_ONLY,
 } from "../../protocol/index.js";
 import type { WatchEvent } from "../../protocol/watch-client.js";
 import { hasCode, isRefusal } from "../basics/errors.js";
@@ -25,9 +25,6 @@ import { txn } from "./kv.js";
  * limited because a read-only proxy may reject every transaction.
  */
 const MAX_PROXY_RETRIES = 10;
-
-/** etcd 3.7 omits leases from `keys_only` responses, unless it has to read the records in order to sort them by value. */
-const WITH_LEASE_ONLY = { keysOnly: true, sortTarget: SortTarget.VALUE };
 
 /** Options of calls that return a range of keys. */
 export interface LockKeyOptions {

@@ -14,6 +14,12 @@ const SLASH = 0x2f;
 /** Sixteen digits and a sign. */
 const MAX_ID_LENGTH = 17;
 
+/**
+ * Lists keys with their leases, but without their values. etcd 3.7 omits leases from `keys_only` responses, unless it has to read
+ * the records in order to sort them by value. Without a sort order, it applies the limit first, so it reads no more than it lists.
+ */
+export const WITH_LEASE_ONLY = { keysOnly: true, sortTarget: SortTarget.VALUE };
+
 /** `name/lease`, with the lease in hexadecimal. */
 export function candidateKey(name: Uint8Array, lease: bigint): Uint8Array {
   return extended(name, SLASH, lease.toString(16));

@@ -5,7 +5,7 @@
  */
 import { type KeyValue, type RequestOp, type ResponseOp, SortOrder, SortTarget } from "../kv/messages.js";
 import { putOp, rangeOp, txnRequest, wasCreatedAt } from "../kv/operations.js";
-import { candidatesOf, leaseOfCandidate } from "./candidates.js";
+import { candidatesOf, leaseOfCandidate, WITH_LEASE_ONLY } from "./candidates.js";
 
 export type Candidate = Pick<KeyValue, "key" | "value" | "lease">;
 
@@ -15,14 +15,17 @@ const MAX_LISTED_KEYS = 16;
 /** Lists the keys under the name, and then writes the candidate's key. A repetition keeps the key's creation revision. */
 export function entry(name: Uint8Array, { key, value, lease }: Candidate): RequestOp[] {
   const { key: first, rangeEnd } = candidatesOf(name);
-  return [rangeOp({ key: first, rangeEnd, keysOnly: true, limit: MAX_LISTED_KEYS }), putOp({ key, value, lease, prevKv: true })];
+  return [
+    rangeOp({ key: first, rangeEnd, ...WITH_LEASE_ONLY, limit: MAX_LISTED_KEYS }),
+    putOp({ key, value, lease, prevKv: true }),
+  ];
 }
 
 export interface Entered {
   readonly token: number;
   /** The number of keys that were under the name before. */
   readonly keysBefore: number;
-  /** Those keys, or null if there are too many to list. etcd 3.7 omits their leases. */
+  /** Those keys in any order, or null if there are too many to list. */
   readonly others: readonly KeyValue[] | null;
   /** None of them can be a candidate, so the lock is acquired. If false, it may still be free. */
   readonly isFirst: boolean;
