@@ -16,6 +16,9 @@ export class Backend {
   term: number;
   /** The number of client writes that failed with an error from the node. */
   failedProposals = 0;
+  /** The numbers of linearizable reads that the node could not confirm in time, and that it has rejected for another reason. */
+  timedOutReads = 0;
+  failedReads = 0;
   /** Runs long reads in steps. */
   readonly longReads = new LongReads();
   readonly space: DataQuota;

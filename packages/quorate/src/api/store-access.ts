@@ -1,4 +1,5 @@
 /** How a request reads from the store and writes to it, within its deadline. */
+import { RaftError } from "@quorate/raft/runtime";
 import {
   AuthFaults,
   type AuthState,
@@ -14,7 +15,7 @@ import {
 import type { CallContext } from "../transport/context.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import type { Backend } from "./backend.js";
-import { faultError } from "./errors.js";
+import { faultError, NO_LEADER } from "./errors.js";
 import { begin } from "./long-reads.js";
 
 /** etcd gives a request five seconds plus two election timeouts. */
@@ -57,12 +58,24 @@ export async function readInSteps<T>(
 ): Promise<T> {
   const deadline = deadlineOf(context);
   const barrier = serializable ? null : backend.leases.deadlines.barrier(timeoutOf(context));
-  if (barrier !== null) await barrier;
-  const begun = await read(backend, context, serializable, (machine) => begin(query(machine)));
+  let begun: ReturnType<typeof begin<T>>;
+  try {
+    if (barrier !== null) await barrier;
+    begun = await read(backend, context, serializable, (machine) => begin(query(machine)));
+  } catch (error) {
+    if (!serializable) countFailedRead(backend, error);
+    throw error;
+  }
   if ("result" in begun) return begun.result;
   const result = await backend.longReads.finish(begun.rest, deadline);
   recheck(backend.authority.state, context);
   return result;
+}
+
+/** The barrier times out with `NO_LEADER`. A request that is refused for its own sake does not count. */
+function countFailedRead(backend: Backend, error: unknown): void {
+  if (error === NO_LEADER || (error instanceof RaftError && error.code === "timeout")) backend.timedOutReads += 1;
+  else if (error instanceof RaftError) backend.failedReads += 1;
 }
 
 function recheck(auth: AuthState, context: CallContext): void {

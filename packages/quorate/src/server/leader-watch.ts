@@ -4,7 +4,8 @@ import type { LeaderState } from "../api/index.js";
 
 export class LeaderWatch implements LeaderState {
   hasLeader = false;
-  isLeader = false;
+  /** When this member became the leader, by `performance.now()`. Null while it is not. */
+  leaderSince: number | null = null;
   /** The number of leader changes seen, including a leader's return after a time without one. */
   changes = 0;
   #timer: NodeJS.Timeout | null = null;
@@ -16,19 +17,23 @@ export class LeaderWatch implements LeaderState {
     this.#patienceMs = patienceMs;
   }
 
+  get isLeader(): boolean {
+    return this.leaderSince !== null;
+  }
+
   onLost(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
   /** Sets the initial state, from the node's status at the time its events were subscribed to. */
   begin({ leader, role }: NodeStatus): void {
-    this.isLeader = role === "leader";
+    this.#setRole(role);
     if (leader !== null) this.#set(true);
   }
 
   follow(event: NodeEvent, status: () => NodeStatus): void {
-    if (event.type === "roleChanged") this.isLeader = event.role === "leader";
-    else if (event.type === "dropped") this.isLeader = status().role === "leader";
+    if (event.type === "roleChanged") this.#setRole(event.role);
+    else if (event.type === "dropped") this.#setRole(status().role);
     if (event.type === "leaderChanged") this.#set(event.leader !== null);
     else if (event.type === "dropped" && this.hasLeader !== (status().leader !== null)) this.#set(!this.hasLeader);
   }
@@ -36,6 +41,10 @@ export class LeaderWatch implements LeaderState {
   stop(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
+  }
+
+  #setRole(role: NodeStatus["role"]): void {
+    this.leaderSince = role === "leader" ? (this.leaderSince ?? performance.now()) : null;
   }
 
   #set(hasLeader: boolean): void {

@@ -141,7 +141,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   });
   const alarms = (): readonly Alarm[] => member?.alarms() ?? [];
   const metered = { backend: () => backend, alarms, leaders, methods: grpc.methods, watches, connections };
-  const metrics = extras.metrics === false ? null : new ServerMetrics(metered);
+  const metrics = extras.metrics === false ? null : new ServerMetrics(metered, options.heartbeatIntervalMs);
   const notReadyReason = (): string | null => (member === null ? "the member is starting" : member.notReadyReason());
   const { discover } = options;
   pipeline.register(
@@ -181,7 +181,11 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   const common = nodeOptions(withoutPeerSchemes(options), memory, {
     observer: watches.hub,
     onAuthState: authority.observe,
-    onChange: () => backend?.storeChanged(),
+    onChange() {
+      metrics?.store.changed(leaders.isLeader);
+      backend?.storeChanged();
+    },
+    ...metrics?.storeOptions,
   });
   const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
     const wrapped = extras.wrapPorts?.(ports) ?? ports;

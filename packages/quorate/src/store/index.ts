@@ -41,6 +41,7 @@ export { LeaseKeeper, LOOK_EVERY_MS } from "./leases/keeper.js";
 export { LEASES_LIMIT, type Lease, type LeaseTable } from "./leases/table.js";
 export { type LeaseMember, LeaseTimer } from "./leases/timer.js";
 export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION, type RangeResult } from "./machine.js";
+export { OperationCounts } from "./mvcc/counts.js";
 export type { HistoryHash } from "./mvcc/history-hash.js";
 export type { RangeChunk } from "./mvcc/range-chunk.js";
 export { type CommandResult, decodeResult, encodeFault, encodeResponseWithHeader, type ResponseOrigin } from "./results.js";

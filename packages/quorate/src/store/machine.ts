@@ -41,6 +41,7 @@ import { requiredVersion } from "./command-table.js";
 import { CommandKind, decodeAttributes, type MemberAttributes } from "./commands.js";
 import { applyingLeaseExpire, applyingLeaseRevoke, applyLeaseGrant, applyLeaseRenew } from "./leases/commands.js";
 import type { LeaseTable } from "./leases/table.js";
+import type { OperationCounts } from "./mvcc/counts.js";
 import { type HistoryHash, hashingHistory } from "./mvcc/history-hash.js";
 import { MvccStore } from "./mvcc/mvcc.js";
 import { type Outcome, writingOutcome } from "./mvcc/outcome.js";
@@ -80,6 +81,10 @@ export interface KvMachineOptions {
   readonly onAuthState?: (auth: AuthState) => void;
   /** Local to this member: called after every batch and after a restore, even if no key has changed. */
   readonly onChange?: () => void;
+  /** Called before each batch of commands. */
+  readonly onApply?: () => void;
+  /** The store adds its operations to these. */
+  readonly counts?: OperationCounts;
 }
 
 /** The result of a read: the data and the store's revision, or an error. */
@@ -88,25 +93,29 @@ export type RangeResult =
   | { readonly ok: false; readonly fault: StoreFault };
 
 export class KvMachine implements StateMachine {
-  private readonly store = new MvccStore();
-  private readonly cluster = new ClusterState(this.store.leases);
+  private readonly store: MvccStore;
+  private readonly cluster: ClusterState;
   private readonly maxMemoryBytes: number;
   private readonly maxTxnOps: number;
   private readonly maxResponseBytes: number;
   private readonly observer: HistoryObserver | null;
   private readonly onAuthState: KvMachineOptions["onAuthState"];
   private readonly onChange: KvMachineOptions["onChange"];
+  private readonly onApply: KvMachineOptions["onApply"];
   private readonly leaseExists: LeaseExists = (id) => this.store.leases.get(id) !== undefined;
   private used = false;
   private reader: SnapshotReader | null = null;
 
   constructor(options: KvMachineOptions = {}) {
+    this.store = new MvccStore(options.counts);
+    this.cluster = new ClusterState(this.store.leases);
     this.maxMemoryBytes = options.maxMemoryBytes ?? Number.POSITIVE_INFINITY;
     this.maxTxnOps = options.maxTxnOps ?? MAX_TXN_OPS;
     this.maxResponseBytes = options.maxResponseBytes ?? 2 ** 30;
     this.observer = options.observer ?? null;
     this.onAuthState = options.onAuthState;
     this.onChange = options.onChange;
+    this.onApply = options.onApply;
   }
 
   /** The revision of the last write; 1 before the first. */
@@ -222,6 +231,7 @@ export class KvMachine implements StateMachine {
   *applyInSteps(entries: readonly CommittedEntry[]): Steps<readonly Uint8Array[]> {
     this.used = true;
     this.checkMemory();
+    this.onApply?.();
     const results: Uint8Array[] = [];
     const revisions: number[] = [];
     let bytes = 0;

@@ -11,6 +11,8 @@ export interface PeerTraffic {
   /** Open connections that ended. */
   disconnects: number;
   isConnected: boolean;
+  /** When the current connection last took a message, by `performance.now()`. */
+  sentAt: number | null;
 }
 
 export interface PortMeters {
@@ -18,10 +20,12 @@ export interface PortMeters {
   readonly peers: Map<string, PeerTraffic>;
   /** `path`: within the data directory. */
   synced(path: string, seconds: number): void;
+  /** The times of two consecutive messages on a peer's main connection. */
+  readonly sent?: (before: number, now: number) => void;
 }
 
 export function meterPorts(ports: Ports, meters: PortMeters): Ports {
-  return { ...ports, disk: meterDisk(ports.disk, meters), transport: meterTransport(ports.transport, meters.peers) };
+  return { ...ports, disk: meterDisk(ports.disk, meters), transport: meterTransport(ports.transport, meters.peers, meters.sent) };
 }
 
 export function meterDisk(disk: Disk, meters: Pick<PortMeters, "synced">): Disk {
@@ -45,7 +49,7 @@ function meterFile(file: DiskFile, opened: string, meters: Pick<PortMeters, "syn
   });
 }
 
-export function meterTransport(transport: Transport, peers: Map<string, PeerTraffic>): Transport {
+export function meterTransport(transport: Transport, peers: Map<string, PeerTraffic>, sent?: PortMeters["sent"]): Transport {
   return overriding(transport, {
     start: (handler) => transport.start(meterHandler(handler, peers)),
     setPeers: (wanted) => {
@@ -57,6 +61,11 @@ export function meterTransport(transport: Transport, peers: Map<string, PeerTraf
       const traffic = trafficOf(peers, peer);
       if (isSent) traffic.bytesSent += payload.length;
       else traffic.failures += 1;
+      if (sent !== undefined && channel === "main") {
+        const now = performance.now();
+        if (traffic.sentAt !== null) sent(traffic.sentAt, now);
+        traffic.sentAt = isSent ? now : null;
+      }
       return isSent;
     },
   });
@@ -73,6 +82,7 @@ function meterHandler(handler: TransportHandler, peers: Map<string, PeerTraffic>
       traffic.failures += 1;
       if (channel === "main" && traffic.isConnected) {
         traffic.isConnected = false;
+        traffic.sentAt = null;
         traffic.disconnects += 1;
       }
       handler.closed(peer, channel, reason, refused);
@@ -87,7 +97,7 @@ function meterHandler(handler: TransportHandler, peers: Map<string, PeerTraffic>
 function trafficOf(peers: Map<string, PeerTraffic>, name: string): PeerTraffic {
   let traffic = peers.get(name);
   if (traffic === undefined) {
-    traffic = { bytesSent: 0, bytesReceived: 0, failures: 0, disconnects: 0, isConnected: false };
+    traffic = { bytesSent: 0, bytesReceived: 0, failures: 0, disconnects: 0, isConnected: false, sentAt: null };
     peers.set(name, traffic);
   }
   return traffic;

@@ -1,9 +1,9 @@
 /** /metrics, with the names that etcd's dashboards and alerts use (contrib/mixin). Values are collected on request. */
 import type { Alarm, NodeStatus } from "@quorate/raft";
-import { exposition, Histogram, type Labels, type Metric } from "@quorate/raft/internal";
+import { exposition, Histogram, type Labels, type Metric, NUMERIC_OPTIONS } from "@quorate/raft/internal";
 import type { Ports } from "@quorate/raft/runtime";
 import { API_VERSION, type Backend } from "../../api/index.js";
-import type { KvMachine } from "../../store/index.js";
+import type { KvMachine, KvMachineOptions } from "../../store/index.js";
 import type { ServedMethod } from "../../transport/grpc/server.js";
 import type { HttpHandler } from "../../transport/http/route.js";
 import type { ConnectionLimit } from "../../transport/port/connection-limit.js";
@@ -13,6 +13,7 @@ import { grpcMetrics } from "./grpc-metrics.js";
 import { meterPorts, type PeerTraffic } from "./metered-ports.js";
 import { PeerProbe } from "./peer-probe.js";
 import { processMetrics } from "./process-metrics.js";
+import { StoreMeter } from "./store-meter.js";
 
 export interface MeteredServer {
   /** Null until the node is open. */
@@ -32,6 +33,13 @@ export class ServerMetrics implements HealthTally {
   readonly snapshotSyncs = new Histogram(doubling(0.001, 14));
   readonly health = { success: 0, error: 0 };
   readonly checks = new Map<string, { type: string; name: string; passed: boolean; success: number; error: number }>();
+  readonly store = new StoreMeter();
+  readonly storeOptions: Pick<KvMachineOptions, "counts" | "onApply"> = {
+    counts: this.store.counts,
+    onApply: () => this.store.applying(),
+  };
+  lateHeartbeats = 0;
+  readonly #heartbeatMs: number;
   readonly #peers = new Map<string, PeerTraffic>();
   readonly #roundTrips = new WeakMap<PeerTraffic, Histogram>();
   readonly #probe = new PeerProbe((name, seconds) => {
@@ -39,7 +47,8 @@ export class ServerMetrics implements HealthTally {
     if (traffic !== undefined) this.#roundTripsOf(traffic).observe(seconds);
   });
 
-  constructor(server: MeteredServer) {
+  constructor(server: MeteredServer, heartbeatMs: number = NUMERIC_OPTIONS.heartbeatIntervalMs[0]) {
+    this.#heartbeatMs = heartbeatMs;
     this.server = server;
   }
 
@@ -47,6 +56,10 @@ export class ServerMetrics implements HealthTally {
   meter(ports: Ports): Ports {
     return meterPorts(ports, {
       peers: this.#peers,
+      // Like etcd, this counts a heartbeat as late after two intervals. Any message of a leader serves as one.
+      sent: (before, now) => {
+        if (now - before > 2 * this.#heartbeatMs && (this.server.leaders.leaderSince ?? now) <= before) this.lateHeartbeats += 1;
+      },
       synced: (path, seconds) => {
         if (path.startsWith("log/")) this.logSyncs.observe(seconds);
         else if (path.startsWith("snapshots/")) this.snapshotSyncs.observe(seconds);
@@ -122,6 +135,17 @@ const SERVER_METRICS: readonly Metric<ServerMetrics>[] = [
   ],
   ["etcd_server_has_leader", "Whether this member knows a leader.", ({ server }) => server.leaders.hasLeader],
   ["etcd_server_leader_changes_seen_total", "New leaders that this member has seen.", ({ server }) => server.leaders.changes],
+  ["etcd_server_heartbeat_send_failures_total", "Heartbeats that this leader sent late.", ({ lateHeartbeats }) => lateHeartbeats],
+  ["etcd_server_slow_apply_total", "Batches of commands that took over 100 ms to apply.", ({ store }) => store.slowApplies],
+  ["etcd_mvcc_put_total", "Puts that this member has applied.", ({ store }) => store.counts.puts],
+  ["etcd_mvcc_delete_total", "Deletions that this member has applied.", ({ store }) => store.counts.deletes],
+  ["etcd_mvcc_range_total", "Ranges that this member has read.", ({ store }) => store.counts.ranges],
+  ["etcd_mvcc_txn_total", "Transactions that this member has executed.", ({ store }) => store.counts.txns],
+  [
+    "etcd_debugging_server_lease_expired_total",
+    "Leases that this member has expired as leader.",
+    ({ store }) => store.expiredLeases,
+  ],
   ["etcd_server_version", "The etcd API version of this member.", () => [[{ server_version: API_VERSION }, 1]]],
   [
     "etcd_cluster_version",
@@ -147,6 +171,8 @@ const MEMBER_METRICS: readonly Metric<{ readonly backend: Backend; readonly node
   ["server_proposals_applied_total", "Applied log entries.", ({ node }) => node.lastApplied, "gauge"],
   ["server_proposals_pending", "Pending writes of this member's clients.", ({ node }) => node.pendingProposals],
   ["server_proposals_failed_total", "Failed writes of this member's clients.", ({ backend }) => backend.failedProposals],
+  ["server_slow_read_indexes_total", "Linearizable reads of keys that timed out.", ({ backend }) => backend.timedOutReads],
+  ["server_read_indexes_failed_total", "Linearizable reads of keys that failed otherwise.", ({ backend }) => backend.failedReads],
   ["server_quota_backend_bytes", "The store size beyond which writes are rejected.", ({ backend }) => backend.space.quotaBytes],
   ["disk_wal_write_bytes_total", "Bytes written to the write-ahead log.", ({ node }) => node.log.bytes, "gauge"],
 ];
@@ -154,6 +180,7 @@ const MEMBER_METRICS: readonly Metric<{ readonly backend: Backend; readonly node
 const STORE_METRICS: readonly Metric<KvMachine>[] = [
   ["mvcc_db_total_size_in_bytes", "The memory that the store takes.", (store) => store.sizeInBytes],
   ["mvcc_db_total_size_in_use_in_bytes", "The part of that memory that holds data.", (store) => store.sizeInUseInBytes],
+  ["debugging_mvcc_keys_total", "The number of keys.", (store) => store.mvcc.keyCount, "gauge"],
   ["debugging_mvcc_current_revision", "The store's revision.", (store) => store.currentRevision],
   ["debugging_mvcc_compact_revision", "The revision of the last compaction.", (store) => Math.max(0, store.compactedRevision)],
 ];

@@ -17,7 +17,7 @@ export const PEER_AUTO_TLS_KEY = "quorate peer auto TLS: a public key that authe
 export function nodeOptions(
   options: ServerOptions,
   memory: MemoryPlan,
-  observers: Pick<KvMachineOptions, "observer" | "onAuthState" | "onChange">,
+  observers: Pick<KvMachineOptions, "observer" | "onAuthState" | "onChange" | "onApply" | "counts">,
 ): RaftNodeOptions<KvMachine> {
   const passed = Object.entries(options).filter(([name]) => !Object.hasOwn(ROWS, name) || ROWS[name]?.target !== undefined);
   const {

@@ -148,7 +148,10 @@ export function* applyingLeaseRevoke(store: MvccStore, command: Uint8Array): Ste
 
 export function* applyingLeaseExpire(store: MvccStore, command: Uint8Array): Steps<Uint8Array> {
   const { id, renewedAt } = decodeLeaseExpiry(command, 1);
-  if (store.leases.get(id)?.renewedAt === renewedAt) yield* ending(store, id);
+  if (store.leases.get(id)?.renewedAt === renewedAt) {
+    store.counts.expiredLeases += 1;
+    yield* ending(store, id);
+  }
   return beginDone(store.currentRevision).finish();
 }
 
@@ -160,6 +163,7 @@ function* ending(store: MvccStore, id: bigint): Steps<void> {
     if (keys.length % (16 * STEP_KEYS) === 0) yield;
   }
   store.leases.end(id);
+  store.counts.deletes += keys.length;
   const sorted = yield* sorting(keys, compareKeys);
   for (const [place, key] of sorted.entries()) {
     if (place > 0 && place % STEP_KEYS === 0) yield;

@@ -20,6 +20,7 @@ import type { KeyValue } from "../../protocol/kv/messages.js";
 import { decodeKeyValue } from "../../protocol/kv/response-codec.js";
 import { exactVarintSize, putExactVarint, putVarint, varintSize } from "../../protocol/wire-format.js";
 import { LeaseTable } from "../leases/table.js";
+import { OperationCounts } from "./counts.js";
 import { entryReference, findAt, indexEntry, isTombstoneEntry, linkAfter } from "./history.js";
 import { CompactionHashes } from "./history-hash.js";
 import { KeyIndex, NO_SLOT } from "./key-index.js";
@@ -51,11 +52,15 @@ export class MvccStore {
     sub: 0,
     depth: 1,
   };
+  readonly counts: OperationCounts;
+  /** The number of keys that exist now. */
+  keyCount = 0;
   private readonly cursor = new RecordCursor();
   private readonly previous = new RecordCursor();
   private readonly probe = new RecordCursor();
 
-  constructor() {
+  constructor(counts = new OperationCounts()) {
+    this.counts = counts;
     this.tidying = new Tidying(this.records, this.index, this.compactionHashes, () => {
       this.tombstones -= 1;
     });
@@ -140,6 +145,7 @@ export class MvccStore {
     copyBody(previous, length, cursor);
     this.index.setNewest(slot, indexEntry(reference, true));
     this.tombstones += 1;
+    this.keyCount -= 1;
   }
 
   /** Adds a record from a snapshot. Records come in order of revisions, with bodies as `put` or `delete` made them. */
@@ -212,6 +218,8 @@ export class MvccStore {
   private enter(key: string, slot: number, reference: number, tombstone: boolean): void {
     const newest = indexEntry(reference, tombstone);
     if (tombstone) this.tombstones += 1;
+    else this.keyCount += 1;
+    if (slot !== NO_SLOT && !isTombstoneEntry(this.index.newestAt(slot))) this.keyCount -= 1;
     if (slot === NO_SLOT) this.index.add(key, newest);
     else {
       if (isTombstoneEntry(this.index.newestAt(slot))) this.tombstones -= 1;

@@ -61,6 +61,7 @@ export function* selectingRange(
   current: number,
   budget = MAX_SELECTED_KEYS,
 ): Steps<Selection | StoreFault> {
+  store.counts.ranges += 1;
   const fault = checkRevision(store, request.revision, current);
   if (fault !== null) return fault;
   const readRevision = request.revision > 0 ? request.revision : current;

@@ -74,10 +74,12 @@ export function executePut(store: MvccStore, request: PutRequest): Outcome {
     if (request.ignoreLease) lease = kept.lease;
   }
   store.put(key, request.key, value, lease);
+  store.counts.puts += 1;
   return { kind: "put", bytes: 0, previous: request.prevKv ? previous : NO_RECORD, revision: store.revision };
 }
 
 export function* deletingRange(store: MvccStore, request: DeleteRangeRequest, budget: Budget): Steps<Outcome> {
+  store.counts.deletes += 1;
   const previous: number[] = [];
   let deleted = 0;
   const kept = request.prevKv ? previous : null;
@@ -130,6 +132,7 @@ export function* executingTxn(
   budget: Budget,
   pinned: number | null = null,
 ): Steps<Outcome | StoreFault> {
+  store.counts.txns += 1;
   const plan = yield* planning(store, request, pinned ?? store.currentRevision);
   if ("code" in plan) return plan;
   const fault = checkPlan(store, plan, leaseExists, pinned ?? store.currentRevision);

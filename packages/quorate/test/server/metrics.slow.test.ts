@@ -1,8 +1,10 @@
 /** /metrics: the names are those that etcd's dashboards and alerts (contrib/mixin) ask for, and the values follow what happens. */
 
-import { until } from "@quorate/test-support";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { encodePutRequest } from "../../src/protocol/index.js";
+import { readFileSync } from "node:fs";
+import { freePorts, until } from "@quorate/test-support";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { connect } from "../../src/client/index.js";
+import { encodePutRequest, encodeRangeRequest, rangeRequest } from "../../src/protocol/index.js";
 import { call, frame, introduced, openSingle, type Single } from "./single.js";
 import { WatchClient } from "./watch/watch-client.js";
 
@@ -37,8 +39,8 @@ afterAll(() => single.close());
 type Samples = ReadonlyMap<string, number>;
 
 /** By name and labels, as they are written. */
-async function scrape(): Promise<Samples> {
-  const answer = await fetch(`http://127.0.0.1:${single.port}/metrics`);
+async function scrape({ port } = single): Promise<Samples> {
+  const answer = await fetch(`http://127.0.0.1:${port}/metrics`);
   expect(answer.headers.get("content-type")).toBe("text/plain; version=0.0.4; charset=utf-8");
   const lines = (await answer.text()).split("\n").filter((line) => line !== "" && !line.startsWith("#"));
   return new Map(
@@ -79,6 +81,56 @@ test("every metric of etcd's monitoring mixin exists, and the values reflect the
   expect(grown("etcd_disk_wal_fsync_duration_seconds_count")).toBeGreaterThanOrEqual(3);
   expect(after.get("etcd_server_has_leader")).toBe(1);
   expect(after.get("etcd_server_leader_changes_seen_total")).toBe(1);
+});
+
+test("operations, keys and expired leases are counted as in etcd", async () => {
+  await using store = connect({ endpoints: `127.0.0.1:${single.port}` });
+  const before = await scrape();
+  await store.put("count/a", "1");
+  await store.put("count/b", "1", { ttlMs: 1000 });
+  await store.delete("count/a");
+  await store.transact((transaction) => {
+    for (const key of ["count/c", "count/d"]) transaction.put(key, "1");
+  });
+  await store.put("count/c", "2");
+  await store.get("count/c");
+  const grown = async (): Promise<number[]> => {
+    const after = await scrape();
+    const names = ["mvcc_put", "mvcc_delete", "mvcc_range", "mvcc_txn", "debugging_mvcc_keys", "debugging_server_lease_expired"];
+    return names.map((name) => Number(after.get(`etcd_${name}_total`)) - Number(before.get(`etcd_${name}_total`)));
+  };
+  await expect.poll(grown, { timeout: 30_000 }).toEqual([5, 2, 1, 1, 2, 1]);
+});
+
+test("a linearizable read without a quorum is counted, and a stale one is not", async () => {
+  const cluster = (await freePorts(2)).map((port, place) => ({ name: `m${place}`, address: `127.0.0.1:${port}` }));
+  const [alone, other] = await Promise.all([
+    openSingle(true, { name: "m0", cluster }),
+    openSingle(true, { name: "m1", cluster }),
+  ]);
+  onTestFinished(() => alone.close());
+  expect((await call(alone.port, "/etcdserverpb.KV/Put", frame(PUT))).code).toBe(0);
+  await other.close();
+  await expect.poll(() => alone.server.node.status().leader, { timeout: 30_000 }).toBeNull();
+  const range = (serializable: boolean) =>
+    call(alone.port, "/etcdserverpb.KV/Range", frame(encodeRangeRequest(rangeRequest({ key: bytes("k"), serializable }))), {
+      "grpc-timeout": "200m",
+    });
+  const counts = async (): Promise<unknown[]> => {
+    const samples = await scrape(alone);
+    return ["slow_read_indexes", "read_indexes_failed"].map((name) => samples.get(`etcd_server_${name}_total`));
+  };
+  await range(true);
+  expect(await counts()).toEqual([0, 0]);
+  await range(false);
+  await expect.poll(counts).toEqual([1, 0]);
+});
+
+test("no metric that the manual calls absent exists", async () => {
+  const page = readFileSync(new URL("../../../../docs/reference/etcd-differences.md", import.meta.url), "utf8");
+  const absent = /\| Absent metrics \|.*?\n\n/s.exec(page)?.[0].match(/(?<=`)\w+(?=\*?`)/g) ?? [];
+  expect(absent).toContain("go_");
+  expect([...(await scrape()).keys()].filter((sample) => absent.some((name) => sample.startsWith(name)))).toEqual([]);
 });
 
 test("the watchers of all clients are counted until they are canceled or their connection closes", async () => {
