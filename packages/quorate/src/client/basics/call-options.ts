@@ -34,7 +34,7 @@ const propertyOf = (value: unknown, name: string): unknown => (value as Record<s
 
 const signal = ignoring({
   values: "an AbortSignal",
-  accepts: (value) => typeof propertyOf(value, "addEventListener") === "function",
+  accepts: (value) => typeof (value as Partial<AbortSignal> | null)?.addEventListener === "function",
   convert: (controller) => propertyOf(controller, "signal"),
 });
 /** An object may be the duration of a date library, whose `valueOf` gives milliseconds. */
@@ -156,6 +156,7 @@ export function readCallOptions<Options>(log: Log, method: Method, options: Opti
     log.warnOnce(`${method} ignores its options, which are a ${typeof options}: pass an object with any of ${namesIn(rules)}`);
     return options;
   }
+  if (isValidLiteral(rules, options)) return options;
   for (const name of Object.keys(options))
     if (!Object.hasOwn(rules, name) && propertyOf(options, name) !== undefined)
       log.warnOnce(`${method} ignores the unknown option ${JSON.stringify(name)}: it accepts ${namesIn(rules)}`);
@@ -165,6 +166,16 @@ export function readCallOptions<Options>(log: Log, method: Method, options: Opti
   } catch (error) {
     throw fromRaftError(error);
   }
+}
+
+/** Nearly every call ends here, so this visits only the options that are set. Any other object may inherit options. */
+function isValidLiteral(rules: OptionRules, options: object): boolean {
+  if (Object.getPrototypeOf(options) !== Object.prototype) return false;
+  for (const name in options) {
+    const value = (options as Record<string, unknown>)[name];
+    if (value !== undefined && !(Object.hasOwn(rules, name) && rules[name]?.accepts(value))) return false;
+  }
+  return true;
 }
 
 function namesIn(rules: OptionRules): string {
