@@ -158,6 +158,23 @@ test("a backfill stops if the pending retry fails again, and another tick is ref
   );
 });
 
+test("a backfill that waits for a run does not repeat a retry that has succeeded meanwhile", async () => {
+  const [store, model] = [await open(), new Model()];
+  await store.schedule("bill", NIGHTLY, (run) => store.lock("gate", () => model.work(run)), { retries: 1 });
+  model.isBroken = true;
+  await store.advance(night(0));
+  await store.pauseJob("bill");
+  await store.advance(night(1, 9));
+  model.isBroken = false;
+  const gate = await store.lock("gate");
+  const both = Promise.all([store.runJob("bill"), store.backfillJob("bill", { from: night(1) })]);
+  await store.advance(1000);
+  await gate.release();
+  await store.advance(1000);
+  await both;
+  expect(model.calls).toEqual([0, 0, 1]);
+});
+
 test("the history calls only the missing ticks skipped", async () => {
   const { store } = await pausedAfterFailure();
   await store.backfillJob("bill", { from: night(2), to: night(2) });

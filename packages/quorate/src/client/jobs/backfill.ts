@@ -28,8 +28,11 @@ export async function backfillJob(context: JobContext, name: string, given: Back
   const { signal, timeoutMs, onRun } = given;
   if (given.from === undefined) throw invalid("from is undefined: pass the Date at which the period starts");
   const runs: JobAttempt[] = [];
-  const ticks = await ticksOf(context, name, given);
-  for (let tick = ticks[0]; tick !== undefined; tick = ticks[runs.length]) {
+  let ticks = await ticksOf(context, name, given);
+  for (let next = ticks[0]; next !== undefined; next = ticks[0]) {
+    // This is read again after every wait, because the retry may have succeeded meanwhile, and must then not be repeated.
+    const held = runs.length === 0 ? heldRetryOf((await readJob(calls, name, false, { signal, timeoutMs })).job) : null;
+    const tick = held ?? next;
     const run = await runJob(context, name, { signal, timeoutMs, tick, wait: true }).catch((error: unknown) => {
       if (isRefusal(error) && error.retry === "now") return null;
       throw runs.length === 0 ? error : withOutcome(error, "unknown");
@@ -39,6 +42,7 @@ export async function backfillJob(context: JobContext, name: string, given: Back
       continue;
     }
     runs.push(run);
+    ticks = ticks.filter((each) => each.getTime() !== tick.getTime());
     await onRun?.(run);
     // A later success would make the job look up to date.
     if (run.state !== "succeeded") break;
@@ -60,17 +64,16 @@ async function ticksOf({ calls, presence }: JobContext, name: string, options: B
       throw invalid(`job "${name}" has more than ${MAX_TICKS} ticks from ${from} to ${to}: backfill a shorter period`);
     ticks.push(new Date(tick));
   }
-  if (ticks.length > 0) return withHeldRetryFirst(job, ticks);
+  if (ticks.length > 0) return ticks;
   const schedule = `"${job.cron}" in ${job.timeZone}`;
   throw invalid(`job "${name}" has no past tick from ${from} to ${to}: choose a period in which ${schedule} matches`);
 }
 
 /**
- * No other tick can run while a retry is pending. The backfill waits for the retries of an active job, but those of a paused job
- * start only on request.
+ * The tick of a retry that a pause holds back, or null. No other tick can run while a retry is pending. The backfill waits for the
+ * retries of an active job, but those of a paused job start only on request.
  */
-function withHeldRetryFirst({ record, retryAt, pause }: StoredJob, ticks: Date[]): Date[] {
-  if (record === null || retryAt === null || !isInForce(pause)) return ticks;
-  const retried = new Date(record.manualTick ?? record.tick);
-  return [retried, ...ticks.filter((tick) => tick.getTime() !== retried.getTime())];
+function heldRetryOf(job: StoredJob | null): Date | null {
+  if (job === null || job.record === null || job.retryAt === null || !isInForce(job.pause)) return null;
+  return new Date(job.record.manualTick ?? job.record.tick);
 }

@@ -125,7 +125,10 @@ export class Job {
     );
     if ("error" in settled || app.history.epoch > 0) return;
     const runs = settled.result;
-    const ticks = runs.map(({ tick }) => tick.getTime());
+    // The pending retry of a paused job runs first, although its tick is outside the period.
+    const ticks = runs
+      .map(({ tick }) => tick.getTime())
+      .filter((tick, place) => place > 0 || tick === from || runs[0]?.attempt === 1);
     const own = this.#attempts.filter(
       ({ record }) => from <= Date.parse(record.manualTick ?? "") && Date.parse(record.manualTick ?? "") <= to,
     );
