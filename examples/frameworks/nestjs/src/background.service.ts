@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Injectable, Logger, OnApplicationBootstrap, OnModuleDestroy } from "@nestjs/common";
 import { ScheduledJob, Store, StoreError } from "quorate";
 
@@ -24,7 +25,8 @@ export class BackgroundService implements OnApplicationBootstrap, OnModuleDestro
   // Nest calls this hook before it shuts down the modules that this module imports, so their database pools are still open.
   async onModuleDestroy(): Promise<void> {
     this.stopping.abort();
-    await Promise.all([this.job?.stop(), this.leading]);
+    // During an outage, a function may wait for the store until it closes, which happens only after this hook.
+    await Promise.race([Promise.all([this.job?.stop(), this.leading]), sleep(10_000, undefined, { ref: false })]);
   }
 
   private async report(tick: Date): Promise<void> {

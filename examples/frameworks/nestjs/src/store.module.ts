@@ -1,4 +1,4 @@
-import { Global, Logger, Module, OnApplicationShutdown } from "@nestjs/common";
+import { BeforeApplicationShutdown, Global, Logger, Module, OnApplicationShutdown } from "@nestjs/common";
 import { openStore, Store } from "quorate";
 
 const options = { directory: "data", shared: true, thread: true, logger: new Logger("Quorate") };
@@ -8,8 +8,13 @@ const options = { directory: "data", shared: true, thread: true, logger: new Log
   providers: [{ provide: Store, useFactory: () => openStore(options) }],
   exports: [Store],
 })
-export class StoreModule implements OnApplicationShutdown {
+export class StoreModule implements BeforeApplicationShutdown, OnApplicationShutdown {
   constructor(private readonly store: Store) {}
+
+  // During an outage, a request may wait for the store until it closes, so the requests get only five seconds.
+  beforeApplicationShutdown(): void {
+    setTimeout(() => void this.store.close(), 5000).unref();
+  }
 
   // Nest calls this hook after the HTTP server has closed, so requests in flight can still use the store.
   onApplicationShutdown(): Promise<void> {

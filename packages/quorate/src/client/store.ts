@@ -328,9 +328,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
     options = this.#readOptions("watch", options);
-    const { calls, watches } = this.#shared;
-    yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options);
-    this.#endedByClose();
+    const { calls, watches, callers } = this.#shared;
+    yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options, callers.admission());
+    await this.#endedByClose();
   }
 
   /**
@@ -359,8 +359,10 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async lease(options?: LeaseOptions): Promise<Lease> {
     options = this.#readOptions("lease", options);
     const caller = this.#shared.callers.current;
-    const onLoss = (reason: unknown): void => caller?.running?.tell(reason);
-    return this.#shared.leases.grant(options).then((lease) => Object.assign(lease, { onLoss }));
+    return this.#shared.leases.grant(options).then((lease) => {
+      lease.onLoss = (reason) => caller?.running?.tell(reason, lease);
+      return lease;
+    });
   }
 
   /**
@@ -474,6 +476,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   /**
    * Runs the function unless it has already completed under this name, in any process. Other callers wait for it. If it throws or
    * its process dies, the next caller runs it again. Resolves once it has completed, with whether this call ran it.
+   *
+   * Inside a job, a leader or a lock, a shutdown waits up to half of `drainTimeoutMs` for the function before it reaches them.
    *
    * ```ts
    * await store.once("migrations/0007", async ({ signal }) => console.log("migrating")); // migrating
@@ -690,13 +694,13 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async *observeLeader(name: string, options: ObserveOptions = {}): AsyncGenerator<Leader | undefined, void> {
     options = this.#readOptions("observeLeader", options);
     yield* observeLeader(this.#shared, name, options);
-    this.#endedByClose();
+    await this.#endedByClose();
   }
 
   /** Only `close` ends a watch without an error. The function that was reading it may now return early. */
-  #endedByClose(): void {
+  #endedByClose(): Promise<void> {
     const { callers, calls } = this.#shared;
-    callers.current?.tell(calls.drain.signal.reason);
+    return callers.endedByClose(calls.drain.signal.reason);
   }
 
   #readOptions<Options>(method: Method, options: Options, label?: string): Options {
@@ -707,6 +711,8 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * Closes the store in phases. It rejects new locks and jobs, ends watches, and aborts the `signal` of running work. It then
    * waits up to `drainTimeoutMs` for that work, while it keeps serving calls and renewing leases. Finally, it releases what is
    * still held. Further calls return the same promise.
+   *
+   * The functions around a running `once` learn of the shutdown only after it, and that delay extends the wait.
    *
    * A function that runs under a lock may call `close`, but must not await it, because it would wait for itself.
    */

@@ -215,20 +215,27 @@ describe("a function that returns during the drain", () => {
   ];
   const INTERRUPTED = { error: { code: "closed", outcome: "executed" } };
 
-  async function closeDuring(call: Promise<unknown>): Promise<unknown> {
+  async function closeDuring(call: Promise<unknown>, waitMs = 6000): Promise<unknown> {
     const result = await track(call);
     // Neither of these calls is the function's own.
     void store.watch("unrelated").next();
     void store.close();
     await expect(store.lock("unrelated")).rejects.toMatchObject({ code: "closed" });
-    await settle(6000);
+    await settle(waitMs);
     return result;
   }
 
-  test.each(CASES)("and %s completes once: %s", async (_, isComplete, work) => {
-    expect(await closeDuring(store.once("x", work))).toMatchObject(isComplete ? { value: true } : INTERRUPTED);
-    expect(cluster.store.list({ key: "_quorate/once/x" }) !== "").toBe(isComplete);
-  });
+  // The calls of a `once` function are served for half of drainTimeoutMs, so its lock is not rejected.
+  const ONCE_CASES = CASES.filter(([name]) => name !== "ignored the rejection of a lock");
+  const lockLate: Work = () => sleep(20_000).then(() => Promise.allSettled([store.lock("y", () => 0)]));
+
+  test.each<(typeof CASES)[number]>([...ONCE_CASES, ["ignored the rejection of a late lock", false, lockLate]])(
+    "and %s completes once: %s",
+    async (_, isComplete, work) => {
+      expect(await closeDuring(store.once("x", work), 21_000)).toMatchObject(isComplete ? { value: true } : INTERRUPTED);
+      expect(cluster.store.list({ key: "_quorate/once/x" }) !== "").toBe(isComplete);
+    },
+  );
 
   test.each(CASES)("and %s gives lead a result: %s", async (_, isComplete, work) => {
     const result = await closeDuring(store.lead("x", (held) => Promise.resolve(work(held)).then(() => "result")));
@@ -277,9 +284,11 @@ test("a once that the signal option of an enclosing lead interrupts rejects with
   const request = new AbortController();
   let inner: unknown;
   const lead = async ({ signal }: Held): Promise<void> => {
-    inner = await store.once("y", () => signal.aborted || request.abort("cancelled")).catch((error: unknown) => error);
+    inner = await store.once("y", () => once(signal, "abort")).catch((error: unknown) => error);
   };
   await track(store.lead("x", lead, { signal: request.signal }));
+  request.abort("cancelled");
+  await settle(18_000);
   expect(inner).toMatchObject({ code: "aborted", outcome: "executed", cause: "cancelled" });
 });
 

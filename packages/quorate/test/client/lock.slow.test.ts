@@ -343,6 +343,25 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect([events[0], events.slice(1).sort()]).toEqual(["migrated", ["false", "false", "false", "true"]]);
   });
 
+  test("an uncontended once takes two commits, also with keepMs", async () => {
+    // Other tests write concurrently, so this counts the revisions of the call's own keys.
+    const { store } = reached;
+    await store.once("cost/first", () => undefined, { keepMs: 3_600_000 });
+    for (const keepMs of [undefined, 3_600_000]) {
+      const [name, after] = [`cost/${keepMs}`, await store.revision()];
+      await store.once(name, () => undefined, { keepMs });
+      const last = await store.put(`_quorate/once/${name}~`, "the end of the watch");
+      const revisions: number[] = [];
+      for await (const { revision } of store.watch({ prefix: `_quorate/once/${name}` }, { after, includeLockKeys: true })) {
+        if (revision === last) break;
+        revisions.push(revision);
+      }
+      // The lock and the attempt are written together, and deleted together with the write of the record.
+      const [start, , end] = revisions;
+      expect(revisions).toEqual([start, start, end, end, end]);
+    }
+  });
+
   test("once runs again after an error, and after its runner has lost the lock", async () => {
     const { store, other } = reached;
     await expect(store.once("retried", () => Promise.reject(new Error("broken")))).rejects.toThrow("broken");

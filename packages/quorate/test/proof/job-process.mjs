@@ -50,7 +50,7 @@ const CALLS = {
   jobRuns: () => store.jobRuns("report"),
   removeJob: () => store.removeJob("report"),
   close: () => store.close(),
-  once: () => Promise.all(["a", "b", "c"].map((name) => store.once(name, () => store.increment(`ran/${name}`)))),
+  once: () => Promise.all(Array.from({ length: 100 }, (_, name) => store.once(`n${name}`, () => store.increment(`ran/${name}`)))),
   onceAbandoned: () => store.once("abandoned", () => undefined),
   abandonOnce: () =>
     new Promise((resolve) => void store.once("abandoned", () => new Promise(() => resolve(true)), { ttlMs: 2000 })),

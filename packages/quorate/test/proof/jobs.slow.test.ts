@@ -199,8 +199,8 @@ test.skipIf(!OLD_HAS_JOBS).for([
   skip(haveApi.includes(false), "the older release has neither retries nor runJob");
 
   const ran = await Promise.all([closed, other].map((child) => call(child, "once")));
-  expect(ran.flat().filter((each) => each === true)).toHaveLength(3);
-  expect((await store.list("ran/")).map(({ value }) => value)).toEqual(["1", "1", "1"]);
+  expect(ran.flat().filter((each) => each === true)).toHaveLength(100);
+  expect((await store.list("ran/")).map(({ value }) => value)).toEqual(Array.from({ length: 100 }, () => "1"));
   await handOver(closed, other, "close");
   const killed = await start(ownEntry, settings);
   await call(killed, "abandonOnce");

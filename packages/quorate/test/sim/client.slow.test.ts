@@ -22,6 +22,7 @@ const WAYS_TO_BE_TOLD = [
   "its nested lock's signal",
   "its nested function",
   "its enclosing function",
+  "its signal option",
   "the end of its campaign",
   "the end of its watch",
   "the end of observeLeader",
@@ -36,6 +37,13 @@ const SITUATIONS = [
   ...["job recorded after its lease expired", "once recorded after its lease expired", "once superseded"],
   ...["job.stop()", "edited schedule", "manual run", "retry", "retry of a dead run"],
   ...["manual run during a pause", "retry after a pause", "backfill completed", "backfill stopped"],
+  ...["change during a read", "history listed"],
+  ...["once record expired", "once record deleted", "once recorded after its caller gave up"],
+  ...["billed during a shutdown", "stopped before close()", "drain extended", "two commits", "two commits with keepMs"],
+  ...["nested lock lost and forgiven", "refused after a discarded result"],
+  ...["a fault", "a stop", "a shutdown that it listened to", "a shutdown that it outlasted"].map(
+    (why) => `repeated after ${why}`,
+  ),
   ...["write not executed", "write with unknown outcome", "watch lost its history"],
 ];
 

@@ -30,8 +30,8 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
     {
       id: "CD05",
       title: "once records work that returned early at shutdown",
-      find: "  lock.work.resultOf(end);\n",
-      replace: '  if (end.is === "failed") lock.work.resultOf(end);\n',
+      find: "    work.resultOf(end);\n",
+      replace: '    if (end.is === "failed") work.resultOf(end);\n',
     },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/work.ts", "client/drain", [

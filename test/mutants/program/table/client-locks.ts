@@ -235,14 +235,14 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     {
       id: "CL19",
       title: "a leader's signal ignores the loss of the lock",
-      find: "holderSignal(this.#lostSignal(), this.#stop,",
-      replace: "holderSignal(this.#stop,",
+      find: "holderSignal(this.#lostSignal(), close.signal,",
+      replace: "holderSignal(close.signal,",
     },
     {
       id: "CL20",
       title: "reading a leader's signal does not check the clock",
-      find: "this.#calls.deadlines.holderSignal(this.#lostSignal(), this.#stop, this.#request)",
-      replace: "AbortSignal.any([this.claim.ended, this.#stop, this.#request ?? this.#stop])",
+      find: "deadlines.holderSignal(this.#lostSignal(), close.signal, this.#timeout, request?.signal)",
+      replace: "deadlines && AbortSignal.any([this.claim.ended, close.signal, request?.signal ?? close.signal])",
     },
   ]),
 ];

@@ -121,18 +121,18 @@ export const CLIENT_RECIPES: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/quorate/src/client/coordination/once.ts", "client/lock-reuse", [
+  ...bugsIn("packages/quorate/src/client/coordination/once-attempt.ts", "client/lock-reuse", [
     {
       id: "CX19",
       title: "a waiter repeats the work that the holder completed",
-      find: "[wasCreatedAt(marker, 0), ",
-      replace: "[",
+      find: "compare: [wasCreatedAt(this.#marker, 0)]",
+      replace: "compare: []",
     },
     {
       id: "CX20",
       title: "work is recorded as complete although a later attempt has started",
-      find: "compare: withdrawal.compare,",
-      replace: "compare: [],",
+      find: "compare: [hasValue(this.#key, this.#id)]",
+      replace: "compare: []",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/data/counter.ts", "client/counter", [

@@ -39,20 +39,14 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM06",
       title: "check() throws after job.stop() or the abort of a signal option",
-      find: "this.#stop.throwIfAborted();",
-      replace: "this.#stop.throwIfAborted();\n      this.#request?.throwIfAborted();",
+      find: "      this.claim.check();\n",
+      replace: "      this.claim.check();\n      this.#request?.throwIfAborted();\n",
     },
     {
       id: "CM07",
       title: "check() passes after a loss",
       find: "      this.claim.check();\n",
       replace: "",
-    },
-    {
-      id: "CM08",
-      title: "a refused call does not tell its caller",
-      find: "caller.running?.tell(error);",
-      replace: "void caller;",
     },
     {
       id: "CM09",
@@ -69,7 +63,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM11",
       title: "a once is marked as completed although its enclosing function was told to stop",
-      find: "...(this.#caller?.running?.stopsWithCallers ?? [])",
+      find: "...once.inherited.map(({ reason }) => reason), ",
       replace: "",
     },
     {
@@ -113,15 +107,15 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM18",
       title: "a watch that close() ends does not tell its function",
-      find: "callers.current?.tell(calls.drain.signal.reason);",
-      replace: "void [callers, calls];",
+      find: "return callers.endedByClose(calls.drain.signal.reason);",
+      replace: "return callers.endedByClose(calls.drain.signal.reason, null);",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/lead.ts", TEST, [
     {
       id: "CM19",
       title: "a campaign that close() ends does not tell its caller",
-      find: "context.callers.current?.tell(error);",
+      find: "await context.callers.endedByClose(error);",
       replace: "",
     },
     {
@@ -139,8 +133,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM22",
       title: "lead passes on a result that close() has interrupted",
-      find: ' || (isClosing && end.is !== "finished")',
-      replace: "",
+      find: "throw end.reason;",
+      replace: 'if ("result" in end) return end;',
     },
     {
       id: "CM23",
@@ -157,31 +151,210 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       replace: '"result" in end && work.claim.token < 0',
     },
   ]),
+  ...bugsIn("packages/quorate/src/client/coordination/callers.ts", TEST, [
+    {
+      id: "CM08",
+      title: "a refused call does not tell its caller",
+      find: 'if (hasCode(error, "closed")) await this.endedByClose(error, caller);',
+      replace: 'if (hasCode(error, "closed")) await this.endedByClose(error, null);',
+    },
+    {
+      id: "CM63",
+      title: "close refuses the calls of a running once",
+      find: "caller.enclosingGraces().length === 0",
+      replace: "caller.enclosingGraces().length >= 0",
+    },
+    {
+      id: "CM64",
+      title: "a refusal does not yield to the event loop",
+      find: "await nextTurn(this.#calls.clock);",
+      replace: "void nextTurn;",
+    },
+  ]),
   ...bugsIn("packages/quorate/src/client/coordination/once.ts", TEST, [
     {
       id: "CM25",
       title: "an interrupted once is marked as completed",
-      find: 'if (end.is !== "finished") await',
-      replace:
-        'if (end.is === "interrupted") await txn(calls, { success: [putOp({ key: marker, value: id })] }, "repeatable");\n  if (end.is !== "finished") await',
-    },
-    {
-      id: "CM26",
-      title: "once is marked as completed after a later attempt has started",
-      find: "compare: withdrawal.compare,",
-      replace: "compare: [],",
+      find: "    work.resultOf(end);\n",
+      replace: '    if ("error" in end) work.resultOf(end);\n',
     },
     {
       id: "CM27",
       title: "once is not recorded after its lease has expired",
-      find: "lock.work.resultOf(end);\n",
-      replace: "lock.work.resultOf(end);\n  lock.work.claim.check();\n",
+      find: "    work.resultOf(end);\n",
+      replace: "    work.resultOf(end);\n    work.claim.check();\n",
+    },
+    {
+      id: "CM65",
+      title: "a result is discarded without a warning",
+      find: "warnAboutStop(calls, name, end);",
+      replace: "void warnAboutStop;",
+    },
+    {
+      id: "CM66",
+      title: "a once starts although a shutdown has arrived while it acquired its lock",
+      find: " && (caller?.refusalOfOnce() ?? null) === null",
+      replace: "",
+    },
+    {
+      id: "CM67",
+      title: "once waits out an outage although its signal option is aborted",
+      find: "if (signal === undefined) return await cleanedUp",
+      replace: "if (signal === undefined || FINISH_MS > 0) return await cleanedUp",
+    },
+    {
+      id: "CM68",
+      title: "once gives up at once when its signal option is aborted after the function",
+      find: "calls.waitFor(cleanedUp, FINISH_MS)",
+      replace: "calls.waitFor(Promise.resolve(), FINISH_MS)",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/once-attempt.ts", TEST, [
+    {
+      id: "CM26",
+      title: "once is marked as completed after a later attempt has started",
+      find: "compare: [hasValue(this.#key, this.#id)]",
+      replace: "compare: []",
     },
     {
       id: "CM28",
       title: "once runs again for a caller that has waited",
-      find: "[wasCreatedAt(marker, 0), ",
-      replace: "[",
+      find: "compare: [wasCreatedAt(this.#marker, 0)]",
+      replace: "compare: []",
+    },
+    {
+      id: "CM69",
+      title: "the step that attaches the lease recreates a deleted record",
+      find: "compare: [hasValue(key, value)]",
+      replace: "compare: []",
+    },
+    {
+      id: "CM70",
+      title: "starting an uncontended once takes a commit of its own",
+      find: "if (this.#startedBy === claim) return true;",
+      replace: "",
+    },
+    {
+      id: "CM71",
+      title: "releasing the lock of a once takes a commit of its own",
+      find: ', { kind: "txn", request: claim.withdrawal } as const]',
+      replace: "]",
+    },
+    {
+      id: "CM72",
+      title: "a record never uses the shared lease that is at hand",
+      find: "keepSeconds === null ? null : expiring.takeShared(keepSeconds)",
+      replace: "keepSeconds === null || keepSeconds > 0 ? null : expiring.takeShared(keepSeconds)",
+    },
+    {
+      id: "CM73",
+      title: "a record with keepMs gets no lease",
+      find: "keepSeconds === null || hasLease",
+      replace: "keepSeconds === null || hasLease || keepSeconds < 20",
+    },
+    {
+      id: "CM74",
+      title: "a once gives up its record if the try with a lease fails",
+      find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
+      replace: "{ timeoutMs: FINISH_MS });",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/work.ts", TEST, [
+    {
+      id: "CM75",
+      title: "close reaches a function while its once is running",
+      find: "heldBack(drain.signal, this.#gracesBeforeClose)",
+      replace: "heldBack(drain.signal, () => [])",
+    },
+    {
+      id: "CM76",
+      title: "job.stop() reaches a function while its once is running",
+      find: "heldBack(this.#request, () => this.#onces.graces)",
+      replace: "heldBack(this.#request, () => [])",
+    },
+    {
+      id: "CM77",
+      title: "check() throws while a once is running inside its function",
+      find: " && !delaysShutdown(this.#gracesBeforeClose())",
+      replace: " && !delaysShutdown([])",
+    },
+    {
+      id: "CM78",
+      title: "a call that close has ended tells its caller while a once is running",
+      find: "afterGraces(this.#nestedGraces, () => this.running?.tell(reason));",
+      replace: "this.running?.tell(reason);",
+    },
+    {
+      id: "CM79",
+      title: "close interrupts a lock inside a running once",
+      find: "...(this.#grace === null ? this.enclosingGraces() : []), ",
+      replace: "",
+    },
+    {
+      id: "CM80",
+      title: "a stop keeps discarding the results of a loop",
+      find: "stop.refusesOnce = true;",
+      replace: "void stop;",
+    },
+    {
+      id: "CM81",
+      title: "a once is recorded although its signal option was aborted",
+      find: "signal?.aborted === true ? [signal.reason as unknown]",
+      replace: "signal?.aborted === true ? []",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/nested-onces.ts", TEST, [
+    {
+      id: "CM82",
+      title: "the loss of nested work is never forgiven",
+      find: "holder?.isReleased !== true",
+      replace: "holder !== undefined",
+    },
+    {
+      id: "CM83",
+      title: "the loss of a nested lock is forgiven before its release",
+      find: "holder?.isReleased !== true",
+      replace: "holder === null",
+    },
+    {
+      id: "CM84",
+      title: "a once misses a stop that arrives while it runs",
+      find: "inherited.push(stop);",
+      replace: "void inherited;",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/grace.ts", TEST, [
+    {
+      id: "CM85",
+      title: "the delay of a shutdown shortens the time to stop",
+      find: "this.#postponement ??= drain.postpone();",
+      replace: "this.#postponement = undefined;",
+    },
+    {
+      id: "CM86",
+      title: "a once that starts inside another during a shutdown gets only the rest of its time",
+      find: "this.#shutdownAtMs + drain.timeoutMs - nowMs",
+      replace: "this.#shutdownAtMs + drain.timeoutMs / 2 - nowMs",
+    },
+    {
+      id: "CM87",
+      title: "a shutdown waits for a once without a limit",
+      find: "Math.max(0, ms), this.end",
+      replace: "100 * Math.max(0, ms), this.end",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/jobs/loop.ts", TEST, [
+    {
+      id: "CM88",
+      title: "the loop forgets a change that arrives during its read",
+      find: "const keys = await this.#claims.read();",
+      replace: "const keys = await this.#claims.read();\n    this.#changedAt = 0;",
+    },
+    {
+      id: "CM89",
+      title: "the loop ignores the reset of a watch",
+      find: "reset: () => this.wake()",
+      replace: "reset: () => undefined",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/record-result.ts", TEST, [

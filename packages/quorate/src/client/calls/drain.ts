@@ -5,19 +5,31 @@
 import type { Clock } from "../basics/clock.js";
 import { describeValue, StoreError } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
-import { createController } from "../basics/signals.js";
+import { createController, type Linked, link } from "../basics/signals.js";
 
 const DEFAULT_DRAIN_MS = 10_000;
 const MAX_DRAIN_MS = 24 * 3_600_000;
 const MAX_NAMED = 10;
 const CLOSING = "the store is closing";
 
-export class Drain {
+/** Decides when the drain refuses a call, or ends one that is waiting. */
+export interface Admission {
+  isOver(): boolean;
+  /** Throws if it is over. Call it before starting new work. */
+  check(): void;
+  /** A signal that is aborted when it is over, or with any of these. */
+  link(...signals: readonly (AbortSignal | undefined)[]): Linked;
+}
+
+/** As an `Admission`, it is over as soon as the store starts to close. */
+export class Drain implements Admission {
   readonly #begun = createController();
   readonly #running = new Set<{ readonly label: string }>();
   readonly #log: Log;
   readonly #timeoutMs: number | null;
+  readonly #postponements = new Set<Disposable>();
   #onIdle = (): void => undefined;
+  #restartTimer = (): void => undefined;
 
   /** Earlier releases ignored the option `drainTimeoutMs`, so an invalid value causes a warning instead of an error. */
   constructor(log: Log, timeoutMs: number | null = null) {
@@ -33,12 +45,23 @@ export class Drain {
     return this.#timeoutMs !== null;
   }
 
+  get timeoutMs(): number {
+    return this.#timeoutMs ?? DEFAULT_DRAIN_MS;
+  }
+
   /** Aborted when the store starts to close. */
   get signal(): AbortSignal {
     return this.#begun.signal;
   }
 
-  /** Throws once the store has started to close. Call it before starting new work. */
+  isOver(): boolean {
+    return this.signal.aborted;
+  }
+
+  link(...signals: readonly (AbortSignal | undefined)[]): Linked {
+    return link(...signals, this.signal);
+  }
+
   check(): void {
     if (this.signal.aborted) throw new StoreError("closed", CLOSING);
   }
@@ -55,6 +78,18 @@ export class Drain {
     };
   }
 
+  /** The timeout starts only when the result is disposed of, because some work does not learn of the drain before then. */
+  postpone(): Disposable {
+    const postponement = {
+      [Symbol.dispose]: () => {
+        if (this.#postponements.delete(postponement)) this.#restartTimer();
+      },
+    };
+    this.#postponements.add(postponement);
+    this.#restartTimer();
+    return postponement;
+  }
+
   begin(): void {
     // The error interrupts the work at an unknown point.
     this.#begun.abort(new StoreError("closed", CLOSING, { outcome: "unknown" }));
@@ -63,13 +98,18 @@ export class Drain {
   /** Resolves when all work has ended, or with a warning after the timeout. */
   async finish(clock: Clock): Promise<void> {
     if (this.#running.size === 0) return;
-    const timeoutMs = this.#timeoutMs ?? DEFAULT_DRAIN_MS;
+    const { timeoutMs } = this;
     this.#log.logger?.info({}, `${CLOSING}, and waits up to ${timeoutMs} ms for ${this.#describeRunning()}`);
     let cancelTimer = (): void => undefined;
     const isInTime = await new Promise<boolean>((resolve) => {
       this.#onIdle = () => resolve(true);
-      cancelTimer = clock.setTimer(timeoutMs, () => resolve(false), { mayBeEarly: true });
+      this.#restartTimer = () => {
+        cancelTimer();
+        if (this.#postponements.size === 0) cancelTimer = clock.setTimer(timeoutMs, () => resolve(false), { mayBeEarly: true });
+      };
+      this.#restartTimer();
     });
+    this.#restartTimer = () => undefined;
     cancelTimer();
     if (isInTime) return;
     this.#log.warn(

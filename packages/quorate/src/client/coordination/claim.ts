@@ -5,7 +5,7 @@
  * renewed and is revoked, so a failed request never leaves a lock held by a lease that lives on.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { candidateKey, keyValuesOf, rangeOp, withdrawalOfUntouched } from "../../protocol/index.js";
+import { candidateKey, keyValuesOf, rangeOp, type TxnRequest, withdrawalOfUntouched } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
 import { StoreError } from "../basics/errors.js";
 import { createController } from "../basics/signals.js";
@@ -54,6 +54,15 @@ export class Claim {
 
   get isOver(): boolean {
     return this.#isReleased || this.lease.isOver;
+  }
+
+  get isReleased(): boolean {
+    return this.#isReleased;
+  }
+
+  /** Deletes the key. A delayed copy of this request cannot delete the key of the lease's next claim. */
+  get withdrawal(): TxnRequest {
+    return withdrawalOfUntouched(this.key, this.token);
   }
 
   /** Aborted when the lease is lost or the claim is released. */
@@ -121,8 +130,11 @@ export class Claim {
     else void this.#ownDeletion.then(lose);
   }
 
-  /** Never rejects. */
-  release(): Promise<void> {
+  /**
+   * Never rejects. A caller that has sent `withdrawal` in a request of its own passes whether that has deleted the key. Until this
+   * is known, the lease is renewed.
+   */
+  release(isWithdrawn?: Promise<boolean>): Promise<void> {
     if (!this.#isReleased) {
       if (this.lease.isOver) this.#reason = this.lease.ended.reason;
       this.#isReleased = true;
@@ -131,21 +143,22 @@ export class Claim {
       if (this.#controller !== null) this.lease.ended.removeEventListener("abort", this.#abort);
       this.#abort();
     }
-    this.#released ??= this.#giveUpLease();
+    this.#released ??= this.#giveUpLease(isWithdrawn);
     return this.#released;
   }
 
-  async #giveUpLease(): Promise<void> {
+  async #giveUpLease(isWithdrawn: Promise<boolean> | undefined): Promise<void> {
     const { pool } = this.#context;
+    const isGone = this.token === 0 || (isWithdrawn !== undefined && (await isWithdrawn));
     const isSettled = this.#unanswered === 0 && !this.lease.isOver;
-    if (isSettled && (this.token === 0 || (await this.#withdraw()))) pool.giveBack(this.lease);
+    if (isSettled && (isGone || (await this.#withdraw()))) pool.giveBack(this.lease);
     else await pool.discard(this.lease);
   }
 
-  /** Returns whether it has deleted the key. A delayed copy of this request cannot delete the key of the lease's next claim. */
+  /** Returns whether it has deleted the key. */
   async #withdraw(): Promise<boolean> {
     const { key, token } = this;
-    const { compare, success } = withdrawalOfUntouched(key, token);
+    const { compare, success } = this.withdrawal;
     const condition = { compare, otherwise: rangeOp({ key, keysOnly: true }) };
     const part = { name: this.#name, ops: success, condition, bytes: 3 * key.length };
     try {

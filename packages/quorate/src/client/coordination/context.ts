@@ -4,12 +4,12 @@ import { ExpiringKeys } from "../data/expiring-keys.js";
 import { Leases } from "../data/lease.js";
 import { Watches } from "../data/watch/watches.js";
 import { Batcher } from "./batcher.js";
+import { Callers } from "./callers.js";
 import type { Claim } from "./claim.js";
 import { HandOffs } from "./hand-offs.js";
 import { HolderRecords } from "./holder-records.js";
 import { LeasePool } from "./lease-pool.js";
 import { QueueViews } from "./queue-views.js";
-import { Callers } from "./work.js";
 
 export interface LockContext {
   readonly calls: Calls;
@@ -49,7 +49,7 @@ export function createLockContext(calls: Calls, replacesByName = false): LockCon
     withdrawals: new Batcher(calls),
     handOffs: new HandOffs(calls, watches),
     queueViews: new QueueViews(calls, watches),
-    callers: new Callers(),
+    callers: new Callers(calls),
     replacesByName,
     campaigns: new Map(),
   };

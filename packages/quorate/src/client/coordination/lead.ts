@@ -3,6 +3,7 @@
 import { hasCode, StoreError } from "../basics/errors.js";
 import { createController, link } from "../basics/signals.js";
 import type { Calls } from "../calls/calls.js";
+import type { Admission } from "../calls/drain.js";
 import { withOutcome } from "../calls/outcomes.js";
 import type { LockContext } from "./context.js";
 import type { Lock, LockOptions } from "./lock.js";
@@ -45,6 +46,7 @@ async function campaign<Result>(
   work: (leadership: Leadership) => Result | Promise<Result>,
   options: LeadOptions,
 ): Promise<Result | undefined> {
+  const admission = context.callers.admission();
   let hasRun = false;
   try {
     for (;;) {
@@ -53,12 +55,12 @@ async function campaign<Result>(
         throw hasRun ? withOutcome(error, "unknown") : error;
       });
       hasRun = true;
-      const term = await lock.runAndRelease(() => serve(context.calls, lock, work, options.signal));
+      const term = await lock.runAndRelease(() => serve(context.calls, admission, lock, work, options.signal));
       if (term !== null && !lock.work.claim.wasDeletedUnnoticed) return term.result;
     }
   } catch (error) {
     if (!(context.calls.drain.signal.aborted && hasCode(error, "closed"))) throw error;
-    context.callers.current?.tell(error);
+    await context.callers.endedByClose(error);
     return undefined;
   }
 }
@@ -66,12 +68,15 @@ async function campaign<Result>(
 /** Runs one term of leadership. Returns null if it has no result. It always waits for the work, so that two runs never overlap. */
 async function serve<Result>(
   { drain, log }: Calls,
+  admission: Admission,
   { name, work }: Lock,
   body: (leadership: Leadership) => Result | Promise<Result>,
   signal: AbortSignal | undefined,
 ): Promise<{ readonly result: Result } | null> {
   const end = await work.run(() => body(work.argument({})));
-  const isClosing = drain.signal.aborted;
+  // Inside a `once`, the campaign is still admitted, but `close` may have interrupted a nested call of this function.
+  if (drain.isOver() && end.is === "interrupted" && hasCode(end.reason, "closed")) throw end.reason;
+  const isClosing = admission.isOver();
   // `lead` does not reject after `close`, but a checkpoint that failed must not go unnoticed.
   if (isClosing && end.is === "failed")
     log.failure(`the function passed to lead("${name}") threw while the store was closing`, end.error, { election: name });

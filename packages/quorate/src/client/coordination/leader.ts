@@ -34,24 +34,32 @@ export async function readLeader(calls: Calls, name: string, options: RequestOpt
 }
 
 export async function* observeLeader(
-  { calls, watches }: LockContext,
+  { calls, watches, callers }: LockContext,
   name: string,
   { signal }: ObserveOptions,
 ): AsyncGenerator<Leader | undefined, void> {
   const nameBytes = keyBytes(name);
   let previous: Leader | undefined | null = null;
+  const admission = callers.admission();
+  using either = admission.link(signal);
   try {
     for (;;) {
-      calls.drain.check();
+      admission.check();
       const { header, holder } = await findHolder(calls, nameBytes, { signal, timeoutMs: Number.POSITIVE_INFINITY });
       const leader = toLeader(holder);
       if (previous === null || leader?.token !== previous?.token || leader?.value !== previous?.value) yield leader;
       previous = leader;
       const isDetached = holder !== undefined && !isCandidate(nameBytes, holder);
-      await untilChanged(watches, holder?.key ?? candidatesOf(nameBytes), header, signal, isDetached ? POLL_MS : undefined);
+      await untilChanged(
+        watches,
+        holder?.key ?? candidatesOf(nameBytes),
+        header,
+        either.signal,
+        isDetached ? POLL_MS : undefined,
+      );
     }
   } catch (error) {
-    if (!(watches.closing.aborted && hasCode(error, "closed"))) throw error;
+    if (!(admission.isOver() && hasCode(error, "closed"))) throw error;
   }
 }
 

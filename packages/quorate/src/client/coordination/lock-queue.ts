@@ -23,10 +23,10 @@ import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
 import type { Lock, TryLockOptions } from "./lock.js";
 import { POLL_MS } from "./own-key.js";
-import { MIN_REQUEST_MS, type Place, Queue, type QueueOptions } from "./queue.js";
+import { MIN_REQUEST_MS, type Opening, type Place, Queue, type QueueOptions } from "./queue.js";
 
-export async function acquireLock(context: LockContext, name: string, options: QueueOptions): Promise<Lock> {
-  return await new LockQueue(context, name, options).acquire();
+export async function acquireLock(context: LockContext, name: string, options: QueueOptions, opening?: Opening): Promise<Lock> {
+  return await new LockQueue(context, name, options, opening).acquire();
 }
 
 export async function tryLock(context: LockContext, name: string, options: TryLockOptions): Promise<Lock | null> {
@@ -40,16 +40,27 @@ export async function tryLock(context: LockContext, name: string, options: TryLo
 }
 
 class LockQueue extends Queue {
+  readonly #opening: Opening | undefined;
+
+  constructor(context: LockContext, name: string, options: QueueOptions, opening: Opening | undefined) {
+    super(context, name, options);
+    this.#opening = opening;
+  }
+
   protected get label(): string {
     return `lock "${this.name}"`;
   }
 
   protected async enter(claim: Claim): Promise<Place> {
-    if (this.remainingMs() <= 0) {
-      const { header, responses, isRepeated } = await this.submit(claim, [entryIfFree(this.nameBytes, this.candidate(claim))]);
+    if (this.#opening !== undefined || this.remainingMs() <= 0) {
+      const entry = entryIfFree(this.nameBytes, this.candidate(claim), this.#opening?.request);
+      const { header, responses, isRepeated } = await this.submit(claim, [entry]);
       const { succeeded, found } = conditionalOf(responses[0]);
       claim.answered(succeeded ? header.revision : 0, isRepeated);
-      if (succeeded) return { header, others: [], isAcquired: true };
+      if (succeeded) {
+        this.#opening?.executed(claim);
+        return { header, others: [], isAcquired: true };
+      }
       if (found !== undefined && found.lease !== claim.lease.id && isCandidate(this.nameBytes, found))
         this.checkDeadline(`waiting for the key "${keyText(found.key)}"`);
     }

@@ -1,7 +1,7 @@
 /** A held lock. lock-queue.ts acquires it. */
 
 import { StoreError } from "../basics/errors.js";
-import type { Drain } from "../calls/drain.js";
+import type { Admission, Drain } from "../calls/drain.js";
 import type { LeaseOptions } from "../data/lease.js";
 import { KEY_DELETED } from "./own-key.js";
 import type { Held, Work } from "./work.js";
@@ -31,15 +31,17 @@ export class Lock implements Held, AsyncDisposable {
   readonly markFinished: () => void;
   readonly #work: Work;
   readonly #drain: Drain;
+  readonly #admission: Admission;
 
   /** @internal Created by `store.lock()`. */
-  constructor(name: string, work: Work, drain: Drain) {
+  constructor(name: string, work: Work, drain: Drain, admission: Admission) {
     this.name = name;
     this.token = work.claim.token;
     this.check = work.check;
     this.markFinished = work.markFinished;
     this.#work = work;
     this.#drain = drain;
+    this.#admission = admission;
   }
 
   /**
@@ -69,7 +71,7 @@ export class Lock implements Held, AsyncDisposable {
   async runAndRelease<Result>(body: () => Promise<Result>): Promise<Result> {
     using _running = this.#drain.enter(this.#work.label);
     try {
-      this.#drain.check();
+      this.#admission.check();
       return await body();
     } finally {
       await this.release();

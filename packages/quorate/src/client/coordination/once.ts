@@ -1,31 +1,21 @@
-/**
- * Runs a function to completion once per cluster. A lock picks the process, and a marker records the completion.
- *
- * A lock leaves no trace, so each attempt also writes its name to a key without a lease. An attempt whose lease has expired can
- * tell from that key whether a later one has started.
- */
-import {
-  deleteOp,
-  hasValue,
-  keyValuesOf,
-  ONCE_ATTEMPT,
-  ONCE_PREFIX,
-  putOp,
-  rangeOp,
-  wasCreatedAt,
-} from "../../protocol/index.js";
-import { timestamp } from "../basics/clock.js";
-import { messageOf, StoreError, withNeededPrefix } from "../basics/errors.js";
+/** Runs a function to completion once per cluster. once-attempt.ts describes the keys. */
+import { ONCE_PREFIX } from "../../protocol/index.js";
+import { nextTurn } from "../basics/clock.js";
+import { abortedBy, messageOf, StoreError, withNeededPrefix } from "../basics/errors.js";
+import { untilAborted } from "../basics/signals.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
 import { ttlSecondsOf } from "../data/expiring-keys.js";
 import { keyBytes, keyText } from "../data/keys.js";
-import { range, txn } from "../data/kv.js";
+import { range } from "../data/kv.js";
 import type { LockContext } from "./context.js";
+import { afterGraces } from "./grace.js";
 import type { Lock, LockOptions } from "./lock.js";
 import { acquireLock } from "./lock-queue.js";
+import { type Completion, OnceAttempt } from "./once-attempt.js";
 import { MIN_REQUEST_MS } from "./queue.js";
-import { FINISH_MS, recordResult } from "./record-result.js";
+import { FINISH_MS } from "./record-result.js";
+import type { OnceEnd, Refusal } from "./work.js";
 
 /** Options of `store.once`. */
 export interface OnceOptions extends LockOptions {
@@ -36,17 +26,18 @@ export interface OnceOptions extends LockOptions {
   readonly keepMs?: number | undefined;
 }
 
-type Body = (lock: Lock) => unknown;
-
-interface Attempt {
-  readonly marker: Uint8Array;
-  readonly key: Uint8Array;
-  readonly id: Uint8Array;
+interface Call {
+  readonly name: string;
+  readonly body: (lock: Lock) => unknown;
+  readonly signal: AbortSignal | undefined;
+  readonly keepSeconds: number | null;
 }
 
 /** Resolves with whether this call ran the function. */
-export async function once(context: LockContext, name: string, work: Body, options: OnceOptions): Promise<boolean> {
-  const { calls } = context;
+export async function once(context: LockContext, name: string, body: Call["body"], options: OnceOptions): Promise<boolean> {
+  const { calls, callers } = context;
+  const caller = callers.current;
+  const admission = callers.admission();
   const marker = keyBytes(ONCE_PREFIX + name);
   const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
   const keepSeconds = ttlSecondsOf(calls.log, { ttlMs: options.keepMs });
@@ -57,62 +48,87 @@ export async function once(context: LockContext, name: string, work: Body, optio
     throw withOutcome(withNeededPrefix(error, "once", keyText(marker)), "not-executed");
   };
   while ((await range(calls, { key: marker, countOnly: true }, waiting()).catch(fail)).response.count === 0) {
-    await using lock = await acquireLock(context, ONCE_PREFIX + name, { ...options, timeoutMs: remainingMs() });
-    const { claim } = lock.work;
-    const id = keyBytes(`${claim.lease.id.toString(16)} ${claim.token}`);
-    const attempt = { marker, key: keyBytes(ONCE_PREFIX + name + ONCE_ATTEMPT), id };
-    // The previous holder may have completed the work.
-    const compare = [wasCreatedAt(marker, 0), wasCreatedAt(claim.key, claim.token)];
-    const start = txn(calls, { compare, success: [putOp({ key: attempt.key, value: id })] }, "repeatable", waiting());
-    const { response } = await start.catch(fail);
-    if (!response.succeeded || claim.isOver) continue;
-    await lock.runAndRelease(async () => {
-      const value = await run(calls, attempt, lock, work, signal);
-      if (keepSeconds !== null) await expire(context, marker, value, keepSeconds);
-    });
-    return true;
+    const refusal = caller?.refusalOfOnce() ?? null;
+    if (refusal !== null) return await refuse(calls, name, refusal);
+    const attempt = new OnceAttempt(context, name);
+    let lock: Lock | undefined;
+    try {
+      lock = await acquireLock(context, ONCE_PREFIX + name, { ...options, timeoutMs: remainingMs() }, attempt);
+      const hasStarted = await attempt.start(lock.work.claim, waiting()).catch(fail);
+      // The function must start in the same turn as these checks, or a shutdown could arrive unnoticed in between.
+      const mayRun = hasStarted && !lock.work.claim.isOver && (caller?.refusalOfOnce() ?? null) === null;
+      if (mayRun) {
+        admission.check();
+        calls.check(signal);
+        // It is not awaited here, because it ends the attempt by itself.
+        return run(calls, { name, body, signal, keepSeconds }, attempt, lock);
+      }
+    } catch (error) {
+      await attempt.withdraw(lock?.work.claim);
+      throw error;
+    }
+    await attempt.withdraw(lock.work.claim);
   }
   return false;
 }
 
-/** Resolves with the value of the marker. */
-async function run(
-  calls: Calls,
-  { marker, key, id }: Attempt,
-  lock: Lock,
-  work: Body,
-  signal?: AbortSignal,
-): Promise<Uint8Array> {
-  // The record is permanent, and the function may have obeyed a signal of its callers.
-  const stops = (): unknown[] => [...lock.work.stopsWithCallers, ...(signal?.aborted === true ? [signal.reason as unknown] : [])];
-  const end = await lock.work.run(() => work(lock), stops);
-  const withdrawal = { compare: [hasValue(key, id)], success: [deleteOp({ key })] };
-  // If this fails, the next attempt replaces the key.
-  if (end.is !== "finished") await txn(calls, withdrawal, "repeatable", { timeoutMs: FINISH_MS }).catch(() => undefined);
-  lock.work.resultOf(end);
-  const value = keyBytes(timestamp(calls.clock));
-  const { succeeded, responses } = await recordResult(calls, {
-    compare: withdrawal.compare,
-    success: [putOp({ key: marker, value }), ...withdrawal.success],
-    failure: [rangeOp({ key: marker })],
-  }).catch((error: unknown) => {
-    throw withOutcome(error, "executed");
-  });
-  // If a response was lost, the repetition finds the marker that the first copy wrote.
-  const [found] = keyValuesOf(responses[0]);
-  if (succeeded || (found !== undefined && Buffer.compare(found.value, value) === 0)) return value;
-  const message = `the function has finished, but it had lost ${lock.work.label}, and another caller has started it again`;
-  throw new StoreError("lost", message, { outcome: "executed" });
+async function refuse(calls: Calls, name: string, { reason, label, graces }: Refusal): Promise<never> {
+  await new Promise<void>((resolve) => afterGraces(graces, resolve));
+  // A loop that catches the error and tries again must not starve the event loop.
+  await nextTurn(calls.clock);
+  const message = `once("${name}") did not run its function, because ${label} was told to stop: ${messageOf(reason)}`;
+  throw new StoreError(reason instanceof StoreError ? reason.code : "aborted", message, { cause: reason });
 }
 
-/** This is a separate step, so that recording the result never depends on a lease. If it fails, the marker merely stays. */
-async function expire({ calls, expiring }: LockContext, key: Uint8Array, value: Uint8Array, seconds: number): Promise<void> {
+async function run(calls: Calls, call: Call, attempt: OnceAttempt, lock: Lock): Promise<true> {
+  const { name, body, signal, keepSeconds } = call;
+  const { work } = lock;
+  const running = calls.drain.enter(work.label);
+  const end = await work.runAsOnce(() => body(lock), signal);
   try {
-    await expiring.write([seconds], { timeoutMs: FINISH_MS }, (leases, options) => {
-      const success = [putOp({ key, value, lease: leases.get(seconds) ?? 0n })];
-      return txn(calls, { compare: [hasValue(key, value)], success }, "repeatable", options);
-    });
+    if (end.is === "interrupted" && "result" in end) warnAboutStop(calls, name, end);
+    work.resultOf(end);
   } catch (error) {
-    calls.log.warn(`the record "${keyText(key)}" may never expire, because it got no lease: ${messageOf(error)}`);
+    await attempt.withdraw().finally(running[Symbol.dispose]);
+    throw error;
   }
+  const completion = attempt.complete(work.claim, keepSeconds);
+  completion.recorded.catch((error: unknown) => {
+    calls.log.warn(`once("${name}") could not record its completion, so the function may run again: ${messageOf(error)}`, {
+      once: name,
+    });
+  });
+  void completion.cleanedUp.then(running[Symbol.dispose]);
+  await untilRecorded(calls, completion, signal).catch((error: unknown) => {
+    throw withOutcome(error, "executed");
+  });
+  return true;
+}
+
+function warnAboutStop(calls: Calls, name: string, { reason, told }: OnceEnd & { readonly is: "interrupted" }): void {
+  calls.log.warn(
+    `the function of once("${name}") returned, but is not recorded and may run again, because ${told ?? "it"} was told to stop: ` +
+      `${messageOf(reason)}. If the function has done all its work, call markFinished() before it returns`,
+    { once: name },
+  );
+}
+
+/**
+ * An outage may delay the record indefinitely, so the caller's signal ends the wait, although not the recording. The signal is
+ * often aborted just as the function ends, by a shutdown that has waited for it, so a healthy cluster gets time to respond.
+ */
+async function untilRecorded(
+  calls: Calls,
+  { recorded, cleanedUp }: Completion,
+  signal: AbortSignal | undefined,
+): Promise<unknown> {
+  if (signal === undefined) return await cleanedUp.then(() => recorded);
+  const giveUp = (): never => {
+    throw abortedBy(signal.reason, "executed");
+  };
+  return await untilAborted(cleanedUp, signal, giveUp).then(
+    () => recorded,
+    // If `recorded` has settled by then, it wins the race.
+    () => calls.waitFor(cleanedUp, FINISH_MS).then(() => Promise.race([recorded, Promise.resolve().then(giveUp)])),
+  );
 }

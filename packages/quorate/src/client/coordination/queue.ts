@@ -7,10 +7,11 @@ import {
   entry,
   type RequestOp,
   type ResponseHeader,
+  type TxnRequest,
 } from "../../protocol/index.js";
 import { hasCode, StoreError, withNeededPrefix } from "../basics/errors.js";
-import { link } from "../basics/signals.js";
 import { DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
+import type { Admission } from "../calls/drain.js";
 import { withOutcome } from "../calls/outcomes.js";
 import { keyBytes, keyText } from "../data/keys.js";
 import type { WatchStart } from "../data/watch/watcher.js";
@@ -37,6 +38,13 @@ export interface QueueOptions extends LockOptions {
   readonly stop?: AbortSignal | undefined;
 }
 
+/** The holder's first transaction. If the lock is free, it travels with the entry, which saves a commit. */
+export interface Opening {
+  /** If a comparison fails, the call joins the queue without it. */
+  readonly request: Pick<TxnRequest, "compare" | "success">;
+  executed(claim: Claim): void;
+}
+
 /** What the response to an entry shows. */
 export interface Place extends Pick<Entered, "others"> {
   readonly header: ResponseHeader;
@@ -56,6 +64,7 @@ export abstract class Queue {
   /** When to stop waiting for other holders, as a time of the monotonic clock. */
   readonly #deadline: number;
   readonly #caller: Work | null;
+  readonly #admission: Admission;
   /** An attempt with a holder record was denied, so the next ones go without. */
   #omitsRecord = false;
 
@@ -66,6 +75,7 @@ export abstract class Queue {
     this.nameBytes = keyBytes(storedName);
     this.#options = options;
     this.#caller = context.callers.current;
+    this.#admission = context.callers.admission();
     const { timeoutMs = Number.POSITIVE_INFINITY, value } = options;
     this.#value = value === undefined ? NO_VALUE : new TextEncoder().encode(value);
     this.#deadline = context.calls.clock.monotonicMs() + (Number(timeoutMs) || 0);
@@ -102,7 +112,7 @@ export abstract class Queue {
     const { calls, pool, holderRecords } = this.context;
     const { ttlMs, signal } = this.#options;
     calls.check(signal);
-    calls.drain.check();
+    this.#admission.check();
     const lease = pool.takeIdle(ttlMs) ?? (await this.request(signal, (options) => pool.grant({ ...options, ttlMs })));
     const claim = new Claim(this.context, this.name, this.keyName(), lease);
     const enteredAt = calls.clock.monotonicMs();
@@ -110,20 +120,20 @@ export abstract class Queue {
       const place = await this.enter(claim);
       const proof = place.isAcquired ? place.header : await this.#wait(claim, place, enteredAt);
       claim.check();
-      calls.drain.check();
+      this.#admission.check();
       if (proof !== null) {
         claim.hold(proof);
         holderRecords.acquired(claim, calls.clock.monotonicMs() - enteredAt);
         claim.holder = new Work(this.context, claim, { label: this.label, caller: this.#caller, request: this.#options.stop });
-        return new Lock(this.name, claim.holder, calls.drain);
+        return new Lock(this.name, claim.holder, calls.drain, this.#admission);
       }
     } catch (error) {
       const mayBeRecord = hasCode(error, "permissionDenied") && holderRecords.has(lease);
       this.#omitsRecord ||= mayBeRecord;
       const isPlaceLost = claim.isOver || hasCode(error, "lost") || mayBeRecord;
-      if (!isPlaceLost || signal?.aborted === true || calls.drain.signal.aborted) {
+      if (!isPlaceLost || signal?.aborted === true || this.#admission.isOver()) {
         const released = claim.release();
-        calls.drain.check();
+        this.#admission.check();
         if (hasCode(error, "timeout") && claim.token !== 0)
           await Promise.race([released, calls.pause(WITHDRAW_MS, signal, true)]);
         throw withNeededPrefix(error, this.label, `${keyText(this.nameBytes)}/`);
@@ -135,7 +145,7 @@ export abstract class Queue {
   }
 
   async #wait(claim: Claim, { header, others }: Place, sentAt: number): Promise<WatchStart | null> {
-    using either = link(claim.ended, this.#options.signal, this.context.calls.drain.signal);
+    using either = this.#admission.link(claim.ended, this.#options.signal);
     const { clock } = this.context.calls;
     const since = clock.monotonicMs();
     const cancelTimer = clock.setTimer(SELF_WAIT_MS, () => this.#warnIfSelfBlocked(since), { isBackground: true });

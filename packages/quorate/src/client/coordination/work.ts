@@ -3,18 +3,24 @@
  *
  * A function is told to stop if a signal that it has taken is aborted, if its `check()` throws, or if the store refuses or ends one of
  * its own calls. Such a function may return early, so its return proves nothing unless it has called `markFinished`.
+ *
+ * A `once` function also inherits the stops of the functions around it (nested-onces.ts), so a shutdown reaches those only after
+ * its grace period (grace.ts).
  */
-import { AsyncLocalStorage } from "node:async_hooks";
 import { abortedBy, hasCode, StoreError } from "../basics/errors.js";
 import type { Calls } from "../calls/calls.js";
 import { withOutcome } from "../calls/outcomes.js";
+import type { Callers } from "./callers.js";
 import type { Claim } from "./claim.js";
+import { afterGraces, delaysShutdown, Grace, type Graces, heldBack } from "./grace.js";
+import { type Holder, NestedOnces, type RunningOnce } from "./nested-onces.js";
 
 /** What every function that runs under a lease gets. */
 export interface Held {
   /**
    * Aborted when the function should stop. The `code` of its reason is `closed` if the store is closing, `aborted` after a job's
    * `stop()`, `timeout` after its `runTimeoutMs`, and `lost` if `lost` was aborted first. Nobody takes over until `lost` is.
+   * A shutdown first waits for the `once` functions that are running inside this function, for up to half of `drainTimeoutMs`.
    */
   readonly signal: AbortSignal;
   /**
@@ -59,37 +65,16 @@ function isCausedBy(error: unknown, stops: readonly unknown[], depth = 0): boole
   return name === "AbortError" || isCausedBy(cause, stops, depth + 1);
 }
 
-/** Knows whose call it is. Before Node.js 24, that slows down every promise, so it is switched off while no function runs. */
-export class Callers {
-  readonly #storage = new AsyncLocalStorage<Work>();
-  #running = 0;
+/** `told` names the enclosing function whose stop has interrupted the `once`, if it was not its own. */
+export type OnceEnd = End<unknown> & { readonly told: string | undefined };
 
-  /** The innermost function that has made the current call, and is still running. */
-  get current(): Work | null {
-    return this.#storage.getStore()?.running ?? null;
-  }
-
-  async settle<Result>(work: Work, body: () => Result | Promise<Result>): Promise<Settled<Result>> {
-    this.#running += 1;
-    try {
-      return { result: await this.#storage.run(work, async () => await body()) };
-    } catch (error) {
-      return { error };
-    } finally {
-      this.#running -= 1;
-      if (this.#running === 0) this.#storage.disable();
-    }
-  }
-
-  /** Tells the caller to stop if `close` rejects this call. */
-  own<Result>(call: Promise<Result>): Promise<Result> {
-    const caller = this.current;
-    if (caller === null) return call;
-    return call.catch((error: unknown) => {
-      if (hasCode(error, "closed")) caller.running?.tell(error);
-      throw error;
-    });
-  }
+/** Why a `once` must not run its function. */
+export interface Refusal {
+  readonly reason: unknown;
+  /** Names the function that is stopping. */
+  readonly label: string;
+  /** What that function's shutdown still waits for. The refusal must not reveal it early. */
+  readonly graces: Graces;
 }
 
 interface WorkSettings {
@@ -97,9 +82,9 @@ interface WorkSettings {
   readonly label: string;
   /** The function that has started this work. */
   readonly caller?: Work | null;
-  /** Aborts `signal`, and makes `check()` throw. Default: the store's drain. */
-  readonly stop?: AbortSignal;
-  /** Only aborts `signal`. */
+  /** Aborts `signal`, and makes `check()` throw, as the store's drain does. */
+  readonly timeout?: AbortSignal | undefined;
+  /** A shutdown of this work alone, which only aborts `signal`. */
   readonly request?: AbortSignal | undefined;
 }
 
@@ -111,7 +96,7 @@ export class Work {
   readonly heldSince: number;
   readonly #calls: Calls;
   readonly #callers: Callers;
-  readonly #stop: AbortSignal;
+  readonly #timeout: AbortSignal | undefined;
   readonly #request: AbortSignal | undefined;
   #caller: Work | null;
   #phase: "held" | "running" | "ended" = "held";
@@ -121,6 +106,11 @@ export class Work {
   readonly #taken = new Set<AbortSignal>();
   readonly #stops = new Set<unknown>();
   #isMarkedFinished = false;
+  /** `check()` throws the earlier reason, because only a timeout uses up a retry. */
+  #hasTimedOutFirst = false;
+  readonly #onces = new NestedOnces();
+  /** Only a `once` function has one. */
+  #grace: Grace | null = null;
 
   constructor({ calls, callers }: { readonly calls: Calls; readonly callers: Callers }, claim: Claim, settings: WorkSettings) {
     this.claim = claim;
@@ -128,9 +118,12 @@ export class Work {
     this.heldSince = calls.clock.monotonicMs();
     this.#calls = calls;
     this.#callers = callers;
-    this.#stop = settings.stop ?? calls.drain.signal;
+    this.#timeout = settings.timeout;
     this.#request = settings.request;
     this.#caller = settings.caller ?? null;
+    this.#timeout?.addEventListener("abort", () => {
+      this.#hasTimedOutFirst = !calls.drain.isOver();
+    });
   }
 
   /** This work if its function is running, and otherwise the innermost caller that is. */
@@ -144,8 +137,7 @@ export class Work {
   }
 
   takeSignal(): AbortSignal {
-    // It follows `lost`, so that its listeners can tell a loss from other reasons.
-    this.#signal ??= this.#calls.deadlines.holderSignal(this.#lostSignal(), this.#stop, this.#request);
+    this.#signal ??= this.#createSignal();
     return this.#take(this.#signal);
   }
 
@@ -156,7 +148,10 @@ export class Work {
   readonly check = (): void => {
     try {
       this.claim.check();
-      this.#stop.throwIfAborted();
+      if (this.#hasTimedOutFirst) this.#timeout?.throwIfAborted();
+      const { signal } = this.#calls.drain;
+      if (signal.aborted && !delaysShutdown(this.#gracesBeforeClose())) signal.throwIfAborted();
+      this.#timeout?.throwIfAborted();
     } catch (reason) {
       this.tell(reason);
       throw reason;
@@ -167,15 +162,32 @@ export class Work {
     this.#isMarkedFinished = true;
   };
 
-  tell(reason: unknown): void {
+  /** `holder` is the nested work that was lost, if that is the reason. */
+  tell(reason: unknown, holder: Holder | null = null): void {
+    // A `once` passes an inherited stop back to its caller, where it must not count as a new one.
+    const isNew = !this.#stops.has(reason);
     this.#stops.add(reason);
     // A lock without a function has no result to report, so its caller is the one who may stop early.
     if (this.#phase === "held") this.#tellCaller(reason);
+    if (this.#phase !== "running" || !isNew) return;
+    const isClose = this.#calls.drain.isOver() && hasCode(reason, "closed");
+    this.#onces.tell({ reason, label: this.label, holder, refusesOnce: isClose });
+  }
+
+  /** Tells the innermost running function that `close` has ended one of its calls, once its `once` functions allow that. */
+  tellOfClose(reason: unknown): void {
+    afterGraces(this.#nestedGraces, () => this.running?.tell(reason));
+  }
+
+  /** Resolves when a shutdown no longer waits for a `once` function inside the innermost running function. */
+  nestedOncesEnded(): Promise<void> {
+    return new Promise((resolve) => afterGraces(this.#nestedGraces, resolve));
   }
 
   /** Only the stops that come from the store count, from any depth of nesting. A release by the holder is not one. */
   #tellCaller(reason: unknown): void {
-    if (hasCode(reason, "closed") || (hasCode(reason, "lost") && !this.claim.isRelease(reason))) this.running?.tell(reason);
+    if (hasCode(reason, "closed")) this.tellOfClose(reason);
+    else if (hasCode(reason, "lost") && !this.claim.isRelease(reason)) this.running?.tell(reason, this.claim);
   }
 
   /** Returns the result of a function that has finished, and otherwise throws what its caller should get. */
@@ -204,9 +216,36 @@ export class Work {
     };
   }
 
-  /** The reasons with which this function and its callers were told to stop, as far as they are still running. */
-  get stopsWithCallers(): unknown[] {
-    return [...this.#stops, ...(this.#caller?.running?.stopsWithCallers ?? [])];
+  /** The active grace periods of this function and of those around it, innermost first. */
+  readonly enclosingGraces = (): Grace[] => this.#chain.flatMap((work) => (work.#grace?.isActive === true ? [work.#grace] : []));
+
+  /** Why a `once` that this function calls must not start now, if it would only inherit a stop. */
+  refusalOfOnce(): Refusal | null {
+    // The functions around a running `once` do not learn of a shutdown yet, so its own calls are safe from them.
+    let isInsideOnce = false;
+    for (const work of this.#chain) {
+      const stop = work.#onces.stops.find(({ refusesOnce }) => refusesOnce);
+      if (stop !== undefined) return { ...stop, graces: () => [] };
+      const shutdown = isInsideOnce ? undefined : work.#shutdownOfSignal();
+      if (shutdown !== undefined) return { reason: shutdown.reason, label: work.label, graces: () => work.#onces.graces };
+      isInsideOnce ||= work.#grace?.isActive === true;
+    }
+    return null;
+  }
+
+  /** Like `run`, but the function also inherits the stops of its callers, and `signal` is another one. */
+  async runAsOnce(body: () => unknown, signal: AbortSignal | undefined): Promise<OnceEnd> {
+    const callers = this.#chain;
+    const once: RunningOnce = { grace: new Grace(this.#calls, this.enclosingGraces()[0]), inherited: [] };
+    this.#grace = once.grace;
+    for (const caller of callers) caller.#onces.add(once);
+    const option = (): unknown[] => (signal?.aborted === true ? [signal.reason as unknown] : []);
+    const end = await this.run(body, () => [...this.#stops, ...once.inherited.map(({ reason }) => reason), ...option()]);
+    if (end.is === "interrupted" && "result" in end) for (const stop of once.inherited) stop.refusesOnce = true;
+    for (const caller of callers) caller.#onces.delete(once);
+    once.grace.end();
+    const isInherited = end.is === "interrupted" && !this.#stops.has(end.reason);
+    return { ...end, told: isInherited ? once.inherited.find(({ reason }) => reason === end.reason)?.label : undefined };
   }
 
   /** Calls the function, and applies the rule to the reasons that `stops` returns at its end. Never rejects. */
@@ -222,6 +261,44 @@ export class Work {
     // Functions that keep starting each other must not form an endless chain.
     this.#caller = this.running;
     return endOf(settled, stops(), this.#isMarkedFinished);
+  }
+
+  /** This work and its callers, as far as their functions are running, innermost first. */
+  get #chain(): Work[] {
+    const chain: Work[] = [];
+    for (let work = this.running; work !== null; work = work.#caller?.running ?? null) chain.push(work);
+    return chain;
+  }
+
+  /** The stops of a lock without a function are those of its caller, so the caller's `once` functions count. */
+  readonly #nestedGraces = (): Grace[] => {
+    const { running } = this;
+    return running === null ? [] : running.#onces.graces;
+  };
+
+  /** A `once` function gets its own signal at once. Other work inside it must go on, or the `once` would be interrupted. */
+  readonly #gracesBeforeClose = (): Grace[] => [...(this.#grace === null ? this.enclosingGraces() : []), ...this.#nestedGraces()];
+
+  /** The shutdown that has aborted this function's `signal`, or that waits only for the `once` functions inside it. */
+  #shutdownOfSignal(): AbortSignal | undefined {
+    if (this.#signal === undefined) return undefined;
+    const isServed = this.#grace === null && this.enclosingGraces().length > 0;
+    return [isServed ? undefined : this.#calls.drain.signal, this.#request].find((each) => each?.aborted === true);
+  }
+
+  #createSignal(): AbortSignal {
+    const { deadlines, drain } = this.#calls;
+    const close = heldBack(drain.signal, this.#gracesBeforeClose);
+    const request = this.#request && heldBack(this.#request, () => this.#onces.graces);
+    // It follows `lost`, so that its listeners can tell a loss from other reasons.
+    const signal = deadlines.holderSignal(this.#lostSignal(), close.signal, this.#timeout, request?.signal);
+    const unlink = (): void => {
+      close[Symbol.dispose]();
+      request?.[Symbol.dispose]();
+    };
+    if (signal.aborted) unlink();
+    else signal.addEventListener("abort", unlink);
+    return signal;
   }
 
   #lostSignal(): AbortSignal {

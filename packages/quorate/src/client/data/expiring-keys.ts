@@ -52,6 +52,10 @@ function ageMsOf({ requestedAt }: SharedLease, { monotonicMs, wallMs }: Moment):
   return Math.max(monotonicMs - requestedAt.monotonicMs, wallMs - requestedAt.wallMs);
 }
 
+function extraSecondsOf(seconds: number): number {
+  return Math.min(Math.floor(seconds * SHARED_FRACTION), MAX_SHARED_SECONDS, MAX_KEY_TTL_MS / 1000 - seconds);
+}
+
 export class ExpiringKeys {
   readonly #calls: Calls;
   readonly #shared = new Map<number, SharedLease>();
@@ -82,13 +86,26 @@ export class ExpiringKeys {
     }
   }
 
+  /** Returns a shared lease for one more key, if one has been granted already. The server may have revoked it since. */
+  takeShared(seconds: number): bigint | null {
+    const shared = this.#usable(seconds);
+    if (shared === undefined || shared.id === null) return null;
+    shared.keys += 1;
+    return shared.id;
+  }
+
+  #usable(seconds: number): SharedLease | undefined {
+    const shared = this.#shared.get(seconds);
+    if (shared === undefined || shared.keys >= MAX_KEYS_PER_LEASE) return undefined;
+    return ageMsOf(shared, now(this.#calls.clock)) < extraSecondsOf(seconds) * 1000 ? shared : undefined;
+  }
+
   async #leaseFor(seconds: number, remaining: () => RequestOptions): Promise<bigint> {
-    const extra = Math.min(Math.floor(seconds * SHARED_FRACTION), MAX_SHARED_SECONDS, MAX_KEY_TTL_MS / 1000 - seconds);
+    const extra = extraSecondsOf(seconds);
     // A test expects a key to be gone as soon as it has advanced the time by the TTL.
     if (extra === 0 || this.#calls.clock.isVirtual) return await this.#grant(seconds, remaining());
-    const shared = this.#shared.get(seconds);
-    if (shared === undefined || shared.keys >= MAX_KEYS_PER_LEASE || ageMsOf(shared, now(this.#calls.clock)) >= extra * 1000)
-      return await this.#grantShared(seconds, extra, remaining());
+    const shared = this.#usable(seconds);
+    if (shared === undefined) return await this.#grantShared(seconds, extra, remaining());
     shared.keys += 1;
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = remaining();
     if (shared.id === null) await this.#calls.waitFor(shared.granted, timeoutMs, signal);

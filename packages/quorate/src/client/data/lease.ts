@@ -99,6 +99,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
   readonly #expiry: Expiry;
   #signal: AbortSignal | undefined;
   #released: Promise<void> | null = null;
+  #isReleased = false;
 
   /** @internal Created by `store.lease()`. */
   constructor(leases: Leases, id: bigint, ttlMs: number, { from, ms }: Validity<Moment>) {
@@ -127,6 +128,11 @@ export class Lease implements AsyncDisposable, RenewedLease {
     return this.#lost.signal;
   }
 
+  /** @internal Whether the holder has given it up, whether or not it was lost before. */
+  get isReleased(): boolean {
+    return this.#isReleased;
+  }
+
   /** @internal */
   get isOver(): boolean {
     this.#leases.deadlines.fireExpired();
@@ -141,6 +147,7 @@ export class Lease implements AsyncDisposable, RenewedLease {
   /** Revokes the lease, which deletes its keys. If the cluster is unreachable, the keys are deleted when the lease expires. */
   release(): Promise<void> {
     this.onLoss = undefined;
+    this.#isReleased = true;
     this.lose("lost", "the lease was released");
     this.#released ??= this.#leases.revoke(this);
     return this.#released;

@@ -23,8 +23,9 @@ export class JobReports {
     this.#log.failure(`${this.#describe(run)} failed${sequelOf(run)}`, error, this.#fieldsOf(run));
   }
 
-  interrupted(run: JobRecord, reason: unknown): void {
-    this.#warnAbout(run, `was interrupted${sequelOf(run)}: ${messageOf(reason)}`);
+  interrupted(run: JobRecord, reason: unknown, hasReturned: boolean): void {
+    const remedy = hasReturned ? ". If the function has done all its work, call markFinished() before it returns" : "";
+    this.#warnAbout(run, `was interrupted${sequelOf(run)}: ${messageOf(reason)}${remedy}`);
   }
 
   timedOut(run: JobRecord, timeoutMs: number): void {

@@ -42,10 +42,12 @@ export async function runJob(context: JobContext, name: string, given: RunJobOpt
   const { tick, wait = false, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = given;
   const options = { signal, timeoutMs };
   const request = { id: randomUUID(), tick: tick?.toISOString() };
-  calls.drain.check();
+  const admission = context.callers.admission();
+  using ended = admission.link(signal);
+  admission.check();
   await context.presence.untilAnnounced(options);
-  if ((await offer(context, name, request, options)) === "withdrawn") {
-    calls.drain.check();
+  if ((await offer(context, name, request, options, ended.signal)) === "withdrawn") {
+    admission.check();
     throw notStarted(name, (await readJob(calls, name, false, options)).job, request);
   }
   let hasStarted = false;
@@ -59,8 +61,8 @@ export async function runJob(context: JobContext, name: string, given: RunJobOpt
       hasStarted = true;
       const isOpen = run === runs[0] && job !== null && isActive(job);
       if (!wait || !isOpen) return attemptOf(run);
-      await untilChanged(watches, jobKey(name), header, signal, POLL_MS);
-      calls.drain.check();
+      await untilChanged(watches, jobKey(name), header, ended.signal, POLL_MS);
+      admission.check();
     }
   } catch (error) {
     throw withOutcome(error, hasStarted ? "executed" : "unknown");
@@ -73,8 +75,9 @@ async function offer(
   name: string,
   request: JobRequest,
   options: RequestOptions & { readonly timeoutMs: number },
+  ended: AbortSignal,
 ): Promise<"gone" | "withdrawn"> {
-  const { signal, timeoutMs } = options;
+  const { timeoutMs } = options;
   const { job } = await readJob(calls, name, false, options);
   const busy = busyError(job, request);
   if (busy !== null) throw busy;
@@ -91,7 +94,7 @@ async function offer(
   if (!response.succeeded)
     throw new StoreError("refused", `a run of job "${name}" has already been requested: wait for that run`, { retry: "now" });
   try {
-    if ((await untilChanged(watches, key, header, signal, deadline - calls.clock.monotonicMs())) === "deleted") return "gone";
+    if ((await untilChanged(watches, key, header, ended, deadline - calls.clock.monotonicMs())) === "deleted") return "gone";
     const withdrawal = { compare: [wasCreatedAt(key, header.revision)], success: [deleteOp({ key })] };
     return (await txn(calls, withdrawal, "write")).response.succeeded ? "withdrawn" : "gone";
   } catch (error) {

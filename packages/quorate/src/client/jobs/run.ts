@@ -2,7 +2,7 @@
 import { hasValue, isAtRevision, type JobRecord, putOp, type RunResult } from "../../protocol/index.js";
 import type { Clock } from "../basics/clock.js";
 import { hasCode, StoreError } from "../basics/errors.js";
-import { type Linked, link } from "../basics/signals.js";
+import type { Linked } from "../basics/signals.js";
 import type { LockContext } from "../coordination/context.js";
 import { recordResult } from "../coordination/record-result.js";
 import { type End, Work } from "../coordination/work.js";
@@ -28,10 +28,9 @@ export function startRun(context: LockContext, job: Job, claimed: Claimed): Run 
 }
 
 async function execute(context: LockContext, job: Job, { claim, record }: Claimed): Promise<End<unknown>> {
-  const { clock, drain } = context.calls;
+  const { clock } = context.calls;
   using timeout = startTimeout(clock, job, record);
-  using stop = link(drain.signal, timeout?.signal);
-  const work = new Work(context, claim, { label: `job "${job.name}"`, stop: stop.signal, request: job.signal });
+  const work = new Work(context, claim, { label: `job "${job.name}"`, timeout: timeout?.signal, request: job.signal });
   const run = work.argument({
     tick: new Date(record.manualTick ?? record.tick),
     attempt: record.attempt ?? 1,
@@ -63,7 +62,7 @@ async function recordEnd({ calls }: LockContext, job: Job, { claim, record, tota
   await using _claim = { [Symbol.asyncDispose]: () => claim.release() };
   const { state, reason } = resultOf(end);
   const ended = endedRecord(job, record, { state, reason, isStopping: job.signal.aborted }, calls.clock.wallMs());
-  if (state === "interrupted") job.reports.interrupted(ended, reason);
+  if (state === "interrupted") job.reports.interrupted(ended, reason, "result" in end);
   else if (state !== "succeeded") job.reports.failed(ended, reason);
   const key = jobKey(job.name);
   const request = {

@@ -51,7 +51,7 @@ export async function schedule(
   const start = calls.clock.wallMs();
   const ticks = await parseTicks(cron, timeZone, start);
   calls.check(signal);
-  calls.drain.check();
+  context.callers.admission().check();
   const stopped = new AbortController();
   const any = link(stopped.signal, signal, calls.drain.signal);
   const reports = new JobReports(calls.log, name);

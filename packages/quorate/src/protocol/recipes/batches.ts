@@ -41,9 +41,10 @@ export function* inBatches<Item extends { readonly part: Part }>(items: readonly
   if (batch.length > 0) yield batch;
 }
 
-/** What a part counts toward the limit of a transaction. A condition has one comparison, and a nested transaction one operation. */
+/** What a part counts toward the limit of a transaction. A condition has one comparison, and a nested transaction its own operations. */
 function operationsOf({ ops, condition }: Part): number {
-  return ops.length + Number(condition !== undefined) + Number(ops[0]?.kind === "txn");
+  const nested = ops[0]?.kind === "txn" ? Math.max(ops[0].request.compare.length, ops[0].request.success.length) : 0;
+  return ops.length + Number(condition !== undefined) + nested;
 }
 
 /**

@@ -3,7 +3,7 @@
  * transactions, so that one transaction can carry those of many locks. It must not carry two for the same name: their keys would
  * have the same creation revision, and neither would wait for the other. For older clients, the same holds for nested names.
  */
-import { type KeyValue, type RequestOp, type ResponseOp, SortOrder, SortTarget } from "../kv/messages.js";
+import { type KeyValue, type RequestOp, type ResponseOp, SortOrder, SortTarget, type TxnRequest } from "../kv/messages.js";
 import { putOp, rangeOp, txnRequest, wasCreatedAt } from "../kv/operations.js";
 import { candidatesOf, leaseOfCandidate, WITH_LEASE_ONLY } from "./candidates.js";
 
@@ -41,13 +41,16 @@ export function enteredOf(name: Uint8Array, [listing, put]: readonly ResponseOp[
 
 /**
  * Writes the candidate's key only if no key exists under the name, and otherwise reads the oldest one. A caller that will not
- * wait thus stays out of the queue, where it would make a free lock look taken to the next such caller.
+ * wait thus stays out of the queue, where it would make a free lock look taken to the next such caller. `also` adds conditions
+ * for the entry, and writes that happen with it.
  */
-export function entryIfFree(name: Uint8Array, candidate: Candidate): RequestOp {
+export function entryIfFree(name: Uint8Array, candidate: Candidate, also?: Pick<TxnRequest, "compare" | "success">): RequestOp {
   const range = candidatesOf(name);
   const oldest = rangeOp({ ...range, sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE, limit: 1 });
   const isEmpty = { ...wasCreatedAt(range.key, 0), rangeEnd: range.rangeEnd };
-  return { kind: "txn", request: txnRequest({ compare: [isEmpty], success: [putOp(candidate)], failure: [oldest] }) };
+  const compare = [isEmpty, ...(also?.compare ?? [])];
+  const success = [putOp(candidate), ...(also?.success ?? [])];
+  return { kind: "txn", request: txnRequest({ compare, success, failure: [oldest] }) };
 }
 
 /** Interprets the response to `entryIfFree`. `found` is the oldest key. */

@@ -15,11 +15,18 @@ export interface AppHost extends Host {
 
 /** What the generated functions of one run have in common. */
 export interface Habits {
+  /** False if processes are only ever shut down gracefully. */
+  readonly hasFaults: boolean;
   blocksPerMille: number;
   readonly nestsPerMille: number;
   /** Faults that wait for a function's next step. Faults at random times would seldom hit the rarer steps. */
   readonly ambushes: ((app: App) => void)[];
 }
+
+/** How long the program waits for the tasks in `beforeClose`. */
+const BEFORE_CLOSE_MS = 8000;
+/** Timers fire in order, so a much shorter delay would do in a healthy process. */
+export const TIMER_SLACK_MS = 10;
 
 export class App {
   readonly world: World;
@@ -36,8 +43,15 @@ export class App {
   isTerminated = false;
   isClosing = false;
   isDrainOver = false;
-  /** Set by `close`. */
-  drainOver: Promise<void> | undefined;
+  /** When the program began its shutdown, and when it called `close`. */
+  shutdownAtMs = Number.POSITIVE_INFINITY;
+  closedAtMs = Number.POSITIVE_INFINITY;
+  /** The first step of the program's shutdown. */
+  readonly beforeClose: (() => Promise<unknown>)[] = [];
+  /** Resolves when `close` stops waiting for work that is still running. */
+  readonly drainOver: Promise<void>;
+  #resolveDrainOver = (): void => undefined;
+  readonly #startedAtMs: number;
   #store: Store | null = null;
 
   constructor(cluster: Cluster, host: AppHost, habits: Habits) {
@@ -49,6 +63,10 @@ export class App {
     this.process = this.world.spawn(host);
     this.process.isClient = true;
     this.drainTimeoutMs = this.world.pick([1500, 6000]);
+    this.#startedAtMs = this.world.nowMs;
+    this.drainOver = new Promise((resolve) => {
+      this.#resolveDrainOver = resolve;
+    });
   }
 
   /** Created on first use, which is inside the process. */
@@ -61,6 +79,13 @@ export class App {
   hasBeenHealthyFor(ms: number): boolean {
     const healthyFromMs = Math.max(this.cluster.healthyFromMs, this.host.healthyFromMs, this.process.awakeFromMs);
     return this.process.isAlive && healthyFromMs <= this.world.nowMs - ms;
+  }
+
+  /** Unlike `hasBeenHealthyFor`, this does not count the start of the process. */
+  wasDisturbedSince(sinceMs: number): boolean {
+    const { awakeFromMs } = this.process;
+    const pausedUntilMs = awakeFromMs > this.#startedAtMs ? awakeFromMs : Number.NEGATIVE_INFINITY;
+    return this.habits.hasFaults && Math.max(this.cluster.healthyFromMs, this.host.healthyFromMs, pausedUntilMs) >= sinceMs;
   }
 
   sleep(minMs: number, maxMs: number): Promise<void> {
@@ -98,16 +123,27 @@ export class App {
     if (this.isTerminated) return;
     this.isTerminated = true;
     this.run("close", async () => {
+      this.shutdownAtMs = this.world.nowMs;
+      if (this.beforeClose.length > 0) {
+        this.world.reach("stopped before close()");
+        await Promise.race([Promise.all(this.beforeClose.map((stop) => stop())), this.sleep(BEFORE_CLOSE_MS, BEFORE_CLOSE_MS)]);
+      }
       this.world.note("close()");
       this.isClosing = true;
-      const closed = this.store.close();
-      this.drainOver = this.sleep(this.drainTimeoutMs, this.drainTimeoutMs).then(() => {
-        this.isDrainOver = true;
-      });
-      await closed;
+      this.closedAtMs = this.world.nowMs;
+      await this.store.close();
       this.world.note("the store is closed");
       done();
     });
+  }
+
+  /** The drain lasts longer by the time for which `once` functions have held the shutdown back, which is at most as long again. */
+  #endDrain(): void {
+    const ms = this.world.nowMs - this.closedAtMs;
+    const isLate = ms > 2 * this.drainTimeoutMs + TIMER_SLACK_MS && this.hasBeenHealthyFor(ms);
+    this.world.require(ms > this.drainTimeoutMs - TIMER_SLACK_MS && !isLate, `close() stopped waiting after ${ms} ms`);
+    this.isDrainOver = true;
+    this.#resolveDrainOver();
   }
 
   #connect(): Store {
@@ -116,6 +152,7 @@ export class App {
       createLogger((level, _fields, message) => {
         world.note(`logs ${level}: ${message}`);
         if (level === "warn") this.warnings.push(message);
+        if (message.startsWith("close() stopped waiting")) this.#endDrain();
       }),
     );
     const endpoints = Array.from(this.host.links, ([member, link]) => {

@@ -3,6 +3,7 @@ import { openRaftNode, type RaftNode } from "@quorate/raft";
 import { importState, runTask } from "@quorate/raft/runtime";
 import { VirtualDisk, VirtualNetwork } from "@quorate/raft/sim";
 import { Backend, createServices } from "../../../src/api/index.js";
+import { LocalChannel } from "../../../src/embedded/local-channel.js";
 import type { Routes } from "../../../src/server/index.js";
 import { LeaderWatch } from "../../../src/server/leader-watch.js";
 import { follow, untilReplayed } from "../../../src/server/member-tasks.js";
@@ -52,6 +53,14 @@ export class Cluster {
 
   get token(): string {
     return `epoch-${this.history.epoch}`;
+  }
+
+  /** Sends an operator's request to any member. It may fail, for example if that member has no leader. */
+  send(path: string, request: Uint8Array): void {
+    const { server } = this.world.pick(this.members);
+    server?.process.setImmediate(() => {
+      new LocalChannel(server.routes).unary(path, request, { timeoutMs: 1000 }).catch(() => undefined);
+    });
   }
 
   /** Does nothing if no member is running. */

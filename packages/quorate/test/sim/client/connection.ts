@@ -20,6 +20,14 @@ export interface Link {
   responsesHeldUntilMs: number;
   /** Some requests and responses are lost with their connection. */
   lossyUntilMs: number;
+  /** Is shown each unary request, and may hold it up, so that later messages overtake it. */
+  stall?: (request: Uint8Array) => Stall | null;
+}
+
+/** A member takes this long before it executes a request, or before it responds. */
+export interface Stall {
+  readonly at: "request" | "response";
+  readonly ms: number;
 }
 
 /** One direction of a connection. */
@@ -49,7 +57,7 @@ export class VirtualConnection extends EventEmitter {
   destroyed = false;
   bytesRead = 0;
   readonly #world: World;
-  readonly #link: Link;
+  readonly link: Link;
   readonly #requests: Pipe;
   readonly #responses: Pipe;
   readonly #streams = new Set<VirtualStream>();
@@ -60,7 +68,7 @@ export class VirtualConnection extends EventEmitter {
     super();
     this.#world = world;
     this.server = server;
-    this.#link = link;
+    this.link = link;
     this.#requests = new Pipe(world, server?.process);
     this.#responses = new Pipe(world, client);
     if (server === null) this.#reset();
@@ -94,7 +102,7 @@ export class VirtualConnection extends EventEmitter {
   unref(): void {}
 
   toServer(arrive: () => void): void {
-    if (!this.#isLost("request")) this.#requests.send(this.#link.requestsHeldUntilMs, arrive);
+    if (!this.#isLost("request")) this.#requests.send(this.link.requestsHeldUntilMs, arrive);
   }
 
   toClient(arrive: () => void): void {
@@ -102,7 +110,7 @@ export class VirtualConnection extends EventEmitter {
   }
 
   #deliver(arrive: () => void): void {
-    this.#responses.send(this.#link.responsesHeldUntilMs, () => {
+    this.#responses.send(this.link.responsesHeldUntilMs, () => {
       this.bytesRead += 1;
       if (!this.destroyed) arrive();
     });
@@ -113,7 +121,7 @@ export class VirtualConnection extends EventEmitter {
   }
 
   #isLost(what: "request" | "response"): boolean {
-    if (!this.#isReset && this.#world.nowMs < this.#link.lossyUntilMs && this.#world.random.chance(LOSS_PER_MILLE)) {
+    if (!this.#isReset && this.#world.nowMs < this.link.lossyUntilMs && this.#world.random.chance(LOSS_PER_MILLE)) {
       this.#world.reach(`lost ${what}`);
       this.#reset();
     }
@@ -139,7 +147,7 @@ class VirtualStream extends EventEmitter {
   constructor(connection: VirtualConnection, headers: Record<string, string>) {
     super();
     this.#connection = connection;
-    this.#call = new ServerCall(connection.server as Server, headers, (...events) =>
+    this.#call = new ServerCall(connection.server as Server, connection.link, headers, (...events) =>
       connection.toClient(() => {
         for (const [name, detail] of events) this.#unread.push(() => this.emit(name, detail));
         this.#read();
@@ -184,20 +192,29 @@ type StreamEvent = readonly [name: string, detail?: unknown];
 /** The member's end of a call. It responds with the events that the client's stream must emit. */
 class ServerCall {
   readonly #server: Server;
+  readonly #link: Link;
   readonly #context: CallContext;
   readonly #respond: (...events: StreamEvent[]) => void;
   #listener: StreamListener | null = null;
   #hasResponded = false;
   #isOver = false;
 
-  constructor(server: Server, metadata: Record<string, string>, respond: (...events: StreamEvent[]) => void) {
+  constructor(server: Server, link: Link, metadata: Record<string, string>, respond: (...events: StreamEvent[]) => void) {
     const caller = { transport: "grpc", address: null, certificateName: null } as const;
     this.#server = server;
+    this.#link = link;
     this.#context = { path: metadata[":path"] ?? "", caller, metadata, timeoutMs: null };
     this.#respond = respond;
   }
 
   receive(message: Uint8Array): void {
+    const isUnary = this.#server.routes.get(this.#context.path)?.kind === "unary";
+    const stall = (isUnary ? this.#link.stall?.(message) : null) ?? null;
+    if (stall?.at === "request") setTimeout(() => this.#execute(message, 0), stall.ms);
+    else this.#execute(message, stall?.ms ?? 0);
+  }
+
+  #execute(message: Uint8Array, delayMs: number): void {
     const context = this.#context;
     const method = this.#server.routes.get(context.path);
     if (method === undefined) throw new Error(`the client has called ${context.path}, which does not exist`);
@@ -207,10 +224,13 @@ class ServerCall {
       if (!this.#isOver) this.#respond(...this.#eventsOf(reply));
       return true;
     };
+    const respond = (reply: Reply): void => {
+      if (delayMs > 0) setTimeout(() => end(...this.#eventsOf(reply)), delayMs);
+      else end(...this.#eventsOf(reply));
+    };
     if (this.#isOver) return;
     try {
-      if (method.kind === "unary")
-        Promise.resolve(method.handle(message, context)).then((reply) => end(...this.#eventsOf(reply)), fail);
+      if (method.kind === "unary") Promise.resolve(method.handle(message, context)).then(respond, fail);
       else {
         this.#listener ??= method.open({ context, send, end, fail, pause() {}, resume() {} });
         this.#listener.message(message);

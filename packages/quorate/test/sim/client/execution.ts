@@ -3,7 +3,7 @@
  * knows whether it was told to stop, and derives its result from the table in docs/guides/shutdown.md.
  */
 import type { Leadership } from "../../../src/client/index.js";
-import { type App, codeOf, type Settled } from "./app.js";
+import { type App, codeOf, type Settled, TIMER_SLACK_MS } from "./app.js";
 import type { KeyEvent } from "./history.js";
 
 /** What the function holds: a lock, a permit, a leadership or a job's run. */
@@ -17,7 +17,9 @@ export interface Tenure {
   /** The function that has made this call. */
   readonly caller?: Execution | undefined;
   readonly runTimeoutMs?: number | undefined;
-  /** Whether `job.stop()` was called, or the `signal` option was aborted. */
+  /** The `signal` option of `once`, which stops the function without aborting its `signal`. */
+  readonly onceSignal?: AbortSignal | undefined;
+  /** Whether `job.stop()` was called, or the `signal` option of `schedule` or `lead` was aborted. */
   isStopRequested(): boolean;
 }
 
@@ -38,8 +40,6 @@ export interface End {
   readonly wasStopRequested: boolean;
 }
 
-/** Timers fire in order, so a much shorter delay would do in a healthy process. */
-const TIMER_SLACK_MS = 10;
 export const TTLS_MS = [2000, 3000];
 const CERTAIN_LOSS = { code: "lost" };
 
@@ -57,6 +57,8 @@ export class Execution {
   readonly #taken = new Set<AbortSignal>();
   /** The reasons with which the function was told to stop, in order. */
   readonly #stops: unknown[] = [];
+  /** Those of them that a later `once` inherits: all but the losses of nested work, which has ended by then. */
+  readonly #lastingStops: unknown[] = [];
   #isMarkedFinished = false;
 
   constructor(app: App, tenure: Tenure, held: Leadership) {
@@ -83,6 +85,10 @@ export class Execution {
 
   get isTold(): boolean {
     return this.#stops.length > 0;
+  }
+
+  get hasLastingStop(): boolean {
+    return this.#lastingStops.length > 0;
   }
 
   take(property: "signal" | "lost"): AbortSignal {
@@ -130,6 +136,7 @@ export class Execution {
     this.app.world.reach(`told by ${how}`, `(${this.label}, ${codeOf(reason)})`);
     this.#requireCause(reason);
     this.#stops.push(reason);
+    if (!how.startsWith("its nested") || codeOf(reason) !== "lost") this.#lastingStops.push(reason);
   }
 
   /** Must be called in the same turn in which the function returns or throws. */
@@ -141,6 +148,10 @@ export class Execution {
     else this.#pollSignals();
     if (app.isDrainOver) this.tell("the end of the drain", { code: "closed" });
     if (tenure.kind === "once" && tenure.caller !== undefined) this.#inheritStops(tenure.caller);
+    if (tenure.onceSignal?.aborted === true) {
+      app.world.reach("told by its signal option");
+      this.#stops.push(tenure.onceSignal.reason);
+    }
     const mayBeLost = this.mayBeLost();
     this.#require(mayBeLost || !wasLost, "its key was deleted without any fault");
     this.end = {
@@ -167,8 +178,8 @@ export class Execution {
 
   #inheritStops(caller: Execution): void {
     caller.#pollSignals();
-    if (caller.isTold) this.app.world.reach("told by its enclosing function");
-    this.#stops.push(...caller.#stops);
+    if (caller.hasLastingStop) this.app.world.reach("told by its enclosing function");
+    this.#stops.push(...caller.#lastingStops);
   }
 
   #verdictOn(settled: Settled<string>): Verdict {
@@ -201,9 +212,18 @@ export class Execution {
     return this.app.isDrainOver || !this.app.hasBeenHealthyFor(this.#ageMs + Math.max(...TTLS_MS));
   }
 
+  /** Work inside a `once` function goes on during its grace period. */
+  #mustKnowOfClose(): boolean {
+    const { app, tenure } = this;
+    const sinceMs = app.world.nowMs - app.closedAtMs;
+    const isServed = tenure.kind !== "once" && tenure.caller?.tenure.kind === "once";
+    const isGraceOver = sinceMs > app.drainTimeoutMs / 2 + TIMER_SLACK_MS && app.hasBeenHealthyFor(sinceMs);
+    return app.isClosing && (!isServed || isGraceOver);
+  }
+
   #mustCheckThrow(): boolean {
     const { runTimeoutMs = Number.POSITIVE_INFINITY } = this.tenure;
-    return this.app.isClosing || (this.#ageMs > runTimeoutMs + TIMER_SLACK_MS && this.app.hasBeenHealthyFor(this.#ageMs));
+    return this.#mustKnowOfClose() || (this.#ageMs > runTimeoutMs + TIMER_SLACK_MS && this.app.hasBeenHealthyFor(this.#ageMs));
   }
 
   #requireCause(reason: unknown): void {

@@ -1,5 +1,4 @@
 /** The faults of a run. Each says until when it excuses a lack of progress. No fault excuses a violation of safety. */
-import { LocalChannel } from "../../../src/embedded/local-channel.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
 import { encode, pathOf } from "../../../src/protocol/rpc.js";
 import type { App } from "./app.js";
@@ -23,7 +22,7 @@ export function disturb(victim: { healthyFromMs: number }, untilMs: number): voi
   victim.healthyFromMs = Math.max(victim.healthyFromMs, untilMs + RECOVERY_MS);
 }
 
-function impairLinks({ app: { world, host }, ms }: Target, ...faults: (keyof Link)[]): void {
+function impairLinks({ app: { world, host }, ms }: Target, ...faults: Exclude<keyof Link, "stall">[]): void {
   const all = [...host.links.values()];
   for (const link of world.random.chance(600) ? all : [world.pick(all)])
     for (const fault of faults) link[fault] = Math.max(link[fault], world.nowMs + ms);
@@ -93,13 +92,8 @@ export const FAULTS: Readonly<Record<string, (target: Target) => void>> = {
     disturb(cluster, world.nowMs + ms);
   },
   compaction({ cluster }) {
-    const { server } = cluster.world.pick(cluster.members);
     const request = encode(KV.method.compact.input, { revision: BigInt(cluster.history.revision) });
     cluster.hasCompacted = true;
-    server?.process.setImmediate(() => {
-      const compacted = new LocalChannel(server.routes).unary(pathOf(KV.method.compact), request, { timeoutMs: 1000 });
-      // It fails if the member has no leader.
-      compacted.catch(() => undefined);
-    });
+    cluster.send(pathOf(KV.method.compact), request);
   },
 };

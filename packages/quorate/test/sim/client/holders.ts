@@ -1,5 +1,8 @@
 /** Calls `lock`, `semaphore`, `once` and `lead` with generated functions, and checks how each call settles. */
 import type { Leadership } from "../../../src/client/index.js";
+import { KV } from "../../../src/protocol/gen/kv_pb.js";
+import { encodeTxnRequest, withdrawal } from "../../../src/protocol/index.js";
+import { pathOf } from "../../../src/protocol/rpc.js";
 import { type App, codeOf, describe, type Settled, settle } from "./app.js";
 import type { Cluster } from "./cluster.js";
 import { type End, Execution, type Tenure, TTLS_MS } from "./execution.js";
@@ -12,6 +15,7 @@ interface Call extends Tenure {
   readonly kind: HolderKind;
   readonly app: App;
   readonly ttlMs: number;
+  readonly keepMs: number | undefined;
   readonly epoch: number;
   readonly executions: Execution[];
   /** When the call settled, or its process was found dead. */
@@ -26,6 +30,16 @@ const PERMITS = 2;
 const PROMPT_MS = 1000;
 /** A lease gets this much more time after a change of leader. */
 const GRACE_MS = 2000;
+/** How long `once` still waits for its record after its signal option was aborted. */
+const ABANDON_MS = 2000;
+
+/** The marker that an execution of `once` has written. */
+interface Marker {
+  readonly call: Call;
+  readonly endedAtMs: number;
+  isDeletedByOperator: boolean;
+  isGone: boolean;
+}
 
 export class Holders {
   readonly #cluster: Cluster;
@@ -35,6 +49,11 @@ export class Holders {
   readonly #latest = new Map<string, Execution>();
   /** The executions of `once`, by the event that started their attempt. */
   readonly #attempts = new Map<KeyEvent | undefined, Execution>();
+  readonly #markers = new Map<Execution, Marker>();
+  /** The latest marker of each name, by its key. */
+  readonly #latestMarkers = new Map<string, Marker>();
+  /** When the signal option of a `once` was aborted. */
+  readonly #abortedAtMs = new Map<Call, number>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -49,13 +68,14 @@ export class Holders {
     const { world, store } = app;
     const signal = kind === "lead" && (isNested || world.random.chance(500)) ? app.abortAfter(100, 2000) : undefined;
     const call = this.#register(app, kind, caller, signal);
-    const { name, value, ttlMs } = call;
+    const { name, value, ttlMs, keepMs, onceSignal } = call;
+    onceSignal?.addEventListener("abort", () => this.#abortedAtMs.set(call, world.nowMs));
     const options = { value, ttlMs, timeoutMs: world.pick(isNested ? [0, 1500] : [0, 300, undefined, undefined]) };
     const work = (held: Leadership): Promise<string> => runFunction(this.#start(call, held), isNested ? null : this.nest);
     const calls = {
       lock: () => store.lock(name, options, work),
       semaphore: () => store.semaphore(name, PERMITS, options, work),
-      once: () => store.once(name, work, options),
+      once: () => store.once(name, work, { ...options, keepMs, signal: onceSignal }),
       lead: () => store.lead(name, { value, ttlMs, signal }, work),
     };
     world.note(`calls ${kind} ${name} as ${value}`);
@@ -74,6 +94,7 @@ export class Holders {
   /** Checks liveness: the head of a queue gets to run, and an abandoned key goes away. */
   audit(): void {
     const { world, history, healthyFromMs } = this.#cluster;
+    this.#auditOnces();
     for (const { key, value, createRevision, epoch, atMs } of history.keys.values()) {
       const call = this.#calls.get(value ?? "");
       if (call?.epoch !== history.epoch || epoch !== history.epoch) continue;
@@ -90,6 +111,31 @@ export class Holders {
     }
   }
 
+  #auditOnces(): void {
+    const { world, history, healthyFromMs } = this.#cluster;
+    for (const [call, abortedAtMs] of this.#abortedAtMs) {
+      const end = call.executions.at(-1)?.end;
+      if (call.abandonedAtMs !== null || end?.verdict !== "finished" || !call.app.process.isAlive) continue;
+      const sinceMs = Math.max(abortedAtMs, end.atMs, call.app.process.awakeFromMs);
+      world.require(world.nowMs < sinceMs + ABANDON_MS + PROMPT_MS, `${call.value} keeps waiting, although it was aborted`);
+    }
+    if (history.epoch > 0) return;
+    for (const [event, { app, end, label }] of this.#attempts) {
+      const isOwed = end?.verdict === "finished" && history.keys.get(event?.key ?? "") === event && !app.isDrainOver;
+      const isLate = isOwed && world.nowMs - end.atMs > PROMPT_MS && app.hasBeenHealthyFor(PROMPT_MS);
+      world.require(!isLate, `${label} has finished, but is not recorded`);
+    }
+    for (const [key, { call, endedAtMs, isGone }] of this.#latestMarkers) {
+      const { app, keepMs } = call;
+      const { hasLease = false, atMs = 0 } = history.keys.get(key) ?? {};
+      if (isGone || keepMs === undefined) continue;
+      const isOwed = world.nowMs - endedAtMs > PROMPT_MS && app.hasBeenHealthyFor(world.nowMs - endedAtMs) && !app.isDrainOver;
+      world.require(hasLease || !isOwed, `${key} has no lease, although it was written with keepMs`);
+      const expiresAtMs = Math.max(atMs, healthyFromMs) + 1.05 * keepMs + GRACE_MS + PROMPT_MS;
+      world.require(!hasLease || world.nowMs < expiresAtMs, `${key} outlives its keepMs`);
+    }
+  }
+
   #register(app: App, kind: HolderKind, caller: Execution | undefined, signal: AbortSignal | undefined): Call {
     const { world, history } = app;
     // A `once` that has completed never runs again, so its name changes over time.
@@ -102,6 +148,8 @@ export class Holders {
       value: `call-${this.#calls.size}`,
       permits: kind === "semaphore" ? PERMITS : 1,
       ttlMs: world.pick(TTLS_MS),
+      keepMs: kind === "once" ? world.pick([undefined, 2000, 60_000]) : undefined,
+      onceSignal: kind === "once" && world.random.chance(300) ? app.abortAfter(100, 5000) : undefined,
       isStopRequested: () => signal?.aborted === true,
       app,
       caller,
@@ -133,13 +181,39 @@ export class Holders {
     return run;
   }
 
-  #checkMarker({ key, value }: KeyEvent): void {
-    if (value === null || !/^_quorate\/once\/[^/]+$/.test(key)) return;
+  #checkMarker(event: KeyEvent): void {
+    const { key, value, hasLease } = event;
+    const { world, history } = this.#cluster;
+    if (!/^_quorate\/once\/[^/]+$/.test(key) || history.epoch > 0) return;
+    const marker = this.#latestMarkers.get(key);
+    if (marker === undefined || marker.isGone) return this.#checkNewMarker(event);
+    if (value !== null) {
+      const isAttached = hasLease && marker.call.keepMs !== undefined && value === history.keys.get(key)?.value;
+      return world.require(isAttached, `${key} was written again, other than to attach the lease of its keepMs`);
+    }
+    marker.isGone = true;
+    if (marker.isDeletedByOperator) return;
+    const keptMs = world.nowMs - marker.endedAtMs;
+    world.require(keptMs >= (marker.call.keepMs ?? Number.POSITIVE_INFINITY), `${key} was deleted after only ${keptMs} ms`);
+    world.reach("once record expired");
+  }
+
+  #checkNewMarker({ key, hasLease, revision }: KeyEvent): void {
     const { world, history } = this.#cluster;
     const attempt = this.#attempts.get(history.keys.get(`${key}/@attempt`));
-    const isFinished = attempt?.end?.verdict === "finished";
-    world.require(isFinished || history.epoch > 0, `${key} was written, although its latest attempt has not finished`);
-    if (attempt?.end?.wasLost === true) world.reach("once recorded after its lease expired");
+    const call = this.#calls.get(attempt?.tenure.value ?? "");
+    world.require(attempt?.end?.verdict === "finished", `${key} was written, although its latest attempt has not finished`);
+    if (attempt?.end == null || call === undefined) return;
+    if (attempt.end.wasLost) world.reach("once recorded after its lease expired");
+    if (call.abandonedAtMs !== null) world.reach("once recorded after its caller gave up");
+    const marker = { call, endedAtMs: attempt.end.atMs, isDeletedByOperator: false, isGone: false };
+    this.#markers.set(attempt, marker);
+    this.#latestMarkers.set(key, marker);
+    // An operator who wants the function to run again races with the step that attaches the lease.
+    if (call.keepMs === undefined || hasLease || !call.app.habits.hasFaults || !world.random.chance(300)) return;
+    marker.isDeletedByOperator = true;
+    world.reach("once record deleted", key);
+    this.#cluster.send(pathOf(KV.method.txn), encodeTxnRequest(withdrawal(Buffer.from(key), revision)));
   }
 
   #allowedResults(call: Call, actual: Settled<unknown>): Allowed {
@@ -151,16 +225,17 @@ export class Holders {
     if ("error" in run.end.settled) return [run.end.settled];
     if (call.kind === "once" && run.end.verdict === "finished") return this.#resultsOfFinishedOnce(call, run);
     // It may reject with the reason of its enclosing function, which can be anything.
-    if (call.kind === "once" && call.caller?.isTold === true && "error" in actual) return [actual];
+    if (call.kind === "once" && call.caller?.hasLastingStop === true && "error" in actual) return [actual];
     const { verdict, settled, wasLost, mayBeLost, wasClosing } = run.end;
     return [
       ...when(verdict === "finished" && !wasLost, settled),
       ...when(mayBeLost, "rejects lost executed"),
+      ...when(call.onceSignal?.aborted === true, "rejects aborted executed"),
       ...when(verdict === "finished" ? call.app.isDrainOver : wasClosing, "rejects closed executed"),
     ];
   }
 
-  #resultsWithoutFunction({ kind, name, app, isStopRequested }: Call): Allowed {
+  #resultsWithoutFunction({ kind, name, app, isStopRequested, onceSignal, caller }: Call): Allowed {
     if (kind === "lead")
       return [...when(app.isClosing, "resolves undefined"), ...when(isStopRequested(), "rejects aborted not-executed")];
     const isMarked = app.history.epochs.some((events) => events.some(({ key }) => key === ONCE_PREFIX + name));
@@ -169,19 +244,26 @@ export class Holders {
       "rejects unavailable not-executed",
       ...when(app.isClosing, "rejects closed not-executed"),
       ...when(isMarked, "resolves false"),
+      ...when(onceSignal?.aborted === true, "rejects aborted not-executed"),
+      ...when(kind === "once" && caller?.hasLastingStop === true, "rejects aborted not-executed", "rejects lost not-executed"),
     ];
   }
 
-  #resultsOfFinishedOnce({ app, name, prefix, epoch }: Call, run: Execution): Allowed {
+  #resultsOfFinishedOnce({ app, prefix, onceSignal }: Call, run: Execution): Allowed {
     const { history } = app;
-    if (epoch !== history.epoch) return ["resolves true", "rejects lost executed", "rejects closed executed"];
+    const mayBeUnrecorded = app.isDrainOver || !app.hasBeenHealthyFor(ABANDON_MS);
+    const abandoned = when(onceSignal?.aborted === true && mayBeUnrecorded, "rejects aborted executed");
+    if (history.epoch > 0) return ["resolves true", "rejects lost executed", "rejects closed executed", ...abandoned];
+    const marker = this.#markers.get(run);
     const attempts = history.events.filter(({ key, value }) => key === `${prefix}@attempt` && value !== null);
     const own = attempts.findLast((event) => this.#attempts.get(event) === run);
     const isSuperseded = attempts.at(-1)?.value !== own?.value;
-    if (isSuperseded) app.world.reach("once superseded");
+    if (isSuperseded && marker === undefined) app.world.reach("once superseded");
     return [
-      ...when(!isSuperseded && history.keys.has(ONCE_PREFIX + name), "resolves true"),
-      ...when(isSuperseded, "rejects lost executed"),
+      ...abandoned,
+      ...when(marker !== undefined, "resolves true"),
+      // If the response was lost, only the marker proves that the first copy of the request has succeeded.
+      ...when(marker?.isGone ?? isSuperseded, "rejects lost executed"),
       ...when(app.isDrainOver, "rejects closed executed", "rejects timeout executed", "rejects unavailable executed"),
     ];
   }
@@ -200,13 +282,16 @@ function passOnStop({ kind, executions }: Call, result: string, caller: Executio
   else if (isFromStore) caller.tell("its nested function", end.firstStop);
 }
 
-function resultsOfLead({ app, isStopRequested }: Call, end: End): Allowed {
+function resultsOfLead({ app, caller, isStopRequested }: Call, end: End): Allowed {
   const { verdict, settled, wasLost, mayBeLost, wasClosing, wasStopRequested } = end;
   const hasReturned = "result" in settled;
   const isPassedOn = verdict === "finished" || (!wasClosing && (hasReturned || !wasStopRequested));
+  const isCutByClose = verdict === "interrupted" && codeOf(end.firstStop) === "closed";
+  // Inside a `once`, the campaign is served as usual for a while after `close`.
+  const mayBeServed = caller?.tenure.kind === "once" && !isCutByClose && (hasReturned || !wasStopRequested);
   const mayBeDiscarded = mayBeLost || !isPassedOn;
   return [
-    ...when(isPassedOn && !wasLost, settled),
+    ...when((isPassedOn || mayBeServed) && !wasLost, settled),
     ...when(mayBeDiscarded && app.isClosing, "resolves undefined"),
     ...when(mayBeDiscarded && isStopRequested(), "rejects aborted unknown"),
   ];

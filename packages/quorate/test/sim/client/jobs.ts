@@ -3,6 +3,7 @@ import type { JobRun, ScheduleOptions } from "../../../src/client/index.js";
 import type { JobPause, JobRecord } from "../../../src/protocol/index.js";
 import { type App, describe, settle } from "./app.js";
 import type { Cluster } from "./cluster.js";
+import type { Stall } from "./connection.js";
 import { type End, Execution, TTLS_MS } from "./execution.js";
 import { type NestedCall, runFunction } from "./functions.js";
 import type { KeyEvent } from "./history.js";
@@ -30,6 +31,8 @@ interface Attempt {
 const PROMPT_MS = 1300;
 /** How long it takes a healthy process to read the record after a tick. */
 const READ_MS = 100;
+/** Long enough for a call of `runJob` or `resumeJob`. */
+const STALL_MS = 40;
 const BACKFILL_MS = 6000;
 const STATES = { finished: "succeeded", failed: "failed", interrupted: "interrupted", timedOut: "timedOut" } as const;
 
@@ -92,6 +95,49 @@ export class Job {
     app.world.note(`runJob ${this.name} ${describe(settled)}`);
   }
 
+  /**
+   * Makes a manual run or a resume race with the reads of the job's loop, which take too little time for random calls to hit. The
+   * change then follows the loop's read, and precedes both the response to it and the snapshot of a watch that is starting.
+   */
+  raceWithReads(app: App): void {
+    const { world } = app;
+    const stall = (request: Uint8Array): Stall | null => {
+      const keys = Buffer.from(request).toString("latin1");
+      const names = (suffix: string): boolean => keys.includes(`${this.#key}/@${suffix}`);
+      const isSnapshot = keys.split(this.#key).length === 2 && (names("request") || names("pause")) && !keys.includes("{");
+      if (isSnapshot) return { at: "request", ms: STALL_MS };
+      if (!names("schedule") || !names("request") || names("process") || app.isClosing || !world.random.chance(200)) return null;
+      world.reach("change during a read");
+      app.run("change", () => (this.#isPaused ? this.resume(app) : this.request(app)));
+      return { at: "response", ms: STALL_MS };
+    };
+    for (const link of app.host.links.values()) link.stall = stall;
+  }
+
+  /** Compares `jobRuns` with the attempts that the store has seen. A run has fewer of them than the history keeps. */
+  async listRuns(app: App): Promise<void> {
+    const { world, history, store } = app;
+    const recorded = this.#attempts.filter(({ isRecorded }) => isRecorded);
+    const settled = await settle(store.jobRuns(this.name, { timeoutMs: 2000 }));
+    if ("error" in settled || history.epoch > 0) return;
+    const listed = settled.result.map(({ runner, startedAt, state }) => {
+      const place = this.#attempts.findLastIndex(
+        ({ record }) => record.runner === runner && record.startedAt === startedAt.toISOString(),
+      );
+      const attempt = this.#attempts[place];
+      const verdict = attempt?.isRecorded === true ? attempt.started?.run.end?.verdict : undefined;
+      const wasOpen = attempt !== undefined && !recorded.includes(attempt);
+      const isTrue = (verdict !== undefined && state === STATES[verdict]) || (wasOpen && /running|interrupted/.test(state));
+      this.#require(isTrue, `jobRuns lists the attempt of ${runner} at ${startedAt.toISOString()} as ${state}`);
+      return place;
+    });
+    const isNewestFirst = listed.every((place, index) => place < (listed[index - 1] ?? Number.POSITIVE_INFINITY));
+    this.#require(isNewestFirst, "jobRuns lists an attempt twice, or out of order");
+    const isComplete = recorded.every((each) => listed.includes(this.#attempts.indexOf(each)));
+    this.#require(isComplete, "jobRuns omits a recorded attempt");
+    if (recorded.length > 1) world.reach("history listed");
+  }
+
   /** Pauses the job for a while, mostly when a retry is pending. Another process resumes it if this one cannot. */
   async pause(app: App): Promise<void> {
     const { world, store } = app;
@@ -145,16 +191,19 @@ export class Job {
     world.reach(isComplete ? "backfill completed" : "backfill stopped");
   }
 
-  /** Checks liveness: in a healthy process, results are recorded, and retries and ticks start on time. */
+  /** Checks liveness: in a healthy process, results are recorded, and manual runs, retries and ticks start on time. */
   audit(): void {
     this.#observe();
     const { world } = this.#cluster;
     this.#auditRecording();
-    if (world.nowMs - Math.max(this.#inProgressAtMs, this.#changedAtMs, this.#pausedAtMs) < PROMPT_MS) return;
+    if (world.nowMs - Math.max(this.#inProgressAtMs, this.#changedAtMs) < PROMPT_MS) return;
+    const requestedAtMs = this.#owedRequest?.atMs ?? world.nowMs;
     for (const by of this.#schedulings) {
       const { app, attempts } = by;
       const busyUntilMs = attempts.length === 0 ? by.sinceMs : (attempts.at(-1)?.started?.run.end?.atMs ?? world.nowMs);
       if (by.isStopped || app.isClosing || !app.hasBeenHealthyFor(PROMPT_MS) || world.nowMs - busyUntilMs < PROMPT_MS) continue;
+      this.#require(world.nowMs - requestedAtMs < PROMPT_MS, `${app.process.name} is late for the manual run`);
+      if (world.nowMs - this.#pausedAtMs < PROMPT_MS) continue;
       const retryAt = this.#record?.retryAt;
       if (retryAt === undefined) this.#auditTick(by, busyUntilMs);
       else this.#require(app.process.wallMs < Date.parse(retryAt) + PROMPT_MS, `${app.process.name} is late for the retry`);
@@ -193,6 +242,15 @@ export class Job {
 
   get #record(): JobRecord | null {
     return JSON.parse(this.#cluster.history.keys.get(this.#key)?.value ?? "null") as JobRecord | null;
+  }
+
+  /** While a retry is pending, a request for another tick starts nothing. */
+  get #owedRequest(): KeyEvent | undefined {
+    const request = this.#cluster.history.keys.get(`${this.#key}/@request`);
+    const { tick } = JSON.parse(request?.value ?? "{}") as { readonly tick?: string };
+    const record = this.#record;
+    const isDeclined = record?.retryAt !== undefined && tick !== undefined && tick !== (record.manualTick ?? record.tick);
+    return isDeclined ? undefined : request;
   }
 
   get #pause(): JobPause | null {

@@ -1,6 +1,7 @@
 /** One run: three members and up to three applications, a storm of faults, a calm phase, and a shutdown. */
 import { createHash } from "node:crypto";
 import { App, type AppHost, type Habits } from "./app.js";
+import { Billing } from "./billing.js";
 import { type Backup, Cluster } from "./cluster.js";
 import { Data } from "./data.js";
 import { disturb, FAULTS, RECOVERY_MS } from "./faults.js";
@@ -13,11 +14,20 @@ const STORM_MS = 20_000;
 const MAX_FAULT_MS = 6000;
 const CALM_MS = 3000;
 /** The longest function, the longest drain, and the requests that follow it. */
-const SHUTDOWN_MS = 40_000;
+const SHUTDOWN_MS = 50_000;
 const AUDIT_EVERY_MS = 200;
 const SCRIPTS = 6;
 /** Some checks need a lock that is held for seconds without any fault, which random faults seldom allow. */
 const CALM_EVERY_SEEDS = 25;
+/** Faults excuse repeated work, so some runs have nothing but graceful restarts. */
+const DEPLOYS_EVERY_SEEDS = 4;
+
+type Weather = "calm" | "deploys" | "storm";
+
+function weatherOf(seed: number): Weather {
+  if (seed % CALM_EVERY_SEEDS === 0) return "calm";
+  return seed % DEPLOYS_EVERY_SEEDS === 0 ? "deploys" : "storm";
+}
 
 type Workload = (app: App) => unknown;
 
@@ -38,7 +48,7 @@ export async function simulateClients(seed: number): Promise<Report> {
   process.on("unhandledRejection", onError).on("uncaughtException", onError);
   try {
     using _globals = virtualizeGlobals(world);
-    await new Run(world, seed % CALM_EVERY_SEEDS === 0).play();
+    await new Run(world, weatherOf(seed)).play();
   } finally {
     process.off("unhandledRejection", onError).off("uncaughtException", onError);
   }
@@ -59,19 +69,20 @@ class Run {
   /** The latest process of each host. */
   readonly #apps = new Map<AppHost, App>();
   readonly #habits: Habits;
-  readonly #isCalm: boolean;
+  readonly #weather: Weather;
   #isEnding = false;
 
-  constructor(world: World, isCalm: boolean) {
-    this.#isCalm = isCalm;
+  constructor(world: World, weather: Weather) {
+    this.#weather = weather;
     this.#world = world;
     this.#cluster = new Cluster(world);
     this.#holders = new Holders(this.#cluster);
     this.#data = new Data(this.#cluster);
     this.#job = new Job(this.#cluster, "billing");
     this.#workloads = this.#drawWorkloads();
-    const blocksPerMille = isCalm ? 0 : world.pick([0, 60, 250]);
-    this.#habits = { blocksPerMille, nestsPerMille: world.pick([100, 600]), ambushes: [] };
+    const hasFaults = weather === "storm";
+    const blocksPerMille = hasFaults ? world.pick([0, 60, 250]) : 0;
+    this.#habits = { hasFaults, blocksPerMille, nestsPerMille: world.pick([100, 600]), ambushes: [] };
   }
 
   async play(): Promise<void> {
@@ -80,8 +91,8 @@ class Run {
     disturb(this.#cluster, -RECOVERY_MS / 2);
     const hosts = Array.from({ length: world.random.between(1, 3) }, (_, place) => this.#createHost(`app-${place + 1}`));
     for (const host of hosts) this.#startApp(host);
-    if (!this.#isCalm) this.#planFaults();
-    if (!this.#isCalm && world.random.chance(200)) this.#planRestore();
+    if (this.#weather !== "calm") this.#planFaults();
+    if (this.#weather === "storm" && world.random.chance(200)) this.#planRestore();
     this.#audit();
     await world.runFor(STORM_MS);
     this.#habits.blocksPerMille = 0;
@@ -109,7 +120,9 @@ class Run {
     const hold = (kind: HolderKind) => (app: App) => app.repeat(kind, 1500, () => holders.call(app, kind));
     const holdPermits: Workload = (app) => [1, 2].map(() => hold("semaphore")(app));
     const hasOperator = world.random.chance(400);
+    const hasRaces = world.random.chance(400);
     const runJob: Workload = (app) => {
+      if (hasRaces) job.raceWithReads(app);
       app.repeat("schedule", 1000, () => job.schedule(app, holders.nest));
       app.repeat("runJob", 20_000, () => job.request(app));
       if (hasOperator) {
@@ -117,6 +130,7 @@ class Run {
         app.repeat("resumeJob", 15_000, () => job.resume(app));
         app.repeat("backfillJob", 40_000, () => job.backfill(app));
       }
+      app.repeat("jobRuns", 8000, () => job.listRuns(app));
       app.repeat("jobMetrics", 1200, metricsScraper(app));
     };
     const writeAndWatch: Workload = (app) => {
@@ -125,8 +139,12 @@ class Run {
       app.repeat("watch", 1000, data.watcher(app));
     };
     const lock = hold("lock");
-    const others = [lock, hold("once"), hold("lead"), holdPermits, writeAndWatch];
-    return [...new Set([world.random.chance(650) ? runJob : world.pick(others), this.#isCalm ? lock : world.pick(others)])];
+    const billing = new Billing(this.#cluster, world.random.chance(500));
+    const bill: Workload = (app) => billing.start(app);
+    if (this.#weather === "deploys") return [bill];
+    const others = [lock, hold("once"), hold("once"), hold("lead"), holdPermits, writeAndWatch, bill];
+    const second = this.#weather === "calm" ? lock : world.pick(others);
+    return [...new Set([world.random.chance(650) ? runJob : world.pick(others), second])];
   }
 
   /** Each run has only some kinds of faults, so that those meet each other, and other runs have long healthy periods. */
@@ -143,7 +161,7 @@ class Run {
       world.reach(kind, `(${app.process.name}, ${ms} ms)`);
       FAULTS[kind]?.({ cluster: this.#cluster, app, allApps: [...this.#apps.values()], ms, restart });
     };
-    const ambush = (kind: string) => (app: App) => world.after(world.pick([0, 1, 30, 150]), () => strike(kind, app));
+    const ambush = (kind: string) => (app: App) => world.after(world.pick([0, 1, 8, 30, 150]), () => strike(kind, app));
     const plan = (count: number, kinds: readonly string[], ambushesPerMille: number): void => {
       for (const kind of Array.from({ length: count }, () => world.pick(kinds)))
         world.after(random.between(2000, STORM_MS), () => {
@@ -151,6 +169,7 @@ class Run {
           else strike(kind, random.pick([...this.#apps.values()]));
         });
     };
+    if (this.#weather === "deploys") return plan(random.between(6, 14), ["client shutdown"], 500);
     plan(random.between(0, 8), ["client shutdown"], 800);
     plan(random.between(0, 3), [clockFault], 300);
     if (others.length > 0) plan(random.between(1, 6), others, 400);

@@ -3,6 +3,7 @@
 import { type Codec, isPending } from "../../basics/codec.js";
 import { hasCode } from "../../basics/errors.js";
 import type { Calls } from "../../calls/calls.js";
+import type { Admission } from "../../calls/drain.js";
 import { type BadValueOptions, type Entry, readPages, toEntryOrSkip } from "../entries.js";
 import { type KeyRange, keyText } from "../keys.js";
 import { currentHeader } from "../kv.js";
@@ -42,18 +43,20 @@ export async function* watchChanges<Value>(
   context: WatchContext<Value>,
   range: KeyRange,
   options: WatchOptions,
+  admission: Admission = context.calls.drain,
 ): AsyncGenerator<Change<Value>, void> {
   const { calls, watches, codec } = context;
   const { after, signal } = options;
   const lockKeys = omitsLockKeys(range, options) ? new LockKeyFilter(calls, after === undefined, signal) : null;
+  using either = admission.link(signal);
   try {
-    calls.drain.check();
+    admission.check();
     const start =
       after === undefined ? yield* currentEntries(context, range, lockKeys, options) : await startAfter(calls, after, signal);
-    for await (const batch of watches.follow(range, start, signal)) {
+    for await (const batch of watches.follow(range, start, either.signal)) {
       const events = lockKeys === null ? batch : await lockKeys.filter(batch);
       for (const [index, { isDelete, keyValue }] of events.entries()) {
-        calls.drain.check();
+        admission.check();
         calls.check(signal);
         const revision = keyValue.modRevision;
         const resumeAfter = events[index + 1]?.keyValue.modRevision === revision ? revision - 1 : revision;
@@ -66,7 +69,7 @@ export async function* watchChanges<Value>(
       }
     }
   } catch (error) {
-    if (!(watches.closing.aborted && hasCode(error, "closed"))) throw error;
+    if (!(admission.isOver() && (hasCode(error, "closed") || hasCode(error, "aborted")))) throw error;
   }
 }
 

@@ -23,10 +23,7 @@ export class Watches {
   readonly #calls: Calls;
   readonly clock: Clock;
   readonly isBackground: boolean;
-  /**
-   * Ends the watches. Foreground watches bring new work, so they end when the store starts to close. Background watches serve
-   * running work, such as a holder that must notice the deletion of its key, so they last through the drain.
-   */
+  /** Ends the watches. They last through the drain, because they may serve running work. Other consumers must stop by themselves. */
   readonly closing: AbortSignal;
   readonly #restoreCheck: RestoreCheck;
   readonly #shared: WatchLane;
@@ -38,7 +35,7 @@ export class Watches {
     this.#calls = calls;
     this.clock = calls.clock;
     this.isBackground = isBackground;
-    this.closing = isBackground ? calls.closing : calls.drain.signal;
+    this.closing = calls.closing;
     this.#restoreCheck = new RestoreCheck(calls);
     this.#shared = new WatchLane(calls, this.#restoreCheck, { isBackground, isDedicated: false });
     this.closing.addEventListener("abort", () => {

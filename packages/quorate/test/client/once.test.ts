@@ -1,0 +1,318 @@
+/** `once` inside other work, during shutdowns and outages, on a fake clock. */
+import { once } from "node:events";
+import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { Calls } from "../../src/client/calls/calls.js";
+import { type Leadership, logOf, type ScheduleOptions, Store, text } from "../../src/client/index.js";
+import { parseTicks } from "../../src/client/jobs/cron.js";
+import { CallCode, CallError } from "../../src/client/transport/channel.js";
+import { pauseOnFakeClock, ScriptedCluster, settle, track } from "./scripted-cluster.js";
+import { recordingLogger } from "./warnings.js";
+
+type Work = (held: Leadership) => unknown;
+
+const DRAIN_MS = 30_000;
+
+let cluster: ScriptedCluster;
+let logger: ReturnType<typeof recordingLogger>;
+let store: Store;
+/** The names of the `once` functions that have started. */
+let ran: string[];
+// The first job loads the cron library, which takes real time.
+beforeAll(() => parseTicks("* * * * *", "UTC"));
+beforeEach(() => {
+  vi.spyOn(Calls.prototype, "pause").mockImplementation(pauseOnFakeClock);
+  vi.useFakeTimers({ now: Date.parse("2030-01-01T00:00:00.100Z") });
+  cluster = new ScriptedCluster();
+  logger = recordingLogger();
+  store = Store.over(cluster, text, { log: logOf(logger), drainTimeoutMs: DRAIN_MS });
+  ran = [];
+});
+afterEach(async () => {
+  void store.close();
+  await settle(3 * DRAIN_MS);
+  vi.useRealTimers();
+});
+
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+const warnings = (): string[] => logger.lines.filter(({ level }) => level === "warn").map(({ message }) => message);
+const isRecorded = (name: string): boolean => cluster.store.list({ key: `_quorate/once/${name}` }) !== "";
+const unrecorded = (): string[] => ran.filter((name) => !isRecorded(name));
+const schedule = (work: Work, options?: ScheduleOptions) => store.schedule("job", "1 0 * * * *", work, options);
+
+/** Resolves with the result of the call, or with its error. */
+function bill(name: string, work: Work = () => undefined): Promise<unknown> {
+  const counted: Work = (held) => {
+    ran.push(name);
+    return work(held);
+  };
+  return store.once(name, counted).catch((error: unknown) => error);
+}
+
+/** Each starts a function, and resolves with a way to shut it down. */
+const SHUTDOWNS: readonly [string, (work: Work) => Promise<() => unknown>][] = [
+  ["close", (work) => schedule(work).then(() => () => store.close())],
+  ["job.stop()", (work) => schedule(work).then((job) => () => job.stop())],
+  [
+    "the signal option of schedule",
+    async (work) => {
+      const stopping = new AbortController();
+      await schedule(work, { signal: stopping.signal });
+      return () => stopping.abort();
+    },
+  ],
+  [
+    "the signal option of lead",
+    async (work) => {
+      const stopping = new AbortController();
+      store.lead("leader", { signal: stopping.signal }, work).catch(() => undefined);
+      return () => stopping.abort();
+    },
+  ],
+];
+
+describe.each(SHUTDOWNS)("a shutdown by %s", (_, start) => {
+  /** The function has run for two to three seconds when the shutdown begins. */
+  async function shutDownDuring(work: Work): Promise<void> {
+    const shutDown = await start(work);
+    await settle();
+    void shutDown();
+  }
+
+  test("reaches a function only after its once, and holds back the refusal of the next", async () => {
+    const events: unknown[] = [];
+    await shutDownDuring(async ({ signal, check }) => {
+      signal.addEventListener("abort", () => events.push("aborted"));
+      const first = bill("ann", () => sleep(10_000).then(() => events.push(check() ?? signal.aborted)));
+      await sleep(5000);
+      events.push(await bill("bob"));
+      await first;
+    });
+    await settle(12_000);
+    expect(events).toMatchObject([false, "aborted", { outcome: "not-executed" }]);
+    expect([ran, unrecorded(), warnings().filter((each) => each.includes("once("))]).toEqual([["ann"], [], []]);
+  });
+
+  test("refuses a once that would only inherit it", async () => {
+    let result: unknown;
+    await shutDownDuring(async ({ signal }) => {
+      await once(signal, "abort");
+      result = await bill("ann");
+    });
+    await settle();
+    expect([ran, result]).toMatchObject([[], { outcome: "not-executed" }]);
+  });
+
+  test("does not cost a result if the signal is first taken afterward", async () => {
+    const results: unknown[] = [];
+    await shutDownDuring(async (held) => {
+      const first = bill("ann", () => sleep(10_000).then(() => results.push(held.signal.aborted)));
+      results.push(await first);
+    });
+    await settle(12_000);
+    expect(results).toEqual([false, true]);
+  });
+
+  test("lets a once resolve although it has the function's signal as its option", async () => {
+    let result: unknown;
+    await shutDownDuring(async ({ signal }) => {
+      result = await store.once("ann", () => sleep(10_000), { signal });
+    });
+    await settle(12_000);
+    expect(result).toBe(true);
+  });
+
+  test("waits for half of drainTimeoutMs at most, and then warns about the lost result", async () => {
+    let result: unknown;
+    await shutDownDuring(async ({ signal }) => {
+      result = await bill("ann", () => once(signal, "abort"));
+    });
+    await settle(DRAIN_MS / 2 - 1000);
+    expect(result).toBeUndefined();
+    await settle();
+    expect([result, unrecorded()]).toMatchObject([{ outcome: "executed" }, ["ann"]]);
+    expect(warnings()[0]).toMatch(
+      /once\("ann"\) returned, .* because (job "job"|lock "leader") was told to stop: .*markFinished\(\)/,
+    );
+  });
+
+  test("loses none of the short calls inside a long once", async () => {
+    await shutDownDuring(({ signal }) =>
+      bill("batch", async () => {
+        for (let customer = 0; !signal.aborted; customer += 1)
+          if ((await bill(`c${customer}`, () => sleep(7000))) !== true) return;
+      }),
+    );
+    await settle(DRAIN_MS);
+    expect([ran, unrecorded()]).toEqual([["batch", "c0", "c1", "c2"], ["batch"]]);
+  });
+});
+
+test("job.stop() refuses nothing to a function that has not taken its signal", async () => {
+  const job = await schedule(() => sleep(5000).then(() => bill("ann")));
+  await settle();
+  void job.stop();
+  await settle(6000);
+  expect([ran, unrecorded()]).toEqual([["ann"], []]);
+});
+
+describe("close", () => {
+  test("serves the calls of a running once", async () => {
+    const holder = (await track(store.lock("busy"))).value;
+    const results: unknown[] = [];
+    const result = await track(
+      bill("ann", async () => {
+        results.push(await store.lock("busy", ({ signal }) => signal.aborted));
+        results.push(await store.semaphore("permits", 2, ({ signal }) => signal.aborted));
+        results.push(await bill("bob"), await store.lead("clerk", () => "led"));
+        results.push((await store.watch("inbox").next()).value?.value);
+      }),
+    );
+    void store.close();
+    await settle();
+    await track(holder?.release() ?? Promise.resolve());
+    cluster.store.put({ key: "inbox", value: "mail" });
+    await settle();
+    expect([results, result]).toEqual([[false, false, true, "led", "mail"], { value: true }]);
+  });
+
+  test("costs no result through the other calls and locks of the enclosing function", async () => {
+    await schedule(async () => {
+      await using guard = await store.lock("guard");
+      const others = [
+        store.watch("idle").next(),
+        store.lock("other", ({ signal }) => once(signal, "abort")),
+        store.lead("clerk", ({ signal }) => once(signal, "abort")),
+        bill("listener", ({ signal }) => once(signal, "abort")),
+      ];
+      const { signal } = guard;
+      await Promise.allSettled([...others, bill("ann", () => sleep(10_000).then(() => signal.throwIfAborted()))]);
+    });
+    await settle();
+    void store.close();
+    await settle(12_000);
+    expect([ran.length, unrecorded()]).toEqual([2, ["listener"]]);
+  });
+
+  test("gives the enclosing function the whole drainTimeoutMs after its once", async () => {
+    let wasLost: boolean | undefined;
+    await schedule(async ({ signal, lost }) => {
+      await bill("ann", () => sleep(10_000));
+      await sleep(signal.aborted ? DRAIN_MS - 3000 : 0);
+      wasLost = lost.aborted;
+    });
+    await settle();
+    void store.close();
+    await settle(2 * DRAIN_MS);
+    expect(wasLost).toBe(false);
+  });
+});
+
+describe("the loss of nested work", () => {
+  const evict = (name: string): Promise<void> => {
+    cluster.store.delete({ key: `${name}/`, rangeEnd: `${name}0` });
+    return sleep(500);
+  };
+
+  test("is forgiven once that work has ended", async () => {
+    const lead = async (): Promise<unknown> => {
+      await store.lock("account", () => evict("account")).catch(() => undefined);
+      return await bill("ann");
+    };
+    expect(await track(store.lead("leader", lead))).toEqual({ value: true });
+  });
+
+  test("costs one result while the lost lock is unreleased, and none after its release", async () => {
+    const lead = async (): Promise<unknown[]> => {
+      const guard = await store.lock("guard");
+      await Promise.all([once(guard.signal, "abort"), evict("guard")]);
+      const results = [await bill("ann", ({ markFinished }) => markFinished()), await bill("bob"), await bill("cy")];
+      await guard.release();
+      return [...results, await bill("dan")];
+    };
+    const refused = { code: "lost", outcome: "not-executed" };
+    expect(await track(store.lead("leader", lead))).toMatchObject({
+      value: [true, { code: "lost", outcome: "executed" }, refused, true],
+    });
+    expect(ran).toEqual(["ann", "bob", "dan"]);
+  });
+
+  test("is forgiven for a lease only after its release", async () => {
+    const lead = async (): Promise<unknown[]> => {
+      const lease = await store.lease();
+      void lease.signal;
+      lease.lose("lost", "the lease has expired");
+      const before = await bill("ann");
+      await lease.release();
+      return [before, await bill("bob")];
+    };
+    expect(await track(store.lead("leader", lead))).toMatchObject({ value: [{ code: "lost" }, true] });
+  });
+
+  test("is inherited by a once that was running, which does not pass it on to later ones", async () => {
+    const lead = async (): Promise<unknown[]> => {
+      const first = bill("ann", () => sleep(1000));
+      await store.lock("account", () => evict("account")).catch(() => undefined);
+      return await Promise.all([first, bill("bob", () => sleep(1000))]);
+    };
+    expect(await track(store.lead("leader", lead))).toMatchObject({ value: [{ code: "lost", outcome: "executed" }, true] });
+  });
+});
+
+test("after a job's timeout, a loop that catches errors loses one result, and still sees what has completed", async () => {
+  await track(bill("done"));
+  const results: unknown[] = [];
+  const work: Work = async ({ signal }) => {
+    await once(signal, "abort");
+    for (const name of ["ann", "bob", "done"]) results.push(await bill(name));
+  };
+  await store.schedule("job", "4 0 * * * *", work, { runTimeoutMs: 500 });
+  await settle();
+  expect(results).toMatchObject([{ code: "timeout", outcome: "executed" }, { code: "timeout", outcome: "not-executed" }, false]);
+  expect(ran).toEqual(["done", "ann"]);
+});
+
+test("a once that outlives its interrupted caller is not recorded", async () => {
+  const work: Work = ({ signal }) => Promise.race([once(signal, "abort"), bill("ann", () => sleep(1000))]);
+  await schedule(work, { runTimeoutMs: 500 });
+  await settle();
+  expect(unrecorded()).toEqual(["ann"]);
+});
+
+test("the signal option ends the wait for an outage, but not the recording", async () => {
+  const request = new AbortController();
+  const failRequests = (): void => {
+    cluster.beforeRequest = () => {
+      throw new CallError(CallCode.UNAVAILABLE, "connection refused", false);
+    };
+  };
+  const result = await track(store.once("ann", failRequests, { signal: request.signal }));
+  expect(result).toEqual({});
+  request.abort("cancelled");
+  await settle();
+  expect([result, isRecorded("ann")]).toMatchObject([{ error: { code: "aborted", outcome: "executed" } }, false]);
+  const closed = await track(store.close());
+  cluster.beforeRequest = () => undefined;
+  await settle();
+  expect([isRecorded("ann"), "value" in closed]).toEqual([true, true]);
+});
+
+describe("with keepMs", () => {
+  const keep = (name: string): Promise<unknown> => track(store.once(name, () => undefined, { keepMs: 3_600_000 }));
+
+  test("an uncontended call takes one read and two writes", async () => {
+    await keep("first");
+    cluster.requests.length = 0;
+    await keep("second");
+    expect(cluster.requests).toEqual(["Range", "Txn", "Txn"]);
+    cluster.revoke(2n);
+    expect(isRecorded("second")).toBe(false);
+  });
+
+  test("the record is written although the shared lease is gone, and gets a new one", async () => {
+    await keep("first");
+    cluster.revoke(2n);
+    expect([await keep("second"), isRecorded("second")]).toEqual([{ value: true }, true]);
+    cluster.revoke(3n);
+    expect(isRecorded("second")).toBe(false);
+  });
+});

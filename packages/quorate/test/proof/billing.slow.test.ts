@@ -1,0 +1,61 @@
+/** A deploy bills nobody twice: three real replicas are restarted while their job bills each customer in a `once`. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { type Child, freePorts, Processes, present, until } from "@quorate/test-support";
+import { test } from "vitest";
+
+const PROGRAM = fileURLToPath(new URL("billing-process.mjs", import.meta.url));
+const ENTRY = new URL("../../dist/index.js", import.meta.url).href;
+const CUSTOMERS = 1000;
+const RESTARTS = 10;
+/** The other workers finish their charges too, so this leaves work for the run after the last restart. */
+const CHARGES_PER_RESTART = 70;
+/** Each test starts 13 processes, one after another, which is slow on a busy machine. */
+const TIMEOUT_MS = 600_000;
+
+test.concurrent.for([
+  ["close alone", false],
+  ["job.stop() and then close", true],
+] as const)(
+  "ten restarts by %s bill each customer exactly once",
+  { timeout: TIMEOUT_MS },
+  async ([, stopsJobFirst], { expect, onTestFinished }) => {
+    const processes = new Processes();
+    onTestFinished(() => processes.endAll());
+    const file = join(processes.folder(), "charges");
+    writeFileSync(file, "");
+    const cluster = (await freePorts(3)).map((port, place) => ({ name: `m${place}`, address: `127.0.0.1:${port}` }));
+    const members = cluster.map(({ name }) => ({ name, cluster, directory: processes.folder(), segmentBytes: 1024 * 1024 }));
+    const start = async (place: number): Promise<Child> => {
+      const settings = { open: members[place], customers: CUSTOMERS, stopsJobFirst };
+      const child = processes.node("replica", PROGRAM, [ENTRY, file, JSON.stringify(settings)]);
+      await child.waitForLine((line) => line === "ready", "that it is ready");
+      return child;
+    };
+    const replicas = await Promise.all(members.map((_, place) => start(place)));
+    const nextRunner = async (): Promise<Child> => {
+      const runner = (): Child | undefined => replicas.find(({ lines }) => lines.includes("running"));
+      await until(
+        () => runner() !== undefined,
+        () => `a replica to run the job: ${replicas.map(({ errors }) => errors).join("\n")}`,
+      );
+      return present(runner(), "the replica that runs the job");
+    };
+
+    replicas[0]?.send("start");
+    for (let restart = 0; restart < RESTARTS; restart += 1) {
+      const runner = await nextRunner();
+      runner.send(String(CHARGES_PER_RESTART));
+      expect(await runner.ended, runner.errors).toEqual({ code: 0, signal: null });
+      const place = replicas.indexOf(runner);
+      replicas[place] = await start(place);
+    }
+    const last = await nextRunner();
+    last.send("Infinity");
+    await last.waitForLine((line) => line === "finished", "that it has finished");
+
+    const charges = readFileSync(file, "utf8").trim().split("\n").map(Number);
+    expect(charges.sort((a, b) => a - b)).toEqual(Array.from({ length: CUSTOMERS }, (_, customer) => customer));
+  },
+);
