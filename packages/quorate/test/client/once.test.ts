@@ -102,6 +102,17 @@ describe.each(SHUTDOWNS)("a shutdown by %s", (_, start) => {
     expect([ran, result]).toMatchObject([[], { outcome: "not-executed" }]);
   });
 
+  test("refuses a once that was acquiring its lock, and leaves no key behind", async () => {
+    let result: unknown;
+    await shutDownDuring(async ({ signal }) => {
+      cluster.beforeResponse = (method) => (method === "Txn" && !signal.aborted ? once(signal, "abort") : undefined);
+      result = await bill("ann");
+    });
+    await settle();
+    const keys = cluster.store.list({ key: "_quorate/once/", rangeEnd: "_quorate/once0" });
+    expect([ran, result, keys]).toMatchObject([[], { outcome: "not-executed" }, ""]);
+  });
+
   test("does not cost a result if the signal is first taken afterward", async () => {
     const results: unknown[] = [];
     await shutDownDuring(async (held) => {
