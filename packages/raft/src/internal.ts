@@ -39,6 +39,7 @@ export {
 export { parseCluster } from "./runtime/api/member-options.js";
 export type { Founder } from "./runtime/api/node-options.js";
 export {
+  asNumber,
   BOOLEAN,
   coercing,
   FUNCTION,

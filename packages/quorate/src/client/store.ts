@@ -1,4 +1,5 @@
 /** The public interface of an embedded or remote store. */
+import { asNumber } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
 import { checkName, type Method, readCallOptions } from "./basics/call-options.js";
 import { type Codec, isPending } from "./basics/codec.js";
@@ -434,7 +435,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   ): Promise<Lock | Result> {
     const { work, options: given } = inEitherOrder(first, second);
     const options = this.#readOptions("semaphore", given);
-    return this.#holding(acquirePermit(this.#shared, name, permits, options), work);
+    return this.#holding(acquirePermit(this.#shared, name, asNumber(permits), options), work);
   }
 
   /**

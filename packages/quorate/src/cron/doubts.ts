@@ -1,9 +1,10 @@
 /** Recognizes schedules that are valid, but probably run at other times than their author meant. */
 import type { JobPattern } from "../protocol/index.js";
 
-const SHOWN_RUNS = 3;
-/** Abbreviations that the IANA list has too, with the meaning that people expect, including daylight saving time. */
-const CLEAR_ABBREVIATIONS = ["GMT", "UCT", "CET", "EET", "MET", "WET", "HST"];
+/** Enough to show a working week that starts a day late. */
+const SHOWN_RUNS = 5;
+/** Abbreviations that have the meaning that people expect, including daylight saving time. */
+const CLEAR_ABBREVIATIONS = ["GMT", "UCT", "CET", "EET", "MET", "WET", "HST", "JST", "PST"];
 
 /** Returns one sentence for each doubt, with the remedy and the next runs. `after` gives the first tick after a time. */
 export function doubtsAbout({ cron, timeZone }: JobPattern, after: (time: number) => number | null, now: number): string[] {
@@ -21,18 +22,18 @@ function doubtAboutDialect(cron: string): string | null {
   const fields = cron.trim().split(/\s+/);
   const [second, minute, hour, day, month, weekday = ""] = fields.length === 5 ? ["0", ...fields] : fields;
   if (fields.length === 6 && (hour === "?") !== (month === "?") && ![second, minute, day, weekday].includes("?"))
-    return "looks like one for AWS, but the first of six fields is the second: remove the year at the end, and write weekdays as names";
+    return "looks like an AWS cron expression, but a six-field pattern starts with seconds here: remove the last field (the year), and write weekdays as names";
   if ([second, minute, hour, month].includes("?"))
     return 'has a "?" in a field that is not a day, where it matches every value: write "*" or a number instead';
   if (fields.length > 5 && day === "?" && dependsOnFirstWeekday(weekday))
-    return "may be one for Quartz, where Sunday is 1, but here Monday is 1: write weekdays as names, like MON-FRI";
+    return "may be written for Quartz, where 1 is Sunday, but here 1 is Monday: write weekdays as names, like MON-FRI";
   return null;
 }
 
-/** Quartz has no weekday 0. A number after `/` or `#` is not a weekday. */
+/** Quartz has no weekday 0, and 1-5 is the usual working week. A number after `/` or `#` is not a weekday. */
 function dependsOnFirstWeekday(field: string): boolean {
   const weekdays: readonly string[] = field.match(/(?<![\d/#])\d+/g) ?? [];
-  return weekdays.length > 0 && !weekdays.includes("0") && field !== "1-7";
+  return weekdays.length > 0 && !weekdays.includes("0") && field !== "1-7" && field !== "1-5";
 }
 
 /** The runtime accepts some abbreviations as aliases: BST is Dhaka's, and EST never changes to daylight saving time. */

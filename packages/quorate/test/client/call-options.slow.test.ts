@@ -193,3 +193,27 @@ test("the converted values take effect", async () => {
   expect(await waited).toContain("within 4000 ms");
   expect([await store.get("short"), warnings]).toEqual([undefined, []]);
 });
+
+test("a key that an earlier release kept despite invalid options does not expire", async () => {
+  const { store } = await open();
+  await store.put("hidden", "1", Object.defineProperty({}, "ttlMs", { value: 0 }));
+  await store.put("leased", "1", { lease: (await store.lease()).id, ttlMs: 1000 } as never);
+  await store.advance(8000);
+  expect([await store.get("hidden"), await store.get("leased")]).toEqual(["1", "1"]);
+});
+
+test("a method of the options keeps its object when another option is converted", () => {
+  const options = {
+    timeoutMs: "5000",
+    onBadValue() {
+      return this;
+    },
+  };
+  expect((read("mirror", options).read as typeof options).onBadValue()).toBe(options);
+});
+
+test("a semaphore takes its permits as a string, and a call takes a polyfill of a signal", async () => {
+  const { store } = await open();
+  const signal = { aborted: false, addEventListener() {}, removeEventListener() {}, throwIfAborted() {} };
+  expect(await store.semaphore("workers", "3" as never, () => store.increment("count", 1, { signal } as never))).toBe(1);
+});

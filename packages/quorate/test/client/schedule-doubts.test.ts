@@ -12,10 +12,10 @@ async function warningsFor(cron: string, timeZone?: string): Promise<string[]> {
 }
 
 test.each([
-  ["0 3 * * ? *", /for AWS.*remove the year.*Monday.*12:03:00; Monday.*13:03:00; Monday.*14:03:00 \(UTC\)$/],
-  ["0 18 ? * 2-6 *", /for AWS/],
-  ["*/15 * * * ? *", /for AWS/],
-  ["0 0 18 ? * 2-6", /for Quartz.*as names.*Tuesday.*18:00:00; Wednesday.*; Thursday/],
+  ["0 3 * * ? *", /AWS.*the year.*Monday.*12:03:00; Monday.*13:03:00; .*16:03:00 \(UTC\)$/],
+  ["0 18 ? * 2-6 *", /AWS/],
+  ["*/15 * * * ? *", /AWS/],
+  ["0 0 18 ? * 2-6", /for Quartz.*as names.*Tuesday.*18:00:00; Wednesday.*; Saturday/],
   ["0 0 18 ? * 6#3 *", /for Quartz/],
   ["0 0 18 ? * 1,7", /for Quartz/],
   ["? ? * * * *", /not a day/],
@@ -42,6 +42,7 @@ test.each([
   ["0 0 7 ? * 0,6", "Etc/UTC"],
   ["0 0 7 ? * 1-7", "NZ"],
   ["0 0 7 ? * */2", "EST5EDT"],
+  ["0 0 9 ? * 1-5", "JST"],
   ["@daily", "UTC"],
 ])("%s in %s causes no warning", async (cron, timeZone) => {
   expect(await warningsFor(cron, timeZone)).toEqual([]);

@@ -162,8 +162,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL26",
       title: "a timeout is started without free descriptors, which aborts the process",
-      find: "return !lacksDescriptors(error as NodeJS.ErrnoException);",
-      replace: "return !lacksDescriptors(error as NodeJS.ErrnoException) || true;",
+      find: "if (!hasSpareDescriptors()) {",
+      replace: "if (hasSpareDescriptors.length > 0) {",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/drafts/call.ts", "machine/slow-work", [

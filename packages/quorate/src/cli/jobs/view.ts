@@ -37,7 +37,12 @@ function problemsOf({ lastRun, dueAt, isLate, pausedAt, processes }: JobStatus, 
   const problems: string[] = [];
   if (lastRun !== null && lastRun.error !== null)
     problems.push(`${stateOf(lastRun)} for ${timeOf(lastRun.tick)}: ${cell(lastRun.error, MAX_ERROR_LENGTH)}`);
-  else if (isLate && dueAt !== null) problems.push(`has not succeeded for ${timeOf(dueAt)}`);
+  else if (isLate && dueAt !== null)
+    problems.push(
+      lastRun?.state === "running"
+        ? `is late, and still running for ${timeOf(lastRun.tick)}`
+        : `has not succeeded for ${timeOf(dueAt)}`,
+    );
   if (pausedAt !== null) problems.push(`paused ${relative(pausedAt, now)}`);
   if (processes.length === 0) problems.push("no process is known to schedule it");
   return problems;

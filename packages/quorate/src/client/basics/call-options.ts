@@ -50,6 +50,8 @@ const keyTtlMs = ignoring(coercing(numberFrom(1, MAX_KEY_TTL_MS), Number), "the 
 const lease = ignoring({
   values: "the object that `await store.lease()` returns",
   accepts: (value) => propertyOf(value, "id") !== undefined,
+  // It still overrides `ttlMs`, or a key that earlier releases kept would now expire.
+  fallback: (value) => (value ? { value: {}, effect: "the key is not attached to a lease" } : null),
 });
 const holderValue = coercing(
   { ...STRING, convert: (value) => (typeof value === "number" || typeof value === "bigint" ? String(value) : undefined) },
@@ -160,9 +162,10 @@ export function readCallOptions<Options>(log: Log, method: Method, options: Opti
   for (const name of Object.keys(options))
     if (!Object.hasOwn(rules, name) && propertyOf(options, name) !== undefined)
       log.warnOnce(`${method} ignores the unknown option ${JSON.stringify(name)}: it accepts ${namesIn(rules)}`);
+  const prefix = method === "store" ? "" : `${label}: `;
   try {
     // A computed value can differ in every call, so it is not part of the topic.
-    return readOptions(rules, options, (message, option) => log.warnOnce(`${label}: ${message}`, `${label} ${option}`));
+    return readOptions(rules, options, (message, option) => log.warnOnce(prefix + message, `${label} ${option}`));
   } catch (error) {
     throw fromRaftError(error);
   }
@@ -171,7 +174,7 @@ export function readCallOptions<Options>(log: Log, method: Method, options: Opti
 /** Nearly every call ends here, so this visits only the options that are set. Any other object may inherit options. */
 function isValidLiteral(rules: OptionRules, options: object): boolean {
   if (Object.getPrototypeOf(options) !== Object.prototype) return false;
-  for (const name in options) {
+  for (const name of Object.getOwnPropertyNames(options)) {
     const value = (options as Record<string, unknown>)[name];
     if (value !== undefined && !(Object.hasOwn(rules, name) && rules[name]?.accepts(value))) return false;
   }

@@ -3,8 +3,8 @@ import { setMaxListeners } from "node:events";
 
 /** Node.js warns when a signal has more than ten listeners. Here every call in flight adds one, and removes it when done. */
 export function allowManyListeners(...signals: readonly AbortSignal[]): void {
-  // Without a target, setMaxListeners would change the process-wide default.
-  if (signals.length > 0) setMaxListeners(0, ...signals);
+  // setMaxListeners throws for a polyfill, which has no such limit.
+  for (const signal of signals) if (signal instanceof EventTarget) setMaxListeners(0, signal);
 }
 
 export function createController(): AbortController {

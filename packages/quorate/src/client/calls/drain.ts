@@ -3,12 +3,11 @@
  * served and leases are renewed, so that the work can save its progress and no other process takes over before it has ended.
  */
 import type { Clock } from "../basics/clock.js";
-import { describeValue, StoreError } from "../basics/errors.js";
+import { StoreError } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
 import { createController, type Linked, link } from "../basics/signals.js";
 
 const DEFAULT_DRAIN_MS = 10_000;
-const MAX_DRAIN_MS = 24 * 3_600_000;
 const MAX_NAMED = 10;
 const CLOSING = "the store is closing";
 
@@ -31,13 +30,9 @@ export class Drain implements Admission {
   #onIdle = (): void => undefined;
   #restartTimer = (): void => undefined;
 
-  /** Earlier releases ignored the option `drainTimeoutMs`, so an invalid value causes a warning instead of an error. */
   constructor(log: Log, timeoutMs: number | null = null) {
-    const isValid = timeoutMs === null || (typeof timeoutMs === "number" && timeoutMs >= 0 && timeoutMs <= MAX_DRAIN_MS);
-    if (!isValid)
-      log.warn(`drainTimeoutMs is ${describeValue(timeoutMs)}, so it is ignored: it must be a number from 0 to ${MAX_DRAIN_MS}`);
     this.#log = log;
-    this.#timeoutMs = isValid ? timeoutMs : null;
+    this.#timeoutMs = timeoutMs;
   }
 
   /** Whether the application has set `drainTimeoutMs`, and so expects `close` to wait for it. */

@@ -39,7 +39,10 @@ export function asOpeningError(code: "dataDirectory" | "address", error: Error):
 
 /** @internal Describes any value briefly, for use in an error message. */
 export function shown(value: unknown): string {
-  if (typeof value === "string") return `"${value.length > 80 ? `${value.slice(0, 80)}…` : value}"`;
+  if (typeof value === "string") {
+    const text = value.length > 80 ? `${value.slice(0, 80)}…` : value;
+    return `"${text.replaceAll(/\p{Cc}/gu, (control) => JSON.stringify(control).slice(1, -1))}"`;
+  }
   if (typeof value === "function") return value.name === "" ? "a function" : `the function ${value.name}`;
   if (typeof value !== "object" || value === null) return String(value);
   if (Array.isArray(value)) return `a list of ${value.length}`;

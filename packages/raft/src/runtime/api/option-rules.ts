@@ -59,10 +59,11 @@ export function readOptions<Options extends object>(
   return read;
 }
 
-/** A spread alone would lose the options that a configuration object inherits, such as the getters of its class. */
+/** A spread alone would lose the options that a configuration object inherits, such as the getters and methods of its class. */
 function copyOf<Options extends object>(rules: OptionRules, given: Options): Options {
   const inherited = Object.keys(rules).filter((option) => option in given);
-  return { ...given, ...Object.fromEntries(inherited.map((option) => [option, Reflect.get(given, option)])) };
+  const bound = (value: unknown): unknown => (typeof value === "function" ? value.bind(given) : value);
+  return { ...given, ...Object.fromEntries(inherited.map((option) => [option, bound(Reflect.get(given, option))])) };
 }
 
 /** Converts a bigint, or a string that spells a number. Returns any other value unchanged. */
