@@ -10,6 +10,7 @@ import {
   createTransport,
   defaultReplicaName,
   findOwnAddress,
+  patientLookup,
 } from "./platform/index.js";
 import { logNode, writerOf } from "./platform/log/logger.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
@@ -109,8 +110,11 @@ export async function openReplica<Machine extends StateMachine>(
   const settings = checkReplicaOptions(options, defaultReplicaName());
   for (const warning of settings.warnings) log("warn", warning);
   const lookup = createLookup(options.discover);
+  const lookupBeforeRecovery = patientLookup(lookup, ({ message }) =>
+    log("warn", `the recovery goes ahead without checking for a working cluster, because discovery failed: ${message}`),
+  );
   const recovery = await finishRecovery(options.directory, BEFORE_RECOVERY, (done) =>
-    runTask<string | null>(() => findWorkingCluster(settings, lookup, createProber(options)), done),
+    runTask<string | null>(() => findWorkingCluster(settings, lookupBeforeRecovery, createProber(options)), done),
   ).catch((error: unknown) => {
     throw asOpeningError("dataDirectory", asError(error));
   });

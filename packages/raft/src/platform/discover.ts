@@ -5,6 +5,7 @@ import { hostname, networkInterfaces } from "node:os";
 import { invalidOption, invalidValue, shown } from "../runtime/api/given-options.js";
 import { checkAddress } from "../runtime/api/options.js";
 import { checkReachable } from "../runtime/api/reachable-address.js";
+import type { Lookup } from "../runtime/discovery/neighbors.js";
 import { MAX_ADDRESSES } from "../runtime/discovery/neighbors.js";
 import { type Discover, MAX_NAME_PREFIX_BYTES } from "../runtime/discovery/options.js";
 import type { ReplicaPorts } from "../runtime/discovery/replica-host.js";
@@ -161,4 +162,23 @@ export async function findOwnAddress(addresses: readonly string[], listenAddress
 export function defaultReplicaName(): string {
   const [label = ""] = hostname().split(".");
   return label.replaceAll(/[^\w-]/g, "").slice(0, MAX_NAME_PREFIX_BYTES) || "replica";
+}
+
+const PATIENT_ATTEMPTS = 3;
+const PATIENT_DELAY_MS = 1000;
+
+/** For a decision that cannot be revised. It retries a failed lookup, and reports the last failure. */
+export function patientLookup(lookup: Lookup, onFailure: (error: Error) => void): Lookup {
+  return (done) => {
+    // Nothing else may be keeping the process alive yet.
+    const keepAlive = setInterval(() => undefined, PATIENT_DELAY_MS);
+    const attempt = (count: number): void =>
+      lookup((error, addresses) => {
+        if (error !== null && count < PATIENT_ATTEMPTS) return void setTimeout(attempt, PATIENT_DELAY_MS, count + 1);
+        clearInterval(keepAlive);
+        if (error !== null) onFailure(error);
+        done(error, addresses);
+      });
+    attempt(1);
+  };
 }

@@ -1,0 +1,18 @@
+/** The lookup before a recovery in place, whose failure would hide a working cluster. */
+import { afterEach, expect, test, vi } from "vitest";
+import { createLookup, patientLookup } from "../../src/platform/discover.js";
+
+afterEach(() => void vi.useRealTimers());
+
+test.each([
+  [2, ["10.0.0.1:7000"], 0],
+  [3, [], 1],
+])("after %i failures, it finds %j and reports %i", async (failures, expected, reports) => {
+  vi.useFakeTimers();
+  let calls = 0;
+  const discover = async () => (calls++ < failures ? Promise.reject(new Error("no DNS")) : ["10.0.0.1:7000"]);
+  const [report, done] = [vi.fn(), vi.fn()];
+  patientLookup(createLookup(discover), report)((_error, addresses) => done(addresses ?? []));
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect([done.mock.calls, report.mock.calls.length, vi.getTimerCount()]).toEqual([[[expected]], reports, 0]);
+});
