@@ -298,7 +298,8 @@ test("a once whose signal option comes from a lock tells its caller when the sto
   const inner = (): Promise<unknown> => store.once("inner", () => once(signal, "abort"), { signal }).catch(() => undefined);
   const outer = await track(store.once("outer", inner));
   void store.close();
-  await settle();
+  // The lock learns of it after the grace period of the `once` functions.
+  await settle(18_000);
   expect(outer).toMatchObject({ error: { code: "closed", outcome: "executed" } });
   expect(cluster.store.list({ key: "_quorate/once/outer" })).toBe("");
 });

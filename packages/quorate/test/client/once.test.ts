@@ -327,3 +327,30 @@ describe("with keepMs", () => {
     expect(isRecorded("second")).toBe(false);
   });
 });
+
+test("close does not cut short a once that obeys the signal of other work", async () => {
+  let steps = 0;
+  const lock = store.lock("shard");
+  await settle();
+  const { signal } = await lock;
+  void bill("ann", async () => {
+    for (; steps < 10 && !signal.aborted; steps += 1) await sleep(1000);
+  });
+  await settle(3000);
+  void store.close();
+  await settle(12_000);
+  expect([steps, isRecorded("ann"), signal.aborted]).toEqual([10, true, true]);
+});
+
+test("a once does not start after its stopped caller has ended, because it may obey that caller's signal", async () => {
+  const billed: string[] = [];
+  const job = await schedule(({ signal }) => {
+    const charge = (name: string) => () => signal.aborted || sleep(5000).then(() => billed.push(name));
+    return Promise.all(["ann", "bob", "cem", "dan"].map((name) => store.lock("pool", () => store.once(name, charge(name)))));
+  });
+  await settle();
+  void job.stop();
+  await settle(30_000);
+  expect(billed).toEqual(["ann"]);
+  expect(["ann", "bob", "cem", "dan"].filter(isRecorded)).toEqual(billed);
+});

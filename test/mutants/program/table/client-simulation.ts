@@ -269,8 +269,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM76",
       title: "job.stop() reaches a function while its once is running",
-      find: "heldBack(this.#request, () => this.#onces.graces)",
-      replace: "heldBack(this.#request, () => [])",
+      find: "this.#gracesBeforeClose() : this.#onces.graces)",
+      replace: "this.#gracesBeforeClose() : [])",
     },
     {
       id: "CM77",
@@ -287,8 +287,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM79",
       title: "close interrupts a lock inside a running once",
-      find: "...(this.#grace === null ? this.enclosingGraces() : []), ",
-      replace: "",
+      find: "this.#grace === null ? [...this.#callers.graces]",
+      replace: "this.#grace === undefined ? [...this.#callers.graces]",
     },
     {
       id: "CM80",

@@ -5,7 +5,7 @@ import { hasCode } from "../basics/errors.js";
 import { link } from "../basics/signals.js";
 import type { Calls } from "../calls/calls.js";
 import type { Admission } from "../calls/drain.js";
-import { delaysShutdown, heldBack } from "./grace.js";
+import { delaysShutdown, type Grace, heldBack } from "./grace.js";
 import type { Settled, Work } from "./work.js";
 
 /** Before Node.js 24, tracking the caller slows down every promise, so it is switched off while no function runs. */
@@ -13,6 +13,8 @@ export class Callers {
   readonly #calls: Calls;
   readonly #storage = new AsyncLocalStorage<Work>();
   #running = 0;
+  /** The grace periods of all running `once` functions. */
+  readonly graces = new Set<Grace>();
 
   constructor(calls: Calls) {
     this.#calls = calls;

@@ -111,6 +111,8 @@ export class Work {
   readonly #onces = new NestedOnces();
   /** Only a `once` function has one. */
   #grace: Grace | null = null;
+  /** The first stop of a function that has ended after it. */
+  #endedBy: Refusal | null = null;
 
   constructor({ calls, callers }: { readonly calls: Calls; readonly callers: Callers }, claim: Claim, settings: WorkSettings) {
     this.claim = claim;
@@ -221,6 +223,9 @@ export class Work {
 
   /** Why a `once` that this function calls must not start now, if it would only inherit a stop. */
   refusalOfOnce(): Refusal | null {
+    // A call can outlive its caller, as with `Promise.all`, and its function may still obey that caller's signal.
+    const orphaned = this.#stopOfEndedCaller;
+    if (orphaned !== null) return orphaned;
     // The functions around a running `once` do not learn of a shutdown yet, so its own calls are safe from them.
     let isInsideOnce = false;
     for (const work of this.#chain) {
@@ -238,11 +243,13 @@ export class Work {
     const callers = this.#chain;
     const once: RunningOnce = { grace: new Grace(this.#calls, this.enclosingGraces()[0]), inherited: [] };
     this.#grace = once.grace;
+    this.#callers.graces.add(once.grace);
     for (const caller of callers) caller.#onces.add(once);
     const option = (): unknown[] => (signal?.aborted === true ? [signal.reason as unknown] : []);
     const end = await this.run(body, () => [...this.#stops, ...once.inherited.map(({ reason }) => reason), ...option()]);
     if (end.is === "interrupted" && "result" in end) for (const stop of once.inherited) stop.refusesOnce = true;
     for (const caller of callers) caller.#onces.delete(once);
+    this.#callers.graces.delete(once.grace);
     once.grace.end();
     const isInherited = end.is === "interrupted" && !this.#stops.has(end.reason);
     return { ...end, told: isInherited ? once.inherited.find(({ reason }) => reason === end.reason)?.label : undefined };
@@ -258,9 +265,15 @@ export class Work {
     // After the drain, the store refuses every call.
     if (closing.aborted) this.tell(drain.signal.reason);
     this.#phase = "ended";
+    const [reason] = this.#stops;
+    if (this.#stops.size > 0) this.#endedBy = { reason, label: this.label, graces: () => [] };
     // Functions that keep starting each other must not form an endless chain.
     this.#caller = this.running;
     return endOf(settled, stops(), this.#isMarkedFinished);
+  }
+
+  get #stopOfEndedCaller(): Refusal | null {
+    return this.#endedBy ?? (this.#caller === null ? null : this.#caller.#stopOfEndedCaller);
   }
 
   /** This work and its callers, as far as their functions are running, innermost first. */
@@ -276,8 +289,12 @@ export class Work {
     return running === null ? [] : running.#onces.graces;
   };
 
-  /** A `once` function gets its own signal at once. Other work inside it must go on, or the `once` would be interrupted. */
-  readonly #gracesBeforeClose = (): Grace[] => [...(this.#grace === null ? this.enclosingGraces() : []), ...this.#nestedGraces()];
+  /**
+   * A `once` function gets its own signal at once. All other work waits for every `once` function of the store, because one that
+   * obeys the signal of unrelated work would return early, and be recorded.
+   */
+  readonly #gracesBeforeClose = (): Grace[] =>
+    this.#grace === null ? [...this.#callers.graces].filter(({ isActive }) => isActive) : this.#nestedGraces();
 
   /** The shutdown that has aborted this function's `signal`, or that waits only for the `once` functions inside it. */
   #shutdownOfSignal(): AbortSignal | undefined {
@@ -289,7 +306,8 @@ export class Work {
   #createSignal(): AbortSignal {
     const { deadlines, drain } = this.#calls;
     const close = heldBack(drain.signal, this.#gracesBeforeClose);
-    const request = this.#request && heldBack(this.#request, () => this.#onces.graces);
+    const request =
+      this.#request && heldBack(this.#request, () => (drain.isOver() ? this.#gracesBeforeClose() : this.#onces.graces));
     // It follows `lost`, so that its listeners can tell a loss from other reasons.
     const signal = deadlines.holderSignal(this.#lostSignal(), close.signal, this.#timeout, request?.signal);
     const unlink = (): void => {

@@ -51,7 +51,8 @@ export async function schedule(
   const start = calls.clock.wallMs();
   const ticks = await parseTicks(cron, timeZone, start);
   calls.check(signal);
-  context.callers.admission().check();
+  // Even inside a `once` function, the job would be stopped before its first run.
+  calls.drain.check();
   const stopped = new AbortController();
   const any = link(stopped.signal, signal, calls.drain.signal);
   const reports = new JobReports(calls.log, name);

@@ -43,6 +43,8 @@ export class App {
   isTerminated = false;
   isClosing = false;
   isDrainOver = false;
+  /** The `once` functions that are running, for which `close` holds back all other work. */
+  runningOnces = 0;
   /** When the program began its shutdown, and when it called `close`. */
   shutdownAtMs = Number.POSITIVE_INFINITY;
   closedAtMs = Number.POSITIVE_INFINITY;
@@ -90,6 +92,18 @@ export class App {
 
   sleep(minMs: number, maxMs: number): Promise<void> {
     return new Promise((resolve) => setTimeout(resolve, this.world.random.between(minMs, maxMs)));
+  }
+
+  /** Counts a `once` function while it runs. */
+  counted<Held, Result>(work: (held: Held) => Promise<Result>): (held: Held) => Promise<Result> {
+    return async (held) => {
+      this.runningOnces += 1;
+      try {
+        return await work(held);
+      } finally {
+        this.runningOnces -= 1;
+      }
+    };
   }
 
   /** A signal that is aborted after a random time. */

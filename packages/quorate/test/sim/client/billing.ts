@@ -230,7 +230,7 @@ export class Billing {
     if (world.random.chance(200)) shift.app.habits.ambushes.shift()?.(shift.app);
     open.add(name);
     this.#inProgress.set(name, shift.app);
-    const settled = await settle(store.once(name, work, options));
+    const settled = await settle(store.once(name, shift.app.counted(work), options));
     this.#ledger.settle(entry, settled);
     this.#inProgress.delete(name);
     if ("result" in settled) open.delete(name);

@@ -107,7 +107,10 @@ export class Execution {
     if (!aborted) this.#requireExclusion(`finds ${property} not aborted`);
     if (aborted) this.#requireCause(reason);
     else if (property === "signal")
-      this.#require(!this.#mustCheckThrow() && !this.tenure.isStopRequested(), "its signal was not aborted");
+      this.#require(
+        !this.#mustCheckThrow() && (!this.tenure.isStopRequested() || this.#mayBeHeldBack()),
+        "its signal was not aborted",
+      );
     return aborted;
   }
 
@@ -212,18 +215,18 @@ export class Execution {
     return this.app.isDrainOver || !this.app.hasBeenHealthyFor(this.#ageMs + Math.max(...TTLS_MS));
   }
 
-  /** Work inside a `once` function goes on during its grace period. */
-  #mustKnowOfClose(): boolean {
+  /** Other work goes on during the grace periods of `once` functions. One that starts inside another can double the delay. */
+  #mayBeHeldBack(): boolean {
     const { app, tenure } = this;
     const sinceMs = app.world.nowMs - app.closedAtMs;
-    const isServed = tenure.kind !== "once" && tenure.caller?.tenure.kind === "once";
-    const isGraceOver = sinceMs > app.drainTimeoutMs / 2 + TIMER_SLACK_MS && app.hasBeenHealthyFor(sinceMs);
-    return app.isClosing && (!isServed || isGraceOver);
+    const isGraceOver = sinceMs > app.drainTimeoutMs + TIMER_SLACK_MS && app.hasBeenHealthyFor(sinceMs);
+    return app.isClosing && tenure.kind !== "once" && app.runningOnces > 0 && !isGraceOver;
   }
 
   #mustCheckThrow(): boolean {
     const { runTimeoutMs = Number.POSITIVE_INFINITY } = this.tenure;
-    return this.#mustKnowOfClose() || (this.#ageMs > runTimeoutMs + TIMER_SLACK_MS && this.app.hasBeenHealthyFor(this.#ageMs));
+    const mustKnowOfClose = this.app.isClosing && !this.#mayBeHeldBack();
+    return mustKnowOfClose || (this.#ageMs > runTimeoutMs + TIMER_SLACK_MS && this.app.hasBeenHealthyFor(this.#ageMs));
   }
 
   #requireCause(reason: unknown): void {

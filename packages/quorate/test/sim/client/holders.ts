@@ -75,7 +75,7 @@ export class Holders {
     const calls = {
       lock: () => store.lock(name, options, work),
       semaphore: () => store.semaphore(name, PERMITS, options, work),
-      once: () => store.once(name, work, { ...options, keepMs, signal: onceSignal }),
+      once: () => store.once(name, app.counted(work), { ...options, keepMs, signal: onceSignal }),
       lead: () => store.lead(name, { value, ttlMs, signal }, work),
     };
     world.note(`calls ${kind} ${name} as ${value}`);
