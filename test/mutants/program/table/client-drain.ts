@@ -58,4 +58,26 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
       replace: "(!isTold || isMarkedFinished || isTold)",
     },
   ]),
+  ...bugsIn("packages/quorate/src/client/coordination/once.ts", "client/once", [
+    {
+      id: "CD08",
+      title: "a once starts although a shutdown has arrived while it acquired its lock",
+      find: " && (caller?.refusalOfOnce() ?? null) === null",
+      replace: "",
+    },
+    {
+      id: "CD09",
+      title: "once waits out an outage although its signal option is aborted",
+      find: "if (signal === undefined) return await cleanedUp",
+      replace: "if (signal === undefined || FINISH_MS > 0) return await cleanedUp",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/once-attempt.ts", "client/once", [
+    {
+      id: "CD10",
+      title: "a once gives up its record if the try with a lease fails",
+      find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
+      replace: "{ timeoutMs: FINISH_MS });",
+    },
+  ]),
 ];

@@ -191,18 +191,6 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       replace: "void warnAboutStop;",
     },
     {
-      id: "CM66",
-      title: "a once starts although a shutdown has arrived while it acquired its lock",
-      find: " && (caller?.refusalOfOnce() ?? null) === null",
-      replace: "",
-    },
-    {
-      id: "CM67",
-      title: "once waits out an outage although its signal option is aborted",
-      find: "if (signal === undefined) return await cleanedUp",
-      replace: "if (signal === undefined || FINISH_MS > 0) return await cleanedUp",
-    },
-    {
       id: "CM68",
       title: "once gives up at once when its signal option is aborted after the function",
       find: "calls.waitFor(cleanedUp, FINISH_MS)",
@@ -252,12 +240,6 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       find: "keepSeconds === null || hasLease",
       replace: "keepSeconds === null || hasLease || keepSeconds < 20",
     },
-    {
-      id: "CM74",
-      title: "a once gives up its record if the try with a lease fails",
-      find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
-      replace: "{ timeoutMs: FINISH_MS });",
-    },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/work.ts", TEST, [
     {
@@ -295,6 +277,12 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       title: "a stop keeps discarding the results of a loop",
       find: "stop.refusesOnce = true;",
       replace: "void stop;",
+    },
+    {
+      id: "CM90",
+      title: "a once runs although it can only inherit a shutdown",
+      find: "isInsideOnce ? undefined : work.#shutdownOfSignal();",
+      replace: "isInsideOnce || work.#request !== undefined ? undefined : work.#shutdownOfSignal();",
     },
     {
       id: "CM81",
