@@ -53,13 +53,13 @@ function alone(connected: () => string | null) {
 test("a removed member cannot rejoin as new on the strength of what it reported before it first joined", () => {
   let at: string = "c#0000000000000001";
   const { work, warnings, change, learners, raft } = alone(() => at);
-  work.heardPast(at, false);
+  work.recordPastMembership(at, false);
   work.consider();
   change(membersChange({ remove: [at] }));
   change(membersChange({ addLearners: [record(placeholderId("c"), "c")] }));
   expect(learners()).toEqual([placeholderId("c")]);
 
-  work.heardPast(at, true);
+  work.recordPastMembership(at, true);
   settle(raft);
   expect(learners()).toEqual([placeholderId("c")]);
   expect(warnings).toEqual([
@@ -67,7 +67,7 @@ test("a removed member cannot rejoin as new on the strength of what it reported 
   ]);
 
   at = "c#0000000000000002";
-  work.heardPast(at, false);
+  work.recordPastMembership(at, false);
   settle(raft);
   expect(learners()).toEqual([at]);
 });

@@ -131,11 +131,11 @@ describe("the network", () => {
     const withD = [...without, { id: memberId("d", 1n), name: "d", address: "d:1" }];
     const hasRestarted = (boot: number): boolean => peers.hasRestarted({ ...hello("d", 1n), boot });
     // Immediates are dropped, so `renew`, which also forgets the boots of former members, never runs.
-    peers.look(0, withD);
+    peers.setNeeded(0, withD);
     expect(hasRestarted(1)).toBe(false);
-    peers.look(0, without);
+    peers.setNeeded(0, without);
     expect(hasRestarted(2)).toBe(false);
-    peers.look(0, withD);
+    peers.setNeeded(0, withD);
     // By now d may be the leader. Mistaking its reconnect for a restart would end the promise to its lease.
     expect(hasRestarted(2)).toBe(false);
     expect(hasRestarted(3)).toBe(true);

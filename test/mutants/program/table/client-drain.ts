@@ -72,6 +72,20 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
       replace: "if (signal === undefined || FINISH_MS > 0) return await cleanedUp",
     },
   ]),
+  ...bugsIn("packages/quorate/src/client/coordination/work.ts", "client/once", [
+    {
+      id: "CD11",
+      title: "close tells other work to stop while a once may obey its signal",
+      find: "[...this.#callers.graces].filter(({ isActive }) => isActive)",
+      replace: "[...this.enclosingGraces(), ...this.#nestedGraces()]",
+    },
+    {
+      id: "CD12",
+      title: "a once starts after its stopped caller has ended",
+      find: "if (orphaned !== null) return orphaned;",
+      replace: "void orphaned;",
+    },
+  ]),
   ...bugsIn("packages/quorate/src/client/coordination/once-attempt.ts", "client/once", [
     {
       id: "CD10",

@@ -34,7 +34,7 @@ export function simplifyAppends(operations: readonly Operation[], initial: unkno
   const onlyTexts = operations.every((operation) => writtenValues(operation).every(isText)) && isText(initial);
   if (!onlyTexts) return candidates;
   closeSeen(candidates, typeof initial === "string" ? initial : "");
-  return blurUnseen(candidates.some(({ original }) => refused(original)) ? candidates : withoutUnseen(candidates));
+  return mergeUnobserved(candidates.some(({ original }) => refused(original)) ? candidates : withoutUnseen(candidates));
 }
 
 function writtenValues({ f, input }: Operation): readonly unknown[] {
@@ -109,7 +109,7 @@ function withoutUnseen(items: readonly Item[]): readonly Item[] {
   return items.filter((item) => kept.has(item));
 }
 
-function blurUnseen(items: readonly Item[]): readonly Simplified[] {
+function mergeUnobserved(items: readonly Item[]): readonly Simplified[] {
   const seen = items.flatMap(({ operation: { f, input, output, return: end } }) => {
     const value = f === "get" && end !== null ? output : f === "cas" ? (input as readonly unknown[])[0] : null;
     return typeof value === "string" ? [value] : [];

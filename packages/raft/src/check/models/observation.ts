@@ -55,10 +55,10 @@ export function simplifyByObservation(operations: readonly Operation[], rules: O
   const writers = onlyWriters(items, rules);
   closeObserved(items, writers, rules);
   const blind = items.some((item) => item.operation.return !== null && item.footprint.blind);
-  return blurUnseen(blind ? items.filter(mayMatter) : withoutUnobserved(items, writers), rules);
+  return mergeUnobserved(blind ? items.filter(mayMatter) : withoutUnobserved(items, writers), rules);
 }
 
-function blurUnseen(items: readonly Item[], rules: ObservationRules): readonly Simplified[] {
+function mergeUnobserved(items: readonly Item[], rules: ObservationRules): readonly Simplified[] {
   const seen = new Set<string>();
   for (const { footprint } of items) for (const value of [...footprint.observes, ...(footprint.asks ?? [])]) seen.add(value);
   const isSeen = (value: string): boolean => seen.has(value);

@@ -126,7 +126,7 @@ export class Member {
     if (text === this.#places) return;
     this.#places = text;
     group.hostProcess.places = places;
-    running.notes.look();
+    running.notes.updatePeers();
   }
 
   /** Looks for a leader. Probing it announces this replica, and the leader then admits it or records its new address. */

@@ -44,13 +44,13 @@ export interface ProcessServices {
 export interface GroupPeers {
   readonly dialled: readonly PeerAddress[];
   readonly connected: readonly { readonly name: string; readonly member: MemberId; readonly boot: number }[];
-  look(group: number, members: readonly MemberRecord[], places?: readonly PeerAddress[]): void;
+  setNeeded(group: number, members: readonly MemberRecord[], places?: readonly PeerAddress[]): void;
   connectedAs(name: string): MemberId | null;
   reaches(id: MemberId): boolean;
   helloOf(id: MemberId): PeerHello | null;
   reachedAt(id: MemberId): string | null;
   speaks(name: string, version: number): boolean;
-  wayTo(to: MemberId, channel: Channel): string | null;
+  connectionTo(to: MemberId, channel: Channel): string | null;
   send(name: string, payload: Uint8Array, channel?: Channel): boolean;
   /** Releases the buffer of a message (`Transport.free`). */
   free(bytes: Uint8Array): void;

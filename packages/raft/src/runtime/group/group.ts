@@ -240,7 +240,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     const started = startGroup(this, storage, { ...loaded, snapshot: snapshot ?? loaded.snapshot }, founding);
     this.#started = started;
     this.#state = "running";
-    started.notes.look();
+    started.notes.updatePeers();
     started.driver.start(started.log, started.snapshots);
     for (const { from, note } of this.#earlyNotes.values()) started.notes.heardLog(from, note);
     this.#earlyNotes.clear();
@@ -333,8 +333,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       this.#obstacles = [...this.#obstacles.filter((each) => each !== event.message), event.message].slice(-MAX_OBSTACLES);
     if (event.type === "leaderChanged" && event.leader !== null) this.#obstacles = [];
     if (event.type === "recoveryWaits") this.#tellRecovery();
-    if (event.type === "configurationCommitted") started?.notes.tellStrangers();
-    if (REACHES_OTHERS.has(event.type)) started?.notes.look();
+    if (event.type === "configurationCommitted") started?.notes.notifyNonMembers();
+    if (REACHES_OTHERS.has(event.type)) started?.notes.updatePeers();
     this.counts.add(event);
     this.onEvent?.(event);
     this.events.publish(event);

@@ -136,7 +136,7 @@ export function startGroup<Machine extends StateMachine>(
     moved: () => moved.due,
   });
   const removal = new RemovalDetection(group, raft, storage);
-  const search = new LeaderSearch(group, raft, () => notes.look());
+  const search = new LeaderSearch(group, raft, () => notes.updatePeers());
   const notes = new PeerNotes({ group, raft, driver, membership, moved, removal, search, versions });
   host.onResults = (commands, results) => notes.divergence.applied(commands, results);
   // The commit index on disk lags behind the acknowledged writes. A sole voter is about to commit its whole log; any other member

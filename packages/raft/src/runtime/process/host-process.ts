@@ -422,7 +422,7 @@ export class HostProcess implements TransportHandler {
     const key = `${group} ${hello.name}`;
     if (this.#watch === null || this.#toldNoSuchGroup.has(key)) return;
     this.#toldNoSuchGroup.add(key);
-    const name = this.peers.wayTo(memberOf(hello), "main");
+    const name = this.peers.connectionTo(memberOf(hello), "main");
     if (name !== null) this.peers.send(name, encodeNote(group, { kind: "noSuchGroup" }));
     this.flush();
   }

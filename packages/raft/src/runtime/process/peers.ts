@@ -92,7 +92,7 @@ export class Peers {
   // ---- Whom to dial ----
 
   /** Sets the members that a group needs. `places` lists other addresses to try, and is empty while the group knows a leader. */
-  look(group: number, members: readonly MemberRecord[], places: readonly PeerAddress[] = []): void {
+  setNeeded(group: number, members: readonly MemberRecord[], places: readonly PeerAddress[] = []): void {
     for (const member of members) this.#count(member, 1);
     for (const member of this.#members.get(group) ?? []) this.#count(member, -1);
     this.#members.set(group, members);
@@ -111,7 +111,7 @@ export class Peers {
 
   /** A group has ended. */
   forget(group: number): void {
-    this.look(group, []);
+    this.setNeeded(group, []);
     this.#members.delete(group);
   }
 
@@ -347,7 +347,7 @@ export class Peers {
   }
 
   /** The name of the connection used for this member, or null if there is none. */
-  wayTo(to: MemberId, channel: Channel): string | null {
+  connectionTo(to: MemberId, channel: Channel): string | null {
     const link = this.#linkTo.get(to);
     return link === undefined || link[channel] === null ? null : link.name;
   }

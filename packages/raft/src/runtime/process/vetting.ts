@@ -121,7 +121,7 @@ export class Vetting {
     const { peers, options } = this.#host;
     const { home, finding } = inquiry;
     if (home === null || finding === "pending") return `its address ${home} is being checked`;
-    const link = peers.wayTo(id, "main");
+    const link = peers.connectionTo(id, "main");
     if (finding === "silent" && link !== null) {
       // A connection that carries no data can stay open long after its peer has gone.
       peers.send(link, encodeNote(0, { kind: "alive" }));

@@ -122,8 +122,8 @@ export function start(cluster: Cluster, record: StartRecord): void {
   if (server.known) {
     checkHardState(cluster, server, record);
     checkLog(cluster, server, record, log);
-    const saidWhole = server.batches.some(({ recovering }) => !recovering);
-    if (server.diskRecovering && !saidWhole && record.recovering !== true)
+    const hasReportedRecovered = server.batches.some(({ recovering }) => !recovering);
+    if (server.diskRecovering && !hasReportedRecovered && record.recovering !== true)
       refuse("restartKeeps", `${record.node} restarts without a repair, but its log was not repaired`);
   } else checkFresh(cluster, record);
   beginLife(cluster, record, log, server);

@@ -38,11 +38,12 @@ export class CodeVersions {
     const now = clock.now();
     if (currentTerm === this.#toldTerm && now - this.#toldAt < options.electionTimeoutMs * 1000) return;
     const { peers } = hostProcess;
-    const way = peers.wayTo(to, "main");
-    if (way === null) return;
+    const connection = peers.connectionTo(to, "main");
+    if (connection === null) return;
     this.#toldTerm = currentTerm;
     this.#toldAt = now;
-    if (peers.speaks(way, MACHINE_NOTES_SINCE)) peers.send(way, encodeNote(number, { kind: "codeVersion", code: this.#own }));
+    if (peers.speaks(connection, MACHINE_NOTES_SINCE))
+      peers.send(connection, encodeNote(number, { kind: "codeVersion", code: this.#own }));
   }
 
   heard(from: MemberId, boot: number, code: CodeVersion): void {

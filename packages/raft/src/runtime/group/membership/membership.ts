@@ -160,7 +160,7 @@ export class MembershipWork {
   }
 
   /** Records a peer's report of whether it has been a member before. */
-  heardPast(id: MemberId, wasMember: boolean): void {
+  recordPastMembership(id: MemberId, wasMember: boolean): void {
     this.#wereMembers.delete(id);
     this.#wereMembers.set(id, wasMember);
     const [eldest] = this.#wereMembers.keys();

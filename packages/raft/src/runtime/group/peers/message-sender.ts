@@ -26,7 +26,7 @@ export class MessageSender {
   send(to: MemberId, message: Message): boolean {
     // Snapshot chunks use the bulk connection, so that they never delay a heartbeat.
     const channel = message.type === "InstallSnapshot" ? "bulk" : "main";
-    const name = this.#peers.wayTo(to, channel);
+    const name = this.#peers.connectionTo(to, channel);
     return name !== null && this.#peers.send(name, this.#encode(message), channel);
   }
 

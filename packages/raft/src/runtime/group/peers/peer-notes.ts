@@ -24,7 +24,7 @@ interface PeerNotesParts {
   readonly group: Pick<GroupContext, "founding" | "hostProcess" | "leave" | "number" | "options" | "publish">;
   readonly raft: Raft;
   readonly driver: Pick<Driver, "connected" | "disconnected" | "received" | "schedule" | "tell">;
-  readonly membership: Pick<MembershipWork, "consider" | "heardPast">;
+  readonly membership: Pick<MembershipWork, "consider" | "recordPastMembership">;
   readonly removal: RemovalDetection;
   readonly search: { readonly isSearching: boolean };
   readonly moved: MovedMembers;
@@ -55,12 +55,14 @@ export class PeerNotes {
   #sendMachineNote(to: MemberId, note: DivergenceNote): boolean {
     const { hostProcess, number } = this.#parts.group;
     const { peers } = hostProcess;
-    const way = peers.wayTo(to, "main");
-    return way !== null && peers.speaks(way, MACHINE_NOTES_SINCE) && peers.send(way, encodeNote(number, note));
+    const connection = peers.connectionTo(to, "main");
+    return (
+      connection !== null && peers.speaks(connection, MACHINE_NOTES_SINCE) && peers.send(connection, encodeNote(number, note))
+    );
   }
 
   /** Tells the process which peers this group needs, and their addresses. */
-  look(): void {
+  updatePeers(): void {
     const { group, raft, search, moved } = this.#parts;
     const { reachable } = raft;
     // A node that is no member yet waits until a leader finds it.
@@ -70,7 +72,7 @@ export class PeerNotes {
     const isStandby = (id: MemberId): boolean => isLearner(configuration, id) && !isVoter(configuration, id);
     const skipsStandbys = group.options.discovered !== undefined && isStandby(raft.id) && raft.role === "follower";
     const needed = skipsStandbys ? reachable.filter(({ id }) => id === raft.id || !isStandby(id)) : reachable;
-    group.hostProcess.peers.look(group.number, needed, isLost ? [...group.hostProcess.places, ...moved.places] : []);
+    group.hostProcess.peers.setNeeded(group.number, needed, isLost ? [...group.hostProcess.places, ...moved.places] : []);
   }
 
   /** A connection to another process has opened, or was already open when this group started. */
@@ -84,7 +86,7 @@ export class PeerNotes {
       wasMember: removal.wasMember,
     };
     group.hostProcess.peers.send(name, encodeNote(group.number, { kind: "peerLog", peerLog }));
-    this.#tellStranger(member);
+    this.#notifyNonMember(member);
     driver.connected(member);
     this.#leadFirst();
     moved.opened(name, member);
@@ -93,22 +95,22 @@ export class PeerNotes {
   }
 
   /** Notifies connected non-members of their removal. The leader that should have told them may have been removed too. */
-  tellStrangers(): void {
-    for (const { member } of this.#parts.group.hostProcess.peers.connected) this.#tellStranger(member);
+  notifyNonMembers(): void {
+    for (const { member } of this.#parts.group.hostProcess.peers.connected) this.#notifyNonMember(member);
   }
 
-  #tellStranger(member: MemberId): void {
+  #notifyNonMember(member: MemberId): void {
     const { group, raft } = this.#parts;
     const { peers } = group.hostProcess;
-    const way = peers.wayTo(member, "main");
-    if (way === null) return;
+    const connection = peers.connectionTo(member, "main");
+    if (connection === null) return;
     const { configuration, index } = raft.configurationAt(raft.commitIndex);
     // A member that was added by name or address, and still has a placeholder ID, is waiting to be admitted.
     const isListed = (record: MemberRecord): boolean =>
       record.id === member ||
       (isPlaceholder(record.id) && [record.name, record.address].some((name) => peers.connectedAs(name) === member));
     if (configuration.voters.length === 0 || configuration.members.some(isListed)) return;
-    peers.send(way, encodeNote(group.number, { kind: "notAMember", configurationIndex: index }));
+    peers.send(connection, encodeNote(group.number, { kind: "notAMember", configurationIndex: index }));
   }
 
   received(hello: PeerHello, payload: GroupPayload): void {
@@ -119,14 +121,15 @@ export class PeerNotes {
         driver.received(from, payload.message);
         if (payload.message.type === "AppendEntries") this.leaderCommit = payload.message.leaderCommit;
         if (payload.message.type === "InstallSnapshot") this.leaderCommit = payload.message.lastIncludedIndex;
-        if (payload.message.type === "RequestPreVote" && !raft.reachable.some(({ id }) => id === from)) this.#tellStranger(from);
+        if (payload.message.type === "RequestPreVote" && !raft.reachable.some(({ id }) => id === from))
+          this.#notifyNonMember(from);
         break;
       case "peerLog":
         this.heardLog(from, payload.peerLog);
-        membership.heardPast(from, payload.peerLog.wasMember);
+        membership.recordPastMembership(from, payload.peerLog.wasMember);
         break;
       case "moved":
-        if (moved.heard(from, payload.moved) && search.isSearching) this.look();
+        if (moved.heard(from, payload.moved) && search.isSearching) this.updatePeers();
         membership.consider();
         group.hostProcess.flush();
         break;
@@ -185,9 +188,9 @@ export class PeerNotes {
     this.divergence.sendChecksums(to, message.type === "HeartbeatResponse");
     if (this.#untold.length === 0) return;
     const { peers } = group.hostProcess;
-    const way = peers.wayTo(to, "main");
+    const connection = peers.connectionTo(to, "main");
     for (const block of this.#untold)
-      if (way !== null) peers.send(way, encodeNote(group.number, { kind: "appliedBlock", block }));
+      if (connection !== null) peers.send(connection, encodeNote(group.number, { kind: "appliedBlock", block }));
     this.#untold = [];
   }
 

@@ -93,7 +93,7 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
   let doneBytes = 0;
   let failedAt = Number.NEGATIVE_INFINITY;
   /** How much the log may grow while a snapshot is in progress. */
-  const mostGrown = Math.min(options.snapshotLogBytes, options.maxSnapshotLogBytes);
+  const maxLogGrowth = Math.min(options.snapshotLogBytes, options.maxSnapshotLogBytes);
   const isUrgent = (): boolean => stopped || isAwaited || waiting.length > 0;
   const pace = new Pace(clock, 3, () => isUrgent() || isBehind());
   const stagger = new Stagger(clock, raft, mayWait);
@@ -147,15 +147,15 @@ export function createSnapshotWork<Machine extends StateMachine>(parts: Snapshot
    * spare for that.
    */
   function isBehind(): boolean {
-    if (Math.min(workBytes, mostGrown) < LARGE_BYTES) return true;
-    return host.bytesSinceSnapshot * workBytes > Math.min(doneBytes, workBytes) * mostGrown;
+    if (Math.min(workBytes, maxLogGrowth) < LARGE_BYTES) return true;
+    return host.bytesSinceSnapshot * workBytes > Math.min(doneBytes, workBytes) * maxLogGrowth;
   }
 
   /** Waiting uses only a share of the allowed log growth, so that the snapshot still finishes before the next one is due. */
   function mayWait(share: number): boolean {
-    if (isUrgent() || mostGrown < LARGE_BYTES || barrier() > raft.snapshot.lastIncludedIndex) return false;
+    if (isUrgent() || maxLogGrowth < LARGE_BYTES || barrier() > raft.snapshot.lastIncludedIndex) return false;
     const bytes = host.bytesSinceSnapshot / share;
-    return bytes < mostGrown && !isDue(host.entriesSinceSnapshot / share, bytes);
+    return bytes < maxLogGrowth && !isDue(host.entriesSinceSnapshot / share, bytes);
   }
 
   /**
