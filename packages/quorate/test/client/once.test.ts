@@ -354,3 +354,40 @@ test("a once does not start after its stopped caller has ended, because it may o
   expect(billed).toEqual(["ann"]);
   expect(["ann", "bob", "cem", "dan"].filter(isRecorded)).toEqual(billed);
 });
+
+test("a once that obeys the signal of the leader that has scheduled its job is not recorded", async () => {
+  const stopping = new AbortController();
+  const lead = async ({ signal }: Leadership): Promise<void> => {
+    await schedule((run) => run.signal.aborted || bill("ann", () => once(signal, "abort")), { signal });
+    await once(signal, "abort");
+  };
+  store.lead("leader", { signal: stopping.signal }, lead).catch(() => undefined);
+  await settle();
+  stopping.abort();
+  await settle();
+  expect(unrecorded()).toEqual(["ann"]);
+});
+
+test("close refuses no call of a leader before its signal fires, while an unrelated once delays that", async () => {
+  let failures = 0;
+  void bill("ann", () => sleep(10_000));
+  void store.lead("leader", async ({ signal }) => {
+    while (!signal.aborted && failures === 0)
+      await store.lock("task", () => sleep(500)).catch(() => (failures += Number(!signal.aborted)));
+  });
+  await settle();
+  void store.close();
+  await settle(12_000);
+  expect([failures, isRecorded("ann")]).toEqual([0, true]);
+});
+
+test("a leader runs once functions after the job that started its campaign has timed out", async () => {
+  const lead = (): Promise<unknown> => sleep(6000).then(() => bill("ann"));
+  const work: Work = ({ signal }) => {
+    void store.lead("leader", lead);
+    return once(signal, "abort");
+  };
+  await schedule(work, { runTimeoutMs: 1000 });
+  await settle(12_000);
+  expect([ran, unrecorded()]).toEqual([["ann"], []]);
+});

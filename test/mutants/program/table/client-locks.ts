@@ -241,7 +241,7 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     {
       id: "CL20",
       title: "reading a leader's signal does not check the clock",
-      find: "deadlines.holderSignal(this.#lostSignal(), close.signal, this.#timeout, request?.signal)",
+      find: "deadlines.holderSignal(this.#lostSignal(), close.signal, this.#timeout, request?.signal, this.#owner)",
       replace: "deadlines && AbortSignal.any([this.claim.ended, close.signal, request?.signal ?? close.signal])",
     },
   ]),

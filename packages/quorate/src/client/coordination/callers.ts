@@ -15,6 +15,8 @@ export class Callers {
   #running = 0;
   /** The grace periods of all running `once` functions. */
   readonly graces = new Set<Grace>();
+  /** The signals that functions and holders have taken. */
+  readonly signals = new WeakSet<AbortSignal>();
 
   constructor(calls: Calls) {
     this.#calls = calls;

@@ -73,6 +73,7 @@ async function serve<Result>(
   body: (leadership: Leadership) => Result | Promise<Result>,
   signal: AbortSignal | undefined,
 ): Promise<{ readonly result: Result } | null> {
+  work.isLeader = true;
   const end = await work.run(() => body(work.argument({})));
   // Inside a `once`, the campaign is still admitted, but `close` may have interrupted a nested call of this function.
   if (drain.isOver() && end.is === "interrupted" && hasCode(end.reason, "closed")) throw end.reason;

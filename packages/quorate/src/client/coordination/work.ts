@@ -86,6 +86,8 @@ interface WorkSettings {
   readonly timeout?: AbortSignal | undefined;
   /** A shutdown of this work alone, which only aborts `signal`. */
   readonly request?: AbortSignal | undefined;
+  /** The signal of other work, with which this work stops. It is never held back, because a nested `once` may obey it directly. */
+  readonly owner?: AbortSignal | undefined;
 }
 
 /** The holder of a claim: a function, or the code that has a lock without one. */
@@ -94,10 +96,13 @@ export class Work {
   readonly label: string;
   /** A time of the monotonic clock. */
   readonly heldSince: number;
+  /** A leader is meant to outlive the function that has started its campaign. */
+  isLeader = false;
   readonly #calls: Calls;
   readonly #callers: Callers;
   readonly #timeout: AbortSignal | undefined;
   readonly #request: AbortSignal | undefined;
+  readonly #owner: AbortSignal | undefined;
   #caller: Work | null;
   #phase: "held" | "running" | "ended" = "held";
   /** Created on first use, because they enable the pause checks. */
@@ -111,7 +116,7 @@ export class Work {
   readonly #onces = new NestedOnces();
   /** Only a `once` function has one. */
   #grace: Grace | null = null;
-  /** The first stop of a function that has ended after it. */
+  /** The first stop that still held when the function ended. */
   #endedBy: Refusal | null = null;
 
   constructor({ calls, callers }: { readonly calls: Calls; readonly callers: Callers }, claim: Claim, settings: WorkSettings) {
@@ -122,6 +127,7 @@ export class Work {
     this.#callers = callers;
     this.#timeout = settings.timeout;
     this.#request = settings.request;
+    this.#owner = settings.owner;
     this.#caller = settings.caller ?? null;
     this.#timeout?.addEventListener("abort", () => {
       this.#hasTimedOutFirst = !calls.drain.isOver();
@@ -181,9 +187,13 @@ export class Work {
     afterGraces(this.#nestedGraces, () => this.running?.tell(reason));
   }
 
-  /** Resolves when a shutdown no longer waits for a `once` function inside the innermost running function. */
+  /** Resolves when the innermost running function may learn of `close`. A refusal must not reach it before its own signal fires. */
   nestedOncesEnded(): Promise<void> {
-    return new Promise((resolve) => afterGraces(this.#nestedGraces, resolve));
+    const graces = (): Grace[] => {
+      const { running } = this;
+      return running === null || running.#signal === undefined ? this.#nestedGraces() : running.#gracesBeforeClose();
+    };
+    return new Promise((resolve) => afterGraces(graces, resolve));
   }
 
   /** Only the stops that come from the store count, from any depth of nesting. A release by the holder is not one. */
@@ -232,7 +242,7 @@ export class Work {
       const stop = work.#onces.stops.find(({ refusesOnce }) => refusesOnce);
       if (stop !== undefined) return { ...stop, graces: () => [] };
       const shutdown = isInsideOnce ? undefined : work.#shutdownOfSignal();
-      if (shutdown !== undefined) return { reason: shutdown.reason, label: work.label, graces: () => work.#onces.graces };
+      if (shutdown !== undefined) return { reason: shutdown.reason, label: work.label, graces: work.#gracesBeforeShutdown };
       isInsideOnce ||= work.#grace?.isActive === true;
     }
     return null;
@@ -265,15 +275,15 @@ export class Work {
     // After the drain, the store refuses every call.
     if (closing.aborted) this.tell(drain.signal.reason);
     this.#phase = "ended";
-    const [reason] = this.#stops;
-    if (this.#stops.size > 0) this.#endedBy = { reason, label: this.label, graces: () => [] };
+    const stop = this.#onces.stops.find(({ reason }) => !this.claim.isRelease(reason));
+    if (stop !== undefined) this.#endedBy = { ...stop, graces: () => [] };
     // Functions that keep starting each other must not form an endless chain.
     this.#caller = this.running;
     return endOf(settled, stops(), this.#isMarkedFinished);
   }
 
   get #stopOfEndedCaller(): Refusal | null {
-    return this.#endedBy ?? (this.#caller === null ? null : this.#caller.#stopOfEndedCaller);
+    return this.#endedBy ?? (this.#caller === null || this.isLeader ? null : this.#caller.#stopOfEndedCaller);
   }
 
   /** This work and its callers, as far as their functions are running, innermost first. */
@@ -296,6 +306,8 @@ export class Work {
   readonly #gracesBeforeClose = (): Grace[] =>
     this.#grace === null ? [...this.#callers.graces].filter(({ isActive }) => isActive) : this.#nestedGraces();
 
+  readonly #gracesBeforeShutdown = (): Grace[] => (this.#calls.drain.isOver() ? this.#gracesBeforeClose() : this.#onces.graces);
+
   /** The shutdown that has aborted this function's `signal`, or that waits only for the `once` functions inside it. */
   #shutdownOfSignal(): AbortSignal | undefined {
     if (this.#signal === undefined) return undefined;
@@ -306,10 +318,9 @@ export class Work {
   #createSignal(): AbortSignal {
     const { deadlines, drain } = this.#calls;
     const close = heldBack(drain.signal, this.#gracesBeforeClose);
-    const request =
-      this.#request && heldBack(this.#request, () => (drain.isOver() ? this.#gracesBeforeClose() : this.#onces.graces));
+    const request = this.#request && heldBack(this.#request, this.#gracesBeforeShutdown);
     // It follows `lost`, so that its listeners can tell a loss from other reasons.
-    const signal = deadlines.holderSignal(this.#lostSignal(), close.signal, this.#timeout, request?.signal);
+    const signal = deadlines.holderSignal(this.#lostSignal(), close.signal, this.#timeout, request?.signal, this.#owner);
     const unlink = (): void => {
       close[Symbol.dispose]();
       request?.[Symbol.dispose]();
@@ -327,6 +338,7 @@ export class Work {
   #take(signal: AbortSignal): AbortSignal {
     if (this.#taken.has(signal)) return signal;
     this.#taken.add(signal);
+    this.#callers.signals.add(signal);
     if (signal.aborted) this.tell(signal.reason);
     else signal.addEventListener("abort", () => this.tell(signal.reason));
     return signal;

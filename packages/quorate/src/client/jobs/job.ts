@@ -31,6 +31,8 @@ export interface Job extends Policy {
   readonly work: (run: JobRun) => unknown;
   /** Aborted when the job is stopped or the store starts to close. */
   readonly signal: AbortSignal;
+  /** The `signal` option, if it is the signal of a leader or of other work. */
+  readonly owner?: AbortSignal | undefined;
   readonly reports: JobReports;
 }
 

@@ -30,7 +30,12 @@ export function startRun(context: LockContext, job: Job, claimed: Claimed): Run 
 async function execute(context: LockContext, job: Job, { claim, record }: Claimed): Promise<End<unknown>> {
   const { clock } = context.calls;
   using timeout = startTimeout(clock, job, record);
-  const work = new Work(context, claim, { label: `job "${job.name}"`, timeout: timeout?.signal, request: job.signal });
+  const work = new Work(context, claim, {
+    label: `job "${job.name}"`,
+    timeout: timeout?.signal,
+    request: job.signal,
+    owner: job.owner,
+  });
   const run = work.argument({
     tick: new Date(record.manualTick ?? record.tick),
     attempt: record.attempt ?? 1,

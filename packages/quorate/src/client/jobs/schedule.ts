@@ -59,7 +59,8 @@ export async function schedule(
   reports.doubtSchedule(ticks, start);
   if (JOB_KEY_SUFFIX.test(name))
     calls.log.warnOnce(`job "${name}" shares its key with the job "${name.replace(JOB_KEY_SUFFIX, "")}": give it another name`);
-  const job = { ...limitsOf(limits), name, ticks, catchUp, ttlMs, work, signal: any.signal, reports };
+  const owner = signal !== undefined && context.callers.signals.has(signal) ? signal : undefined;
+  const job = { ...limitsOf(limits), name, ticks, catchUp, ttlMs, work, signal: any.signal, owner, reports };
   const ended = runLoop(context, new JobLoop(context, job, start)).finally(any[Symbol.dispose]);
   const stop = (): Promise<void> => {
     stopped.abort(new StoreError("aborted", `job "${name}" was stopped`, { outcome: "unknown" }));
