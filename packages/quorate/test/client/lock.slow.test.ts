@@ -1,4 +1,5 @@
 /** Leases, locks and leadership, by every way to reach a store. */
+import { AsyncResource } from "node:async_hooks";
 import { type Lock, StoreError } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { listLocks } from "../../src/client/index.js";
@@ -366,10 +367,12 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     const { store, other } = reached;
     await expect(store.once("retried", () => Promise.reject(new Error("broken")))).rejects.toThrow("broken");
     let successor: Promise<boolean> | undefined;
+    // The successor stands for another process, so it must not be nested in the function that loses the lock.
+    const succeed = AsyncResource.bind(() => other.once("retried", () => undefined));
     const robbed = store.once("retried", async ({ signal }) => {
       const lost = new Promise((resolve) => signal.addEventListener("abort", resolve));
       await reached.rob("_quorate/once/retried");
-      successor = other.once("retried", () => undefined);
+      successor = succeed();
       await lost;
     });
     await expect(robbed).rejects.toMatchObject({ code: "lost", outcome: "executed" });

@@ -19,6 +19,8 @@ writeFileSync(join(folder, "app.cjs"), source.replaceAll(/\/\/.*|\n/g, ""));
 const bundled = createRequire(import.meta.url)(join(folder, "app.cjs")) as Equality;
 afterAll(() => rmSync(folder, { recursive: true }));
 
+const load = (file: string) => createRequire(import.meta.url)(file) as (state: State, word: string) => unknown;
+
 type Equality = (one: unknown, other: unknown) => boolean;
 type Table<Value> = Record<string, Value>;
 const initial = () => ({
@@ -69,7 +71,7 @@ describe.each(["constructor", "__proto__"])("the word %s in an argument", (given
   ])("%s", async (_, command) => {
     const { client, state, calls } = start(command);
     const model = JSON.parse(JSON.stringify(initial()), (_key, value: unknown) =>
-      value?.constructor === Object ? Object.assign(Object.create(null), value) : value,
+      value?.constructor === Object ? Object.assign(Object.create(null) as object, value) : value,
     ) as State;
     const result = await client.run(given);
     expect(JSON.stringify([result, state()])).toBe(JSON.stringify([command(model, given), model]));
@@ -172,7 +174,7 @@ describe.each<[string, (state: State) => boolean]>([
 test("a lookup is not mistaken for a class check because of a name near it", async () => {
   const file = join(folder, "teams.cjs");
   writeFileSync(file, "module.exports = ({ counts: constructors }, constructorId) => constructors[constructorId] ?? 0;");
-  expect(await start(createRequire(import.meta.url)(file)).client.run("constructor")).toBe(0);
+  expect(await start(load(file)).client.run("constructor")).toBe(0);
 });
 
 test("a package's lookups find nothing, in any syntax and after its file is removed", async () => {
@@ -182,10 +184,10 @@ test("a package's lookups find nothing, in any syntax and after its file is remo
     file,
     "module.exports = ({ counts }, word) => { const { [word]: old } = counts; return [old, counts[word] ??= 7]; };",
   );
-  const command = createRequire(import.meta.url)(file);
+  const command = load(file);
   expect(await start(command).client.run("constructor")).toEqual([undefined, 7]);
   writeFileSync(`${file}.cjs`, readFileSync(file));
-  const removed = createRequire(import.meta.url)(`${file}.cjs`);
+  const removed = load(`${file}.cjs`);
   rmSync(`${file}.cjs`);
   expect(await start(removed).client.run("constructor")).toEqual([undefined, 7]);
 });

@@ -355,7 +355,9 @@ describe("a migration that changes a class instance", () => {
   const codec = {
     encode: (value: unknown) => buffer.subarray(0, buffer.write(JSON.stringify(value))),
     decode: (bytes: Uint8Array): unknown =>
-      JSON.parse(Buffer.from(bytes).toString(), (_, value) => (value?.cents === undefined ? value : new Money(value.cents))),
+      JSON.parse(Buffer.from(bytes).toString(), (_, value: { cents?: number } | null) =>
+        value?.cents === undefined ? value : new Money(value.cents),
+      ),
   };
   const options = { codec, initial: { price: new Money(15) }, commands: { nothing() {} } };
   const migrated = (migration: (state: { price: Money }) => void) =>

@@ -132,7 +132,7 @@ describe("a function that exceeds its limit", () => {
   test("an invalid allowTermination causes a warning", () => {
     const emitWarning = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     start(endless, { allowTermination: "no" as never });
-    expect(emitWarning).toHaveBeenCalledWith(expect.stringContaining('allowTermination ("no")'), "QuorateWarning");
+    expect(emitWarning).toHaveBeenCalledWith(expect.stringContaining('allowTermination is "no"'), "QuorateWarning");
   });
 });
 

@@ -11,7 +11,7 @@ test.each([
   vi.useFakeTimers();
   let calls = 0;
   const discover = async () => (calls++ < failures ? Promise.reject(new Error("no DNS")) : ["10.0.0.1:7000"]);
-  const [report, done] = [vi.fn(), vi.fn()];
+  const [report, done] = [vi.fn<() => void>(), vi.fn<(addresses: readonly string[]) => void>()];
   patientLookup(createLookup(discover), report)((_error, addresses) => done(addresses ?? []));
   await vi.advanceTimersByTimeAsync(10_000);
   expect([done.mock.calls, report.mock.calls.length, vi.getTimerCount()]).toEqual([[[expected]], reports, 0]);
