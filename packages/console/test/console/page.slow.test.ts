@@ -65,8 +65,6 @@ describe.skipIf(chromiumMissing)("the console", () => {
       }
       expect(await page.locator("body img, body script").count()).toBe(0);
     };
-    await store.pauseJob("report");
-    await shows(page, "1 job is paused");
     await shows(page, "1 job has failed");
     await page.locator("canvas").nth(5).waitFor();
     await check();
@@ -98,6 +96,8 @@ describe.skipIf(chromiumMissing)("the console", () => {
       if (ticks.push(tick) === 1) throw new Error("no paper");
     });
     const { tick } = await store.runJob("report", { wait: true });
+    await store.pauseJob("report");
+    await shows(page, "1 job is paused");
     await shows(page, "1 job has failed");
     expect(await page.getByText("Healthy").count()).toBe(0);
     await store.resumeJob("report");

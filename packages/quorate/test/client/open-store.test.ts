@@ -203,7 +203,7 @@ test("options that would be ignored cause one warning each", async () => {
   }
   expect(warnings).toEqual([
     'put ignores the unknown option "ttl": it accepts signal, timeoutMs, lease, ttlMs',
-    expect.stringContaining("lease is 7, so it is ignored"),
+    expect.stringContaining("lease is 7, so the key is not attached to a lease"),
     expect.stringContaining("get ignores its options, which are a number"),
     expect.stringContaining('lock ignores the unknown option "timeout"'),
     expect.stringContaining('transaction.put ignores the unknown option "ttl"'),
