@@ -9,13 +9,33 @@ import { CountReporter } from "./test/runner/count-reporter.ts";
 
 /**
  * The tests in these folders leave no global state, sockets or processes behind, so they share workers and load each module only
- * once. Every other test file gets a process of its own.
+ * once.
  */
 const PURE = [
   "test/architecture/**/*.test.ts",
   "packages/raft/test/{check,core,machine,runtime,sim}/**/*.test.ts",
   "packages/quorate/test/{protocol,store}/**/*.test.ts",
 ];
+/** These quick tests open sockets, but close them again. They share workers too, unless they are listed in `ISOLATED`. */
+const QUICK = [
+  "packages/quorate/test/{cli,released,server,transport}/**/!(*.slow|*.suite).test.ts",
+  "packages/raft/test/{proof,released}/**/!(*.slow|*.suite).test.ts",
+];
+/** List a file of `QUICK` here if it changes global state, for example with mocks, fake timers or environment variables. */
+const ISOLATED = [
+  "packages/quorate/test/cli/client-warnings.test.ts",
+  "packages/quorate/test/cli/guard.test.ts",
+  "packages/quorate/test/cli/status.test.ts",
+  "packages/quorate/test/server/client-port.test.ts",
+  "packages/quorate/test/server/fault-log.test.ts",
+  "packages/quorate/test/server/feature-gate.test.ts",
+  "packages/quorate/test/server/health-watch.test.ts",
+  "packages/quorate/test/server/lease-host.test.ts",
+  "packages/quorate/test/server/meters.test.ts",
+  "packages/quorate/test/server/poll.test.ts",
+  "packages/quorate/test/server/watch/watch-service.test.ts",
+];
+/** A file that shares no worker gets a process of its own. */
 const ALL = ["{test,examples,bench}/**/*.test.ts", "packages/*/test/**/*.test.ts"];
 
 /**
@@ -79,8 +99,12 @@ export default defineConfig({
   ssr: { resolve: { conditions } },
   test: {
     projects: [
-      { extends: true, test: { name: "pure", include: PURE, exclude: EXCLUDED, isolate: false } },
-      { extends: true, test: { name: "real", include: ALL, exclude: [...EXCLUDED, ...PURE] } },
+      {
+        extends: true,
+        test: { name: "pure", include: [...PURE, ...QUICK], exclude: [...EXCLUDED, ...ISOLATED], isolate: false },
+      },
+      { extends: true, test: { name: "real", include: ALL, exclude: [...EXCLUDED, ...PURE, ...QUICK] } },
+      { extends: true, test: { name: "isolated", include: ISOLATED, exclude: EXCLUDED } },
     ],
     server: { deps },
     pool: "forks",

@@ -89,7 +89,7 @@ test.skipIf(!hasOpenssl)("members exchange reports when client certificates are 
       };
       request(`https://${a?.clientAddress}/console/api/cluster`, options, resolve).on("error", reject).end('{"seconds":0}');
     });
-  expect((await ask({})).resume().statusCode).toBe(403);
+  await expect(ask({})).rejects.toMatchObject({ code: "ECONNRESET" });
   const read = async () => (await json(await ask({ cert: readFileSync(certFile), key: readFileSync(keyFile) }))) as ClusterState;
   const { members } = await stateWhen(read, (state) => state.members.every(({ details }) => details !== null));
   expect(members).toHaveLength(3);
