@@ -27,9 +27,9 @@ const COMMON = [
 /** What .ci/run runs on every commit. Its last steps are samples of suites that the release check runs in full. */
 export const CI = [
   ...COMMON,
-  "npm run simulate --silent -- --first-seed 1 --seeds 20",
+  "npm run simulate --silent -- --first-seed 1 --seeds 3",
   suite("partitions --short"),
-  suite("portability --only pnpm10,esm,windows --scenarios embedded,connect"),
+  suite("portability --only esm,windows --scenarios embedded"),
 ];
 
 /** What `.ci/run --release` runs: every suite. The architecture suite is a part of `npm test`. */
@@ -40,10 +40,10 @@ export const RELEASE = [
 
   "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
   `bash test/same-runs/run.sh ${NODE_VERSIONS.join(" ")}`,
-  ...["power", "crash", "recovery", "groups", "store", "client-simulation --seeds 500"].map(suite),
+  ...["power", "crash", "recovery", "reference", "groups", "store", "client-simulation --seeds 500"].map(suite),
   ...["versioned --seeds 200", "drafts", "deployment --seeds 200"].map(suite),
 
-  ...["kill --kills 50", "watches --leaders 30", "faults --seeds 200"].map(suite),
+  ...["kill --kills 50", "billing", "watches --leaders 30", "faults --seeds 200"].map(suite),
   ...["members", "growth", "discovery", "pm2", "partitions --kinds quorate"].map(suite),
 
   ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"].map(suite),

@@ -44,6 +44,12 @@ export const SUITES = {
     numbers: { seeds: "RECOVERY_SEEDS", "first-seed": "RECOVERY_FIRST_SEED" },
     env: { RECOVERY_SEEDS: "1000" },
   },
+  reference: {
+    about: "a model written from the paper must accept every step of simulated clusters",
+    files: [`${RAFT}/sim/reference/reference.slow.test.ts`],
+    numbers: { seeds: "REFERENCE_SEEDS", "first-seed": "REFERENCE_FIRST_SEED" },
+    env: { REFERENCE_SEEDS: "100" },
+  },
   groups: {
     about: "many Raft groups per process, under simulated faults",
     files: [`${RAFT}/sim/groups`],
@@ -89,6 +95,12 @@ export const SUITES = {
     files: [`${QUORATE}/proof/kill.slow.test.ts`],
     numbers: { kills: "KILLS" },
     env: { KILLS: "200" },
+  },
+  billing: {
+    about: "a job bills each customer exactly once while its replicas are restarted",
+    files: [`${QUORATE}/proof/billing.slow.test.ts`],
+    numbers: { restarts: "BILLING_RESTARTS" },
+    env: { BILLING_RESTARTS: "10" },
   },
   watches: {
     about: "leaders are killed and paused while clients watch and hold locks",

@@ -7,18 +7,18 @@ import { test } from "vitest";
 
 const PROGRAM = fileURLToPath(new URL("billing-process.mjs", import.meta.url));
 const ENTRY = new URL("../../dist/index.js", import.meta.url).href;
-const CUSTOMERS = 1000;
-const RESTARTS = 10;
+const RESTARTS = Number(process.env["BILLING_RESTARTS"] ?? 3);
+const CUSTOMERS = 100 * RESTARTS;
 /** The other workers finish their charges too, so this leaves work for the run after the last restart. */
 const CHARGES_PER_RESTART = 70;
-/** Each test starts 13 processes, one after another, which is slow on a busy machine. */
+/** Each test starts many processes, one after another, which is slow on a busy machine. */
 const TIMEOUT_MS = 600_000;
 
 test.concurrent.for([
   ["close alone", false],
   ["job.stop() and then close", true],
 ] as const)(
-  "ten restarts by %s bill each customer exactly once",
+  `${RESTARTS} restarts by %s bill each customer exactly once`,
   { timeout: TIMEOUT_MS },
   async ([, stopsJobFirst], { expect, onTestFinished }) => {
     const processes = new Processes();
