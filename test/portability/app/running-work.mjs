@@ -166,22 +166,32 @@ function blockPastTtl() {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, SHORT_TTL_MS + 200);
 }
 
-/** Starts every kind in every style on one store, and stops them together. @param {Stop} stop @param {string} directory @param {string} url */
-async function checkStop(stop, directory, url) {
+/** `close` serves these nested calls of a running `once` function, which is therefore not told to stop. */
+const SERVED_IN_ONCE = /^once that (swallows|takes the signal of a nested lock|watches)/;
+
+/**
+ * Starts every kind in every style on one store, and stops them together. A running `once` delays `close` for all other work, so
+ * the cases with one get a store of their own.
+ * @param {Stop} stop @param {boolean} withOnce @param {string} directory @param {string} url
+ */
+async function checkStop(stop, withOnce, directory, url) {
   const store = await open(directory);
   // A watch that belongs to no function must not affect any result.
   const unrelated = store.watch("unrelated").next();
   const options = { ...PATIENT, ...{ close: {}, timeout: { runTimeoutMs: 50 }, loss: { ttlMs: SHORT_TTL_MS } }[stop] };
-  const cases = Object.entries(KINDS).flatMap(([kind, { start, results }]) =>
+  const isTold = (/** @type {string} */ name, /** @type {readonly Stop[]} */ told) =>
+    told.includes(stop) && !(stop === "close" && SERVED_IN_ONCE.test(name));
+  const allCases = Object.entries(KINDS).flatMap(([kind, { start, results }]) =>
     Object.entries(results[stop] === undefined ? {} : STYLES).map(([label, { told, throws, run }]) => ({
       name: `${kind} that ${label}`,
       kind,
       start,
       run,
       // `lead` takes an error during a stop as the end of its term.
-      expected: throws && kind !== "lead" ? "failed" : results[stop]?.[Number(throws ?? told.includes(stop))],
+      expected: throws && kind !== "lead" ? "failed" : results[stop]?.[Number(throws ?? isTold(`${kind} that ${label}`, told))],
     })),
   );
+  const cases = allCases.filter(({ name }) => name.includes("once") === withOnce);
   const events = new EventEmitter().setMaxListeners(0);
   const isStopped = once(events, "stopped");
   const [arrivals, ends] = ["arrived", "ended"].map((event) =>
@@ -268,7 +278,9 @@ export async function checkRunningWork(root) {
   const warnings = [];
   const store = await open(join(root, "other"), warnings);
   const hasPauseChecks = !("bun" in process.versions || "deno" in process.versions);
-  const stops = Promise.all(STOPS.map((stop) => checkStop(stop, join(root, stop), url)));
+  const stops = Promise.all(
+    STOPS.flatMap((stop) => [false, true].map((withOnce) => checkStop(stop, withOnce, join(root, `${stop}-${withOnce}`), url))),
+  );
   await Promise.all([
     stops.then(() => (hasPauseChecks ? checkPause(store) : undefined)),
     checkSelfDeadlock(store, warnings),
