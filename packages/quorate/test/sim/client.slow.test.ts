@@ -4,13 +4,15 @@ import { parseTicks } from "../../src/client/jobs/cron.js";
 import { FAULTS } from "./client/faults.js";
 import { type Report, simulateClients } from "./client/run.js";
 
-const DEFAULT_SEEDS = 100;
-const COUNT = Number(process.env["CLIENT_SEEDS"] ?? DEFAULT_SEEDS);
+/** CI runs only a sample. The suite runs enough seeds to reach every situation. */
+const SAMPLE_SEEDS = 30;
+const COVERAGE_SEEDS = 100;
+const COUNT = Number(process.env["CLIENT_SEEDS"] ?? SAMPLE_SEEDS);
 const FIRST = Number(process.env["CLIENT_FIRST_SEED"] ?? 1);
 const TRACE_LINES = Number(process.env["CLIENT_TRACE_LINES"] ?? 60);
 const SEEDS = Array.from({ length: COUNT }, (_, place) => FIRST + place);
 /** A replay doubles the cost of a seed, so only a run with CLIENT_SEEDS, such as the suite's, replays them all. */
-const REPLAYED = process.env["CLIENT_SEEDS"] === undefined ? SEEDS.slice(0, 10) : SEEDS;
+const REPLAYED = process.env["CLIENT_SEEDS"] === undefined ? SEEDS.slice(0, 4) : SEEDS;
 const UNLIMITED = { timeout: 24 * 3_600_000 };
 
 const KINDS = ["job", "once", "lock", "semaphore", "lead"];
@@ -76,7 +78,7 @@ it(`${REPLAYED.length} seeds replay identically`, UNLIMITED, async () => {
   }
 });
 
-it.skipIf(COUNT < DEFAULT_SEEDS)("the seeds reach every fault, and every case of the rule", UNLIMITED, async () => {
+it.skipIf(COUNT < COVERAGE_SEEDS)("the seeds reach every fault, and every case of the rule", UNLIMITED, async () => {
   const missing = new Set(SITUATIONS);
   for (const seed of SEEDS) for (const situation of (await firstRunOf(seed)).reached) missing.delete(situation);
   expect([...missing]).toEqual([]);
