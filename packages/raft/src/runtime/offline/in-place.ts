@@ -3,7 +3,7 @@
  * runs, as in a pod. The new member is written to a subdirectory, and the next start swaps its files with the old ones.
  *
  * A swap first marks the directory with `do-not-start`, and moves that marker last, so no node starts on a mixture. It commits by
- * moving the file `old-end`. Until then, every start decides anew (in-place-decisions.ts). After that, a start continues the swap.
+ * moving the file `old-end`. Until then, every start decides again (in-place-decisions.ts). After that, a start continues the swap.
  */
 import { decodeUtf8, encodeUtf8 } from "../../core/utf8.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
