@@ -113,8 +113,10 @@ export async function openReplica<Machine extends StateMachine>(
   const lookupBeforeRecovery = patientLookup(lookup, ({ message }) =>
     log("warn", `the recovery goes ahead without checking for a working cluster, because discovery failed: ${message}`),
   );
+  const clock = createClock();
+  const objection = () => findWorkingCluster(settings, { clock, lookup: lookupBeforeRecovery, probe: createProber(options) });
   const recovery = await finishRecovery(options.directory, BEFORE_RECOVERY, (done) =>
-    runTask<string | null>(() => findWorkingCluster(settings, lookupBeforeRecovery, createProber(options)), done),
+    runTask<string | null>(objection, done),
   ).catch((error: unknown) => {
     throw asOpeningError("dataDirectory", asError(error));
   });
@@ -125,7 +127,7 @@ export async function openReplica<Machine extends StateMachine>(
       `the prepared recovery was discarded, because ${recovery.discarded}. If the cluster has no quorum, repeat \`quorate recover --in-place\``,
     );
   const ports: ReplicaPorts = {
-    clock: createClock(),
+    clock,
     random: createRandom(),
     disk: createDisk(options.directory),
     lookup,

@@ -163,8 +163,15 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF23",
       title: "a replica recovers in place although the replicas that it discovers have a leader",
-      find: "results.indexOf(true)",
-      replace: "results.indexOf(true, results.length)",
+      find: "report !== null && report.leader !== null",
+      replace: 'report !== null && report.leader === ""',
+    },
+    {
+      id: "OF25",
+      title: "a replica recovers in place while the other voters are electing a leader",
+      find: "members.length < 2 ||",
+      replace: "members.length < 9 ||",
+      caughtBy: { file: "runtime/offline/in-place/interference", test: "have just returned" },
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/offline/in-place.ts", "runtime/offline/in-place/interference", [

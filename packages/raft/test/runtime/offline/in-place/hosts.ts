@@ -107,7 +107,12 @@ export class Hosts {
   finish(host: Host, process: Process): RecoveryOutcome | undefined {
     const clock = new VirtualClock(this.#scheduler);
     const transport = this.#network.attach(host.address, clock);
-    const objection = () => findWorkingCluster(this.#settings, this.#lookup(clock), (...given) => transport.probe?.(...given));
+    const objection = () =>
+      findWorkingCluster(this.#settings, {
+        clock,
+        lookup: this.#lookup(clock),
+        probe: (...given) => transport.probe?.(...given),
+      });
     let outcome: RecoveryOutcome | undefined;
     runTask(
       () => finishRecovery(host.tree.mount(process), PREVIOUS, objection),
