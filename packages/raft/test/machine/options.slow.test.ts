@@ -5,14 +5,18 @@ import { join } from "node:path";
 import { freePort } from "@quorate/test-support";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
+  type ChangeOptions,
   defineMachine,
   type EventHandling,
   type HandleOptions,
   type MachineOptions,
+  type OpenSessionOptions,
   openRaftNode,
   type PageOptions,
+  type RaftNode,
 } from "../../src/index.js";
 import { MACHINE_OPTIONS } from "../../src/runtime/api/machine-options.js";
+import { NODE_CALL_OPTIONS } from "../../src/runtime/api/node-call-options.js";
 
 type Definition = MachineOptions<object, object>;
 /** These are not plain values, or depend on `version`. */
@@ -93,4 +97,38 @@ test("a string converts holdAtVersion, but never makes a machine versioned", asy
   define({ version: 2, holdAtVersion: "1" });
   expect(() => define({ version: "1" }).admin(node)).toThrow("admin needs a versioned machine");
   expect(warn.mock.calls).toEqual([[expect.stringContaining('ignores version ("1")'), "QuorateWarning"]]);
+});
+
+NODE_CALL_OPTIONS satisfies {
+  openSession: Rules<Omit<OpenSessionOptions, "signal" | "resume">>;
+  resume: Rules<OpenSessionOptions["resume"]>;
+  change: Rules<Omit<ChangeOptions, "signal"> & { learner: boolean }>;
+  close: Rules<Parameters<RaftNode["close"]>[0]>;
+};
+
+test("a node's own calls take numbers and switches as strings", async () => {
+  const node = await open();
+  const { id, expireAfterMs } = await node.openSession({ expireAfterMs: "7000", keepAlive: "false" } as never);
+  expect(expireAfterMs).toBe(7000);
+  const resumed = await node.openSession({ resume: { id: String(id), nextSequence: "3" } } as never);
+  expect([resumed.id, resumed.nextSequence]).toEqual([id, 3]);
+  expect(await node.read(() => "read", { consistency: { atLeast: String(id) } } as never)).toBe("read");
+  await expect(node.membership.wait({ expectedIndex: "last" } as never)).rejects.toThrow('expectedIndex is "last": it must be');
+
+  const member = { name: "b", address: `127.0.0.1:${await freePort()}`, incarnation: "0123456789abcdef" };
+  await node.membership.add(member, { learner: "true", waitFor: "committed" } as never);
+  expect(node.status().members).toMatchObject([{ voter: true }, { name: "b", voter: false }]);
+});
+
+test("a node's own calls warn of a value that releases have let pass", async () => {
+  const node = await open();
+  const events = node.events();
+  await node.membership.wait({ waitFor: "commit" } as never);
+  await node.close({ handOver: "no" } as never);
+  const warnings: string[] = [];
+  for await (const event of events) if (event.type === "warning") warnings.push(event.message);
+  expect(warnings).toEqual([
+    'change: waitFor is "commit", so it is ignored: it must be "done" or "committed"',
+    'close: handOver is "no", so true is used: it must be true or false',
+  ]);
 });

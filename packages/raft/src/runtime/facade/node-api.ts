@@ -20,7 +20,8 @@ import type {
   Session,
   TransferOptions,
 } from "../api/node.js";
-import { asNumber } from "../api/option-rules.js";
+import { NODE_CALL_OPTIONS } from "../api/node-call-options.js";
+import { asNumber, readOptions } from "../api/option-rules.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
@@ -46,6 +47,10 @@ const NO_OPTIONS: ProposeOptions = {};
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
   let closing: Promise<void> | null = null;
 
+  function converted<Options extends object>(call: keyof typeof NODE_CALL_OPTIONS, options: Options): Options {
+    return readOptions(NODE_CALL_OPTIONS[call], options, (message) => node.warning(`${call}: ${message}`));
+  }
+
   function readiness(): NodeReadiness {
     const check = node.readiness;
     return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.blocker };
@@ -68,11 +73,11 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     return promise;
   }
 
-  function openSession({ signal, ...request }: OpenSessionOptions = {}): Promise<Session> {
+  function openSession(options: OpenSessionOptions = {}): Promise<Session> {
+    const { signal, ...request } = converted("openSession", options);
+    if (request.resume) request.resume = converted("resume", request.resume);
     return promised(signal, (settle) =>
-      openClientSession(node, { ...request, timeoutMs: asNumber(request.timeoutMs) }, (error, session) =>
-        settle(error, session === null ? null : sessionApi(session)),
-      ),
+      openClientSession(node, request, (error, session) => settle(error, session === null ? null : sessionApi(session))),
     );
   }
 
@@ -85,7 +90,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     return promised(signal, (settle) =>
       submitQuery(
         node,
-        consistency,
+        consistency && typeof consistency === "object" ? converted("consistency", consistency) : consistency,
         asNumber(timeoutMs),
         caught(query),
         (error, response) => {
@@ -103,14 +108,15 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     return promised(signal, (settle) => submitTransfer(node, to ?? null, asNumber(timeoutMs), settle));
   }
 
-  function close({ handOver = true }: CloseOptions = {}): Promise<void> {
+  function close(options: CloseOptions = {}): Promise<void> {
+    const { handOver = true } = converted("close", options);
     closing ??= new Promise((resolve) => node.close(resolve, handOver));
     return closing;
   }
 
   function change(wanted: WantedChange, options: ChangeOptions = {}): Promise<MembershipResult> {
-    const { expectedIndex = null, timeoutMs, signal, onProgress = null, waitFor = "done" } = options;
-    const asked = { expectedIndex, timeoutMs: asNumber(timeoutMs), onProgress, untilCommitted: waitFor === "committed" };
+    const { expectedIndex = null, timeoutMs, signal, onProgress = null, waitFor = "done" } = converted("change", options);
+    const asked = { expectedIndex, timeoutMs, onProgress, untilCommitted: waitFor === "committed" };
     return promised(signal, (settle) => {
       const abandon = submitChange(node, wanted, asked, settle);
       return () => abandon?.(unknownOutcome("aborted", "the signal was aborted; the change is still in progress"));
@@ -118,7 +124,8 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   }
 
   const membership: Membership = {
-    add: (members, options = {}) => {
+    add: (members, given = {}) => {
+      const options = converted("change", given);
       const listed = [members].flat();
       return change({ kind: "members", ...(options.learner === true ? { addLearners: listed } : { add: listed }) }, options);
     },

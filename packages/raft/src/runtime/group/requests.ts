@@ -391,7 +391,7 @@ function checkAtLeast(consistency: Consistency, atLeast: Index): RaftError | nul
 
 function checkIndex(field: string, index: Index): RaftError | null {
   if (Number.isSafeInteger(index) && index >= 0) return null;
-  return invalid(`${field} is ${index}: it must be a log index, a non-negative integer`);
+  return invalid(`${field} is ${shown(index)}: it must be a log index, a non-negative integer`);
 }
 
 export function deadline({ clock }: Pick<GroupContext, "clock">, timeoutMs: number | undefined): number {

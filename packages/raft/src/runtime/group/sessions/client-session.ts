@@ -4,7 +4,7 @@
  */
 import type { Index, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
-import { invalid } from "../../api/given-options.js";
+import { invalid, shown } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { TimerHandle } from "../../ports.js";
@@ -225,7 +225,7 @@ function ended(session: Index, how: string, inDoubt: boolean): RaftError {
 function checkExpiry(expireAfterMs: number): RaftError | null {
   if (Number.isFinite(expireAfterMs) && expireAfterMs >= 1 && expireAfterMs <= MAX_EXPIRE_AFTER_MS) return null;
   return invalid(
-    `expireAfterMs is ${expireAfterMs}: it must be from 1 to ${MAX_EXPIRE_AFTER_MS} (default ${DEFAULT_EXPIRE_AFTER_MS})`,
+    `expireAfterMs is ${shown(expireAfterMs)}: it must be from 1 to ${MAX_EXPIRE_AFTER_MS} (default ${DEFAULT_EXPIRE_AFTER_MS})`,
   );
 }
 
@@ -233,6 +233,6 @@ function checkResume(resume: OpenRequest["resume"]): RaftError | null {
   if (resume === undefined) return null;
   for (const name of ["id", "nextSequence"] as const)
     if (!Number.isSafeInteger(resume[name]) || resume[name] < 1)
-      return invalid(`resume: ${name} is ${resume[name]}: it must be a positive integer`);
+      return invalid(`resume: ${name} is ${shown(resume[name])}: it must be a positive integer`);
   return null;
 }

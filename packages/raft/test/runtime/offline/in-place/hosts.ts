@@ -70,9 +70,9 @@ export class Hosts {
     return new MemoryTree(() => this.wallMs);
   }
 
-  /** Long enough for an election, and for a leader without a quorum to step down. */
-  settle(): void {
-    this.#scheduler.runUntil(() => false, 5 * SECOND);
+  /** The default is long enough for an election, and for a leader without a quorum to step down. */
+  settle(seconds = 5): void {
+    this.#scheduler.runUntil(() => false, seconds * SECOND);
   }
 
   /** Cuts one host off from its peers, or with null heals the network. Clients and the operator still reach every host. */

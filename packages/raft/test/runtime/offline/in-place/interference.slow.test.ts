@@ -115,6 +115,7 @@ test.for([
   for (const host of hosts.all) hosts.kill(host);
   runSync(() => prepareRecovery(survivor.tree.mount(), ports, requestOf("new")));
   for (const host of others.slice(0, returning)) hosts.open(host);
+  hosts.settle(0.01);
   expect(others.map((host) => hosts.viewOf(host)?.hasLeader)).not.toContain(true);
   expect(hosts.finish(survivor, new Process())).toEqual(outcome);
 });

@@ -1,0 +1,24 @@
+/** The rules for the options of a node's calls. Each request checks the ranges of its own numbers. */
+import { asNumber, BOOLEAN, coercing, FUNCTION, ignoring, type OptionRule, type OptionRules } from "./option-rules.js";
+
+const NUMBER: OptionRule = {
+  values: "a number",
+  accepts: (value) => typeof value === "number",
+  convert: asNumber,
+  fallback: (value) => ({ value, effect: null }),
+};
+const SWITCH = coercing(BOOLEAN, Boolean);
+
+export const NODE_CALL_OPTIONS = {
+  consistency: { atLeast: NUMBER },
+  openSession: { expireAfterMs: NUMBER, keepAlive: SWITCH, timeoutMs: NUMBER },
+  resume: { id: NUMBER, nextSequence: NUMBER },
+  change: {
+    expectedIndex: NUMBER,
+    timeoutMs: NUMBER,
+    learner: ignoring(BOOLEAN, "voters are added"),
+    onProgress: ignoring(FUNCTION),
+    waitFor: ignoring({ values: '"done" or "committed"', accepts: (value) => value === "done" || value === "committed" }),
+  },
+  close: { handOver: SWITCH },
+} satisfies Record<string, OptionRules>;
