@@ -3,7 +3,10 @@ import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
 /** Returns the path of the program, or null if it cannot be built. The script has then printed the reason. */
-export function buildProgram(script: "build-etcd.mjs" | "build-go-load.mjs", argument: string): string | null {
+export function buildProgram(
+  script: "build-etcd.mjs" | "build-go-load.mjs" | "build-go-raft.mjs",
+  argument: string,
+): string | null {
   const path = fileURLToPath(new URL(`../../test/tools/${script}`, import.meta.url));
   try {
     return execFileSync(process.execPath, [path, argument], { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] }).trim();

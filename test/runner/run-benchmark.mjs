@@ -6,6 +6,7 @@ const BENCHMARKS = {
     about: "locks, puts, latency, restarts and idle cost, compared with etcd, Redlock and PostgreSQL",
     program: "bench/dist/users.js",
   },
+  libraries: { about: "the library's commits, compared with hashicorp/raft and Dragonboat", program: "bench/dist/libraries.js" },
   throughput: { about: "commits, reads and restarts, compared with etcd", program: "bench/dist/main.js" },
   against: { about: "CPU time per commit, compared with an older revision", program: "bench/dist/against.js" },
   calls: { about: "JavaScript function calls per put; fails above a limit", program: "bench/dist/calls.js" },

@@ -25,15 +25,17 @@ export function buildGoProgramOrSkip(wanted) {
  * Gives the path of the program, or throws where it can't be built.
  * `go install` refuses modules that replace others, as some of these do: a module of our own asks for them.
  *
- * `package` is a program of that module, or `source` a file of ours that uses it.
- * @param {{ readonly name: string, readonly module: string, readonly version: string } &
+ * `package` is a program of that module, or `source` a file of ours that uses it. `others` are further lines of go.mod's `require`.
+ * @param {{ readonly name: string, readonly module: string, readonly version: string, readonly others?: readonly string[] } &
  *   ({ readonly package: string } | { readonly source: string })} wanted
  */
 export function buildGoProgram(wanted) {
-  const { name, module, version } = wanted;
+  const { name, module, version, others = [] } = wanted;
   const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate");
   const edition =
-    "source" in wanted ? `-${createHash("sha256").update(readFileSync(wanted.source)).digest("hex").slice(0, 12)}` : "";
+    "source" in wanted
+      ? `-${createHash("sha256").update(readFileSync(wanted.source)).update(others.join()).digest("hex").slice(0, 12)}`
+      : "";
   const program = join(cache, `${name}-${version}${edition}`);
   if (existsSync(program)) return program;
   if (spawnSync("go", ["version"], { stdio: "ignore" }).status !== 0) {
@@ -42,7 +44,8 @@ export function buildGoProgram(wanted) {
   console.error(`builds ${name} ${version}`);
   const folder = mkdtempSync(join(tmpdir(), `quorate-${name}-`));
   try {
-    writeFileSync(join(folder, "go.mod"), `module build\n\ngo 1.24\n\nrequire ${module} v${version}\n`);
+    const requirements = [`${module} v${version}`, ...others].map((line) => `require ${line}\n`).join("");
+    writeFileSync(join(folder, "go.mod"), `module build\n\ngo 1.24\n\n${requirements}`);
     if ("source" in wanted) copyFileSync(wanted.source, join(folder, "main.go"));
     const built = join(folder, name);
     const { status, stderr } = spawnSync("go", ["build", "-mod=mod", "-o", built, "source" in wanted ? "." : wanted.package], {

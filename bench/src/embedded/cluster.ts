@@ -41,6 +41,8 @@ export interface ClusterSettings {
   readonly keepsLog?: boolean;
   /** URL of the module to take the library from. Default: this checkout's. */
   readonly library?: string;
+  /** The state machine is a versioned one from `defineMachine`. Default false. */
+  readonly versioned?: boolean;
   /** Members speak TLS with each other. */
   readonly tls?: PeerTlsOptions;
 }

@@ -3,17 +3,17 @@
  * applied. It runs in the leader's process, as the program that embeds a node would, and makes its commands as such programs do: with
  * `Buffer.from`.
  */
-import type { RaftNode } from "@quorate/raft";
 import { cpuSecondsOf } from "../process-cpu.js";
 import { Histogram } from "../statistics.js";
 import type { FillOrder, LoadOrder, LoadResult } from "./messages.js";
+import type { TallyNode } from "./tally-node.js";
 
 /** With many outstanding, one command in so many is timed: to look at the clock twice for each would cost as much as to sync it. */
 const TIMED = 8;
 const MANY_OUTSTANDING = 64;
 
-export async function runLoad(node: RaftNode, order: LoadOrder): Promise<LoadResult> {
-  const load = new Load(node, order.payloadBytes, order.outstanding < MANY_OUTSTANDING ? 1 : TIMED);
+export async function runLoad({ node, propose }: TallyNode, order: LoadOrder): Promise<LoadResult> {
+  const load = new Load(propose, order.payloadBytes, order.outstanding < MANY_OUTSTANDING ? 1 : TIMED);
   load.start(order.outstanding);
   await pause(order.warmUpMs);
   const cpuBefore = order.pids.map(cpuSecondsOf);
@@ -42,8 +42,8 @@ export async function runLoad(node: RaftNode, order: LoadOrder): Promise<LoadRes
 }
 
 /** So many commits; returns the CPU time that this process has used for them, in microseconds. */
-export async function fill(node: RaftNode, { outstanding, entries, payloadBytes }: FillOrder): Promise<number> {
-  const load = new Load(node, payloadBytes);
+export async function fill({ propose }: TallyNode, { outstanding, entries, payloadBytes }: FillOrder): Promise<number> {
+  const load = new Load(propose, payloadBytes);
   const before = process.cpuUsage();
   await load.run(Math.min(outstanding, entries), entries);
   const { user, system } = process.cpuUsage(before);
@@ -54,7 +54,7 @@ class Load {
   readonly latencies = new Histogram();
   /** While measuring. */
   commits = 0;
-  readonly #node: RaftNode;
+  readonly #propose: TallyNode["propose"];
   readonly #template: Uint8Array;
   readonly #timed: number;
   #number = 0;
@@ -64,8 +64,8 @@ class Load {
   #loops: Promise<void>[] = [];
 
   /** One command in `timed` is timed. */
-  constructor(node: RaftNode, payloadBytes: number, timed = 1) {
-    this.#node = node;
+  constructor(propose: TallyNode["propose"], payloadBytes: number, timed = 1) {
+    this.#propose = propose;
     this.#timed = timed;
     this.#template = new Uint8Array(payloadBytes).fill(0x71);
   }
@@ -94,7 +94,7 @@ class Load {
   async #loop(): Promise<void> {
     while (this.#running && this.#number < this.#most) {
       const begin = this.#number % this.#timed === 0 ? performance.now() : null;
-      await this.#node.propose(this.#nextCommand());
+      await this.#propose(this.#nextCommand());
       if (!this.#measuring) continue;
       this.commits += 1;
       if (begin !== null) this.latencies.add((performance.now() - begin) * 1000);

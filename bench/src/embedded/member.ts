@@ -1,11 +1,10 @@
 /** One of the three processes: a node, and the load if this one leads. It does what its parent orders, one thing at a time. */
-import type { RaftNode } from "@quorate/raft";
 import { fill, runLoad } from "./load.js";
 import type { Answer, Order } from "./messages.js";
 import { runReads } from "./reads.js";
-import { TallyMachine } from "./tally-machine.js";
+import { openTallyNode, type TallyNode } from "./tally-node.js";
 
-let node: RaftNode<TallyMachine> | null = null;
+let member: TallyNode | null = null;
 
 function answer(message: Answer): void {
   process.send?.(message);
@@ -13,32 +12,26 @@ function answer(message: Answer): void {
 
 async function obey(order: Order): Promise<void> {
   if (order.type === "open") {
-    const { id, cluster, directory, leases = false, keepsLog = false, library = "@quorate/raft", tls } = order;
-    const { openRaftNode } = (await import(library)) as typeof import("@quorate/raft");
-    const limits = keepsLog ? { snapshotLogEntries: 1e9, snapshotLogBytes: 2 ** 36 } : {};
-    const secure = tls === undefined ? {} : { tls };
-    node = await openRaftNode({ id, cluster, directory, leases, ...limits, ...secure, stateMachine: () => new TallyMachine() });
+    member = await openTallyNode(order);
     answer({ type: "opened" });
-  } else if (node === null) {
+  } else if (member === null) {
     throw new Error(`"${order.type}" was ordered before "open"`);
   } else if (order.type === "load") {
-    answer({ type: "loaded", result: await runLoad(node, order) });
+    answer({ type: "loaded", result: await runLoad(member, order) });
   } else if (order.type === "read") {
-    answer({ type: "read", result: await runReads(node, order) });
+    answer({ type: "read", result: await runReads(member.node, order) });
   } else if (order.type === "fill") {
-    answer({ type: "filled", cpuMicros: await fill(node, order) });
+    answer({ type: "filled", cpuMicros: await fill(member, order) });
   } else if (order.type === "serve") {
-    answer({ type: "serves", entries: await node.read(({ applied }) => applied, { timeoutMs: 600_000 }) });
+    answer({ type: "serves", entries: (await member.tally({ timeoutMs: 600_000 })).applied });
   } else if (order.type === "report") {
-    const { role, state } = node.status();
+    const { role, state } = member.node.status();
     // Before the cluster is founded there is no state machine to look into.
-    const [applied, checksum] =
-      state === "founding"
-        ? [0, 0]
-        : await node.read((machine) => [machine.applied, machine.checksum] as const, { consistency: "stale" });
+    const { applied, checksum } =
+      state === "founding" ? { applied: 0, checksum: 0 } : await member.tally({ consistency: "stale" });
     answer({ type: "report", role, applied, checksum });
   } else {
-    await node.close();
+    await member.node.close();
     process.disconnect();
   }
 }

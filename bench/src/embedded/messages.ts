@@ -12,6 +12,8 @@ export interface OpenOrder {
   readonly keepsLog?: boolean;
   /** URL of the module to take the library from; of another build, for example. Default: this checkout's. */
   readonly library?: string;
+  /** The state machine is a versioned one from `defineMachine`. */
+  readonly versioned?: boolean;
   /** Members speak TLS with each other. */
   readonly tls?: PeerTlsOptions;
 }

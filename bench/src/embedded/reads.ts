@@ -6,9 +6,8 @@ import type { RaftNode } from "@quorate/raft";
 import { cpuSecondsOf } from "../process-cpu.js";
 import { Histogram } from "../statistics.js";
 import type { ReadOrder, ReadResult } from "./messages.js";
-import type { TallyMachine } from "./tally-machine.js";
 
-export async function runReads(node: RaftNode<TallyMachine>, order: ReadOrder): Promise<ReadResult> {
+export async function runReads(node: RaftNode, order: ReadOrder): Promise<ReadResult> {
   const { consistency, together, pids } = order;
   await readFor(node, order, order.warmUpMs);
   const rounds = countRounds(node);
@@ -29,7 +28,7 @@ export async function runReads(node: RaftNode<TallyMachine>, order: ReadOrder): 
 }
 
 async function readFor(
-  node: RaftNode<TallyMachine>,
+  node: RaftNode,
   { consistency, together }: ReadOrder,
   forMs: number,
 ): Promise<{ readonly latencies: Histogram; readonly seconds: number }> {
@@ -37,7 +36,7 @@ async function readFor(
   const begin = performance.now();
   const read = async (): Promise<void> => {
     const asked = performance.now();
-    await node.read(({ applied }) => applied, { consistency });
+    await node.read(() => true, { consistency });
     latencies.add((performance.now() - asked) * 1000);
   };
   while (performance.now() - begin < forMs) {
@@ -49,7 +48,7 @@ async function readFor(
 }
 
 /** Each confirmation of this node's reads is one question, and costs at most one round. */
-function countRounds(node: RaftNode<TallyMachine>): { stop(): Promise<number> } {
+function countRounds(node: RaftNode): { stop(): Promise<number> } {
   const events = node.events();
   let rounds = 0;
   const counting = (async () => {

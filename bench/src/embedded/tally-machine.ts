@@ -3,16 +3,25 @@ import type { CommittedEntry, StateMachine } from "@quorate/raft";
 
 const NOTHING = new Uint8Array(0);
 
-export class TallyMachine implements StateMachine {
-  applied = 0;
+export interface Tally {
+  applied: number;
   /** Over the number that each command begins with, in order. */
+  checksum: number;
+}
+
+export function addToTally(tally: Tally, command: Uint8Array): void {
+  const number = (command[0] ?? 0) | ((command[1] ?? 0) << 8) | ((command[2] ?? 0) << 16) | ((command[3] ?? 0) << 24);
+  tally.checksum = (Math.imul(tally.checksum, 31) + number) | 0;
+  tally.applied += 1;
+}
+
+export class TallyMachine implements StateMachine, Tally {
+  applied = 0;
   checksum = 0;
 
   apply(entries: readonly CommittedEntry[]): Uint8Array[] {
     return entries.map(({ data }) => {
-      const number = (data[0] ?? 0) | ((data[1] ?? 0) << 8) | ((data[2] ?? 0) << 16) | ((data[3] ?? 0) << 24);
-      this.checksum = (Math.imul(this.checksum, 31) + number) | 0;
-      this.applied += 1;
+      addToTally(this, data);
       return NOTHING;
     });
   }

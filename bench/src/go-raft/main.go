@@ -1,0 +1,163 @@
+// One member of a three-process cluster on hashicorp/raft or Dragonboat, whose state is a counter. Every write is synced.
+//
+//	go-raft hashicorp|dragonboat INDEX DIRECTORY ADDRESS,ADDRESS,ADDRESS
+//
+// For each line "IN_FLIGHT BYTES WARM_UP_MS MEASURE_MS" on standard input, the leader runs that load and prints its commits per
+// second. Other members print 0. The process exits when its input closes.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+	wal "github.com/hashicorp/raft-wal"
+	"github.com/lni/dragonboat/v3"
+	"github.com/lni/dragonboat/v3/config"
+	"github.com/lni/dragonboat/v3/logger"
+	"github.com/lni/dragonboat/v3/statemachine"
+)
+
+type member struct {
+	isLeader func() bool
+	// propose returns once the command is committed and applied.
+	propose func(command []byte) error
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+// counter implements the state machines of both libraries. No member restarts, so its snapshots are empty.
+type counter struct{ count uint64 }
+
+func (c *counter) Apply(*raft.Log) any                  { c.count++; return nil }
+func (c *counter) Snapshot() (raft.FSMSnapshot, error)  { return c, nil }
+func (c *counter) Restore(io.ReadCloser) error          { return nil }
+func (c *counter) Persist(sink raft.SnapshotSink) error { return sink.Close() }
+func (c *counter) Release()                             {}
+
+func (c *counter) ApplyBatch(entries []*raft.Log) []any {
+	c.count += uint64(len(entries))
+	return make([]any, len(entries))
+}
+
+func (c *counter) Update([]byte) (statemachine.Result, error) {
+	c.count++
+	return statemachine.Result{Value: c.count}, nil
+}
+func (c *counter) Lookup(any) (any, error) { return c.count, nil }
+func (c *counter) SaveSnapshot(io.Writer, statemachine.ISnapshotFileCollection, <-chan struct{}) error {
+	return nil
+}
+func (c *counter) RecoverFromSnapshot(io.Reader, []statemachine.SnapshotFile, <-chan struct{}) error {
+	return nil
+}
+func (c *counter) Close() error { return nil }
+
+// openHashicorp uses the library's fastest log store, a cache of recent entries, and its largest batches.
+func openHashicorp(index int, directory string, addresses []string) member {
+	settings := raft.DefaultConfig()
+	settings.LocalID, settings.LogOutput = raft.ServerID(addresses[index]), io.Discard
+	settings.MaxAppendEntries, settings.BatchApplyCh = 1024, true
+	store := must(wal.Open(directory))
+	snapshots := must(raft.NewFileSnapshotStore(directory, 1, io.Discard))
+	transport := must(raft.NewTCPTransport(addresses[index], nil, 3, 10*time.Second, io.Discard))
+	var servers []raft.Server
+	for _, address := range addresses {
+		servers = append(servers, raft.Server{ID: raft.ServerID(address), Address: raft.ServerAddress(address)})
+	}
+	check(raft.BootstrapCluster(settings, store, store, snapshots, transport, raft.Configuration{Servers: servers}))
+	node := must(raft.NewRaft(settings, &counter{}, must(raft.NewLogCache(8192, store)), store, snapshots, transport))
+	return member{
+		isLeader: func() bool { return node.State() == raft.Leader },
+		propose:  func(command []byte) error { return node.Apply(command, 0).Error() },
+	}
+}
+
+// openDragonboat uses the default log store, takes no snapshots, and proposes without a session, as the others do.
+func openDragonboat(index int, directory string, addresses []string) member {
+	for _, name := range []string{"dragonboat", "config", "raft", "raftpb", "rsm", "transport", "logdb"} {
+		logger.GetLogger(name).SetLevel(logger.ERROR)
+	}
+	const group = 1
+	id := uint64(index + 1)
+	host := must(dragonboat.NewNodeHost(config.NodeHostConfig{NodeHostDir: directory, RTTMillisecond: 100, RaftAddress: addresses[index]}))
+	members := map[uint64]string{1: addresses[0], 2: addresses[1], 3: addresses[2]}
+	settings := config.Config{NodeID: id, ClusterID: group, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true}
+	check(host.StartCluster(members, false, func(uint64, uint64) statemachine.IStateMachine { return &counter{} }, settings))
+	session := host.GetNoOPSession(group)
+	return member{
+		isLeader: func() bool {
+			leader, isKnown, _ := host.GetLeaderID(group)
+			return isKnown && leader == id
+		},
+		propose: func(command []byte) error {
+			limit, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+			defer cancel()
+			_, err := host.SyncPropose(limit, session, command)
+			for errors.Is(err, dragonboat.ErrSystemBusy) {
+				time.Sleep(time.Millisecond)
+				_, err = host.SyncPropose(limit, session, command)
+			}
+			return err
+		},
+	}
+}
+
+func commitsPerSecond(leader member, inFlight, bytes int, warmUp, measure time.Duration) float64 {
+	var commits atomic.Int64
+	var isOver atomic.Bool
+	var callers sync.WaitGroup
+	for range inFlight {
+		callers.Add(1)
+		go func() {
+			defer callers.Done()
+			for !isOver.Load() {
+				check(leader.propose(make([]byte, bytes)))
+				commits.Add(1)
+			}
+		}()
+	}
+	time.Sleep(warmUp)
+	before, start := commits.Load(), time.Now()
+	time.Sleep(measure)
+	rate := float64(commits.Load()-before) / time.Since(start).Seconds()
+	isOver.Store(true)
+	callers.Wait()
+	return rate
+}
+
+func main() {
+	open := map[string]func(int, string, []string) member{"hashicorp": openHashicorp, "dragonboat": openDragonboat}[os.Args[1]]
+	check(os.MkdirAll(os.Args[3], 0o700))
+	self := open(must(strconv.Atoi(os.Args[2])), os.Args[3], strings.Split(os.Args[4], ","))
+	for {
+		var inFlight, bytes int
+		var warmUpMs, measureMs time.Duration
+		if _, err := fmt.Scan(&inFlight, &bytes, &warmUpMs, &measureMs); err != nil {
+			return
+		}
+		rate := 0.0
+		if self.isLeader() {
+			rate = commitsPerSecond(self, inFlight, bytes, warmUpMs*time.Millisecond, measureMs*time.Millisecond)
+		}
+		fmt.Println(rate)
+	}
+}

@@ -1,0 +1,95 @@
+/** `npm run bench -- libraries`: synced commits per second of the library, compared with hashicorp/raft and Dragonboat in one run. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { buildPackages, buildProgram } from "./built-programs.js";
+import { openCluster } from "./embedded/cluster.js";
+import { BenchFailure } from "./failure.js";
+import { type LoadedCluster, openGoCluster } from "./libraries/go-cluster.js";
+import { count } from "./markdown.js";
+import { runBench, type Where } from "./one-table.js";
+import { median } from "./statistics.js";
+
+const VERSIONS = { hashicorp: "1.7.3", wal: "0.4.0", dragonboat: "3.3.8" };
+const IN_FLIGHT = [1, 64, 1024];
+const PAYLOAD_BYTES = 256;
+/** Node.js compiles a young process's code while it runs, so every cluster first gets each load for this long. */
+const PREPARE_MS = 2000;
+const WARM_UP_MS = 500;
+
+interface Library {
+  readonly title: string;
+  readonly isPeer: boolean;
+  open(directory: string): Promise<LoadedCluster>;
+  /** The measurements for each element of `IN_FLIGHT`. */
+  readonly rates: number[][];
+}
+
+function librariesFor({ execArgv }: Where): readonly Library[] {
+  const program = buildProgram("build-go-raft.mjs", Object.values(VERSIONS).join());
+  if (program === null) throw new BenchFailure("the other libraries could not be built: install Go");
+  const library = new URL("../../@quorate/raft/dist/index.js", buildPackages()).href;
+  const ours = (title: string, versioned: boolean): Library => ({
+    title,
+    isPeer: false,
+    open: (directory) => openCluster(directory, { execArgv, library, versioned }),
+    rates: IN_FLIGHT.map(() => []),
+  });
+  const peer = (title: string, name: "hashicorp" | "dragonboat"): Library => ({
+    title,
+    isPeer: true,
+    open: (directory) => openGoCluster(program, name, directory),
+    rates: IN_FLIGHT.map(() => []),
+  });
+  return [
+    peer(`hashicorp/raft ${VERSIONS.hashicorp} with raft-wal ${VERSIONS.wal}`, "hashicorp"),
+    peer(`Dragonboat ${VERSIONS.dragonboat}`, "dragonboat"),
+    ours("Quorate", false),
+    ours("Quorate with a versioned machine", true),
+  ];
+}
+
+/** Only one cluster runs at a time, so that its background work, such as compaction, cannot slow down another. */
+async function measureOnce({ title, open, rates }: Library, directory: string, measureMs: number): Promise<void> {
+  const cluster = await open(directory);
+  try {
+    for (const inFlight of IN_FLIGHT)
+      await cluster.load(inFlight, { payloadBytes: PAYLOAD_BYTES, warmUpMs: 0, measureMs: PREPARE_MS });
+    for (const [index, inFlight] of IN_FLIGHT.entries()) {
+      const { commitsPerSecond } = await cluster.load(inFlight, { payloadBytes: PAYLOAD_BYTES, warmUpMs: WARM_UP_MS, measureMs });
+      rates[index]?.push(commitsPerSecond);
+      process.stderr.write(`${title}, ${inFlight} in flight: ${count(commitsPerSecond)}/s\n`);
+    }
+  } finally {
+    await cluster.close();
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+function tableOf(libraries: readonly Library[]): string[] {
+  const rateOf = ({ rates }: Library, index: number): number => median(rates[index] ?? []);
+  const peers = libraries.filter(({ isPeer }) => isPeer);
+  const cell = (library: Library, index: number): string => {
+    const rate = rateOf(library, index);
+    const ratio = rate / Math.max(...peers.map((peer) => rateOf(peer, index)));
+    return library.isPeer ? count(rate) : `${count(rate)} (${ratio.toFixed(ratio < 1 ? 2 : 1)}×)`;
+  };
+  const head = ["Commits per second", ...IN_FLIGHT.map((inFlight) => `${count(inFlight)} in flight`)];
+  const rows = libraries.map((library) => [library.title, ...IN_FLIGHT.map((_, index) => cell(library, index))]);
+  return [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`);
+}
+
+await runBench({
+  name: "libraries",
+  about: "Counts the synced commits of three processes of each library. It needs Go. Factors are relative to the faster peer.",
+  numbers: {
+    rounds: { meaning: "rounds in which the libraries take turns; the median is shown", standard: 5, low: 1, high: 100 },
+    seconds: { meaning: "the length of each measurement", standard: 3, low: 1, high: 60 },
+  },
+  hasProfiles: true,
+  async measure({ rounds, seconds }, where) {
+    const libraries = librariesFor(where);
+    for (let round = 0; round < rounds; round += 1)
+      for (const library of libraries) await measureOnce(library, join(where.directory, "cluster"), seconds * 1000);
+    return tableOf(libraries);
+  },
+});
