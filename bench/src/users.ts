@@ -25,7 +25,7 @@ const ETCD = "3.7.5";
 const HELP = `Usage: npm run bench -- users [options]
 
 Measures the bundled packages of Quorate, etcd, Redlock and PostgreSQL on default settings.
-All rows take about 15 minutes. A peer that is missing is skipped.
+A peer that is missing is skipped.
 
   --rows <list>            rows to measure, separated by commas (default: all)
   --peers <list>           any of ${PEERS.join(", ")}, or none (default: all)
