@@ -38,7 +38,7 @@ describe.skipIf(chromiumMissing)("the console", () => {
   const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
   const overflow = (page: Page) => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
 
-  test("keeps markup as text, and passes axe in both themes, in every view", async () => {
+  test("renders markup as text, and passes the axe accessibility checks in both themes and every view", async () => {
     const { page, store, problems } = await start({ console: { actions: true } });
     await store.put(MARKUP, "old");
     await store.put(MARKUP, MARKUP);

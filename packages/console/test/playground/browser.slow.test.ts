@@ -100,7 +100,7 @@ describe.skipIf(chromiumMissing)("the playground", () => {
     expect(await page.getByLabel("Scenario").inputValue()).toBe("free");
   });
 
-  test("playback stops at the next step, and the keyboard inspects and drops a message, and steps", async () => {
+  test("playback pauses at the next step, and the keyboard can inspect a message, drop it, and step forward", async () => {
     const page = await open("#scenario=first-election");
     await page.getByLabel("Speed").selectOption("10");
     await page.getByRole("button", { name: "Continue" }).press("Enter");
@@ -179,20 +179,23 @@ describe.skipIf(chromiumMissing)("the playground", () => {
     ["dark", 1440],
     ["light", 390],
     ["dark", 390],
-  ] as const)("axe finds nothing, and nothing overflows, in the %s theme at %i pixels", async (theme, width) => {
-    const page = await open("#scenario=log-repair", { theme, width, reducedMotion: true });
-    await press(page, "Continue");
-    await eventNamed(page, "denied g's vote").click();
-    await page
-      .getByRole("button", { name: /^AppendEntries from/ })
-      .first()
-      .press("Enter");
-    expect(await accessibilityViolations(page)).toEqual([]);
-    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
+  ] as const)(
+    "axe finds no accessibility violation, and nothing overflows, in the %s theme at %i pixels",
+    async (theme, width) => {
+      const page = await open("#scenario=log-repair", { theme, width, reducedMotion: true });
+      await press(page, "Continue");
+      await eventNamed(page, "denied g's vote").click();
+      await page
+        .getByRole("button", { name: /^AppendEntries from/ })
+        .first()
+        .press("Enter");
+      expect(await accessibilityViolations(page)).toEqual([]);
+      expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
 
-    const faults = "0.timeout.a_200000.snapshot.b_210000.crash.c_210000.slowDisk.d_210000.partition.e_220000.write.a";
-    await page.goto(`${server.url}#t=245000&do=${faults}`);
-    await page.getByText("Watch Raft at work").waitFor();
-    expect(await accessibilityViolations(page)).toEqual([]);
-  });
+      const faults = "0.timeout.a_200000.snapshot.b_210000.crash.c_210000.slowDisk.d_210000.partition.e_220000.write.a";
+      await page.goto(`${server.url}#t=245000&do=${faults}`);
+      await page.getByText("Watch Raft at work").waitFor();
+      expect(await accessibilityViolations(page)).toEqual([]);
+    },
+  );
 });

@@ -48,7 +48,7 @@ test("a trace without a finding has no violation", async () => {
   expect((await playToEnd(open(printTrace(records)))).frame.violation).toBeNull();
 });
 
-test("a node shows the entries that it applies, and a message flies until it is received", async () => {
+test("a node shows the entries that it applies, and a message is shown in flight until it is received", async () => {
   const session = new Session();
   await session.handle(open(text));
   const frameAt = async (to: number) => ((await session.handle({ type: "seek", to })) as Update).frame;
@@ -75,7 +75,7 @@ test.each([
   ["an incomplete plan", '{"incidents":[]}', '"seed" must be'],
   ["a huge plan", JSON.stringify({ ...plan, nodes: 1e9 }), '"nodes" must be from 1 to 16'],
   ["a plan with invalid options", JSON.stringify({ ...plan, options: { electionTimeoutMs: -1 } }), "cannot be run"],
-])("a file that is %s is refused, and the current run stays", async (_name, content, message) => {
+])("a file that is %s is rejected, and the current run is kept", async (_name, content, message) => {
   const session = new Session();
   await session.handle({ type: "load", link: DEFAULT_LINK });
   expect(await session.handle(open(content))).toEqual({ error: expect.stringContaining(message) });
