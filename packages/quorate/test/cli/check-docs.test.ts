@@ -1,4 +1,4 @@
-/** The session in docs/guides/checker.md is what happens. */
+/** Runs the example session in docs/guides/checker.md, and compares the output with the page. */
 
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** `quorate check` from its words to its exit code: nothing but a verdict ends with 0 or 1. */
+/** `quorate check`, from its arguments to its exit code. Only a verdict may exit with 0 or 1. */
 
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

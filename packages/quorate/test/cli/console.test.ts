@@ -1,4 +1,4 @@
-/** The protections of `quorate console`. */
+/** The access controls of `quorate console`. */
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";

@@ -1,4 +1,4 @@
-/** What `quorate dev` shows, as whole pictures. */
+/** The output of `quorate dev`, compared as whole screens. */
 import { describe, expect, it } from "vitest";
 import { type NodeView, renderView, reportChanges, SILENT_AFTER_MS, type ViewState } from "../../src/cli/dev-view.js";
 import type { StatusReport } from "../../src/cli/report.js";

@@ -18,7 +18,7 @@ const guard = await vi.hoisted(async () => {
 });
 vi.mock("node:child_process", async (original) => ({ ...(await original<object>()), fork: () => guard }));
 
-test("a heartbeat lets the command run no longer than the lease lasts", async () => {
+test("after a heartbeat, the command may run only until the lease expires", async () => {
   const ttlMs = 1_000_000;
   const lease = deadlinesOn(SYSTEM_CLOCK).add(now(SYSTEM_CLOCK), 100_000, () => undefined);
   onTestFinished(() => lease.stop());

@@ -1,4 +1,4 @@
-/** `quorate lock` and `quorate lead` as a shell has them: processes with signals, standard input and exit codes. */
+/** `quorate lock` and `quorate lead` as real processes, with signals, standard input and exit codes. */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, symlinkSync } from "node:fs";
 import { hostname } from "node:os";

@@ -23,7 +23,7 @@ afterAll(async () => {
 const jobs = (words: string): Promise<string> => quorate(`jobs ${words} --data ${directory}`.replace("  ", " "));
 const jsonOf = async <Value>(words: string): Promise<Value> => JSON.parse((await jobs(`${words} --json`)).slice(2)) as Value;
 
-test("one command says whether the job ran, and one reruns it", async () => {
+test("one command shows whether the job ran, and another reruns it", async () => {
   const ticks: Date[] = [];
   await using _job = await store.schedule("report", NEVER, ({ tick }) => {
     if (ticks.push(tick) === 1) throw new Error("no paper");

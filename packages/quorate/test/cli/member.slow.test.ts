@@ -1,4 +1,4 @@
-/** `quorate member` against real servers in this process, and against played ones that do what real ones seldom do. */
+/** `quorate member` against real servers in this process, and against mock servers that produce rare failures. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";

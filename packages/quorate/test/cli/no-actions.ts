@@ -1,4 +1,4 @@
-/** For tests of one command: the others fail. */
+/** Stub actions for tests of a single command. Calling any other command fails the test. */
 import type { Actions } from "../../src/cli/program.js";
 
 const other = (): Promise<never> => Promise.reject(new Error("another command was run"));

@@ -1,4 +1,4 @@
-/** The commands for the directories of stopped nodes: the built program, on what real servers left behind. */
+/** Runs the built offline commands on the data directories of real servers that have stopped. */
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { restoreDirectory } from "@quorate/raft";

@@ -166,7 +166,7 @@ describe("serve", () => {
     await expect(parse({ QUORATE_MODE: "z" })).rejects.toThrow('QUORATE_MODE is "z": Allowed choices are x, y');
   });
 
-  it("is shielded from the variables when dev starts it", () => {
+  it("ignores the environment variables when quorate dev starts it", () => {
     expect(withoutOptions({ ...BASE, PATH: "/bin" })).toEqual({ PATH: "/bin" });
   });
 });

@@ -1,7 +1,4 @@
-/**
- * The built program as it is used: `quorate serve`, `dev` and `status` as processes, with signals, real directories and
- * real ports.
- */
+/** `quorate serve`, `dev` and `status` as processes of the built program, with signals, real directories and real ports. */
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";

@@ -1,4 +1,4 @@
-/** What the command line understands, and the one sentence for each thing it does not. */
+/** Command-line parsing, and the one-line error for each kind of invalid input. */
 import { invalidValue } from "@quorate/raft/internal";
 import { DiskError, RaftError, type Wording } from "@quorate/raft/runtime";
 import { describe, expect, it } from "vitest";

@@ -1,4 +1,4 @@
-/** The terminal of `quorate dev`, played: one that closes, and one that does not know its size. */
+/** `quorate dev` on a mock terminal that closes, or that reports no size. */
 import { PassThrough } from "node:stream";
 import type { ReadStream, WriteStream } from "node:tty";
 import { expect, it } from "vitest";

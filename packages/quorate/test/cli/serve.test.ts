@@ -1,4 +1,4 @@
-/** `quorate serve` around a server that is played: what it prints and reports, how it stops, how it fails. */
+/** `quorate serve` with a mock server: its output, status reports, shutdown and failures. */
 import type { NodeEvent, NodeStatus } from "@quorate/raft";
 import { describe, expect, it } from "vitest";
 import { CommandFailure } from "../../src/cli/failure.js";

@@ -1,4 +1,4 @@
-/** `quorate simulate` as it is used: threads, the sums, a finding told and played again, and words that make no sense. */
+/** `quorate simulate` end to end: worker threads, the summary, reporting and replaying a failure, and invalid arguments. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { drawPlan, parseTrace } from "@quorate/raft/sim";

@@ -1,4 +1,4 @@
-/** What the commands print arrives whole, or they say that it did not. */
+/** A command either writes its complete output, or reports that it could not. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-/** `quorate status` against real sockets: a server of this kind, one that fails, and things that are no server at all. */
+/** `quorate status` over real sockets, against a Quorate server, a failing server, and endpoints that are not servers. */
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { afterEach, describe, expect, it, vi } from "vitest";

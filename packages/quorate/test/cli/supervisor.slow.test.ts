@@ -1,6 +1,6 @@
 /**
- * The supervisor of `quorate dev` with real child processes: small programs that report like a node does, and die, freeze or
- * refuse to stop as the test says.
+ * The supervisor of `quorate dev`, with real child processes. The children are small programs that report their status like a
+ * node, and that exit, freeze or ignore a stop request as the test instructs.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-/** What a person at a terminal is asked, and a line that is written over. */
+/** Terminal prompts, and progress lines that are redrawn in place. */
 import { PassThrough } from "node:stream";
 import { describe, expect, it } from "vitest";
 import { ask, RedrawnLine } from "../../src/cli/terminal.js";

@@ -1,4 +1,4 @@
-/** The page on TLS does what it says: its commands for certificates are run as they are printed, and `serve` takes what they make. */
+/** Runs the certificate commands of the TLS guide as printed, and checks that `serve` accepts the resulting files. */
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * Passes every option of every method the values that people really pass. The cases are generated from the table, and the compiler
- * checks the table against the methods' types, so a new option cannot be missed.
+ * Calls every method with the values that users commonly pass for each option. The cases are generated from the option table,
+ * which the compiler checks against the methods' types, so a new option cannot be missed.
  */
 import { type MemoryStore, openMemoryStore } from "quorate/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -120,7 +120,7 @@ function read(method: Method, options: object): { read: object; warnings: string
 describe.each(Object.keys(TABLE).filter((name) => name !== "store") as (keyof Methods)[])("%s", (method) => {
   const rules = Object.entries(CALL_OPTIONS[method]);
 
-  test("takes a value that can only mean one thing", () => {
+  test("converts an unambiguous value", () => {
     for (const [option, rule] of rules)
       for (const [given, meant] of SPELLINGS.filter(([, each]) => rule.accepts(each)))
         expect(read(method, Object.freeze({ [option]: given }))).toEqual({ read: { [option]: meant }, warnings: [] });
@@ -202,7 +202,7 @@ test("a key that an earlier release kept despite invalid options does not expire
   expect([await store.get("hidden"), await store.get("leased")]).toEqual(["1", "1"]);
 });
 
-test("a method of the options keeps its object when another option is converted", () => {
+test("a method of the options keeps its `this` when another option is converted", () => {
   const options = {
     timeoutMs: "5000",
     onBadValue() {
@@ -212,7 +212,7 @@ test("a method of the options keeps its object when another option is converted"
   expect((read("mirror", options).read as typeof options).onBadValue()).toBe(options);
 });
 
-test("a semaphore takes its permits as a string, and a call takes a polyfill of a signal", async () => {
+test("a semaphore accepts its permits as a string, and a call accepts an AbortSignal polyfill", async () => {
   const { store } = await open();
   const signal = { aborted: false, addEventListener() {}, removeEventListener() {}, throwIfAborted() {} };
   expect(await store.semaphore("workers", "3" as never, () => store.increment("count", 1, { signal } as never))).toBe(1);

@@ -1,4 +1,4 @@
-/** The connection to a cluster: what is refused, and what is said when nobody answers. */
+/** `connect`: rejected endpoints and options, and the errors when no server responds. */
 import { createServer as createHttp2Server } from "node:http2";
 import { createServer } from "node:net";
 import { freePorts } from "@quorate/test-support";

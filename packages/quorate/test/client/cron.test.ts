@@ -1,4 +1,4 @@
-/** The ticks around changes of the clocks, against a model that watches the local time minute by minute. */
+/** Compares cron ticks around daylight saving transitions with a model that steps through local time minute by minute. */
 import { expect, test } from "vitest";
 import { latestTick, parseTicks } from "../../src/client/jobs/cron.js";
 

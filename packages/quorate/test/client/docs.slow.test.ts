@@ -1,4 +1,4 @@
-/** The examples of the READMEs and the guides, as they are printed there. */
+/** Compiles and runs the examples of the READMEs and the guides, exactly as printed. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";

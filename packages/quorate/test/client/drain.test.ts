@@ -71,7 +71,7 @@ describe.each(RECIPES)("%s", (recipe, run) => {
     return held ?? expect.unreachable("the work has not started");
   }
 
-  test("is asked to stop, and keeps its lease and the store until it has", async () => {
+  test("is asked to stop, and keeps its lease and the store until it has stopped", async () => {
     const held = await start(20_000);
     const closed = await track(store.close());
     expect([held.signal.reason, held.lost.aborted]).toMatchObject([{ code: "closed" }, false]);
@@ -156,7 +156,7 @@ test("watches end at once, while mirrors and leases last through the drain", asy
   expect([mirror.get("config/a"), lease.signal.aborted]).toEqual(["1", false]);
 });
 
-describe("a lock without a function", () => {
+describe("a lock that is held without a callback", () => {
   test("delays close until its await using block has ended, even by default", async () => {
     store = open();
     await track(handle(store.lock("x"), () => sleep(8000)));
@@ -168,7 +168,7 @@ describe("a lock without a function", () => {
 
   test.each([
     ["drainTimeoutMs is not set", undefined, true],
-    ["its holder never took the signal", 30_000, false],
+    ["its holder never read the signal", 30_000, false],
   ])("that is left for close() to release is released at once if %s", async (_, drainTimeoutMs, takesSignal) => {
     store = open(drainTimeoutMs);
     const { value: lock } = await track(store.lock("x"));
@@ -192,9 +192,9 @@ describe("a function that returns during the drain", () => {
     ["was stopped by check()", false, checkUntilClosing],
     ["waited for a watch", false, () => store.watch("y").next()],
     ["waited for a change of leader", false, () => drained(store.observeLeader("y"))],
-    ["had taken its signal, but no longer used it", false, ({ signal }) => sleep(signal.aborted ? 0 : 5000)],
-    ["had taken only lost", true, ({ lost }) => sleep(lost.aborted ? 0 : 5000)],
-    ["said that it had finished", true, ({ signal, markFinished }) => once(signal, "abort").then(markFinished)],
+    ["had read its signal, but no longer used it", false, ({ signal }) => sleep(signal.aborted ? 0 : 5000)],
+    ["had read only the lost signal", true, ({ lost }) => sleep(lost.aborted ? 0 : 5000)],
+    ["reported that it had finished", true, ({ signal, markFinished }) => once(signal, "abort").then(markFinished)],
     ["followed the signal of another lock", false, () => store.lock("y").then(({ signal }) => once(signal, "abort"))],
     ["ignored the rejection of a lock", false, () => sleep(5000).then(() => Promise.allSettled([store.lock("y", () => 0)]))],
     ["waited for a campaign", false, () => store.lead("y", ({ signal }) => once(signal, "abort"))],

@@ -1,4 +1,4 @@
-/** A remote store while servers are killed, stand still and lose each other. */
+/** A remote store while servers are killed, paused and partitioned. */
 import { type Change, connect, StoreError } from "quorate";
 import { type ClusterNode, startCluster, type TestCluster } from "quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";

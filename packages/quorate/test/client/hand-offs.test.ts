@@ -1,4 +1,4 @@
-/** A short wait ends on the evidence of a watch, without a read. These tests run on a fake clock. */
+/** After a short wait, a lock passes to the next waiter on a watch event alone, without a read. Uses a fake clock. */
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { SHORT_WAIT_MS } from "../../src/client/coordination/hand-offs.js";
 import type { Lock } from "../../src/client/coordination/lock.js";
@@ -92,7 +92,7 @@ describe("during a short wait", () => {
     expect(holding(calls)).toEqual([true, false, false]);
   });
 
-  test("a waiter whose key is deleted together with the holder's enters again", async () => {
+  test("a waiter whose key is deleted together with the holder's rejoins the queue", async () => {
     const [holder, waiter] = await queueUp(2);
     cluster.store.delete({ key: "lock/", rangeEnd: "lock0" });
     const deletedAt = cluster.store.machine.currentRevision;
@@ -100,7 +100,7 @@ describe("during a short wait", () => {
     expect([holder?.value?.lost.aborted, (waiter?.value?.token ?? 0) > deletedAt]).toEqual([true, true]);
   });
 
-  test("a waiter whose key was recreated does not take the turn of the new key", async () => {
+  test("a waiter whose key was recreated does not acquire the lock in the new key's position", async () => {
     const [holder, waiter] = await queueUp(2);
     const created = cluster.store.machine.currentRevision;
     cluster.store.delete({ key: "lock/2" });
@@ -110,7 +110,7 @@ describe("during a short wait", () => {
     expect([holder?.value?.lost.aborted, (waiter?.value?.token ?? 0) > created]).toEqual([true, true]);
   });
 
-  test("a revision that also writes data proves nothing", async () => {
+  test("a revision that also writes data is not taken as proof of a hand-off", async () => {
     const [, waiter] = await queueUp(2);
     const success = [deleteOp({ key: bytes("lock/1") }), putOp({ key: bytes("lock/data") }), deleteOp({ key: bytes("lock/2") })];
     cluster.store.txn(txnRequest({ success }));
@@ -119,7 +119,7 @@ describe("during a short wait", () => {
     expect(waiter?.value?.token).toBeGreaterThan(deletedAt);
   });
 
-  test("a holder notices a deletion that directly follows the proof of its turn", async () => {
+  test("a holder notices that its key is deleted right after the hand-off event", async () => {
     const [holder, waiter] = await queueUp(2);
     await holder?.value?.release();
     await vi.advanceTimersByTimeAsync(1);
@@ -128,7 +128,7 @@ describe("during a short wait", () => {
     expect(waiter?.value?.lost.aborted).toBe(true);
   });
 
-  test.each(["before the first waiter", "between two waiters"])("data that is written %s delays nobody", async (when) => {
+  test.each(["before the first waiter", "between two waiters"])("data that is written %s delays no waiter", async (when) => {
     const [holder] = await queueUp(1);
     const early = await queueUp(when === "between two waiters" ? 1 : 0);
     cluster.store.put({ key: "lock/1a" });
@@ -140,7 +140,7 @@ describe("during a short wait", () => {
     expect(last?.value?.lost.aborted).toBe(false);
   });
 
-  test("a holder that is beyond the keys that an entry lists is not overlooked", async () => {
+  test("a holder is found even if it is beyond the keys that a waiter lists on joining the queue", async () => {
     const leases = Array.from({ length: 20 }, () => cluster.grant());
     const keys = leases.map((lease) => ({ key: `lock/${lease.toString(16)}`, lease })).sort((a, b) => a.key.localeCompare(b.key));
     for (const key of keys) cluster.store.put(key);
@@ -151,7 +151,7 @@ describe("during a short wait", () => {
   });
 });
 
-test("a waiter whose watch is silent asks after a short wait", async () => {
+test("a waiter whose watch is silent reads the queue after a short wait", async () => {
   const [holder, waiter] = await queueUp(2);
   cluster.dropsWatchResponses = true;
   await holder?.value?.release();
@@ -169,7 +169,7 @@ test.each(["", "3.5.0"])('a waiter reads if the storage version is "%s", whose w
   expect([waiter?.value?.lost.aborted, count("ReadTxn")]).toEqual([false, 2]);
 });
 
-test("a waiter reads if the response to its entry was late, because the cluster may have been restored meanwhile", async () => {
+test("a waiter reads the queue if the response to joining was late, because the cluster may have been restored meanwhile", async () => {
   await queueUp(1);
   cluster.beforeResponse = (method) => method === "Txn" && new Promise((resolve) => setTimeout(resolve, SHORT_WAIT_MS));
   await queueUp(1);
@@ -177,7 +177,7 @@ test("a waiter reads if the response to its entry was late, because the cluster 
   expect(count("ReadTxn")).toBe(1);
 });
 
-test("a waiter reads if its process was paused, and the event overtakes its timer", async () => {
+test("a waiter reads the queue if its process was paused, and the event arrives before its timer fires", async () => {
   const [holder, waiter] = await queueUp(2);
   const { clock } = cluster.calls;
   const now = clock.monotonicMs.bind(clock);

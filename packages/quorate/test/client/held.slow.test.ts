@@ -1,4 +1,4 @@
-/** Locks that are held while leaders are killed and stand still: none is lost, and nobody else gets one. */
+/** Held locks are neither lost nor granted to another client while leaders are killed and paused. */
 
 import { pause } from "@quorate/test-support";
 import { connect } from "quorate";

@@ -53,7 +53,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
     expect(await other.locks("_quorate")).toEqual([]);
   });
 
-  test("the age starts at the acquisition, not at the start of the wait or of a reused lease", async () => {
+  test("a holder's age counts from the acquisition, not from the start of the wait or of a reused lease", async () => {
     const { store, other } = reached;
     const first = await store.lock("age");
     const second = other.lock("age");
@@ -70,7 +70,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
     expect(sinceOf(await queueOf(store, "age-reused"))).toBeGreaterThanOrEqual(releasedAt);
   });
 
-  test("a record costs no revision of its own, and is rewritten at most once a second", async () => {
+  test("a holder record uses no extra revision, and is rewritten at most once a second", async () => {
     const { store, calls } = reached;
     const startedAt = Date.now();
     // No other test has leases with this TTL in the pool.
@@ -180,7 +180,7 @@ describe.each(LAUNCHERS)("with narrow permissions on %s", (_name, launcher) => {
     expect(await trying.unlock("app/a", held[0].token)).toBe(true);
   });
 
-  test("a user has an owner while permitted, and can still lock when that permission is revoked", async () => {
+  test("a user gets holder records while permitted, and can still lock after that permission is revoked", async () => {
     const cluster = await SecuredCluster.withApp(launcher);
     await cluster.grant("app", "_quorate/holders/");
     const [app, root] = [cluster.connect(APP), cluster.connect(ROOT)];

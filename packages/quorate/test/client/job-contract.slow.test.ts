@@ -1,4 +1,4 @@
-/** Retries, manual runs, pauses, backfills, the history, metrics, removal and the expiry of `once`, by every way to reach a store. */
+/** Retries, manual runs, pauses, backfills, the history, metrics, removal and the expiry of `once`, on every back end. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-/** What someone on call does with a job: reading its errors and gaps, pausing it, backfilling it, and watching its alert. */
+/** On-call operations on a job: reading its errors and gaps, pausing it, backfilling it, and checking its alert. */
 import { runInNewContext } from "node:vm";
 import { type MemoryStore, openMemoryStore } from "quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
@@ -187,7 +187,7 @@ test("a job whose first run is a backfill is then on time", async () => {
 test.each([
   ["release 0.4.0 has recorded a later success", { lastSuccessAt: day(2, "04:00") }, day(3)],
   ["a time is impossible", { coveredUntil: "2030-13-01T00:00:00.000Z" }, day(2)],
-])("the stored coverage is ignored if %s", async (_, change, expected) => {
+])("the stored record of completed ticks is ignored if %s", async (_, change, expected) => {
   const store = await open();
   await store.schedule("bill", NIGHTLY, succeed);
   await store.advance(day(1, "10:00"));

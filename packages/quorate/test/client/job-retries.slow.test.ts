@@ -251,8 +251,8 @@ describe("a timeout", () => {
   });
 
   test.each<[string, Work]>([
-    ["never took its signal", () => sleep(100)],
-    ["says that it has finished", ({ signal, markFinished }) => once(signal, "abort").then(markFinished)],
+    ["never read its signal", () => sleep(100)],
+    ["reports that it has finished", ({ signal, markFinished }) => once(signal, "abort").then(markFinished)],
   ])("does not repeat the work of a function that %s", async (_, work) => {
     await start(work, OPTIONS);
     await until(HOUR + 300);
@@ -344,7 +344,7 @@ describe("the history", () => {
     expect((await store.list("_quorate/")).length).toBe(54);
   });
 
-  test("costs no write of its own", async () => {
+  test("needs no extra write", async () => {
     await startThree(() => undefined, { retries: 3 }, "* * * * * *");
     await until(1);
     const before = await store.revision();
@@ -353,7 +353,7 @@ describe("the history", () => {
     expect((await store.revision()) - before).toBe(30);
   });
 
-  test("is separate for names that continue each other, and ignores foreign values", async () => {
+  test("is separate for jobs whose names share a prefix, and ignores foreign values", async () => {
     for (const name of ["job", "job/1f", "job/@acme", "job-2"]) await start(undefined, {}, HOURLY, name);
     await store.put("_quorate/jobs/junk", "null");
     await store.put(`${KEY}/@history-other-1`, "{");

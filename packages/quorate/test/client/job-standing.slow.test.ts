@@ -1,6 +1,6 @@
 /**
- * A job's status must be true, whatever its operator does. The model knows nothing of records or totals: it only keeps the ticks
- * that the job's function has seen. JOB_STANDING_SEEDS sets the number of generated histories.
+ * A job's status must stay accurate after any sequence of operator actions. The model ignores the stored records and totals, and
+ * tracks only the ticks that the job's function has received. JOB_STANDING_SEEDS sets the number of generated histories.
  */
 import { type MemoryStore, openMemoryStore } from "quorate/testing";
 import { expect, onTestFinished, test } from "vitest";
@@ -122,7 +122,7 @@ async function pausedAfterFailure() {
   return { store, model };
 }
 
-test("a late retry leaves the later nights due", async () => {
+test("after a late retry, the ticks of later nights are still due", async () => {
   const { store } = await pausedAfterFailure();
   await store.runJob("bill", { tick: night(0), wait: true });
   expect(await shown(store)).toEqual({ dueAt: night(1), isLate: true, missing: [1, 2, 3] });
@@ -175,7 +175,7 @@ test("a backfill that waits for a run does not repeat a retry that has succeeded
   expect(model.calls).toEqual([0, 0, 1]);
 });
 
-test("the history calls only the missing ticks skipped", async () => {
+test("the history reports only the missing ticks as skipped", async () => {
   const { store } = await pausedAfterFailure();
   await store.backfillJob("bill", { from: night(2), to: night(2) });
   const [job] = await store.jobs();

@@ -1,4 +1,4 @@
-/** When leases are renewed and when their signals fire, by a clock of the test. */
+/** The timing of lease renewals and of a lease's abort signal, on a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { now as moment, SYSTEM_CLOCK } from "../../src/client/basics/clock.js";
 import { deadlinesOn, type Expiry } from "../../src/client/basics/expiry.js";

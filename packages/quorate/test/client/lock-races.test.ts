@@ -145,7 +145,7 @@ describe("a leader", () => {
     expect(await track(lead(cluster.context, "lock", work, {}))).toEqual({ value: "fresh" });
   });
 
-  test("sees in its signal that its lease has expired, without yielding", async () => {
+  test("sees its signal aborted once its lease has expired, without yielding to the event loop", async () => {
     const aborted: boolean[] = [];
     const work = ({ signal }: Leadership): void => {
       if (aborted.length === 0) suspend();

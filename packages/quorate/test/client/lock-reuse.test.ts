@@ -45,7 +45,7 @@ function delayNextWrite(): () => void {
 }
 
 describe("round trips", () => {
-  test("an uncontended lock takes one to acquire and one to release, even with data under its name", async () => {
+  test("an uncontended lock takes one round trip to acquire and one to release, even with data under its name", async () => {
     cluster.store.put({ key: "lock/status" });
     await (await lock()).release();
     expect(cluster.requests.splice(0)).toEqual(["LeaseGrant", "Txn", "Txn"]);
@@ -65,7 +65,7 @@ describe("round trips", () => {
     expect(cluster.requests).toEqual(["Txn", "Txn"]);
   });
 
-  test("tryLock on a held lock takes one, and writes nothing", async () => {
+  test("tryLock on a held lock takes one round trip, and writes nothing", async () => {
     await lock();
     await tryLock(cluster.context, "lock", {});
     const revision = cluster.store.machine.currentRevision;
@@ -76,7 +76,7 @@ describe("round trips", () => {
 });
 
 describe("a shared transaction", () => {
-  test("never gives two callers the same place in a queue", async () => {
+  test("never gives two callers the same position in a queue", async () => {
     const callers = await Promise.all([track(lock()), track(lock()), track(lock())]);
     expect(callers.map(({ value }) => value !== undefined)).toEqual([true, false, false]);
     const tokens = await Promise.all([1, 2].map(async () => (await acquirePermit(cluster.context, "s", 2, {})).token));
@@ -135,7 +135,7 @@ describe("a reused lease", () => {
     expect(listener).toHaveBeenCalledOnce();
   });
 
-  test("is revoked when the process has stopped locking, but not under a holder", async () => {
+  test("is revoked when the process has stopped locking, but not while a lock is held", async () => {
     const holder = await lock("held");
     await (await lock()).release();
     await settle(REUSE_MS + 1000);
@@ -169,7 +169,7 @@ describe("a reused lease", () => {
 describe("a lease is not reused", () => {
   test.each([
     ["is rejected", () => new RefusedCall(CallCode.PERMISSION_DENIED, "denied")],
-    ["never gets through", reset],
+    ["never reaches the server", reset],
   ])("if the release %s", async (_, failure) => {
     const [holder, bystander] = [await lock(), await lock("other")];
     cluster.beforeRequest = (method) => {
@@ -196,7 +196,7 @@ describe("a lease is not reused", () => {
 test.each([
   ["lock", () => lock()],
   ["tryLock", () => tryLock(cluster.context, "lock", {})],
-])("%s keeps its place and its token if the response is lost", async (_, acquire) => {
+])("%s keeps its queue position and its fencing token if the response is lost", async (_, acquire) => {
   cluster.beforeResponse = (method) => {
     if (method !== "Txn") return;
     cluster.beforeResponse = () => undefined;

@@ -1,4 +1,4 @@
-/** Leases, locks and leadership, by every way to reach a store. */
+/** Leases, locks and leader election, on every back end. */
 import { AsyncResource } from "node:async_hooks";
 import { type Lock, StoreError } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

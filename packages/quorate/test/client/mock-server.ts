@@ -1,4 +1,4 @@
-/** HTTP/2 servers and TCP relays on loopback that misbehave as a test tells them. They close when the test ends. */
+/** HTTP/2 servers and TCP relays on loopback that misbehave as a test instructs. They close when the test ends. */
 
 import {
   createServer as createHttp2Server,

@@ -78,7 +78,7 @@ describe.each(SHUTDOWNS)("a shutdown by %s", (_, start) => {
     void shutDown();
   }
 
-  test("reaches a function only after its once, and holds back the refusal of the next", async () => {
+  test("aborts a function only after its running once has ended, and delays the rejection of the next once until then", async () => {
     const events: unknown[] = [];
     await shutDownDuring(async ({ signal, check }) => {
       signal.addEventListener("abort", () => events.push("aborted"));
@@ -92,7 +92,7 @@ describe.each(SHUTDOWNS)("a shutdown by %s", (_, start) => {
     expect([ran, unrecorded(), warnings().filter((each) => each.includes("once("))]).toEqual([["ann"], [], []]);
   });
 
-  test("refuses a once that would only inherit it", async () => {
+  test("rejects a once that would start already aborted", async () => {
     let result: unknown;
     await shutDownDuring(async ({ signal }) => {
       await once(signal, "abort");
@@ -102,7 +102,7 @@ describe.each(SHUTDOWNS)("a shutdown by %s", (_, start) => {
     expect([ran, result]).toMatchObject([[], { outcome: "not-executed" }]);
   });
 
-  test("refuses a once that was acquiring its lock, and leaves no key behind", async () => {
+  test("rejects a once that was acquiring its lock, and leaves no key behind", async () => {
     let result: unknown;
     await shutDownDuring(async ({ signal }) => {
       cluster.beforeResponse = (method) => (method === "Txn" && !signal.aborted ? once(signal, "abort") : undefined);
@@ -113,7 +113,7 @@ describe.each(SHUTDOWNS)("a shutdown by %s", (_, start) => {
     expect([ran, result, keys]).toMatchObject([[], { outcome: "not-executed" }, ""]);
   });
 
-  test("does not cost a result if the signal is first taken afterward", async () => {
+  test("does not discard a result if the function first reads its signal afterward", async () => {
     const results: unknown[] = [];
     await shutDownDuring(async (held) => {
       const first = bill("ann", () => sleep(10_000).then(() => results.push(held.signal.aborted)));
@@ -123,7 +123,7 @@ describe.each(SHUTDOWNS)("a shutdown by %s", (_, start) => {
     expect(results).toEqual([false, true]);
   });
 
-  test("lets a once resolve although it has the function's signal as its option", async () => {
+  test("lets a once resolve even if its signal option is the enclosing function's signal", async () => {
     let result: unknown;
     await shutDownDuring(async ({ signal }) => {
       result = await store.once("ann", () => sleep(10_000), { signal });
@@ -158,7 +158,7 @@ describe.each(SHUTDOWNS)("a shutdown by %s", (_, start) => {
   });
 });
 
-test("job.stop() refuses nothing to a function that has not taken its signal", async () => {
+test("job.stop() rejects no call of a function that has not read its signal", async () => {
   const job = await schedule(() => sleep(5000).then(() => bill("ann")));
   await settle();
   void job.stop();
@@ -186,7 +186,7 @@ describe("close", () => {
     expect([results, result]).toEqual([[false, false, true, "led", "mail"], { value: true }]);
   });
 
-  test("costs no result through the other calls and locks of the enclosing function", async () => {
+  test("discards no result because of the other calls and locks of the enclosing function", async () => {
     await schedule(async () => {
       await using guard = await store.lock("guard");
       const others = [
@@ -224,7 +224,7 @@ describe("the loss of nested work", () => {
     return sleep(500);
   };
 
-  test("is forgiven once that work has ended", async () => {
+  test("no longer affects results once that work has ended", async () => {
     const lead = async (): Promise<unknown> => {
       await store.lock("account", () => evict("account")).catch(() => undefined);
       return await bill("ann");
@@ -232,7 +232,7 @@ describe("the loss of nested work", () => {
     expect(await track(store.lead("leader", lead))).toEqual({ value: true });
   });
 
-  test("costs one result while the lost lock is unreleased, and none after its release", async () => {
+  test("discards one result while the lost lock is unreleased, and none after its release", async () => {
     const lead = async (): Promise<unknown[]> => {
       const guard = await store.lock("guard");
       await Promise.all([once(guard.signal, "abort"), evict("guard")]);
@@ -247,7 +247,7 @@ describe("the loss of nested work", () => {
     expect(ran).toEqual(["ann", "bob", "dan"]);
   });
 
-  test("is forgiven for a lease only after its release", async () => {
+  test("of a lease affects results until that lease is released", async () => {
     const lead = async (): Promise<unknown[]> => {
       const lease = await store.lease();
       void lease.signal;

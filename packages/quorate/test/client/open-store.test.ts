@@ -1,4 +1,4 @@
-/** Opening a store inside a program: alone, in a cluster, and from the one to the other. */
+/** `openStore`: as a single member, in a cluster, and growing from a single member into a cluster. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

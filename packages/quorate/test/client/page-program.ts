@@ -1,4 +1,4 @@
-/** The examples of a page as one program: compiled and run as they are printed. */
+/** Compiles and runs the examples of a documentation page as one program. */
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

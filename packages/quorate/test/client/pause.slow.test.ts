@@ -1,4 +1,4 @@
-/** A holder that stood still hears that its lock may be another's before anything else of it goes on. */
+/** After a process pause, a lock holder learns that it may have lost its lock before any of its other code runs. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Processes } from "@quorate/test-support";

@@ -1,4 +1,4 @@
-/** The client leaves connections and members that cannot serve it. */
+/** The client fails over from connections and members that cannot serve it. */
 import dns from "node:dns";
 import { type ClientHttp2Session, connect as connectHttp2, type ServerHttp2Session } from "node:http2";
 import { connect } from "quorate";
@@ -11,7 +11,7 @@ const NO_LEADER = refuse(CallCode.UNAVAILABLE, "etcdserver: no leader");
 /** Serves only calls that do not require a leader. */
 const partitioned: Handler = (stream, headers) => (headers["hasleader"] === "true" ? NO_LEADER : succeed)(stream, headers);
 
-test("behind one address, it leaves a member without a leader, even while stale reads succeed there", async () => {
+test("behind one address, the client leaves a member without a leader, even while stale reads succeed there", async () => {
   const [stuck, healthy] = [await mockServer(partitioned), await mockServer(succeed)];
   const balancer = await relay(stuck.port);
   await using store = connect({ endpoints: balancer.address });
@@ -25,7 +25,7 @@ test("behind one address, it leaves a member without a leader, even while stale 
   expect(await write).toBe(7);
 });
 
-test.skipIf(process.platform !== "linux")("it tries the other records of a name", async () => {
+test.skipIf(process.platform !== "linux")("the client tries the other DNS records of a host name", async () => {
   const stuck = await mockServer(partitioned);
   await mockServer(succeed, "127.0.0.2", stuck.port);
   const records = ["127.0.0.1", "127.0.0.2"].map((address) => ({ address, family: 4 }));
@@ -60,7 +60,7 @@ test("a learner is avoided", async () => {
   expect(learner.requests).toBe(before);
 });
 
-test("it redials when the stream IDs of a connection run out", async () => {
+test("the client reconnects when the stream IDs of a connection run out", async () => {
   const server = await mockServer(succeed);
   const sample = connectHttp2(`http://${server.address}`).on("error", () => undefined);
   const request = vi.spyOn(Object.getPrototypeOf(sample) as ClientHttp2Session, "request");

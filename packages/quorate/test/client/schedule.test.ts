@@ -184,7 +184,7 @@ describe("overlaps", () => {
     expect([await state(), await attempt(1), await attempt(3)]).toEqual(["interrupted", false, true]);
   });
 
-  test("a run that lost its lease is told, and leaves the record of the next run alone", async () => {
+  test("a run that lost its lease is aborted, and does not overwrite the record of the next run", async () => {
     let first: AbortSignal | undefined;
     await track(
       attempt(1, ({ signal }) => {
@@ -214,7 +214,7 @@ describe("overlaps", () => {
     expect([await attempt(1), runs]).toEqual([false, [2]]);
   });
 
-  test("a run is told if its key was deleted while its claim was being repeated", async () => {
+  test("a run is aborted if its key was deleted while its claim was being retried", async () => {
     afterNextWrite(() => {
       cluster.revoke(1n);
       throw new CallError(CallCode.UNAVAILABLE, "connection reset");
@@ -498,7 +498,7 @@ describe("reports", () => {
   test.each([
     [new Error("no paper", { cause: "tray 2" }), "no paper: tray 2"],
     [Object.create(null) as Error, "[Object: null prototype] {}"],
-  ])("an error is recorded and logged, and the job goes on", async (err, text) => {
+  ])("an error is recorded and logged, and the job continues", async (err, text) => {
     await start(() => Promise.reject(err));
     await settle(2000);
     expect([runs, await records()]).toMatchObject([[1, 2], [{ state: "failed", error: text }]]);
@@ -535,7 +535,7 @@ describe("reports", () => {
     expect([runs, messages()]).toEqual([[1], []]);
   });
 
-  test("a run that was told of the loss of its lease is reported and not recorded as successful", async () => {
+  test("a run that was notified of its lost lease is reported, and not recorded as successful", async () => {
     await start(({ lost }) => sleep(lost.aborted ? 0 : 5000), {}, "1 0 0 * * *");
     await settle();
     await expireRun();
@@ -577,7 +577,7 @@ test("a run whose result the cluster refuses is not repeated", async () => {
   expect(runs).toEqual([1]);
 });
 
-test("idle jobs share one lease and send no requests, and stopping one leaves the others announced", async () => {
+test("idle jobs share one lease and send no requests, and stopping one leaves the others registered", async () => {
   const jobs: ScheduledJob[] = [];
   for (const name of ["a", "b", "c"]) jobs.push(await schedule(cluster.context, { name, cron: "0 3 * * *", work: forever }, {}));
   await settle();

@@ -1,4 +1,4 @@
-/** One signal for many calls is usual, and no leak. */
+/** Sharing one AbortSignal among many calls must not cause a listener leak warning. */
 import { connect } from "quorate";
 import { expect, test } from "vitest";
 import { openSingle } from "../server/single.js";

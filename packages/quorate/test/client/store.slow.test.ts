@@ -1,4 +1,4 @@
-/** Keys and values, by every way to reach a store. */
+/** Key-value operations, on every back end. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { bytes, json, type ScanOptions } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

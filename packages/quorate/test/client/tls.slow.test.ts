@@ -1,4 +1,4 @@
-/** `connect` over TLS: whom it trusts, what it shows, and what it says when that does not fit. */
+/** `connect` over TLS: trusted CAs, client certificates, and the errors for mismatched settings. */
 
 import { type Authority, type Certificate, CertificateFolder, freePorts, hasOpenssl, replaceFile } from "@quorate/test-support";
 import { type ConnectTlsOptions, connect } from "quorate";

@@ -1,4 +1,4 @@
-/** Transactions whose reads go on while others write, by a server that writes between two answers. */
+/** Transaction isolation, against a server that commits other writes between a transaction's reads. */
 import { expect, test } from "vitest";
 import { Store } from "../../src/client/store.js";
 import { CallCode, CallError, type Channel, RefusedCall } from "../../src/client/transport/channel.js";

@@ -1,4 +1,4 @@
-/** A call that waits without an end says why, once. */
+/** A call that waits without a timeout logs one warning with the reason. */
 import { afterEach, expect, test, vi } from "vitest";
 import { PROCESS_LOG } from "../../src/client/basics/log.js";
 import { WaitWarning } from "../../src/client/calls/wait-warning.js";

@@ -362,7 +362,7 @@ test("an event that overtakes the check for a restore is not mistaken for one", 
   expect(seen).toEqual({ batches: ["a@101"], error: null });
 });
 
-test("a watcher that overflowed asks for the rest once its consumer reads", async () => {
+test("a watcher that overflowed requests the remaining events once its consumer reads", async () => {
   const watch = watches.follow(rangeOf(""), { revision: 10 });
   void watch.next();
   await server.send({ created: true });

@@ -1,4 +1,4 @@
-/** Watching keys, by every way to reach a store. */
+/** Watches, on every back end. */
 import { setImmediate } from "node:timers/promises";
 import { type Change, json, type Store } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

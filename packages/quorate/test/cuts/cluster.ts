@@ -1,4 +1,4 @@
-/** A cluster of real servers, Quorate's or etcd's with their default settings, each on a host of its own. */
+/** A cluster of real Quorate or etcd servers with default settings, each in its own network namespace. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Child, CLI, etcdArguments, type Processes, until } from "@quorate/test-support";

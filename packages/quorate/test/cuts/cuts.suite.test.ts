@@ -1,10 +1,10 @@
 /**
- * Real servers on hosts of their own, whose network is cut in several ways and for several times, while clients compete for a
- * few keys. After each cut all servers must be level again soon, whatever its length; in the end the whole history
- * must be linearizable. The same is measured for etcd where that is asked for.
+ * Partitions the network between real servers, in several topologies and for several durations, while clients compete for a few
+ * keys. After each partition, all servers must catch up quickly, however long it lasted. The whole history must be linearizable.
+ * On request, etcd is measured in the same way.
  *
- * `npm run suite -- partitions` makes the namespaces that this needs, and sets CUTS and CUTS_RESULTS, the file for what was measured: see
- * test/partitions/run.mjs.
+ * `npm run suite -- partitions` (test/partitions/run.mjs) creates the namespaces, and sets CUTS and CUTS_RESULTS, the file for
+ * the measurements.
  */
 import { appendFileSync } from "node:fs";
 import { Processes, pause } from "@quorate/test-support";

@@ -1,9 +1,9 @@
 /**
- * Hosts with a network between them, on one machine: a network namespace each, joined by a bridge. Packets between two hosts
- * can be dropped in either direction; the test itself reaches every host at all times.
+ * Simulates networked hosts on one machine, with a network namespace per host and a bridge between them. Packets between two
+ * hosts can be dropped in either direction. The test itself can always reach every host.
  *
- * test/partitions/run.mjs starts the test in namespaces of its own (network, mounts, processes), so nothing here touches the
- * machine's network, and all of it is gone when the test has ended, whatever ended it.
+ * test/partitions/run.mjs starts the test in its own network, mount and PID namespaces, so nothing here touches the machine's
+ * network, and the kernel cleans up however the test exits.
  */
 import { execFileSync } from "node:child_process";
 

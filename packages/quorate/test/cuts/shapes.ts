@@ -1,4 +1,4 @@
-/** Who is cut off from whom. */
+/** The partition topologies: which hosts cannot reach which. */
 
 export type Pair = readonly [from: string, to: string];
 

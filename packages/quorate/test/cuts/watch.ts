@@ -1,4 +1,4 @@
-/** What clients see of a cut: how long nobody can write, and when every server has what was written after the healing. */
+/** Measures a partition from the clients' side: how long writes stall, and when every server has caught up after it heals. */
 
 import { pause, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";

@@ -1,4 +1,4 @@
-/** Reads the files in examples/deploy, and works out what each platform would run. */
+/** Parses the files in examples/deploy, and derives the commands that each platform would run. */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -57,7 +57,7 @@ test("the cluster follows a scale from 3 to 5, 2, 1 and 3 replicas", async () =>
   await deployment.verify();
 });
 
-test("of 20 replicas, three vote, and a standby replaces a voter that dies for good", async () => {
+test("of 20 replicas, three vote, and a standby replaces a voter that is permanently lost", async () => {
   await using deployment = await Deployment.create({ replaceAfterMs: 4000 });
   await deployment.startReady(3);
   await deployment.startReady(17, { hasLoad: false });

@@ -83,7 +83,7 @@ test("another user is refused, even if the data directory is open to all", async
   expect(await quorate(`put a 1 --data ${directory}`)).toBe("0 OK");
 });
 
-test("the sockets that a crash or a copy leaves behind lead nowhere, and are replaced", async () => {
+test("stale sockets from a crash or a copy accept no connections, and are replaced", async () => {
   const directory = processes.folder();
   const copy = join(processes.folder(), "copy");
   const application = await startApplication(directory);

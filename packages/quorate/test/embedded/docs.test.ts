@@ -1,4 +1,4 @@
-/** The examples of docs/guides/embedding.md, as they are printed there. */
+/** Compiles and runs the examples of docs/guides/embedding.md, exactly as printed. */
 import { expect, test } from "vitest";
 import { examplesIn, promised, runProgram } from "../client/page-program.js";
 

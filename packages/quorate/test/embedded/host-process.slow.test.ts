@@ -1,4 +1,4 @@
-/** What the store does to the process that embeds it. */
+/** The side effects of an embedded store on its host process. */
 import { tracingChannel } from "node:diagnostics_channel";
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
@@ -71,7 +71,7 @@ await note("after closing");
 console.log(JSON.stringify(seen));
 `;
 
-test("await is slowed down only while the application has a signal, or before Node.js 24, a running function", async () => {
+test("await has overhead only while the application holds a signal or, before Node.js 24, runs a function", async () => {
   expect(await run(HOOKS)).toEqual({
     "with a lease": false,
     "with a lock, and waiting to lead": false,

@@ -46,7 +46,7 @@ const APPLICATION = `
   await store.lock("orders/42");
   console.log("the waiter has the lock");`;
 
-test("every question is answered by one command", async () => {
+test("each on-call question in the guide is answered by one command", async () => {
   const cwd = processes.folder();
   mkdirSync(join(cwd, "backups"));
   const application = processes.start("application", process.execPath, ["--input-type=module", "-e", APPLICATION, cwd]);

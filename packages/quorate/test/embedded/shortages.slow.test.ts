@@ -1,4 +1,4 @@
-/** The store in a process whose application uses up what they share: file descriptors, the thread pool, and address space. */
+/** The embedded store when its application exhausts file descriptors, the thread pool or the address space. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { Processes } from "@quorate/test-support";
@@ -115,7 +115,7 @@ describe.runIf(process.platform === "linux")("with a full thread pool", () => {
   });
 });
 
-test.runIf(process.platform === "linux")("under a limit on address space, checksums reserve none", async () => {
+test.runIf(process.platform === "linux")("under an address space limit, checksums reserve no address space", async () => {
   const program = `
     const store = await open();
     await write(store, 1);

@@ -1,4 +1,4 @@
-/** Actors for counters, scheduled jobs, `once`, leader reads, mirrors and scans. They record what they were told. */
+/** Actors for counters, scheduled jobs, `once`, leader reads, mirrors and scans. They record the results of their calls. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SeededRandom } from "@quorate/raft/sim";
 import type { Store } from "quorate";

@@ -1,4 +1,4 @@
-/** Runs seeds concurrently on a new cluster. They use separate keys, clients and proxies, but feel each other's restarts. */
+/** Runs seeds concurrently on a new cluster. They use separate keys, clients and proxies, but share member restarts. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { performance } from "node:perf_hooks";
 import { Processes, pause } from "@quorate/test-support";

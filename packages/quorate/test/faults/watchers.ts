@@ -1,4 +1,4 @@
-/** Actors that watch, and record what they were told. An error ends the actor and fails the seed: watches must survive. */
+/** Actors that watch keys, and record the events. Watches must survive every fault, so an error fails the seed. */
 import type { SeededRandom } from "@quorate/raft/sim";
 import type { Store } from "quorate";
 import { CLIENTS, type ClientName, pick } from "./plan.js";

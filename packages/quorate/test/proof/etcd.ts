@@ -1,4 +1,4 @@
-/** The `etcd3` npm client, told to do exactly what it is asked and nothing behind our back. */
+/** The `etcd3` npm client, configured to send each request as given, without retries of its own. */
 import { Etcd3, type IOptions, type IRangeResponse } from "etcd3";
 import type { Found } from "./history.js";
 

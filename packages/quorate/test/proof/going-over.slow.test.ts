@@ -1,6 +1,6 @@
 /**
- * A cluster goes over to TLS between its members while it is under load: three real servers are restarted one after the other, first with TLS
- * as an option, then with nothing else. Nothing that was acknowledged may be lost, and the whole history must be linearizable.
+ * Enables peer TLS on a cluster under load. Three real servers are restarted one at a time, first with TLS optional and then with
+ * TLS required. No acknowledged write may be lost, and the whole history must be linearizable.
  */
 
 import { CertificateFolder, hasOpenssl, Processes, until } from "@quorate/test-support";

@@ -1,6 +1,6 @@
 /**
- * Three real servers with 400 MB of data memory each, whose one key is overwritten with values of 1 MB. However much is written,
- * none of them may end, and writes must go on. MEGABYTES says how much (`npm run suite -- growth --megabytes 10000`).
+ * Overwrites one key with 1 MB values on three real servers that have 400 MB of data memory each. No server may exit, and writes
+ * must keep succeeding. MEGABYTES sets the total (`npm run suite -- growth --megabytes 10000`).
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";

@@ -1,9 +1,9 @@
 /**
- * What clients did and what they were told, as it will be judged later. Every value that is written is unique, so a
- * compare-and-swap on the modification revision is also one on the value.
+ * Records the clients' requests and responses for the linearizability check. Every written value is unique, so a compare-and-swap
+ * on the modification revision is also one on the value.
  *
- * An operation is open until its outcome is known. One whose outcome never becomes known stays open for ever: it may have
- * happened at any time after it was asked for, or not at all.
+ * An operation is open until its outcome is known. If the outcome is never known, the operation stays open: it may have taken
+ * effect at any time after its invocation, or not at all.
  */
 
 export type Operation = {

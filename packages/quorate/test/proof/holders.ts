@@ -1,4 +1,4 @@
-/** Programs that take locks from each other. All of them are in this process, so that it knows who holds what at the same moment. */
+/** Clients that compete for locks. They all run in this process, so the test can see whether two holders overlap. */
 
 import { pause } from "@quorate/test-support";
 import { type Lock, type Store, StoreError } from "quorate";

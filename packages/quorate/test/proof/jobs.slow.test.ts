@@ -1,4 +1,4 @@
-/** Real processes run a job with retries while they are killed, and beside a process of an older release. */
+/** Real processes run a job with retries while they are killed, and alongside a process of an older release. */
 import { randomUUID } from "node:crypto";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

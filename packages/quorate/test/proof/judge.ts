@@ -1,4 +1,4 @@
-/** Judges a whole history against what the servers hold at the end, and by the search checker. */
+/** Checks a whole history against the servers' final state, and with the linearizability checker. */
 import { type Operation as Checked, checkHistory, versionedRegister } from "@quorate/raft/check";
 import { connect } from "./etcd.js";
 import type { History, Operation } from "./history.js";

@@ -1,10 +1,9 @@
 /**
- * Three real servers whose leaders are killed with -9, again and again, at the moments that hurt: while a snapshot is
- * written, while the log changes its segment, in the middle of an election, and all three at once. Clients of the `etcd3`
- * package fight over a few keys all the time. Afterwards every write that was acknowledged must be there, at the revision
- * that was told, and the whole history must be linearizable.
+ * Repeatedly kills the leader of three real servers with SIGKILL at critical moments: during a snapshot, a segment switch or an
+ * election. It also kills all three servers at once. Meanwhile, `etcd3` clients compete for a few keys. Every acknowledged write
+ * must survive at its reported revision, and the whole history must be linearizable.
  *
- * KILLS sets the minimum number of kills (default 6; `npm run test:kill -- --kills 200`).
+ * KILLS sets the minimum number of kills (default 6; `npm run suite -- kill --kills 200`).
  */
 import { existsSync, readdirSync, watch } from "node:fs";
 import { join } from "node:path";

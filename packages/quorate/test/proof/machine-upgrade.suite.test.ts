@@ -24,7 +24,7 @@ const commands = {
   },
 };
 
-test.skipIf(OLD_PROGRAM === undefined)("moves are logged only once every member can apply them", async ({ skip }) => {
+test.skipIf(OLD_PROGRAM === undefined)("array moves are logged only once every member can apply them", async ({ skip }) => {
   const old = (await import(new URL("../../../raft/dist/index.js", pathToFileURL(OLD_PROGRAM ?? "")).href)) as typeof current;
   const isVersioned = Object.hasOwn(old.defineMachine?.({ version: 1, initial: { jobs: [] }, commands }) ?? {}, "handle");
   skip(!isVersioned, "the older release has no versioned machines");

@@ -1,4 +1,4 @@
-/** One real server of the built program, of any name: a founder, or one that joins. */
+/** Runs one server of the built program, as an initial member or as a joining member. */
 
 import type { Child, Processes } from "@quorate/test-support";
 import { CLI } from "@quorate/test-support";

@@ -1,12 +1,11 @@
 /**
- * Five real servers under load are replaced one after the other, by the command that a person would use, until none of the
- * first five is left; the leader is among them. Clients write all the time through every node that is there. Afterwards each
- * write that was acknowledged must be there, at the revision that was told, on every one of the new nodes; nothing that
- * nobody asked for; and the old processes must have ended by themselves and said why.
+ * Replaces all five servers of a cluster under load, including the leader, one at a time and with the operator's command. Clients
+ * keep writing through every running node. Afterward, every new node must have each acknowledged write at its reported revision,
+ * and no write that was never requested. The old processes must have exited by themselves and logged the reason.
  *
- * How long no write was acknowledged is measured, and told. ROUNDS says how often all five are replaced (default 1); with
- * GAP=1 no gap may be longer than two election timeouts (`npm run test:members -- --rounds 3` does both). That is left to
- * the long run, because a machine that is busy with other tests can take longer than that for anything.
+ * The test reports the longest gap between acknowledged writes. ROUNDS sets how often all five servers are replaced (default 1).
+ * With GAP=1, no gap may exceed two election timeouts. Only the long run checks this (`npm run suite -- members --rounds 3`),
+ * because a machine that is busy with other tests can stall for longer than that.
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";

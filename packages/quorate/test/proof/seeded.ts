@@ -1,4 +1,4 @@
-/** What chance there is in a run comes from here. Its seed is printed, so that a run can be told from another. */
+/** The source of all randomness in a run. Its seed is printed, to identify the run. */
 export function seeded(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

@@ -1,4 +1,4 @@
-/** Three real servers of the built program, each a process with a directory and ports of its own, and what they report. */
+/** Runs three servers of the built program, each with its own directory and ports, and collects their status reports. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Child, CLI, freePorts, type Processes, until } from "@quorate/test-support";

@@ -1,12 +1,12 @@
 /**
- * A rolling upgrade, and back: three real servers under load are restarted one after the other with another build, so that both
- * versions of disk and wire formats meet in one cluster. Nothing that was acknowledged may be lost, and the whole history
- * must be linearizable.
+ * A rolling upgrade and downgrade. Three real servers under load are restarted one at a time with another build, so that both
+ * versions of the disk and wire formats meet in one cluster. No acknowledged write may be lost, and the whole history must be
+ * linearizable.
  *
- * The other tests repeat this with an active alarm and with leases, which the other build may not know, and compare the two
+ * The other tests repeat this with an active alarm and with leases, which the other build may not support, and compare the two
  * builds' state machines directly.
  *
- * OLD_PROGRAM names the other build's command line (`npm run test:upgrade` builds the commit before this one, and sets it).
+ * OLD_PROGRAM is the path of the other build's CLI. `npm run suite -- upgrade` builds the parent commit, and sets it.
  */
 import { pathToFileURL } from "node:url";
 import { CLI, freePorts, Processes, until } from "@quorate/test-support";

@@ -1,10 +1,9 @@
 /**
- * Whether everything that clients were told is still true at the end.
+ * Checks that the store's final state agrees with every response that the clients received.
  *
- * The store keeps every version of a key, so the whole chain of writes to it can be walked backwards: the newest version,
- * the one before the revision that wrote it, and so on. What was acknowledged must have its place in the chain, at the very
- * revision that the client was told; what is in the chain must have been asked for; and a swap must follow directly on the
- * version it expected.
+ * The store keeps every version of a key, so the chain of writes can be walked backwards from the newest version. Every
+ * acknowledged write must be in the chain at its reported revision, every write in the chain must have been requested, and a
+ * compare-and-swap must directly follow the version that it expected.
  */
 import type { Etcd3 } from "etcd3";
 import { found } from "./etcd.js";

@@ -1,4 +1,4 @@
-/** Programs that watch keys while servers come and go, and what each of them has seen. */
+/** Clients that watch keys while servers fail and return, and record the events that they receive. */
 
 import { pause } from "@quorate/test-support";
 import { connect, type Keys, type Store } from "quorate";

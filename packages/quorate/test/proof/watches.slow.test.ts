@@ -1,8 +1,8 @@
 /**
- * A hundred watches and twenty held locks while the leaders of a real cluster are killed with -9 and paused with SIGSTOP. Each watch must
- * see every change of its keys, once and in order; no held lock may be lost, and no lock held twice.
+ * Runs 100 watches and holds 20 locks while the leaders of a real cluster are killed with SIGKILL and paused with SIGSTOP. Each
+ * watch must see every change of its keys, once and in order. No lock may be lost, or have two holders.
  *
- * LEADERS says how many leaders fall (default 4; `npm run test:watches -- --leaders 100`).
+ * LEADERS sets the number of leader failures (default 4; `npm run suite -- watches --leaders 100`).
  */
 
 import { Processes, pause, until } from "@quorate/test-support";

@@ -1,4 +1,4 @@
-/** Clients that fight over a few keys: compare-and-swap, puts and gets, each one operation at a time, all recorded. */
+/** Clients that compete for a few keys with compare-and-swap, put and get. Each runs and records one operation at a time. */
 
 import { pause } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";

@@ -1,4 +1,4 @@
-/** Programs that write below `WATCHED`: puts, deletes, and transactions over several keys. */
+/** Clients that write under the prefix `WATCHED`: puts, deletes, and transactions over several keys. */
 
 import { pause } from "@quorate/test-support";
 import { type Store, StoreError } from "quorate";

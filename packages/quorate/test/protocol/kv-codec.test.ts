@@ -1,6 +1,6 @@
 /**
- * The hand-written codec: it round-trips, agrees byte for byte with protobufjs reading etcd's own schema (as the etcd3
- * client ships it), and answers rubbish with a ProtobufError and nothing else.
+ * The hand-written codec round-trips, matches protobufjs byte for byte on etcd's own schema (from the etcd3 package), and throws
+ * only ProtobufError for malformed input.
  */
 
 import { createRequire } from "node:module";

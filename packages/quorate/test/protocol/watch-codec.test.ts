@@ -1,4 +1,4 @@
-/** The messages of etcdserverpb.Watch: they come back as they were, and protobufjs reads the same in them by etcd's own schema. */
+/** The messages of etcdserverpb.Watch round-trip, and protobufjs decodes them identically with etcd's own schema. */
 
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * Data that 0.3.0 wrote opens whole. `third.json` has two directories, each with a snapshot and a log after it: one of a
- * self-managing cluster (replica file format 1, snapshot format 3), and one with users (snapshot format 4).
+ * Data that 0.3.0 wrote must open without loss. `third.json` has two directories, each with a snapshot followed by log entries.
+ * One is from a self-managing cluster (replica file format 1, snapshot format 3), and one has users (snapshot format 4).
  */
 import { readFileSync } from "node:fs";
 import { freePorts, Processes, unpackDirectory } from "@quorate/test-support";

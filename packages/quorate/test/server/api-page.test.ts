@@ -1,4 +1,4 @@
-/** docs/reference/etcd-api.md lists what there is of etcd's API, and what not: the server's own list must be the same. */
+/** The supported and unsupported methods in docs/reference/etcd-api.md must match the server's routes. */
 
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** The same random requests to a real etcd and to a server of ours: every answer and every refusal must be the same, revisions included. */
+/** Sends the same random requests to etcd and to Quorate. All responses and errors must match, including revisions. */
 import { spawnSync } from "node:child_process";
 import { isDeepStrictEqual } from "node:util";
 import { etcdArguments, freePorts, Processes, until } from "@quorate/test-support";

@@ -123,7 +123,7 @@ describe.skipIf(!hasOpenssl)("a client that offers both protocols", () => {
     );
   });
 
-  test("cannot make the server buffer a large response that it does not read", async () => {
+  test("cannot make the server buffer a large response by not reading it", async () => {
     const body = Buffer.alloc(8 << 20);
     let isSent = false;
     const port = await startPort({

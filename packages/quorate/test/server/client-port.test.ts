@@ -1,4 +1,4 @@
-/** Where the client port listens, and when it answers. */
+/** The addresses on which the client port listens, and when it starts to serve requests. */
 import dns from "node:dns";
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";

@@ -1,6 +1,6 @@
 /**
- * What etcdctl holds and watches, in each format that it writes as text, while the leader is killed with -9. Runs Debian's etcdctl and
- * those that ETCDCTL_PROGRAMS names (`npm run suite -- etcdctl`).
+ * etcdctl's long-running commands, in each text output format, while the leader is killed with SIGKILL. Runs Debian's etcdctl,
+ * and the binaries in ETCDCTL_PROGRAMS (`npm run suite -- etcdctl`).
  */
 import { spawnSync } from "node:child_process";
 import { basename } from "node:path";

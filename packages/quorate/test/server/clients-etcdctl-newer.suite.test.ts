@@ -1,6 +1,6 @@
 /**
- * etcdctl 3.5 and 3.6 against a real cluster: they ask more of a server than 3.4 does (clients-etcdctl.slow.test.ts).
- * ETCDCTL_PROGRAMS names them (`npm run suite -- etcdctl` builds them, and sets it).
+ * etcdctl 3.5 and 3.6 against a real cluster. They use more of the API than 3.4 does (clients-etcdctl.slow.test.ts). `npm run
+ * suite -- etcdctl` builds them, and lists them in ETCDCTL_PROGRAMS.
  */
 import { spawnSync } from "node:child_process";
 import { basename } from "node:path";

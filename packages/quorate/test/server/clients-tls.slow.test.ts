@@ -1,7 +1,7 @@
 /**
- * Clients that nobody here wrote, through TLS and with certificates, against three real servers that speak TLS with each other too: npm's
- * etcd3, and Go's, by itself and in etcdctl. `npm run suite -- etcdctl` builds go-client and further versions of etcdctl, and names them in GO_CLIENT and
- * ETCDCTL_PROGRAMS.
+ * Third-party clients over TLS with client certificates, against three real servers that also use peer TLS. The clients are the
+ * `etcd3` npm package, etcd's Go client and etcdctl. `npm run suite -- etcdctl` builds go-client and newer versions of etcdctl,
+ * and sets GO_CLIENT and ETCDCTL_PROGRAMS.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";

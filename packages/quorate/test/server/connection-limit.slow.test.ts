@@ -98,7 +98,7 @@ test("the default follows the limits on memory and open files", () => {
   expect(limit(4096, 128)).toBe(32);
 });
 
-test("an explicit limit overrides the memory estimate, but never uses up the descriptors", async () => {
+test("an explicit limit overrides the memory estimate, but never exhausts the file descriptors", async () => {
   const warnings: string[] = [];
   expect(chooseConnectionLimit(5000, 1000, 8192, (text) => warnings.push(text))).toBe(5000);
   expect(chooseConnectionLimit(5000, 1000, 1024, (text) => warnings.push(text))).toBe(832);

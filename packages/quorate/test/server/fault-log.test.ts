@@ -1,4 +1,4 @@
-/** An error in a handler that nobody expected leaves a trace in the log: once, however often clients ask again. */
+/** An unexpected error in a handler is logged once, however often clients repeat the request. */
 import { expect, test, vi } from "vitest";
 import { GrpcCode } from "../../src/transport/grpc/status.js";
 import { call, frame, openSingle } from "./single.js";

@@ -44,7 +44,7 @@ test("a member announces its version, and again after the record was evicted", a
   expect(store.machine.announcements.get(0xan)).toEqual(own);
 });
 
-test("leases wait for every started member's current boot", async () => {
+test("leases are enabled only after every started member has announced support since its last boot", async () => {
   const { store, gate } = await startGate([...STARTED, NEVER_STARTED]);
   await expect(gate.require(leases, "granting a lease", 1)).rejects.toThrow(
     "quorate: granting a lease requires feature version 2 on every member; start or upgrade b",
@@ -59,7 +59,7 @@ test("leases wait for every started member's current boot", async () => {
   expect(store.machine.featureVersion).toBe(FeatureVersion.base);
 });
 
-test("announcements no longer matter once a lease was granted", async () => {
+test("version announcements no longer matter once a lease was granted", async () => {
   const { store, gate } = await startGate();
   expect(await gate.isAvailable(leases, 1)).toBe(false);
   store.grant(1n);

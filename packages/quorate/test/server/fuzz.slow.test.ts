@@ -1,4 +1,4 @@
-/** Rubbish on the client port: every piece of it gets a clear refusal, and the server goes on serving. */
+/** The client port rejects malformed input with a clear error, and the server keeps serving. */
 import { connect } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { encodePutRequest, encodeRangeRequest, encodeTxnRequest } from "../../src/protocol/index.js";

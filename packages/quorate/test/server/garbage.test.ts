@@ -1,4 +1,4 @@
-/** How far the heap of a server may grow before all of it is looked through. */
+/** How far a server's heap may grow before a full garbage collection. */
 import { afterEach, expect, test } from "vitest";
 import { collectLate, heapGrowth } from "../../src/server/memory/garbage.js";
 

@@ -1,4 +1,4 @@
-/** Connections that are merely busy: what a client may do there, and go on. */
+/** Legitimate heavy use of a gRPC connection must not close or block it. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { afterEach, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What clients can make the gRPC server hold: answers that nobody reads, and connections behind which nobody is any more. */
+/** Limits on the resources that gRPC clients can tie up with unread responses and dead connections. */
 import { type ClientHttp2Session, connect } from "node:http2";
 import { createServer, type Server, connect as tcpConnect } from "node:net";
 import { afterEach, expect, test } from "vitest";

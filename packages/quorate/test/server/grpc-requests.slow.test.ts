@@ -1,4 +1,4 @@
-/** What clients may say about a request besides its message: how it is compressed, and that they want a member with a leader. */
+/** gRPC request metadata: compression, and `hasleader`, which requires a member that has a leader. */
 
 import { type AddressInfo, createServer } from "node:net";
 import { gzipSync } from "node:zlib";

@@ -1,4 +1,4 @@
-/** What load balancers, orchestrators and Prometheus ask the client port for, in etcd 3.6's formats. */
+/** The endpoints for load balancers, orchestrators and Prometheus, in etcd 3.6's formats. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { openSingle, type Single } from "./single.js";
 

@@ -1,4 +1,4 @@
-/** The services of one server: answers, headers, and etcd's very words for what is refused. */
+/** The services of a single server: responses, headers, and etcd's exact error messages. */
 
 import { RaftError } from "@quorate/raft";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

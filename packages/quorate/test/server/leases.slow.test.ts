@@ -1,4 +1,4 @@
-/** etcdserverpb.Lease at one server: answers, refusals, and renewals on a stream. */
+/** etcdserverpb.Lease on a single server: responses, errors, and keep-alive streams. */
 import { type ClientHttp2Session, connect } from "node:http2";
 import { until } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, test } from "vitest";

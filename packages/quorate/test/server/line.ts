@@ -1,4 +1,4 @@
-/** Calls to a server over one connection, for tests that make very many. */
+/** Calls a server over one shared connection, for tests that make many calls. */
 import { type ClientHttp2Session, connect } from "node:http2";
 import { frame } from "./single.js";
 

@@ -1,4 +1,4 @@
-/** v3lockpb.Lock and v3electionpb.Election as a client in any language has them: one call each, which can be given up. */
+/** A plain gRPC client for v3lockpb.Lock and v3electionpb.Election. Each operation is one cancelable call. */
 import { Client, credentials, type ServiceError } from "@grpc/grpc-js";
 import { LENGTH_DELIMITED, WireReader, WireWriter } from "../../src/protocol/index.js";
 

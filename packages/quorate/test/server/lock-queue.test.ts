@@ -1,4 +1,4 @@
-/** The server's side of locks when the member is cut off, and when calls are given up at a bad moment. */
+/** The server's lock queue when the member is partitioned, and when calls are canceled at critical moments. */
 
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";

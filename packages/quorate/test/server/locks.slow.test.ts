@@ -1,4 +1,7 @@
-/** Locks and elections by calls, beside a real etcd's where that is installed, and beside clients that follow the recipe themselves. */
+/**
+ * The Lock and Election services, compared with etcd if it is installed, and together with clients that implement the lock recipe
+ * themselves.
+ */
 import { spawnSync } from "node:child_process";
 import { Processes, until } from "@quorate/test-support";
 import { connect, type Store } from "quorate";

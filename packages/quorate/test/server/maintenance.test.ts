@@ -1,4 +1,4 @@
-/** etcdserverpb.Maintenance as etcd's clients of today ask it. */
+/** etcdserverpb.Maintenance, as current etcd clients call it. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { LENGTH_DELIMITED, WireReader, WireWriter } from "../../src/protocol/index.js";
 import { GrpcCode } from "../../src/server/index.js";

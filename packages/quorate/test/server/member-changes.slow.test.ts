@@ -1,4 +1,4 @@
-/** Members come and go through etcd's own calls, in etcd's very words. */
+/** Membership changes through etcd's Cluster service, with etcd's exact error messages. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

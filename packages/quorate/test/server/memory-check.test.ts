@@ -1,4 +1,4 @@
-/** How a server plans its memory, and what it says when its data does not fit. */
+/** A server's memory budgets, and its errors when the data does not fit. */
 import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

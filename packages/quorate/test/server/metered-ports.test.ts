@@ -1,4 +1,4 @@
-/** The measured ports pass on what they are given. */
+/** The wrappers that collect metrics must pass their arguments on to the underlying ports unchanged. */
 import type { Disk, DiskFile, Ports } from "@quorate/raft/runtime";
 import { expect, test } from "vitest";
 import { meterPorts } from "../../src/server/metrics/metered-ports.js";

@@ -1,4 +1,4 @@
-/** /metrics: the names are those that etcd's dashboards and alerts (contrib/mixin) ask for, and the values follow what happens. */
+/** /metrics has the names that etcd's dashboards and alerts (contrib/mixin) use, and its values reflect the server's activity. */
 
 import { readFileSync } from "node:fs";
 import { freePorts, until } from "@quorate/test-support";
@@ -126,7 +126,7 @@ test("a linearizable read without a quorum is counted, and a stale one is not", 
   await expect.poll(counts).toEqual([1, 0]);
 });
 
-test("no metric that the manual calls absent exists", async () => {
+test("the metrics that the manual lists as absent are not exported", async () => {
   const page = readFileSync(new URL("../../../../docs/reference/etcd-differences.md", import.meta.url), "utf8");
   const absent = /\| Absent metrics \|.*?\n\n/s.exec(page)?.[0].match(/(?<=`)\w+(?=\*?`)/g) ?? [];
   expect(absent).toContain("go_");

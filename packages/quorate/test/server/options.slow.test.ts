@@ -16,7 +16,7 @@ const BASE = { name: "a", cluster: "a=127.0.0.1:2380", directory: "never-created
 const LISTENERS = [{ address: { host: "127.0.0.1", port: 0 } }];
 const SECRET = "0123456789abcdef".repeat(2);
 
-test("options that no release has are lenient, so that they cannot break a program that passes such a key", () => {
+test("unreleased options only warn about invalid values, so they cannot break a program that already passes such a key", () => {
   const pinned = readFileSync(new URL("../../../../test/architecture/released-names.json", import.meta.url), "utf8");
   const released = (JSON.parse(pinned) as Record<string, string[]>)["properties of ServerOptions in quorate"];
   expect(released).toEqual(expect.arrayContaining([...STRICT_OPTION_NAMES]));

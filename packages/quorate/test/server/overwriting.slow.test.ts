@@ -1,6 +1,6 @@
 /**
- * Three servers whose stores are overwritten, on virtual clocks and disks: nothing that they hold may grow with it. Five minutes of their
- * time, or as many seconds as SIMULATED_SECONDS says (`npm run suite -- growth` takes an hour).
+ * Continuously overwrites keys on three servers with virtual clocks and disks. Their resource use must stay bounded.
+ * SIMULATED_SECONDS sets the simulated duration: five minutes by default, and an hour in `npm run suite -- growth`.
  */
 import { checkNodeOptions, createNodeApi, NodeHost, type RaftNode } from "@quorate/raft/runtime";
 import { Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "@quorate/raft/sim";

@@ -1,4 +1,4 @@
-/** What a member's metrics say of the others. */
+/** The metrics that a member reports about its peers. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** One server in this process, a cluster by itself, and calls to it over plain HTTP/2. */
+/** Runs a single-member cluster in this process, and calls it over plain HTTP/2. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { connect, constants } from "node:http2";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-/** A member whose data reaches its quota: what is refused, what goes on, and how it ends; etcd's words throughout. */
+/** A member that reaches its quota: which requests are rejected, with etcd's messages, and how the member recovers. */
 import { afterEach, expect, test } from "vitest";
 import { AlarmResponseSchema, StatusResponseSchema } from "../../src/protocol/gen/maintenance_pb.js";
 import {

@@ -1,4 +1,4 @@
-/** The client port with TLS, and without it: whoever speaks the wrong one, or shows no good certificate, reads what to do. */
+/** The client port with and without TLS. A client with the wrong protocol or an invalid certificate gets a helpful error. */
 
 import { readFileSync } from "node:fs";
 import { request as httpRequest, type IncomingMessage } from "node:http";

@@ -1,4 +1,4 @@
-/** Parts of etcd's API that are not there: clients hear it in words, and the server's log once for each. */
+/** Unsupported parts of etcd's API return a readable error, and each is logged once. */
 import { Buffer } from "node:buffer";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { GrpcCode } from "../../src/server/index.js";

@@ -1,4 +1,4 @@
-/** A server that waits for the other founders tries again and again to publish its address, and keeps nothing of each try. */
+/** A server that waits for the other initial members keeps retrying to publish its address. The retries must not leak. */
 import { getEventListeners } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,8 +1,8 @@
 /**
- * The rules for the time of leases, whatever happens to the members. Times are those of the world; clocks may run 5% fast or slow.
+ * The rules for lease expiry, under any faults. Times are true simulation times, and the members' clocks may run 5% fast or slow.
  *
- * Safety: a lease expires only after leaders have served for its whole TTL since its last renewal, and after the grace period that
- * follows a leader change.
+ * Safety: a lease expires only after leaders have served for its whole TTL since its last renewal, and after the grace period
+ * that follows a leader change.
  * Liveness: a lease that is not renewed expires even if no leader, and no process, lasts for its TTL.
  */
 import type { NodeStatus } from "@quorate/raft";

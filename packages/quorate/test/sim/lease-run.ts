@@ -1,6 +1,6 @@
 /**
- * One simulated cluster whose members count the time of leases by their own clocks, as servers do. Its clients only propose
- * commands. What the real client makes of the responses is checked in client/.
+ * A simulated cluster whose members time leases by their own clocks, as real servers do. Its clients only propose commands. The
+ * tests in client/ check how the real client handles the responses.
  */
 import type { CommittedEntry, StateMachine } from "@quorate/raft";
 import {

@@ -1,4 +1,4 @@
-/** Which leases exist, by a model that is too simple to be wrong in the same way as the store. It follows the first node to apply the log. */
+/** An independent, minimal model of which leases exist. It follows whichever node applies each log entry first. */
 import type { CommittedEntry } from "@quorate/raft";
 import type { LeaseRules } from "./lease-rules.js";
 

@@ -1,4 +1,4 @@
-/** Leases that expire, in simulated clusters whose nodes are killed, cut off, paused and slowed down. */
+/** Lease expiry in simulated clusters whose nodes are killed, partitioned, paused and slowed down. */
 import { expect, it } from "vitest";
 import { churningRun, timedRun } from "./lease-run.js";
 

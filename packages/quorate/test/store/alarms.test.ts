@@ -1,4 +1,4 @@
-/** Alarms are part of the state, and change nothing else; versions that know none keep them. */
+/** Alarms are part of the replicated state, and affect nothing else in it. Versions without alarm support preserve them. */
 import { inspect } from "node:util";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";

@@ -150,7 +150,7 @@ test("a range is allowed exactly if each of its keys is", () => {
   );
 });
 
-test("the verdict on a lease follows its keys and the user's permissions", () => {
+test("permission for a lease is rechecked when its keys or the user's permissions change", () => {
   const key = fc.constantFrom("a", "b", "c", "d");
   const step = fc.tuple(fc.constantFrom("attach", "detach", "grant", "revoke"), key);
   fc.assert(

@@ -73,7 +73,7 @@ describe.each([
     expect(search(open(), (requests) => expect(requests).toBe(1))).toBe("next");
   });
 
-  test("the youngest older candidate is found behind data", () => {
+  test("the waiter's immediate predecessor is found among data keys", () => {
     const store = open();
     enter(store, WAITER);
     enter(store, HOLDER);
@@ -81,7 +81,7 @@ describe.each([
     expect(search(store)).toBe("waits for lock/aa");
   });
 
-  test("younger candidates are ignored", () => {
+  test("newer candidates are ignored", () => {
     const store = open();
     store.put({ key: "lock/data" });
     expect(search(store, (requests) => void (requests === 1 && enter(store, HOLDER)))).toBe("next");
@@ -128,13 +128,13 @@ describe.each([
     expect(steps.next(execute(store, question, omitsLeases)).value).toMatchObject({ is: "over" });
   });
 
-  test("a key that becomes a candidate during the search is younger, and is ignored", () => {
+  test("a key that becomes a candidate during the search is newer, and is ignored", () => {
     const store = open();
     store.put({ key: "lock/aa" });
     expect(search(store, (requests) => void (requests === 2 && recreate(store, HOLDER)))).toBe("next");
   });
 
-  test("the holder is found behind more data keys than one request can check", () => {
+  test("the holder is found among more data keys than one request can check", () => {
     const store = open();
     enter(store, HOLDER);
     for (let id = 1000; id < 1200; id += 1) store.put({ key: `lock/${id}` });

@@ -1,4 +1,4 @@
-/** A store to write tests against: text in, plain data out. */
+/** A test harness for the store, which takes strings and returns plain data. */
 import {
   type CompactionRequest,
   type Compare,

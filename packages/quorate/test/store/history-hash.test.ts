@@ -1,4 +1,4 @@
-/** The hash of a history is the one that etcd gives for it. The numbers are those of etcd 3.4.23, after the same requests. */
+/** The history hash must equal etcd's. The expected values come from etcd 3.4.23 after the same requests. */
 import { describe, expect, it } from "vitest";
 import { inOneGo } from "../../src/store/index.js";
 import { STEP_KEYS } from "../../src/store/steps.js";

@@ -1,4 +1,4 @@
-/** The index reads its keys from records that tidying moves and removes. It must still agree with a sorted array. */
+/** The key index reads its keys from records that garbage collection moves and removes. It must still match a sorted array. */
 import { describe, expect, it } from "vitest";
 import { keyToBytes } from "../../src/protocol/keys.js";
 import { hashOf } from "../../src/store/mvcc/key-hashes.js";

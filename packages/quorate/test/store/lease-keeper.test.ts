@@ -1,4 +1,4 @@
-/** The count of a lease's time: never too short, whatever happens to the leader and its clock. */
+/** The lease keeper's timekeeping. A lease must never expire early, whatever happens to the leader and its clock. */
 import { describe, expect, it } from "vitest";
 import { LeaseKeeper, LOOK_EVERY_MS } from "../../src/store/index.js";
 import { TestStore } from "./harness.js";

@@ -1,4 +1,4 @@
-/** When a member proposes to end leases. */
+/** When a member proposes lease expiries. */
 import type { NodeStatus } from "@quorate/raft";
 import { expect, it } from "vitest";
 import { CommandKind, type LeaseMember, LeaseTimer, LOOK_EVERY_MS } from "../../src/store/index.js";

@@ -1,4 +1,4 @@
-/** Leases in the store: which keys they have, and that these go with them, at one revision and in order. */
+/** Leases in the store: attaching keys, and deleting them with their lease, at one revision and in key order. */
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeCommand, encodeLeaseIds } from "../../src/store/index.js";

@@ -1,6 +1,6 @@
 /**
- * Random histories, in the real store and in the model: every answer the same, also after the store was frozen, restored and
- * tidied at random points, and at the end every revision of every key.
+ * Runs random histories on the store and on the model. All responses must match, even when the store is snapshotted, restored and
+ * garbage-collected at random points. At the end, every revision of every key must match.
  */
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * etcd's store, as naive as it can be: a list of all versions ever written, and every question answered by going through it.
- * Nothing here is shared with the real one but the names of the messages.
+ * A naive model of etcd's store: a list of all versions ever written, which every query scans. It shares only the message types
+ * with the real store.
  */
 import type {
   Compare,

@@ -1,4 +1,4 @@
-/** Ranges and deletes go through the index page by page: no key at a border is lost or taken twice. */
+/** Ranges and deletes traverse the index in pages. No key at a page boundary may be skipped or visited twice. */
 import { describe, expect, it } from "vitest";
 import { STEP_KEYS } from "../../src/store/steps.js";
 import { OPEN, rangeRequest, TestStore, text } from "./harness.js";

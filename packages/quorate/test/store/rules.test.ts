@@ -1,4 +1,4 @@
-/** Each rule of etcd's store that a client can see, one by one. The model of model.test.ts then tries them together. */
+/** Tests each client-visible rule of etcd's store separately. model.test.ts tests them in combination. */
 import { describe, expect, it } from "vitest";
 import {
   CompareResult,

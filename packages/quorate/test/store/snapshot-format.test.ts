@@ -1,4 +1,4 @@
-/** Snapshots whose checksums are right and whose content is not: each claim of the format is checked. */
+/** Snapshots with valid checksums but invalid content. The reader must validate every field of the format. */
 
 import { crc32c } from "@quorate/raft/runtime";
 import { describe, expect, it } from "vitest";

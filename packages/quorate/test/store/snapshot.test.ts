@@ -1,4 +1,4 @@
-/** Snapshots: frozen in one turn, the same from the same content, and refused whole when anything about them is wrong. */
+/** Store snapshots are captured synchronously, are deterministic, and are rejected as a whole if any part is invalid. */
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { CHUNK_BYTES, encodeAttributes, encodeCommand, KvMachine, SnapshotError } from "../../src/store/index.js";
@@ -48,7 +48,7 @@ describe("a snapshot", () => {
     expect(join(freeCompacted.machine.snapshot())).toBe(join(store.machine.snapshot()));
   });
 
-  it("is unaffected by later writes, compactions and tidying", () => {
+  it("is unaffected by later writes, compactions and garbage collection", () => {
     const store = filled();
     const before = join(store.machine.snapshot());
     const pieces = store.machine.snapshot()[Symbol.iterator]();

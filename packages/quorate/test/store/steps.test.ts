@@ -1,4 +1,4 @@
-/** A large range is read in steps, between which the store goes on: the answer is that of one moment all the same. */
+/** A large range is read in steps while the store keeps changing. The response must still reflect a single revision. */
 import { describe, expect, it } from "vitest";
 import type { RangeRequest, StoreFault } from "../../src/protocol/index.js";
 import { COMPACTED } from "../../src/protocol/index.js";

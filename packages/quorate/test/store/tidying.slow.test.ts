@@ -1,4 +1,4 @@
-/** What is kept of a key's history: found in few steps, and its memory given back after compaction. */
+/** A key's history is searched in few steps, and its memory is freed after compaction. */
 import { describe, expect, it } from "vitest";
 import { keyFromBytes, keyToBytes } from "../../src/protocol/keys.js";
 import { entryReference, findAt, indexEntry, isTombstoneEntry } from "../../src/store/mvcc/history.js";

@@ -1,4 +1,4 @@
-/** `import { startCluster } from "quorate/testing"`: clusters for other people's tests. */
+/** `import { startCluster } from "quorate/testing"`: clusters for users' tests. */
 import { connect as connectSocket } from "node:net";
 import { json } from "quorate";
 import { type ClusterOptions, startCluster, type TestCluster } from "quorate/testing";

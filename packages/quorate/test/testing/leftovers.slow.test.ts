@@ -1,4 +1,4 @@
-/** What a test cluster leaves behind: nothing, however the test that started it ends. */
+/** A test cluster must release all its resources, however the test that started it ends. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";

@@ -233,7 +233,7 @@ test("large reads and snapshots work with fake timers", async () => {
   expect(await store.deleteAll("keys/")).toBe(5000);
 });
 
-test("it opens no file or socket, and stores share no data", async () => {
+test("the in-memory store opens no file or socket, and separate stores share no data", async () => {
   const types = new Set<string>();
   const hook = createHook({ init: (_id, type) => void types.add(type) }).enable();
   onTestFinished(() => void hook.disable());
@@ -244,7 +244,7 @@ test("it opens no file or socket, and stores share no data", async () => {
   expect([...types].filter((type) => /FS|FILE|TCP|PIPE|UDP|WORKER|GETADDR/.test(type))).toEqual([]);
 });
 
-test("openStore names the in-memory store under frozen timers, and works under those that advance", async () => {
+test("under frozen fake timers openStore suggests the in-memory store, and under advancing ones it works", async () => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-fake-timers-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   vi.useFakeTimers();

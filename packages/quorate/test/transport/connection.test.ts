@@ -1,4 +1,4 @@
-/** One connection over a socket whose other end is slow, or silent. */
+/** An HTTP/2 connection whose client is slow or silent. */
 import { Duplex } from "node:stream";
 import { setTimeout } from "node:timers/promises";
 import { until } from "@quorate/test-support";

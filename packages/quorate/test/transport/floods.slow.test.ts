@@ -1,4 +1,4 @@
-/** The known ways to exhaust an HTTP/2 server. Each is tried while other connections are served, and the memory it takes is measured. */
+/** Known HTTP/2 flooding attacks. Each runs while other connections are served, and the test measures its memory use. */
 import { type AddressInfo, createServer } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
@@ -167,7 +167,7 @@ describe("floods", () => {
       },
     ],
     [
-      "open calls with large headers of their own",
+      "open calls that each have large headers",
       async (client) => {
         const large = new HeaderWriter().field(["x-large", "v".repeat(60_000)], "leave", false);
         for (let streamId = 1; streamId < 4000; streamId += 2) {

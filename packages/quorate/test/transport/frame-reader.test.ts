@@ -1,4 +1,4 @@
-/** Frames come in chunks that are cut anywhere. */
+/** The frame reader must handle input that is split at any byte. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { FrameReader } from "../../src/transport/http2/frame-reader.js";

@@ -1,4 +1,4 @@
-/** Rubbish, and traffic with mistakes in it, on one connection: it ends with a code that blames the client, or it goes on. */
+/** Fuzzes one connection with random bytes and corrupted traffic. It must keep working, or close with a client error code. */
 import { Duplex } from "node:stream";
 import fc from "fast-check";
 import { expect, test } from "vitest";

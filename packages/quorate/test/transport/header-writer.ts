@@ -1,4 +1,4 @@
-/** Header blocks as any client may write them: with or without the Huffman code, and with any use of the table. */
+/** Encodes header blocks in every form that a client may use: with or without Huffman coding, and with any table indexing. */
 import { encodeInteger } from "../../src/transport/http2/hpack/encoder.js";
 import { HeaderField } from "../../src/transport/http2/hpack/field.js";
 import { HUFFMAN_CODES } from "../../src/transport/http2/hpack/huffman.js";

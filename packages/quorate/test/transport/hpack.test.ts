@@ -1,4 +1,4 @@
-/** Header blocks: the examples of RFC 7541, appendix C; and that everything a client can write is read as it was meant. */
+/** HPACK decoding: the examples of RFC 7541, appendix C, and round trips of every encoding that a client may use. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { HeaderDecoder } from "../../src/transport/http2/hpack/decoder.js";

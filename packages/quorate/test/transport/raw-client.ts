@@ -1,4 +1,4 @@
-/** A client that says what it likes, frame by frame. */
+/** An HTTP/2 client that sends arbitrary frames. */
 import { connect, type Socket } from "node:net";
 import { writeFrameHeader, writeUint32 } from "../../src/transport/http2/frames.js";
 import { type Header, HeaderWriter } from "./header-writer.js";

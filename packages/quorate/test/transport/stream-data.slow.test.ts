@@ -1,4 +1,4 @@
-/** Data that waits with a stream: it comes out as it went in, and takes little more memory than it has bytes. */
+/** A stream's buffered data is delivered unchanged, with little memory overhead. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { HeldData, UnsentData } from "../../src/transport/http2/stream-data.js";

@@ -157,7 +157,7 @@ test("a member that restarts without a leader still enforces the latest change",
   }
 });
 
-test("after a restart, a new member still gets a snapshot, and serves its own program but no stranger while it joins", async () => {
+test("after a restart, a new member still gets a snapshot, and serves its embedding program but no anonymous client while it joins", async () => {
   const { open, addressOf } = await members(1);
   const first = await open("a");
   await (await new Caller(portOf(first.clientAddress)).enable()).call(put, secret);

@@ -1,4 +1,4 @@
-/** Deny by default: every endpoint has a policy, and only the expected ones serve strangers and ordinary users. */
+/** Deny by default: every endpoint has a policy, and only the expected ones serve anonymous clients and ordinary users. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Authority } from "../../../src/api/auth/authority.js";
 import { enforcePolicies } from "../../../src/api/auth/enforcement.js";
@@ -117,7 +117,7 @@ test("the gateway's routes have the policies of their methods", async () => {
   expect([...served].toSorted()).toEqual(["/etcdserverpb.Auth/AuthStatus", "/etcdserverpb.Auth/Authenticate"]);
 });
 
-test("a user without permissions can only use leases and sessions, and look at the cluster", async () => {
+test("a user without permissions can only use leases and sessions, and read the cluster's status", async () => {
   expect(await methodsServing(nobody, DENIED)).toEqual(
     [
       ...PUBLIC_METHODS,

@@ -79,7 +79,7 @@ describe("by default", () => {
     ["a form of another site", "POST", { origin: PAGE }, 403],
     ["a sandboxed page", "POST", { origin: "null" }, 403],
     ["another port of localhost", "POST", { origin: "http://127.0.0.1:8080" }, 403],
-    ["a page that has rebound its name", "POST", { origin: "http://page.test:2379", host: "page.test:2379" }, 403],
+    ["a page that uses DNS rebinding", "POST", { origin: "http://page.test:2379", host: "page.test:2379" }, 403],
     ["a browser that hides the origin", "POST", { "sec-fetch-site": "cross-site" }, 403],
     ["a preflight", "OPTIONS", { origin: PAGE, "access-control-request-method": "POST" }, 200],
     ["a link", "GET", { "x-http-method-override": "POST" }, 405],

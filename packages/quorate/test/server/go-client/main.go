@@ -1,4 +1,4 @@
-// Uses a cluster as Go programs do, with etcd's client and its files for TLS. Prints what it reads; exits with 1 and the reason if it can't.
+// Uses a cluster over TLS through etcd's Go client. Prints what it reads, or prints the error and exits with 1.
 //
 //	go-client ENDPOINTS CA CERTIFICATE KEY NAME
 package main

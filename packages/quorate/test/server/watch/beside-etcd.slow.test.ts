@@ -1,4 +1,4 @@
-/** The same writes and the same watchers, of a real etcd and of this server: every watcher must be told the same. */
+/** Runs the same writes and watchers against etcd and Quorate. Every watcher must receive the same events. */
 import { spawnSync } from "node:child_process";
 import { etcdArguments, freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** A call of Watch over plain HTTP/2: requests are sent as they are, and all that comes is kept. */
+/** A Watch client over plain HTTP/2. It sends requests unchanged, and records every response. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { until } from "@quorate/test-support";
 import {

@@ -1,4 +1,4 @@
-/** The watch hub against a list of all events that there ever were. */
+/** Compares the watch hub with a model: a list of all events. */
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { RequestOp } from "../../../src/protocol/index.js";
@@ -21,7 +21,7 @@ describe("a watcher", () => {
     expect(world.hub.isCurrent(now.watcher)).toBe(true);
   });
 
-  it("with a future start revision sees no earlier events, and is not current before then", () => {
+  it("with a future start revision sees no earlier events, and does not count as caught up before then", () => {
     const world = new World();
     world.store.put({ key: "a", value: "1" });
     const future = world.watch("a", "", 5);

@@ -33,7 +33,7 @@ describe("between any two steps", () => {
     });
   });
 
-  test("a watcher counts as current only if it has all events", () => {
+  test("a watcher counts as caught up only if it has all events", () => {
     afterEachStep((world) => {
       const second = world.watch("", OPEN, 2);
       do expect(world.hub.isCurrent(second.watcher) && second.seen.length < eventsFrom(2).length).toBe(false);

@@ -1,4 +1,4 @@
-/** Random writes, watchers, compactions and restored snapshots, and what each watcher must have seen of them in the end. */
+/** Generates random writes, watchers, compactions and snapshot restores, and checks the events that each watcher received. */
 import * as fc from "fast-check";
 import type { RequestOp } from "../../../src/protocol/index.js";
 import { type Interest, rangeOf, type Watcher } from "../../../src/store/index.js";

@@ -1,4 +1,4 @@
-/** A store, its hub, and watchers that write down what they are given. */
+/** A store, its watch hub, and watchers that record their events. */
 import { decodeWatchResponse } from "../../../src/protocol/index.js";
 import { type EventBatch, type Interest, rangeOf, type Watcher, WatchHub, type WatchListener } from "../../../src/store/index.js";
 import { bytes, TestStore, text } from "../harness.js";
