@@ -1,6 +1,6 @@
 /**
- * Checks small histories by brute force: every order that the times allow, with every choice of open operations. It shares
- * nothing with the checker: no models, no memo, no simplification.
+ * Checks small histories by brute force. It tries every order that the timestamps allow, with every subset of the open
+ * operations. It shares no models, memoization or simplifications with the checker.
  */
 import type { Operation } from "../../src/check/index.js";
 

@@ -1,4 +1,4 @@
-/** How much work a search takes, in steps and bytes and not in time, and what happens when it is too much. */
+/** The cost of a linearizability search, in steps and bytes instead of time, and what happens when its budget runs out. */
 import { describe, expect, test } from "vitest";
 import {
   type CheckResult,
@@ -164,8 +164,8 @@ describe("the search budget", () => {
   );
 });
 
-describe("groups take turns", () => {
-  test("an easy violation is found, whatever groups come before it", () => {
+describe("independent groups of operations are searched in turns", () => {
+  test("an easy violation is found, however hard the groups before it are", () => {
     const operations = [...hopeless(24, "hard"), ...hopeless(24, "harder"), ...wrong("easy")];
     const result = checkHistory(operations, register);
     expect(result).toMatchObject({ verdict: "not", failure: { key: "easy" } });

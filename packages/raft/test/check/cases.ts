@@ -1,4 +1,4 @@
-/** Hand-written histories whose verdict a reader can see. */
+/** Hand-written histories with obvious verdicts. */
 import { expect, test } from "vitest";
 import { checkHistory, type Key, type Model, type Operation } from "../../src/check/index.js";
 

@@ -1,6 +1,6 @@
 /**
- * Simulated clients of a simulated object that executes each operation at one moment between its call and its return. So their
- * histories are linearizable by construction. Also makes small changes to histories, after which they may not be.
+ * Simulates clients of an object that executes each operation atomically between its call and its return, so their histories are
+ * linearizable by construction. Also mutates histories slightly, which may make them non-linearizable.
  */
 import type { Key, Operation } from "../../src/check/index.js";
 import { SeededRandom } from "../../src/sim/random.js";

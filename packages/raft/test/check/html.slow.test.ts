@@ -1,4 +1,4 @@
-/** The HTML page that explains a verdict: its content, that it needs nothing else, and that its drawing respects time. */
+/** The HTML report of a verdict: its content, that it is self-contained, and that its timeline preserves the order of events. */
 import { describe, expect, test } from "vitest";
 import { type Bar, layOut } from "../../src/check/html/layout.js";
 import {

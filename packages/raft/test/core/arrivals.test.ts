@@ -1,4 +1,4 @@
-/** Requests that arrive twice: told apart for as long as they can come, and remembered within bounds. */
+/** Duplicate requests are detected for as long as they can arrive, with bounded memory. */
 import { expect, test } from "vitest";
 import { type Arrivals, isFirstArrival } from "../../src/core/arrivals.js";
 

@@ -1,4 +1,4 @@
-/** Binary layouts: written with any room to begin with, read back, and never read past their end. */
+/** The byte writer and reader: values round-trip with any initial capacity, and reads never pass the end of the input. */
 import { expect, test } from "vitest";
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../src/core/bytes.js";
 import { decodeUtf8, encodeUtf8, encodeUtf8Lossy } from "../../src/core/utf8.js";

@@ -1,4 +1,4 @@
-/** When a change of the members may begin and what it is counted by (Raft section 6, dissertation chapter 4). */
+/** When a membership change may start, and which quorums apply during it (Raft section 6, dissertation chapter 4). */
 import { describe, expect, test } from "vitest";
 import {
   type Configuration,

@@ -1,4 +1,4 @@
-/** Check-quorum (dissertation section 6.2): a leader that no majority of the voters answers gives up, whoever else answers. */
+/** Check-quorum (dissertation section 6.2): a leader steps down unless a majority of the voters responds. */
 import { expect, it } from "vitest";
 import { type Configuration, DEFAULT_OPTIONS, type Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";

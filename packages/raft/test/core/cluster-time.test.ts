@@ -1,4 +1,4 @@
-/** Cluster time (dissertation section 6.3): each request of a session is stamped with how long its leader had led, by that one's clock. */
+/** Cluster time (dissertation section 6.3): the leader stamps each session request with the time since its election. */
 import { expect, test } from "vitest";
 import { type Raft, readStamp } from "../../src/core/index.js";
 import { becomeLeader, settle, startCore } from "./one-core.js";

@@ -1,6 +1,6 @@
 /**
- * Which configuration is in force (dissertation section 4.1): the newest in the log, committed or not; the one before when
- * it is cut off; and with a snapshot the one at its last entry, not one that is newer.
+ * Which configuration applies (dissertation section 4.1). A node uses the latest one in its log, committed or not, and falls back
+ * to the previous one after a truncation. A snapshot has the configuration at its last entry, never a newer one.
  */
 import { expect, test } from "vitest";
 import { command, configurationEntry, hears, noop, settle, snapshotAt, startCore } from "./one-core.js";

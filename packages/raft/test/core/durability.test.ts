@@ -1,4 +1,4 @@
-/** What the core believes of its disk (rule: sync before you speak): completions come in order, and one that is told again changes nothing. */
+/** How the core tracks durability (rule: sync before you speak). Completions arrive in order, and duplicates are ignored. */
 import { expect, test } from "vitest";
 import { startCore } from "./one-core.js";
 

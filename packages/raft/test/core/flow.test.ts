@@ -1,4 +1,4 @@
-/** How fast a leader sends to each follower, and how the two find where their logs agree (Raft section 5.3, dissertation section 10.2). */
+/** Flow control and log backtracking between a leader and each follower (Raft section 5.3, dissertation section 10.2). */
 import { describe, expect, test } from "vitest";
 import type { AppendEntries, Output, Raft, RaftOptions } from "../../src/core/index.js";
 import { becomeLeader, command, hears, noop, settle, startCore } from "./one-core.js";

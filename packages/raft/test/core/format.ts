@@ -1,4 +1,4 @@
-/** How the golden tests print things: one short line for each event, message and batch. */
+/** Formats the output of the golden tests, with one short line for each event, message and batch. */
 import {
   type Entry,
   type HardState,

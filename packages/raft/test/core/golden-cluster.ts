@@ -1,6 +1,6 @@
 /**
- * A few cores in a glass box, driven by the commands of a golden script. Nothing happens that the script does not say:
- * messages wait until they are delivered, batches until they are persisted, time stands until it is advanced.
+ * A cluster of cores that a golden script drives step by step. Nothing happens implicitly: the script must deliver messages,
+ * persist batches and advance the time.
  */
 import {
   type Configuration,

@@ -1,7 +1,7 @@
 /**
- * Golden tests of the core: each file in golden/ is a script of commands and, after `----`, everything that came of them.
- * They are the documentation of the core. `npx vitest run packages/raft/test/core/golden.test.ts --update` writes what
- * happens now; read the difference before you keep it.
+ * Golden tests of the core, which also document it. Each file in golden/ is a script of commands, each followed by `----` and the
+ * expected output. `npx vitest run packages/raft/test/core/golden.test.ts --update` records the current output. Review the diff
+ * before you commit it.
  */
 
 import { replayScript, scriptsIn } from "@quorate/test-support";

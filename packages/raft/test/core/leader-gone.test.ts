@@ -1,4 +1,4 @@
-/** Hints that nothing is to be expected of a leader: how long they count, and what they shorten. */
+/** Hints that the leader is gone: how long they stay valid, and which timeouts they shorten. */
 import { expect, test } from "vitest";
 import { hears, settle, startCore } from "./one-core.js";
 

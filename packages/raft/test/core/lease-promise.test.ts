@@ -1,4 +1,4 @@
-/** What a follower has promised to a leader's lease (dissertation section 6.4.1): for an election timeout it backs nobody else, whatever it hears. */
+/** A follower's lease promise (dissertation section 6.4.1): for an election timeout, it votes for no other candidate. */
 import { expect, test } from "vitest";
 import { DEFAULT_OPTIONS, type Entry, type Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";

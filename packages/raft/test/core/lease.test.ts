@@ -1,6 +1,6 @@
 /**
- * When a leader may answer reads from a lease (dissertation section 6.4.1): while a majority has promised to back nobody else, counted from when the
- * heartbeat was sent that it answered. What a follower has promised is in lease-promise.test.ts.
+ * When a leader may serve lease reads (dissertation section 6.4.1). A majority must have promised not to vote for another
+ * candidate, and each promise counts from when its heartbeat was sent. lease-promise.test.ts covers the follower's side.
  */
 import { describe, expect, it } from "vitest";
 import { type Configuration, DEFAULT_OPTIONS, type Message, type Raft } from "../../src/core/index.js";

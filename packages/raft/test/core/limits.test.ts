@@ -1,4 +1,4 @@
-/** Bounds that hold whatever happens, and numbers that are larger than 32 bits. */
+/** The core's resource limits, and numbers beyond 32 bits. */
 import { expect, test } from "vitest";
 import { EMPTY_BYTES } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";

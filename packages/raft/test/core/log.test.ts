@@ -1,4 +1,4 @@
-/** The log beside a plain list of entries: what has been applied is kept in another form, which nobody may notice. */
+/** Compares the log with a plain list of entries. Applied entries are stored in a packed form, which must not be observable. */
 import { expect, test } from "vitest";
 import { RaftLog } from "../../src/core/replication/log.js";
 import { type Entry, type EntryType, NO_POSITION } from "../../src/core/types.js";

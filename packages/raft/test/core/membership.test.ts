@@ -1,4 +1,4 @@
-/** Changes of the members, where a script of several cores can't reach, or would not show it. */
+/** Membership changes in cases that golden scripts cannot reach or would not show. */
 import { describe, expect, test } from "vitest";
 import { EMPTY_BYTES, type MemberRecord, type MembershipChange, type Output, type Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";

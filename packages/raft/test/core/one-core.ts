@@ -1,4 +1,7 @@
-/** One core alone, for rules that a script of several can't reach: its messages go nowhere, its disk is always done at once. */
+/**
+ * Drives a single core, for rules that golden scripts cannot reach. Its messages are not delivered, and its writes are durable at
+ * once.
+ */
 import {
   type Configuration,
   EMPTY_BYTES,

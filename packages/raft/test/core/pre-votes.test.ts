@@ -1,6 +1,6 @@
 /**
- * What keeps a cluster from electing for ever (dissertation sections 4.2.3 and 9.6): nobody disturbs a leader that works, whoever could not win does not
- * raise terms, and whoever is behind learns of it.
+ * The rules that prevent endless elections (dissertation sections 4.2.3 and 9.6). No node disrupts a working leader, a node that
+ * cannot win does not raise the term, and a node with a stale term learns the current one.
  */
 import { describe, expect, test } from "vitest";
 import type { Message, Output, Raft } from "../../src/core/index.js";

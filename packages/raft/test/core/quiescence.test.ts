@@ -1,4 +1,4 @@
-/** When a leader sends its group to rest, and when it may not; what becomes of a follower at rest. */
+/** Quiescence: when a leader may quiesce its group, and how a quiescent follower behaves. */
 import { describe, expect, it } from "vitest";
 import type { Message, Raft } from "../../src/core/index.js";
 import { becomeLeader, command, hears, settle, startCore } from "./one-core.js";
@@ -85,7 +85,7 @@ describe("a leader quiesces its group", () => {
     expect(raft.quiescent).toBe(false);
   });
 
-  it("and does not step down on waking, although it has had no responses for a long time", () => {
+  it("and does not step down when it wakes, although it has had no responses for a long time", () => {
     const raft = leading();
     rounds(raft, 20, ["b", "c"]);
     clock += 5_000_000;

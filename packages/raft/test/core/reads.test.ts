@@ -1,4 +1,4 @@
-/** Linearizable reads without a log entry (dissertation section 6.4): a read is confirmed by a round of heartbeats that began after it came in. */
+/** ReadIndex (dissertation section 6.4): only a heartbeat round that starts after a read arrives can confirm that read. */
 import { expect, test } from "vitest";
 import type { Message, Output, Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";

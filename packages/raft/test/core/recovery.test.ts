@@ -1,6 +1,6 @@
 /**
- * A server that has lost entries which it acknowledged (docs/internals/corruption-repair.md): it backs nobody until its log is whole again, and nothing is
- * discarded that could be committed. The stories of several servers are golden scripts.
+ * A node that has lost acknowledged entries (docs/internals/corruption-repair.md) grants no votes until its log is repaired, and
+ * discards no entry that could be committed. Golden scripts cover the scenarios with several nodes.
  */
 import { describe, expect, test } from "vitest";
 import {
@@ -76,7 +76,7 @@ test("a lost entry is replaced only by a copy with the same term", () => {
 });
 
 describe("a lost entry is discarded", () => {
-  test("when no majority can have it, assuming that this node had it", () => {
+  test("when no majority can have it, even counting this node as having had it", () => {
     const raft = damaged();
     asks(raft);
     hears(raft, "a", says("dontHave", 3));

@@ -1,4 +1,7 @@
-/** What may be acknowledged, committed and applied (Raft Figure 2, sections 5.3 and 5.4.2): never more than a majority holds on its disks. */
+/**
+ * What may be acknowledged, committed and applied (Raft Figure 2, sections 5.3 and 5.4.2). An entry commits only once it is
+ * durable on a majority.
+ */
 import { describe, expect, test } from "vitest";
 import type { Entry, Message, Output, Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";

@@ -1,6 +1,6 @@
 /**
- * Snapshots that come at a bad moment: a long installation or a long own snapshot ends when the server has gone on
- * meanwhile. What is committed, applied or in a newer snapshot is never rolled back (Raft section 7).
+ * Races in which a slow snapshot, local or received, completes after the node has moved on. Nothing that is committed, applied or
+ * covered by a newer snapshot may be rolled back (Raft section 7).
  */
 import { expect, test } from "vitest";
 import type { Message, Output, Raft } from "../../src/core/index.js";

@@ -1,4 +1,7 @@
-/** How a snapshot comes to a follower whose entries are gone (Raft section 7): chunk by chunk, over lost ones, lost connections and full disks. */
+/**
+ * Sending a snapshot to a follower that needs compacted entries (Raft section 7), despite lost chunks, lost connections and full
+ * disks.
+ */
 import { describe, expect, test } from "vitest";
 import type { InstallSnapshotResponse, Message, Output, Raft, RaftOptions } from "../../src/core/index.js";
 import { becomeLeader, command, hears, settle, snapshotAt, startCore } from "./one-core.js";

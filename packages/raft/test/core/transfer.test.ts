@@ -1,4 +1,4 @@
-/** To whom a leader hands over, and who may tell a member to campaign (dissertation section 3.10). */
+/** Leadership transfer: the choice of the target, and who may send TimeoutNow (dissertation section 3.10). */
 import { describe, expect, test } from "vitest";
 import type { Message, Output, Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";

@@ -1,4 +1,7 @@
-/** Who is given a vote, and when (Raft Figure 2 and sections 5.2 and 5.4.1): one a term, durable before it leaves, for a log that lacks nothing. */
+/**
+ * Voting (Raft Figure 2, sections 5.2 and 5.4.1). A node votes once per term, only for an up-to-date log, and persists its vote
+ * before it responds.
+ */
 import { describe, expect, test } from "vitest";
 import type { Entry, Message, Output, Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";

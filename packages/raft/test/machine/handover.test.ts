@@ -1,4 +1,6 @@
-/** What a cluster does after a termination, and what a watch does after a pause. The clocks are virtual, but terminations are real. */
+/**
+ * Leadership handover after user code is terminated, and watches after a pause. Clocks are virtual, but terminations are real.
+ */
 import { expect, test } from "vitest";
 import { defineMachine, RaftError } from "../../src/index.js";
 import { runWithin } from "../../src/platform/termination.js";
@@ -39,7 +41,7 @@ function start() {
   return { cluster, leader, call, outcomes };
 }
 
-test("a damaged leader commits the failure, and leaves the rest of its batch to its successor", () => {
+test("a leader that a termination may have damaged commits the failure, and leaves the rest of its batch to its successor", () => {
   const { cluster, leader, call, outcomes } = start();
   const follower = leader === "a" ? "b" : "a";
   const raft = cluster.node(leader).host.running?.raft;
@@ -52,7 +54,7 @@ test("a damaged leader commits the failure, and leaves the rest of its batch to 
   expect(after).not.toBe(leader);
 });
 
-test("a damaged member hands over leadership only once", () => {
+test("a member that a termination may have damaged transfers leadership only once", () => {
   const { cluster, leader, call, outcomes } = start();
   const damaged = new Set<string>();
   for (let current = leader; !damaged.has(current); current = cluster.lead()) {

@@ -1,4 +1,7 @@
-/** Libraries see the real `constructor`, a caller's word that happens to be an inherited key works, and pollution fails the call. */
+/**
+ * Inherited property names in the state. Libraries see the real `constructor`, user input that matches an inherited name works as
+ * an ordinary key, and prototype pollution fails the call.
+ */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
@@ -43,8 +46,8 @@ function start(body: (state: State, text: string) => unknown) {
   return { client, run, calls: () => calls, state: () => restored(definition, machine).state };
 }
 
-describe.each(["constructor", "__proto__"])("the word %s in an argument", (given) => {
-  test("is counted, while a library in the same command sees the real class", async () => {
+describe.each(["constructor", "__proto__"])("the key %s in an argument", (given) => {
+  test("works as a counter's key, while a library in the same command sees the real class", async () => {
     const { client, state, calls } = start(({ counts, payments }, word) => {
       counts[word] = Object.keys(counts).length + (counts[word] ?? 0) + 1;
       return isEqual(payments[1], { cents: 2 });
@@ -83,7 +86,7 @@ describe.each(["constructor", "__proto__"])("the word %s in an argument", (given
     expect(await client.run(given)).toEqual([true, 0, true]);
   });
 
-  test("is not an account", async () => {
+  test("is not found in a record of accounts", async () => {
     const { client } = start(({ accounts }, word) => {
       const account = accounts[word];
       if (account === undefined) throw new Rejection("no such account");
@@ -103,8 +106,8 @@ describe.each(["constructor", "__proto__"])("the word %s in an argument", (given
   });
 });
 
-describe.each(["constructor", "__proto__"])("the word %s from a closure", (word) => {
-  test("is counted, while a library in the same command sees the real class", async () => {
+describe.each(["constructor", "__proto__"])("the key %s from a closure", (word) => {
+  test("works as a counter's key, while a library in the same command sees the real class", async () => {
     const { client, state, calls } = start(({ counts, payments }) => {
       counts[word] = Object.keys(counts).length + (counts[word] ?? 0) + 1;
       return isEqual(payments[1], { cents: 2 });
@@ -125,7 +128,7 @@ describe.each(["constructor", "__proto__"])("the word %s from a closure", (word)
     expect(state().indexes.map((index) => Object.entries(index))).toEqual(Array.from({ length: 20 }, () => [[word, [7]]]));
   });
 
-  test("is looked up twice before it is used, beside a library that compares arrays", async () => {
+  test("is looked up twice before it is used, alongside a library that compares arrays", async () => {
     const { client } = start(({ indexes, baskets }) => {
       const isKnown = dequal(baskets[0], [1, 2]);
       const lists = indexes.map((index) => index[word] ?? []);
@@ -192,7 +195,7 @@ test("a package's lookups find nothing, in any syntax and after its file is remo
   expect(await start(removed).client.run("constructor")).toEqual([undefined, 7]);
 });
 
-test("__proto__ is not found in an object whose keys were listed, wherever the word comes from", async () => {
+test("__proto__ is not found in an object whose keys were listed, wherever the key comes from", async () => {
   const word = "__proto__";
   const { client, run } = start(({ counts }) => [Object.keys(counts), counts[word] ?? 0]);
   expect([await client.run(), await client.read(run)].flat()).toEqual([[], 0, [], 0]);
@@ -214,7 +217,7 @@ describe.each([
   [["counts", "constructor", "prototype", "polluted"]],
   [["counts", "constructor", "keys"]],
   [["payments", "constructor", "prototype", "map"]],
-])("pollution through %j", (path) => {
+])("prototype pollution through %j", (path) => {
   const pollute = (state: State): void => {
     const parent = path.slice(0, -1).reduce((each, key) => each[key] as Table<unknown>, state as Table<unknown>);
     parent[path.at(-1) as string] = 1;
@@ -252,7 +255,7 @@ test("a polyfill that is installed between two commands is neither blamed nor re
   }
 });
 
-test("a classic command sees what it saw in every release, because logs replay it", async () => {
+test("a classic command behaves as in every earlier release, because old logs are replayed", async () => {
   const look = (state: { tags: Set<string>; map: Map<string, number>; list: number[] }) => {
     const iterator = state.map.values();
     for (const _ of iterator) break;

@@ -1,4 +1,6 @@
-/** Passes every option of a machine the values that people really pass. The compiler checks the table against the options' types. */
+/**
+ * Passes each option of a machine the values that users commonly pass. The compiler checks the table against the options' types.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -62,7 +64,7 @@ const CALLS: Record<keyof typeof TABLE, (node: Awaited<ReturnType<typeof open>>,
 
 describe.each(Object.keys(TABLE) as (keyof typeof TABLE)[])("%s", (call) => {
   test.each(Object.entries(MACHINE_OPTIONS[call]))(
-    "%s takes an unambiguous value, and reports any other",
+    "%s converts an unambiguous value, and reports any other",
     async (option, rule) => {
       const [node, warn] = [await open(), spyOnWarnings()];
       const attempt = (value: unknown): Promise<unknown> => CALLS[call](node, { [option]: value });
@@ -120,7 +122,7 @@ test("a node's own calls take numbers and switches as strings", async () => {
   expect(node.status().members).toMatchObject([{ voter: true }, { name: "b", voter: false }]);
 });
 
-test("a node's own calls warn of a value that releases have let pass", async () => {
+test("a node's own calls warn about an invalid value that earlier releases accepted", async () => {
   const node = await open();
   const events = node.events();
   await node.membership.wait({ waitFor: "commit" } as never);

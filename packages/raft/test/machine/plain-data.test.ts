@@ -12,7 +12,7 @@ import { LocalLeader, localNode, replayed, restored } from "./local.js";
 const CURRENT: CodeVersion = { version: 1, allowed: 1, entryFormat: 2 };
 const withMembers = (...codes: (CodeVersion | null)[]) => ({ members: () => codes.map((code) => ({ name: "a", code })) });
 
-describe("moves", () => {
+describe("array moves", () => {
   const queue = defineMachine({
     version: 1,
     initial: { rows: [] as { id: number }[], ids: [] as number[] },
@@ -186,7 +186,7 @@ describe("a long array", () => {
     expect(array[1000]).toBe(last);
   });
 
-  test("stays right as a queue, in batches and snapshots", () => {
+  test("works correctly as a queue, across batches and snapshots", () => {
     const random = new SeededRandom(1);
     const leader = start();
     const model = plainCopy(journal().state.rows);

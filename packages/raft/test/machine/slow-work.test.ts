@@ -1,4 +1,6 @@
-/** Slow work gets an ordinary error and starves nobody, and a pause fails no innocent function. The clock is virtual. */
+/**
+ * A slow function gets an ordinary error and starves no other call, and a process pause fails no function. The clock is virtual.
+ */
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { createClock } from "../../src/platform/clock.js";
@@ -75,7 +77,7 @@ describe("a function that exceeds its limit", () => {
     expect(elapsedMs()).toBeLessThan(520);
   });
 
-  test("gets it at its next access, even if it slows down after a long scan", async () => {
+  test("gets the error at its next state access, even if it slows down after a long scan", async () => {
     const { leader, elapsedMs } = start((state, pass) => {
       for (let step = 0; state.count >= 0; step += 1) pass(step < 5000 ? 0 : 50);
     });
@@ -83,7 +85,7 @@ describe("a function that exceeds its limit", () => {
     expect(elapsedMs()).toBe(600);
   });
 
-  test("gets it from `this` too", async () => {
+  test("gets the error from `this` too", async () => {
     const { leader } = start(function (_state, pass) {
       for (;;) pass(this.version);
     });
@@ -158,12 +160,12 @@ describe("a pause", () => {
     expect([await leader.client.work(), calls]).toEqual([10, ["work"]]);
   });
 
-  test("that takes a command close to termination makes it run again, and take effect once", async () => {
+  test("that brings a command close to termination makes it run again, and take effect once", async () => {
     const { leader, calls } = pausedOnce(690, 50);
     expect([await leader.client.work(), calls, leader.warnings]).toEqual([10, ["work", "work"], []]);
   });
 
-  test("does the same for a timer", async () => {
+  test("that brings a timer close to termination makes it run again, and take effect once", async () => {
     const { leader } = pausedOnce(690, 50);
     await leader.client.later("work");
     while (leader.executor.status().timers > 0) leader.apply(leader.batch());
@@ -171,8 +173,8 @@ describe("a pause", () => {
   });
 });
 
-describe("many calls that overrun", () => {
-  test("delay their batch by two limits, and other commands and members are still served", () => {
+describe("many calls that exceed the time limit", () => {
+  test("delay their batch by two time limits, and other commands and members are still served", () => {
     const { machine, leader, calls } = start((state, pass) => calls.length > 2 || endless.call({ version: 1 }, state, pass));
     const [work, add] = [() => machine.prepare("work"), () => machine.prepare("add")];
     const sent = [...Array.from({ length: 15 }, () => ["b", work()] as const), ["b", add()] as const, ["c", work()] as const];
@@ -193,14 +195,14 @@ describe("many calls that overrun", () => {
     expect(outcomes).toEqual(["CommandError", "CommandError", ...Array.from({ length: 13 }, () => "overloaded"), 1, true]);
   });
 
-  test("of a timer go behind the timers of other commands, and each is still tried", () => {
+  test("of a timer are queued after the timers of other commands, and each is still tried", () => {
     const { machine, leader, calls } = start(endless);
     leader.run((["work", "work", "work", "work", "add"] as const).map((name) => machine.prepare("later", name).command));
     while (calls.length < 5) leader.apply(leader.batch());
     expect(calls).toEqual(["work", "add", "work", "work", "work"]);
   });
 
-  test("of a query go behind other queries", () => {
+  test("of a query are queued after other queries", () => {
     const { leader, slices, pass } = start(endless);
     vi.spyOn(slices, "mayStart").mockReturnValue(true);
     const reads = new Reads(

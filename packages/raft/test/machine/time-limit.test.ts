@@ -64,7 +64,7 @@ describe("termination", () => {
     expect(leaked.at(-1)).toThrow("was used after the command had returned");
   });
 
-  test("a termination in a function asks for a restart once, and one in our own code does not", () => {
+  test("a termination in user code requests a restart once, and one in library code does not", () => {
     const alerts: string[] = [];
     const slices = new TimeSlices({ ...createClock(), alert: (message) => void alerts.push(message) }, TIMING);
     const limit = { ms: LIMIT_MS, allowTermination: true };
@@ -111,7 +111,7 @@ describe("termination", () => {
     ]);
   });
 
-  test("a slice that is stopped outside a command blames no command, and breaks the batch", () => {
+  test("a slice that is terminated outside a command blames no command, and invalidates the batch", () => {
     const batch = new LocalLeader(v1, v1(), { slices: realSlices() }).settle().leader.begin();
     batch.slice(() => {
       batch.execute(add.command);
@@ -121,7 +121,7 @@ describe("termination", () => {
     expect(batch.isBroken()).toBe(true);
   });
 
-  test("a slice that is stopped while a command's effects are being recorded breaks the batch", () => {
+  test("a slice that is terminated while a command's effects are being recorded invalidates the batch", () => {
     const leader = new LocalLeader(v1, v1(), { slices: realSlices() }).settle();
     const batch = leader.leader.begin();
     const record = vi.spyOn(StagedBacklog.prototype, "record").mockImplementation(() => block());

@@ -25,7 +25,7 @@ test.each([
 test.each([
   ["log", () => replayed(definition, bytesOf("movesLog"))],
   ["snapshot", () => restored(definition, bytesOf("movesSnapshot"))],
-])("a %s in which 0.5.0 moved the elements of a long array opens whole", (_, open) => {
+])("a %s in which 0.5.0 moved the elements of a long array loads without loss", (_, open) => {
   const list = Array.from({ length: 296 }, (_, index) => 5 + index).filter((each) => each !== 100);
   expect(open().read((state) => state)).toEqual({ list: [-1, ...list.toSpliced(10, 0, 14)] });
 });

@@ -55,12 +55,12 @@ describe("commands", () => {
     expect(draw).toHaveBeenCalledTimes(2);
   });
 
-  test("initial is logged once, so editing it changes nothing", () => {
+  test("the initial state is logged once, so editing `initial` later changes nothing", () => {
     const edited = defineMachine({ version: 1, initial: { count: 7, extra: true }, commands: { noop() {} } });
     expect(replayed(edited, new LocalLeader(counter).settle().log).state).toEqual({ count: 0, list: [] });
   });
 
-  test("a command sees the earlier commands of its batch, except those that failed, and the state sees none of them", () => {
+  test("a command sees the earlier successful commands of its batch, and the committed state sees none of them yet", () => {
     const leader = new LocalLeader(counter).settle();
     const entries = leader.batch([
       add(1),

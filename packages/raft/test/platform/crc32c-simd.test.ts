@@ -14,7 +14,7 @@ function withTables(input: Uint8Array, seed: number): number {
 
 afterEach(() => void vi.unstubAllGlobals());
 
-test("folded inputs have the same checksum at any length, alignment and seed", () => {
+test("the SIMD path matches the tables at any length, alignment and seed", () => {
   const folder = vi.fn<Crc32cFolder>(createSimdFolder() ?? expect.unreachable("WebAssembly SIMD is unavailable"));
   accelerateCrc32c(() => folder);
   const lengths = [8192, 32_750, 65_530, 290_000].flatMap((from) => Array.from({ length: 36 }, (_, more) => from + more));

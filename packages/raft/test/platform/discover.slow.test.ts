@@ -130,7 +130,7 @@ describe("openReplica", () => {
     await expect(open({ discover: await loopback(1) })).rejects.toThrow("needs authentication");
   });
 
-  test("replicas share one list, each takes a free address, and the data outlives the first", async () => {
+  test("replicas share one address list, each takes a free address, and the data outlives the first replica", async () => {
     const discover = await loopback(2);
     const options = { discover, secret, expect: 2 };
     const [first, second] = await Promise.all([open(options), open(options)]);

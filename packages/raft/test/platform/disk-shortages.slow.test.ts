@@ -131,7 +131,7 @@ test.runIf(IS_LINUX)("other calls run once, outside the pool, with their usual r
   expect(await promisify(disk.list.bind(disk))("")).toEqual(["a", "other"]);
 });
 
-test("a small write and its sync make one trip through the pool", async () => {
+test("a small write and its sync take a single thread pool task", async () => {
   const file = await create();
   // Only the pool's own delay could cause a probe.
   vi.useFakeTimers({ toFake: ["setTimeout"] });

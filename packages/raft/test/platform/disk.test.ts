@@ -1,4 +1,4 @@
-/** The real disk: which system calls it makes. */
+/** The system calls that the real disk port makes. */
 import fs, { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";

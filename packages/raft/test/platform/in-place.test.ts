@@ -20,20 +20,23 @@ test.for([
   { minutes: 16, hasLogChanged: false, result: { discarded: "it is more than 15 minutes old" } },
   { minutes: -16, hasLogChanged: false, result: { discarded: "it is more than 15 minutes old" } },
   { minutes: 0, hasLogChanged: true, result: { discarded: "the log has changed, so the cluster has had a leader since then" } },
-])("a prepared recovery: %j", async ({ minutes, hasLogChanged, result }, { onTestFinished }) => {
-  const directory = mkdtempSync(join(tmpdir(), "quorate-in-place-"));
-  const member = { name: "a", address: `127.0.0.1:${(await freePorts(1))[0]}` };
-  const node = await openRaftNode({ id: "a", cluster: [member], directory, stateMachine, segmentBytes: 65_536 });
-  onTestFinished(async () => {
+])(
+  "a prepared recovery is applied only if it is recent and the log is unchanged: %j",
+  async ({ minutes, hasLogChanged, result }, { onTestFinished }) => {
+    const directory = mkdtempSync(join(tmpdir(), "quorate-in-place-"));
+    const member = { name: "a", address: `127.0.0.1:${(await freePorts(1))[0]}` };
+    const node = await openRaftNode({ id: "a", cluster: [member], directory, stateMachine, segmentBytes: 65_536 });
+    onTestFinished(async () => {
+      await node.close();
+      rmSync(directory, { recursive: true, force: true });
+    });
+    await node.propose(Uint8Array.of(1));
+    await prepareRecovery(directory, { ...member, token: "new", dropAfter: null });
+    if (hasLogChanged) await node.propose(Uint8Array.of(2));
+    await expect(finishRecovery(directory, "previous", noObjection)).rejects.toMatchObject({ reason: "directoryLocked" });
     await node.close();
-    rmSync(directory, { recursive: true, force: true });
-  });
-  await node.propose(Uint8Array.of(1));
-  await prepareRecovery(directory, { ...member, token: "new", dropAfter: null });
-  if (hasLogChanged) await node.propose(Uint8Array.of(2));
-  await expect(finishRecovery(directory, "previous", noObjection)).rejects.toMatchObject({ reason: "directoryLocked" });
-  await node.close();
-  const preparedAt = new Date(Date.now() - minutes * 60_000);
-  utimesSync(join(directory, "new-cluster/old-end"), preparedAt, preparedAt);
-  expect(await finishRecovery(directory, "previous", noObjection)).toEqual(result);
-});
+    const preparedAt = new Date(Date.now() - minutes * 60_000);
+    utimesSync(join(directory, "new-cluster/old-end"), preparedAt, preparedAt);
+    expect(await finishRecovery(directory, "previous", noObjection)).toEqual(result);
+  },
+);

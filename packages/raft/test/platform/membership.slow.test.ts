@@ -1,4 +1,4 @@
-/** Membership changes on real nodes: with disks, sockets and clocks of this machine, in one process. */
+/** Membership changes on nodes with real disks, sockets and clocks, in one process. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";

@@ -28,7 +28,7 @@ async function errorOf(opening: Promise<unknown>): Promise<RaftError> {
   return error as RaftError;
 }
 
-test("a directory that was created under the original names opens under the common ones", async () => {
+test("a directory that was created with the original option names opens with the shared option names", async () => {
   const { address, options } = await base();
   const first = await openRaftNode({ ...options, id: "a", cluster: [{ name: "a", address }] });
   const { clusterId } = first.status();
@@ -67,7 +67,7 @@ test.each([
     expect(await errorOf(opening())).toMatchObject({ ...subject, message: expect.stringMatching(message) });
 });
 
-test("a replica accepts the common names", async () => {
+test("a replica accepts the shared option names", async () => {
   const { cluster: _cluster, ...options } = (await base()).options;
   const error = await errorOf(openReplica({ ...options, discover: "127.0.0.1:1", insecure: true, peerAddress: "0.0.0.0:1" }));
   expect(error).toMatchObject({ option: "peerAddress", message: expect.stringMatching(/^peerAddress is .*; listenPeer may/) });

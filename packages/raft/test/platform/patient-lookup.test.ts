@@ -1,4 +1,4 @@
-/** The lookup before a recovery in place, whose failure would hide a working cluster. */
+/** The discovery lookup before an in-place recovery is retried, because a failed lookup would hide a working cluster. */
 import { afterEach, expect, test, vi } from "vitest";
 import { createLookup, patientLookup } from "../../src/platform/discover.js";
 
@@ -7,7 +7,7 @@ afterEach(() => void vi.useRealTimers());
 test.each([
   [2, ["10.0.0.1:7000"], 0],
   [3, [], 1],
-])("after %i failures, it finds %j and reports %i", async (failures, expected, reports) => {
+])("after %i failures, the lookup returns %j and reports %i errors", async (failures, expected, reports) => {
   vi.useFakeTimers();
   let calls = 0;
   const discover = async () => (calls++ < failures ? Promise.reject(new Error("no DNS")) : ["10.0.0.1:7000"]);

@@ -1,4 +1,4 @@
-/** Which syncs block the process: small ones on a quick disk, and no others. */
+/** Only small syncs on a fast disk may block the main thread. */
 import { expect, test } from "vitest";
 import { QuickSyncs } from "../../src/platform/quick-syncs.js";
 

@@ -1,4 +1,7 @@
-/** A majority is lost for good. On real disks and sockets, one member continues, others join it, and the old ones stay out. */
+/**
+ * Recovery from permanent quorum loss, on real disks and sockets. One member continues, new members join it, and the old members
+ * are rejected.
+ */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

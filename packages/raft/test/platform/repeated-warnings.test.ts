@@ -1,4 +1,4 @@
-/** Warnings that come several times a second are told now and then, and none is lost without a trace. */
+/** Frequent warnings are rate-limited, and the suppressed ones are still accounted for. */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import type { EventLine } from "../../src/platform/log/event-lines.js";
 import { RepeatedWarnings } from "../../src/platform/log/repeated-warnings.js";

@@ -50,7 +50,7 @@ test("of the command line, only Plug'n'Play is inherited", async () => {
   expect(await seenBy("environment", "", flags)).toMatchObject({ ran: ["resolver"] });
 });
 
-test("every thread of the packages is started this way", async () => {
+test("every worker thread of the packages is started through the same helper", async () => {
   const cwd = new URL("../../..", import.meta.url);
   const search = ["-rlE", String.raw`new Worker\(|construct\(Worker`, "raft/src", "quorate/src"];
   const files = (await promisify(execFile)("grep", search, { cwd })).stdout.trim().split("\n");

@@ -1,4 +1,4 @@
-/** Detects connections that are dead without the system noticing, and leaves others alone. */
+/** Receipts detect dead connections that the operating system has not noticed, without dropping healthy ones. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { joinFrames } from "../../src/platform/tcp-frames.js";
 import { encodeReceipt, ReceiptWatch } from "../../src/platform/tcp-receipts.js";

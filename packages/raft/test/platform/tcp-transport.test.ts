@@ -331,7 +331,7 @@ describe("peers", () => {
     expect([...a.closings, ...b.closings]).toEqual([]);
   });
 
-  test("a new address is dialled and the old connection closed; a removed peer is disconnected", async () => {
+  test("a new address is dialed and the old connection is closed, and a removed peer is disconnected", async () => {
     const [old, moved] = [await rawServer(helloOf("b", 1)), await rawServer(helloOf("b", 2))];
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: old.address }]);

@@ -1,4 +1,4 @@
-/** Helpers for tests of the TCP transport: endpoints that record what happens, and strangers that write raw bytes. */
+/** Helpers for tests of the TCP transport: endpoints that record their events, and foreign clients that write raw bytes. */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { decoding } from "../../src/core/bytes.js";

@@ -1,6 +1,6 @@
 /**
- * Bad input for the library: each gets one clear sentence that names what and what to do, and the data directory is as it was
- * before, byte by byte.
+ * Invalid input to the library gets a one-sentence error with the problem and the remedy, and leaves the data directory
+ * unchanged, byte for byte.
  */
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

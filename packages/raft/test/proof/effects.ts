@@ -1,11 +1,11 @@
 /**
- * Reads the effects of real processes (fixtures/recorder.ts, or a system call trace: strace.ts) and says where something
- * left a process that its disk did not yet vouch for.
+ * Checks the recorded I/O of real processes (from fixtures/recorder.ts or strace.ts), and reports any output that was sent before
+ * the data that it depends on was durable.
  *
- * It keeps its own picture of every disk: bytes count as durable when an fdatasync that began after their write has
- * succeeded, a file when the folder that names it was synced after the rename. What the durable bytes mean it learns from
- * the log's own reader, so it knows of every moment which term, vote and entries would survive a loss of power. Against that
- * it holds each message as it leaves, each entry as it is applied and each response as a client gets it.
+ * The checker models each disk. Bytes are durable once an fdatasync that started after their write has succeeded, and a file is
+ * durable once its directory was synced after the rename. The log's own reader decodes the durable bytes, which gives the term,
+ * vote and entries that would survive a power loss at any moment. Every sent message, applied entry and client response is
+ * checked against that state.
  */
 import type { Message } from "../../src/core/message.js";
 import type { HardState } from "../../src/core/types.js";

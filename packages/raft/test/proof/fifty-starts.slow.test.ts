@@ -1,4 +1,4 @@
-/** Fifty processes that want one data directory in the same moment: one gets it, and the others say why they don't. */
+/** Fifty processes open one data directory at the same time. Exactly one succeeds, and the others report why they failed. */
 import { readdirSync } from "node:fs";
 import { type Child, Processes, present, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * A leader that is killed with -9 is replaced because its connections break and are refused, and not because somebody's patience
- * ran out: here nobody's can, for the election timeout is longer than the test waits.
+ * Followers must detect a killed leader from its broken and refused connections. The election timeout is longer than the test
+ * waits, so it cannot be what triggers the election.
  */
 
 import { Processes, pause } from "@quorate/test-support";

@@ -1,6 +1,6 @@
 /**
- * Clusters of fixtures/member.ts for the proofs: real processes, real disks, loopback. The processes run the built package,
- * as a user's program does.
+ * Starts clusters of fixtures/member.ts, with real processes, real disks and loopback sockets. The processes run the built
+ * package, as a user's program does.
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,7 +1,7 @@
 /**
- * Nothing leaves before the disk vouches for it: three real processes on real disks, with the ports between node and
- * system recorded (fixtures/recorder.ts), leaders killed with -9 in between, and the record judged (effects.ts). The judge
- * is shown to complain: of records that were tampered with, and of a build that reports its syncs too early.
+ * No message may be sent before the data that it depends on is durable. Three real processes record their I/O
+ * (fixtures/recorder.ts) while leaders are killed with SIGKILL, and effects.ts checks the recording. As a control, the checker
+ * must reject tampered recordings, and a build that reports its syncs too early.
  */
 import { readFileSync } from "node:fs";
 import { Processes, pause, present, until } from "@quorate/test-support";

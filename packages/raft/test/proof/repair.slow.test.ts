@@ -1,6 +1,6 @@
 /**
- * A flipped bit in the middle of one member's log, on real processes and disks: the cluster serves meanwhile, the member is
- * repaired by the others, and counts again as if nothing had been.
+ * Flips a bit in the middle of one member's log, on real processes and disks. The cluster keeps serving while the other members
+ * repair it, and the member then counts toward the quorum again.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,9 +1,9 @@
 /**
- * Late is not dead: a process that was stopped for longer than an election timeout and goes on must not believe that the
- * others are gone. A follower reads what has arrived before it looks at its timers; a leader finds out that it was replaced.
+ * A process that resumes after a pause longer than an election timeout must not presume its peers dead (rule: late is not dead).
+ * A follower reads its pending messages before it checks its timers, and a leader discovers that it was replaced.
  *
- * On a busy machine the other processes stand still too, and elections happen for good reasons. So what is looked at is what the
- * stopped process does first. That the term does not change is shown on virtual clocks: test/runtime/late-loop.test.ts.
+ * On a busy machine, the other processes stall too and cause legitimate elections, so these tests check only what the resumed
+ * process does first. test/runtime/late-loop.test.ts shows on virtual clocks that the term does not change.
  */
 
 import { Processes, pause } from "@quorate/test-support";

@@ -1,7 +1,6 @@
 /**
- * A leader whose disk stands still must give way, although its process lives and its network works (etcd #15247): strace holds
- * up every fdatasync of the leader for ten seconds, from some sync on. This needs strace; where there is none, the test is left out
- * and says so.
+ * A leader with a stalled disk must be replaced, although its process and its network still work (etcd #15247). From a certain
+ * sync on, strace delays each fdatasync of the leader by ten seconds. The test is skipped without strace.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,7 +1,6 @@
 /**
- * The order of system calls, as strace sees them: no vote and no acknowledgement is handed to a socket before the fdatasync
- * that covers it has returned. And what the program does when the system says that an fdatasync failed. This needs strace;
- * where there is none, the tests are left out and say so.
+ * Uses strace to check that no vote or acknowledgement is written to a socket before the fdatasync that covers it has returned,
+ * and how a node handles a failed fdatasync. The tests are skipped without strace.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,11 +1,10 @@
 /**
- * System calls of a real process, as strace saw them, turned into effects that effects.ts can judge. Nothing of the program
- * takes part: what counts as synced is what the system answered to fdatasync, what counts as sent is what was handed to a
- * socket.
+ * Converts an strace log into effects that effects.ts can check. It does not trust the program: data counts as synced when
+ * fdatasync returns, and as sent when it is written to a socket.
  *
- * A call can be seen in two lines, where it begins and where it returns, because other threads go on meanwhile. A socket
- * write and the beginning of a sync count where they begin, a file write and the end of a sync where they return: each at
- * the end that is harder on the program.
+ * With several threads, strace may log the start and the return of a call on separate lines. The conversion takes the stricter
+ * reading: a socket write and the start of a sync count when the call starts, and a file write and the end of a sync when it
+ * returns.
  */
 import { spawnSync } from "node:child_process";
 import { FrameDecoder } from "../../src/runtime/wire/frame.js";

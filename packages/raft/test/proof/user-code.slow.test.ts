@@ -1,4 +1,4 @@
-/** Three processes serve commands whatever one function does, and their guards harm no innocent command. */
+/** Three processes keep serving commands however one user function misbehaves, and their guards fail no correct command. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Child, freePorts, GENEROUS_MS, Processes } from "@quorate/test-support";
@@ -72,7 +72,7 @@ test("endless commands, endless queries and 100,000 failing events cause no elec
   expect(await statuses()).toMatchObject(unchanged.map((status) => ({ ...status, events: 100_000 })));
 });
 
-test("a command that never uses the state fails alone, and its leader hands over once", {
+test("a command that never accesses the state fails alone, and its leader transfers leadership once", {
   timeout: 3 * GENEROUS_MS,
 }, async () => {
   const { statuses, unchanged, leader, caller, bystander } = await startCluster();
@@ -95,7 +95,7 @@ test("a command that never uses the state fails alone, and its leader hands over
   expect(await leader("status")).toMatchObject({ role: "leader", currentTerm: term + 1 });
 });
 
-test("innocent commands survive pauses beyond the limit, and a shortage of descriptors", {
+test("correct commands survive pauses beyond the time limit, and a shortage of descriptors", {
   timeout: 3 * GENEROUS_MS,
 }, async () => {
   const { members, statuses, unchanged, leader, caller } = await startCluster();

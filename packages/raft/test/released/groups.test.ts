@@ -1,6 +1,6 @@
 /**
- * A directory with many groups that the first released version has written opens whole. `groups.json` has its files, each as gzip in base64:
- * two groups, a third that was removed, a session, and a process that was killed.
+ * A directory with many groups that the first release wrote must open without loss. `groups.json` has its files, gzipped and
+ * base64-encoded. It holds two groups, a removed third group and a session, and its process was killed.
  */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,6 @@
-/** The `defineMachine` snapshot and commands that 0.3.0 wrote open whole. The last six bookings are only in the log. */
+/**
+ * The `defineMachine` snapshot and commands that 0.3.0 wrote must load without loss. The last six bookings are only in the log.
+ */
 import { readFileSync } from "node:fs";
 import { defineMachine, openRaftNode } from "@quorate/raft";
 import { freePorts, Processes, unpackDirectory } from "@quorate/test-support";

@@ -1,4 +1,4 @@
-/** What was applied is compared block by block, and where two logs first differ is said. */
+/** Members compare checksums of their applied entries block by block, and report where two logs first differ. */
 import { describe, expect, test } from "vitest";
 import type { Entry } from "../../src/core/index.js";
 import { AppliedChecksums, BLOCK_ENTRIES } from "../../src/runtime/group/divergence/applied-checksums.js";

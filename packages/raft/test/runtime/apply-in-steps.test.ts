@@ -1,4 +1,4 @@
-/** Commands that a machine applies in steps: the node goes on meanwhile, and nobody sees a command that is applied in part. */
+/** Commands that a machine applies in steps. The node keeps running meanwhile, and no reader sees a partly applied command. */
 import { describe, expect, test } from "vitest";
 import type { CommittedEntry, DurableStorage, KeptRecord } from "../../src/runtime/api/state-machine.js";
 import { submitRead } from "../../src/runtime/group/requests.js";

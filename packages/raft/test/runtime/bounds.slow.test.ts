@@ -1,4 +1,4 @@
-/** What a node keeps stays within stated bounds (docs/reference/limits.md), whatever its peers, callers and state machine do. */
+/** A node's resource use stays within its limits (docs/reference/limits.md), whatever its peers, callers and state machine do. */
 import { expect, test } from "vitest";
 import type { AppendEntries, Entry } from "../../src/core/index.js";
 import type { Raft } from "../../src/core/raft.js";

@@ -1,4 +1,4 @@
-/** What may still go wrong in a node that is being closed, and must not be worse than in one that is not. */
+/** Failures and races while a node is closing. */
 import { expect, test } from "vitest";
 import { NO_CONFIGURATION } from "../../src/core/membership/configuration.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";

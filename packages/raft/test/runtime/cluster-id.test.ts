@@ -1,4 +1,4 @@
-/** The id that every initial member works out by itself: the same for the same cluster, in every version. */
+/** Each initial member derives the cluster ID independently, so all members and all releases must compute the same ID. */
 import { expect, test } from "vitest";
 import { clusterIdOf, hexadecimal } from "../../src/runtime/index.js";
 

@@ -71,20 +71,23 @@ test.each([
   ["of the leader", (world: World) => [world.leader], true],
   ["with the original's command line", (world: World) => [world.leader], false],
   ["of every member", () => NAMES, true],
-])("a copy %s is told to stop, and causes no election or disconnection", (_title, choose, hasOwnAddress) => {
-  const world = new World();
-  const names = choose(world);
-  for (const node of world.nodes.nodes) node.events.length = 0;
-  const copies = names.map((name) => world.startElsewhere(name, founders(hasOwnAddress ? names : [])));
-  world.nodes.run(20_000);
-  for (const [place, { host, disk }] of copies.entries()) {
-    expect(host.failure).toMatch(`(${names[place]} is already running at`);
-    expect(disk.paths).toContain("do-not-start");
-  }
-  const disturbances = ["leaderChanged", "peerDisconnected", "configurationChanged"];
-  expect(world.nodes.nodes.flatMap(({ events }) => events.filter(({ type }) => disturbances.includes(type)))).toEqual([]);
-  world.write();
-});
+])(
+  "a copy of a member's directory %s is told to stop, and causes no election or disconnection",
+  (_title, choose, hasOwnAddress) => {
+    const world = new World();
+    const names = choose(world);
+    for (const node of world.nodes.nodes) node.events.length = 0;
+    const copies = names.map((name) => world.startElsewhere(name, founders(hasOwnAddress ? names : [])));
+    world.nodes.run(20_000);
+    for (const [place, { host, disk }] of copies.entries()) {
+      expect(host.failure).toMatch(`(${names[place]} is already running at`);
+      expect(disk.paths).toContain("do-not-start");
+    }
+    const disturbances = ["leaderChanged", "peerDisconnected", "configurationChanged"];
+    expect(world.nodes.nodes.flatMap(({ events }) => events.filter(({ type }) => disturbances.includes(type)))).toEqual([]);
+    world.write();
+  },
+);
 
 test("a member without a quorum does not mistake copies for the members that it cannot reach", () => {
   const world = new World();
@@ -100,7 +103,7 @@ test("a member without a quorum does not mistake copies for the members that it 
   expect(host.status()).toMatchObject({ currentTerm, lastLogIndex, leader: null });
 });
 
-test("a quorum accepts a move from a silent address, but only after five election timeouts", () => {
+test("a quorum accepts a member's move from an unresponsive address, but only after five election timeouts", () => {
   const world = new World();
   const [mover] = world.followers;
   world.nodes.kill(mover);
@@ -135,7 +138,7 @@ test("a follower that has missed a move does not stop the moved member when the 
   expect(world.nodes.node(stale).host.status().members).toMatchObject(founders([mover]));
 });
 
-test("one of two voters can move from a silent address", () => {
+test("one of two voters can move from an unresponsive address", () => {
   const world = new World(["a", "b"]);
   const [mover] = world.followers;
   world.nodes.kill(mover);
@@ -145,7 +148,7 @@ test("one of two voters can move from a silent address", () => {
   expect(host.failure).toBeNull();
 });
 
-test("all members can move although their old addresses are silent", () => {
+test("all members can move although their old addresses are unresponsive", () => {
   const world = new World();
   for (const name of NAMES) world.nodes.kill(name);
   world.partition(NAMES, ["a2", "b2", "c2"]);

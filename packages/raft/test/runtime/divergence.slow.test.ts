@@ -227,7 +227,7 @@ describe("no false alarm", () => {
     cluster.expectNoAlarm();
   });
 
-  test.each(["a", "c"])("a member of an earlier release is sent none of the new notes (%s leads)", (leader) => {
+  test.each(["a", "c"])("a member of an earlier release is sent none of the new divergence messages (%s leads)", (leader) => {
     const hello = Reflect.get<Endpoint<unknown>, "hello">(Endpoint.prototype, "hello");
     vi.spyOn(Endpoint.prototype, "hello").mockImplementation(function (this: Endpoint<unknown>) {
       const own = hello.call(this);
@@ -276,7 +276,7 @@ describe("repair", () => {
     expect(cluster.nodes.map(({ host }) => host.running?.host.machine.count)).toEqual([38, 38, 38]);
   });
 
-  test("a snapshot from the leader puts a member on the leader's side", () => {
+  test("a member that installs the leader's snapshot agrees with the leader again", () => {
     const cluster = new Cluster({ snapshotLogEntries: 10, trailingEntries: 0 }, { c: changed });
     cluster.transferTo("a");
     const index = cluster.write(3);

@@ -1,6 +1,6 @@
 /**
- * Machines that keep themselves on disk: data and applied index in one transaction, so that nothing is
- * applied twice and nothing is left out, wherever a crash or a loss of power strikes.
+ * On-disk state machines store their data and applied index in one transaction, so that no entry is applied twice or skipped
+ * after a crash or a power loss at any point.
  */
 import { describe, expect, test } from "vitest";
 import type { Message } from "../../src/core/message.js";

@@ -1,4 +1,4 @@
-/** Events: a listener that is too slow is told how many it missed, and costs a bounded amount of memory. */
+/** The event stream buffers a bounded number of events, and tells a slow listener how many it missed. */
 import { expect, test } from "vitest";
 import { EventStream } from "../../src/runtime/api/event-stream.js";
 import type { NodeEvent } from "../../src/runtime/index.js";

@@ -1,4 +1,4 @@
-/** What a follower is told by the leader to which it handed commands on, and tells its callers. */
+/** The leader's responses to forwarded commands, and how the follower reports them to its callers. */
 import { expect, test } from "vitest";
 import type { RaftError } from "../../src/runtime/api/errors.js";
 import { submitProposal, submitTransfer } from "../../src/runtime/group/requests.js";

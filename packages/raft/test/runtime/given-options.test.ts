@@ -1,4 +1,4 @@
-/** What programs get wrong when they open a node: each mistake is named at once, with its remedy, and leaves no trace. */
+/** Invalid options for opening a node are rejected at once, with a remedy and without side effects. */
 
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";

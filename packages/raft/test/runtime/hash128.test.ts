@@ -1,4 +1,4 @@
-/** The 128-bit hash against the published check of its inventor, and against what a snapshot must not be confused with. */
+/** Checks the 128-bit hash against its published verification value, and on inputs whose CRC-32C collides. */
 import { expect, test } from "vitest";
 import { crc32c } from "../../src/runtime/crc32c.js";
 import { hash128 } from "../../src/runtime/hash128.js";

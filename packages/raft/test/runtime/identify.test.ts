@@ -1,4 +1,4 @@
-/** Whom a leader takes in under a name that was added before anybody had heard it. */
+/** Which node a leader admits as a member that was added by name before it had ever connected. */
 import { expect, test } from "vitest";
 import { type Configuration, encodeConfiguration, type MembershipChange, type Raft } from "../../src/core/index.js";
 import { MembershipWork, placeholderId } from "../../src/runtime/group/membership/membership.js";
@@ -50,7 +50,7 @@ function alone(connected: () => string | null) {
   return { raft, work, warnings, change, learners };
 }
 
-test("a removed member cannot rejoin as new on the strength of what it reported before it first joined", () => {
+test("a removed member cannot rejoin as new based on what it reported before it first joined", () => {
   let at: string = "c#0000000000000001";
   const { work, warnings, change, learners, raft } = alone(() => at);
   work.recordPastMembership(at, false);

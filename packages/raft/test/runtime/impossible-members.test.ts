@@ -1,4 +1,4 @@
-/** A member that no configuration can hold is refused where it is asked for, before it comes near a log or a connection. */
+/** A member that a configuration cannot encode is rejected by the node that gets the request, before it is logged or sent. */
 import { expect, test } from "vitest";
 import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../src/runtime/group/requests.js";

@@ -1,4 +1,4 @@
-/** Commands that wait for their turn: whoever floods a node delays itself, and nobody is left out. */
+/** Fair queuing of pending commands: a caller that floods a node delays only itself, and no caller starves. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Lanes } from "../../src/runtime/group/proposals/lanes.js";
@@ -12,7 +12,7 @@ function proposal(caller: string, bytes = 1, entryType: Proposal["entryType"] = 
   return createProposal(entryType, caller, new Uint8Array(bytes), { time: 0 }, 0, () => undefined);
 }
 
-describe("lanes", () => {
+describe("per-caller queues", () => {
   test("are served round-robin, so a flooding caller delays only itself", () => {
     const lanes = new Lanes();
     for (let count = 0; count < 1000; count += 1) lanes.add(proposal("flood"));

@@ -1,4 +1,4 @@
-/** A follower whose process stood still, on virtual clocks: it reads what has arrived before its timers fire, so the term stays. */
+/** A paused follower reads its pending messages before its timers fire, so the term does not change. The clocks are virtual. */
 import { expect, test } from "vitest";
 import { VirtualNodes } from "./virtual-nodes.js";
 

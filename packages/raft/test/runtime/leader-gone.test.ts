@@ -1,4 +1,7 @@
-/** A leader whose process ended is noticed by its broken connections; one that only can't be dialled is not deposed by one follower. */
+/**
+ * Followers detect a leader's exit from its broken connections, but one follower that cannot dial a live leader does not depose
+ * it.
+ */
 import { describe, expect, test } from "vitest";
 import { type Entry, encodeConfiguration, NO_CONFIGURATION } from "../../src/core/index.js";
 import { memberId } from "../../src/runtime/member-id.js";

@@ -1,4 +1,4 @@
-/** Reads from a lease, asked of whole nodes: when they need no message, and what becomes of them when the lease is over. */
+/** Lease reads on complete nodes: when they need no messages, and what happens when the lease has expired. */
 import { describe, expect, test } from "vitest";
 import { submitQuery } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";

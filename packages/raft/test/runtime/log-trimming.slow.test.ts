@@ -1,4 +1,4 @@
-/** A small state keeps its log on disk in proportion, unless that would slow down a busy node. */
+/** The on-disk log of a small state is trimmed to stay in proportion, unless that would slow down a busy node. */
 import { describe, expect, test } from "vitest";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import { SeededRandom } from "../../src/sim/random.js";
@@ -79,7 +79,7 @@ describe("the log of a small state", () => {
     expect(world.node(follower).events.filter(({ type }) => type === "snapshotRestored")).toEqual([]);
   });
 
-  test("stays writable if the disk has no room for a smaller segment", () => {
+  test("stays writable if the disk has no space for a smaller segment", () => {
     const world = new VirtualNodes(["a"], DEFAULT_SEGMENTS);
     commit(world, world.lead(), 9, MEBIBYTE);
     commit(world, "a", 1);

@@ -1,4 +1,7 @@
-/** Members that change while some are away, or lead without knowing that nobody follows: whole nodes (dissertation section 4.2). */
+/**
+ * Membership changes on complete nodes while members are down, or while a deposed leader still believes that it leads
+ * (dissertation section 4.2).
+ */
 import { describe, expect, test } from "vitest";
 import { submitChange } from "../../src/runtime/group/requests.js";
 import { VirtualNodes } from "./virtual-nodes.js";

@@ -1,6 +1,6 @@
 /**
- * Who is who: a member is a name and the life of one data directory. A node that lost its disk comes back as somebody else,
- * to its initial members, to the protocol and to the network (dissertation section 3.8; rule: a removed member returns as a new one).
+ * Member identity. A member is a name and an incarnation of its data directory, so bootstrap, the protocol and the network all
+ * treat a node that lost its disk as a different member (dissertation section 3.8; rule: a removed member returns as a new one).
  */
 import { describe, expect, test } from "vitest";
 import type { Heartbeat } from "../../src/core/index.js";

@@ -1,4 +1,4 @@
-/** Members that come back at other addresses than the log lists, all at once or some: whole nodes. */
+/** Some or all members of a cluster restart at addresses that differ from those in the log. */
 import { describe, expect, test } from "vitest";
 import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../src/runtime/group/requests.js";

@@ -1,6 +1,6 @@
 /**
- * A whole node in a glass box: driver, log, snapshots and founding are the real ones, its disk is made of arrays, its clock
- * goes when the test says so, and the test plays its peers. Nothing happens between two lines of a test.
+ * A test harness for one complete node. The driver, log, snapshots and bootstrap are real, the disk is in memory, and the test
+ * advances the clock and acts as the peers. Nothing runs between two statements of a test.
  */
 import type { Message } from "../../src/core/index.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";

@@ -1,4 +1,4 @@
-/** Whole nodes, one at a time: what comes of snapshots, restarts, slow disks, pauses and bad commands. */
+/** A single complete node: snapshots, restarts, slow disks, pauses and invalid commands. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { AppendEntries, Entry, SnapshotMetadata } from "../../src/core/index.js";
 import { openSnapshots } from "../../src/runtime/group/snapshots/snapshot-store.js";

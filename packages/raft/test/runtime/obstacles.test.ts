@@ -1,4 +1,4 @@
-/** A node that can't serve says why to whoever asks, and not only to who listened when it found out. */
+/** A node that cannot serve gives the reason in its status and its errors, and not only in a one-time event. */
 import { describe, expect, test } from "vitest";
 import { unreachable } from "../../src/runtime/api/reachable-address.js";
 import { submitChange, submitRead } from "../../src/runtime/group/requests.js";

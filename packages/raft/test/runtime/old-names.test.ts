@@ -1,4 +1,4 @@
-/** Names that programs may still use. */
+/** Names from earlier releases keep working. */
 import { expect, test } from "vitest";
 import * as runtime from "../../src/runtime/index.js";
 

@@ -1,4 +1,4 @@
-/** A backup of a node that runs, while its snapshots change under it. */
+/** Backing up a running node while its snapshots change. */
 import { expect, test } from "vitest";
 import { BackupReader } from "../../src/runtime/group/snapshots/backup-file.js";
 import type { BackupSource } from "../../src/runtime/group/snapshots/online-backup.js";

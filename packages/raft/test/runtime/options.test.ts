@@ -1,4 +1,4 @@
-/** What an editor shows of an option is what the check of the options holds: its range and its default. */
+/** The range and default in each option's doc comment must match its validation. */
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import type { RaftNodeOptions } from "../../src/runtime/index.js";

@@ -1,4 +1,4 @@
-/** What callers are told of their commands: never more than is known. */
+/** The outcomes of proposals. A node reports a definite outcome only if it can know it. */
 import { expect, test } from "vitest";
 import { createProposal, type Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";

@@ -1,4 +1,4 @@
-/** Many groups in one process: what they share, and what each has for itself. */
+/** Many groups in one process: what they share, and how they are isolated. */
 import { describe, expect, it } from "vitest";
 import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../src/runtime/group/requests.js";

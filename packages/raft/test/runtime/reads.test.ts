@@ -1,4 +1,4 @@
-/** Reads that wait: each question has a number of its own, and nobody looks before the index is applied (dissertation 6.4). */
+/** Pending reads. Each ReadIndex request has a unique ID, and no query runs before its index is applied (dissertation 6.4). */
 import { expect, test } from "vitest";
 import { createClock } from "../../src/platform/clock.js";
 import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";

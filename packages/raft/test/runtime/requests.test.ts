@@ -1,4 +1,4 @@
-/** What callers ask of a node is settled, whatever the node is doing. */
+/** Every request to a node settles, whatever state the node is in. */
 import { expect, test } from "vitest";
 import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import type { CommittedEntry } from "../../src/runtime/api/state-machine.js";

@@ -1,4 +1,4 @@
-/** The body of a snapshot, read in chunks of any size: with its chunks, or only to check it. */
+/** Reading or verifying the body of a snapshot, with the input split into chunks of any size. */
 import { expect, test } from "vitest";
 import { BodyReader, BodyWriter } from "../../src/runtime/group/snapshots/snapshot-body.js";
 import { configurationOf } from "../core/golden-cluster.js";

@@ -1,4 +1,4 @@
-/** How a large snapshot is written while commands go on. */
+/** Throttling a large snapshot while commands continue. */
 import { expect, test } from "vitest";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { ListMachine, NodeBench } from "./node-bench.js";

@@ -1,4 +1,4 @@
-/** Snapshots on their way between whole nodes: after a lost connection, under another leader, and at a limited rate. */
+/** Snapshot transfers between complete nodes: after a lost connection, after a leader change, and with a rate limit. */
 import { describe, expect, test } from "vitest";
 import type { Progress } from "../../src/core/index.js";
 import { submitRead } from "../../src/runtime/group/requests.js";

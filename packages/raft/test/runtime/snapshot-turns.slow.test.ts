@@ -57,7 +57,7 @@ test("voters write a large snapshot in turns, at the same index, while commands 
 test.each([
   ["is small", 7, {}],
   ["must not hold memory for long", 9, { snapshotLogBytes: MEBIBYTE }],
-])("no voter waits with a snapshot that %s", (_what, chunks, options) => {
+])("no voter delays a snapshot that %s", (_what, chunks, options) => {
   expect(startSnapshot(chunks, options).indexes()).toEqual([ENTRIES, ENTRIES, ENTRIES]);
 });
 
@@ -72,7 +72,7 @@ test.each([
   expect(indexes()).toEqual([ENTRIES, ENTRIES, ENTRIES]);
 });
 
-test("a backup does not wait, whether it finds a waiting snapshot or starts a new one", () => {
+test("a backup is not delayed, whether it finds a pending snapshot or starts a new one", () => {
   const { nodes, write } = startSnapshot(9);
   const { host } = nodes.node("c");
   for (const _ of ["waiting", "new"]) {
@@ -87,7 +87,7 @@ test("a backup does not wait, whether it finds a waiting snapshot or starts a ne
   }
 });
 
-test("a log barrier does not wait", () => {
+test("a snapshot for a log barrier is not delayed", () => {
   const { nodes, write } = startSnapshot(9);
   const { host } = nodes.node("c");
   Object.assign(host.running?.host.machine ?? {}, { logBarrier: ENTRIES + 1 });

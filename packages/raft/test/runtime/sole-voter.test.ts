@@ -70,7 +70,7 @@ it("a sole voter does not wait for its learners", () => {
   expect(readAfterCrash(nodes, AT_ONCE_MS)).toBe(4);
 });
 
-it("a sole voter that may have promised a lease waits it out, and its reads wait too", () => {
+it("a sole voter that may have promised a lease waits for it to expire, and its reads wait too", () => {
   const nodes = new VirtualNodes(["a", "b"], { leases: true });
   nodes.lead();
   change(nodes, { kind: "members", demote: ["b"] });

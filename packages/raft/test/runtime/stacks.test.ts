@@ -1,4 +1,4 @@
-/** An error says in its stack which line of the caller's program asked. */
+/** An error's stack trace includes the line of the caller's program that made the request. */
 import { afterEach, expect, test } from "vitest";
 import { createNodeApi, type RaftNode } from "../../src/runtime/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";

@@ -1,4 +1,7 @@
-/** Those that are no members yet, or no more: who is taken in, who is answered, who is told (dissertation section 4.1). */
+/**
+ * Nodes that are not yet members, or no longer members: their admission, responses and removal notices (dissertation section
+ * 4.1).
+ */
 import { beforeEach, describe, expect, test } from "vitest";
 import { encodeConfiguration } from "../../src/core/index.js";
 import { isPlaceholder } from "../../src/core/membership/configuration.js";
@@ -127,7 +130,7 @@ test("a node that announces its address is dialed back, so that it can get respo
   expect(bench.transport.peers).toContainEqual({ name: "d", address: "d:1" });
 });
 
-test("an initial member that has moved is dialed back, even if it called before bootstrap completed", () => {
+test("an initial member that has moved is dialed back, even if it connected before bootstrap completed", () => {
   const founding = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   const [b, c] = ["b", "c"].map(
     (name): PeerHello => ({
@@ -167,7 +170,7 @@ test("an initial member that lost its disk causes a warning, but a node that joi
   expect(warnings()).toBe(1);
 });
 
-test("a member that has moved is dialed at its new address indefinitely, because a learner never calls first", () => {
+test("a member that has moved is dialed at its new address indefinitely, because a learner never connects first", () => {
   const three = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   three.found();
   const life = (boot: number): PeerHello => ({

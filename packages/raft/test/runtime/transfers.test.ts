@@ -1,4 +1,4 @@
-/** Moving leadership, asked of whole nodes: who leads then, what the caller is told, and what becomes of writes meanwhile. */
+/** Leadership transfer on complete nodes: the new leader, the caller's result, and writes during the transfer. */
 import { describe, expect, test } from "vitest";
 import { submitTransfer } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";

@@ -1,4 +1,7 @@
-/** What a state machine throws where no turn of the node runs: it ends the node, never the process, and everybody who waits is told. */
+/**
+ * An exception from a state machine stops the node and fails all pending requests, but never crashes the process. This also holds
+ * for calls outside the driver's loop.
+ */
 import { describe, expect, test } from "vitest";
 import type { RaftError } from "../../src/runtime/api/errors.js";
 import type { CommittedEntry } from "../../src/runtime/api/state-machine.js";

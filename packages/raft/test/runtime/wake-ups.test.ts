@@ -1,4 +1,6 @@
-/** What wakes a node up, and what it does then: how often a leader speaks for one command, who waits for a disk, what is read before a timer counts. */
+/**
+ * When a node wakes and sends: the messages per command, which messages wait for the disk, and reading input before timers fire.
+ */
 import { expect, test } from "vitest";
 import type { AppendEntries } from "../../src/core/index.js";
 import { WITHOUT_COMMITS } from "../../src/runtime/api/event-stream.js";
@@ -79,7 +81,7 @@ function steadyBench(): NodeBench {
   return bench;
 }
 
-test("in a steady stream, a notice waits up to four milliseconds for the next command", () => {
+test("in a steady stream, a commit notice waits up to four milliseconds for the next command", () => {
   const bench = steadyBench();
   expect(commitOne(bench)).toEqual([]);
   bench.clock.advance(5);
@@ -89,7 +91,7 @@ test("in a steady stream, a notice waits up to four milliseconds for the next co
   bench.close();
 });
 
-test("in a slower stream, a notice waits longer, but at most ten milliseconds", () => {
+test("in a slower stream, a commit notice waits longer, but at most ten milliseconds", () => {
   const bench = steadyBench();
   for (const pause of [3, 5, 9]) {
     expect(commitOne(bench)).toEqual([]);
@@ -126,7 +128,7 @@ test("listeners that follow only the cluster's state are not woken by a command"
   bench.close();
 });
 
-test("a follower that has forwarded a command or a read does not wait for a delayed notice", () => {
+test("a follower that has forwarded a command or a read does not wait for a delayed commit notice", () => {
   const bench = steadyBench();
   const term = bench.host.status().currentTerm;
   const forward = (): unknown =>
@@ -149,7 +151,7 @@ test("a follower that has forwarded a command or a read does not wait for a dela
   expect(notices.expedite("b", 10)).toEqual({ to: "b", message: notice(10) });
 });
 
-test("a follower omits one prompt repetition of an acknowledgement, and nothing else", () => {
+test("a follower suppresses one immediate duplicate of an acknowledgement, and no other response", () => {
   const acks = new RepeatedAcks();
   const isOmitted = (prevLogIndex: number, matchIndex: number, now: number, term = 1): boolean =>
     acks.isRepeated(

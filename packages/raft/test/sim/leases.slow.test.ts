@@ -1,6 +1,6 @@
 /**
- * Reads from leases under faults chosen to break them: the leader is cut off repeatedly while clients read at every node. If
- * clocks stay within the stated bound, no read is stale. If they do not, the simulator detects it.
+ * Lease reads under targeted faults: the leader is partitioned repeatedly while clients read at every node. If clock drift stays
+ * within its bound, no read is stale. Otherwise the simulator must detect a stale read.
  */
 import { expect, test } from "vitest";
 import { drawPlan, Finding, type Incident, type Plan, type RunReport, registers, runPlan } from "../../src/sim/index.js";

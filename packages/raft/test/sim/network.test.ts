@@ -1,7 +1,4 @@
-/**
- * The virtual network and clocks: connections keep their order, cut links hold messages back, and messages are lost when
- * requested.
- */
+/** The virtual network and clocks: connections preserve order, partitions delay messages, and faults drop messages. */
 import { expect, test } from "vitest";
 import type { Hello, TransportHandler } from "../../src/runtime/ports.js";
 import { FAIR_WEATHER, type NetworkWeather, Scheduler, SeededRandom, VirtualClock, VirtualNetwork } from "../../src/sim/index.js";
@@ -128,7 +125,7 @@ test("network faults drop, duplicate and delay protocol messages, and no others"
   expect(received.some((number, at) => number < (received[at - 1] ?? -1))).toBe(true);
 });
 
-test("a full queue rejects messages, and accepts more after a delivery", () => {
+test("a full send queue rejects messages, and accepts more after a delivery", () => {
   const pair = new Pair({ maxQueueBytes: 10 });
   const send = (): boolean => pair.a.transport.sendNoted("b", "main", new Uint8Array(6), 1);
   expect([send(), send()]).toEqual([true, false]);

@@ -1,4 +1,4 @@
-/** Which restarts the check of persistent state accepts, and which not. */
+/** Which restarts the persistent state checker accepts, and which it rejects. */
 import { expect, test } from "vitest";
 import { PersistentStateChecker } from "../../src/sim/persistent-state-checker.js";
 import { command, snapshotAt, startCore } from "../core/one-core.js";

@@ -1,6 +1,6 @@
 /**
- * Clusters of real nodes lose their power, one node or all, at any moment. Nothing that was acknowledged may be lost. The same
- * clusters on disks that only pretend to sync must be caught soon.
+ * Clusters lose power on one node or all, at any moment. No acknowledged write may be lost. As a control, the test must quickly
+ * detect data loss on disks that only pretend to sync.
  */
 import { expect, test } from "vitest";
 import { NO_TIMEOUT } from "./no-timeout.js";

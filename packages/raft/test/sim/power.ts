@@ -1,4 +1,4 @@
-/** Half of the seeds, so that two processes can run in parallel: clusters that only lose their power. */
+/** Runs half of the power-loss seeds, so that two processes can run in parallel. The clusters have no other faults. */
 import { expect } from "vitest";
 import { drawPlan, type Plan, type RunReport, registers, World } from "../../src/sim/index.js";
 

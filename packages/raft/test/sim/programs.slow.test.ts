@@ -1,4 +1,4 @@
-/** A workload's program runs beside each node, on the clock of its process. */
+/** A workload's program runs alongside each node, on the clock of that node's process. */
 import { expect, test } from "vitest";
 import type { CommittedEntry, StateMachine } from "../../src/index.js";
 import { drawPlan, Finding, type Plan, type RunReport, runPlan, type SimulatedNode } from "../../src/sim/index.js";

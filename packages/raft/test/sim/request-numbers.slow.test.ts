@@ -1,7 +1,7 @@
 /**
- * Request numbers are never reused, not even after a restart of the asker. A leader may answer a request of an earlier process
- * late (for example if its round of heartbeats is confirmed by the very node that asked and has restarted). If the new process
- * had used the same number, it would take that answer, with an older read index, for its own: a stale read.
+ * Request IDs are never reused, even after a restart. A leader may respond late to a request from a node's previous process, for
+ * example if the restarted node itself confirms the heartbeat round. If the new process reused the ID, it would accept that
+ * response with its older read index, and serve a stale read.
  */
 import { expect, test } from "vitest";
 import { drawPlan, Finding, type Observer, registers, runPlan } from "../../src/sim/index.js";

@@ -1,4 +1,4 @@
-/** The virtual disk loses data and fails like a real one: what it must keep, what it may lose, and what it reports wrongly. */
+/** The virtual disk must lose data and fail like a real one: what it must keep, what it may lose, and what it may misreport. */
 import { expect, test } from "vitest";
 import type { Disk, DiskError, DiskFile } from "../../src/runtime/ports.js";
 import { Scheduler, SeededRandom, VirtualDisk } from "../../src/sim/index.js";

@@ -42,7 +42,7 @@ function cluster(size = 3, options = {}) {
 }
 
 describe("cloned volumes", () => {
-  test("stop for good, without starting a node, if they can reach their originals", () => {
+  test("stop permanently, without starting a node, if they can reach their originals", () => {
     const { replicas, pods, clone, start, expectUnaffected } = cluster();
     const clones = clone(pods);
     start(clones);
@@ -229,8 +229,8 @@ describe("a copy in the same deployment", () => {
   });
 });
 
-describe("a move", () => {
-  test.each([1, 2, 3])("of %i members succeeds although their old addresses are silent", (count) => {
+describe("an address change", () => {
+  test.each([1, 2, 3])("of %i members succeeds although their old addresses are unresponsive", (count) => {
     const { replicas, pods, expectUnaffected } = cluster();
     const moving = pods.slice(0, count);
     const old = moving.map((pod) => ({ ...pod }));

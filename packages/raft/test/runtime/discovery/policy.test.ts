@@ -78,7 +78,7 @@ describe("voters", () => {
     expect(plan(viewOf(voters, standbys))).toBe(expected);
   });
 
-  test("while a voter is silent, vacancies are filled only if the cluster then tolerates a failure", () => {
+  test("while a voter is unresponsive, vacancies are filled only if the cluster then tolerates a failure", () => {
     const five = (c: Members[string], standbys: Members) => plan(viewOf({ ...THREE, c }, standbys), { voters: 5 });
     expect(five("silent", { d: "stable" })).toBe("");
     expect(five("silent", { d: "stable", e: "stable" })).toBe("+d +e");
@@ -92,7 +92,7 @@ describe("voters", () => {
     expect(plan(viewOf({ a: "leaving", b: "stable", c: "silent" }), { minVoters: 2 })).toBe("");
   });
 
-  test("a silent voter whose address has a new owner is replaced without the grace period", () => {
+  test("an unresponsive voter whose address has a new owner is replaced without the grace period", () => {
     const candidates = [record("d", "c:1")];
     const members = [record("a"), record("b"), record("c"), ...candidates];
     expect(plan(viewOf({ ...THREE, c: "silent" }, { d: "stable" }, { candidates }, { members }))).toBe("+d -c");
@@ -116,7 +116,7 @@ describe("standbys", () => {
     expect(plan(viewOf(THREE, { e: "dead" }, { candidates: [record("e")] }))).toBe("");
   });
 
-  test("a full cluster makes space by removing silent standbys early", () => {
+  test("a full cluster frees capacity by removing unresponsive standbys early", () => {
     const standbys: Members = Object.fromEntries(Array.from({ length: 61 }, (_, n) => [`s${n}`, "stable"]));
     const candidates = [record("x"), record("y")];
     expect(plan(viewOf(THREE, standbys, { candidates }))).toBe("");
@@ -140,7 +140,7 @@ test.each<[Members, Members, boolean]>([
   expect(isReadyMember(viewOf(voters, standbys), POLICY, "d")).toBe(expected);
 });
 
-test("a departing member stays only while a change is in progress or can still relieve it", () => {
+test("a departing member stays only while a change is in progress or can still replace it", () => {
   expect(mustStay(viewOf({ ...THREE, a: "leaving" }, { d: "fresh" }), POLICY, "a")).toBe(true);
   expect(mustStay(viewOf({ a: "leaving" }), POLICY, "a")).toBe(false);
   expect(mustStay(viewOf(THREE, { d: "leaving" }), POLICY, "d")).toBe(false);

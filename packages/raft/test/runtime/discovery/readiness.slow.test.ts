@@ -69,7 +69,7 @@ test("a joining replica names the leader without an address until it knows one",
   expect(reasonOf(joining)).toMatch(/^no connection to the leader, app-\w+$/);
 });
 
-test("a replica whose messages are delayed without any sign is not ready after its routine read", () => {
+test("a replica whose messages are silently delayed is not ready after its periodic read", () => {
   const replicas = cluster();
   const { follower, leader } = replicas;
   replicas.fleet.network.slow(follower.address, leader.address, 30 * SECOND);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { SECOND } from "../../../src/sim/deployment/fleet.js";
 import { alarmsOf, expectReady, Replicas, reasonOf } from "./replicas.js";
 
-test("replicas wait, and say for what, until enough are discovered and every address has responded", () => {
+test("replicas wait, and report why, until enough are discovered and every address has responded", () => {
   const replicas = new Replicas();
   const [first] = replicas.start(2);
   replicas.wait(10);
@@ -145,7 +145,7 @@ test("every initial voter warns that the cluster is empty, and no replica that j
   expect(warnings()).toBe(6);
 });
 
-test("replicas whose voters were scaled away say to scale up, which brings the quorum back", () => {
+test("replicas whose voters were scaled away suggest scaling up, which restores the quorum", () => {
   const replicas = new Replicas({ minVoters: 3 });
   const [voter, ...away] = replicas.start(3);
   replicas.untilReady();

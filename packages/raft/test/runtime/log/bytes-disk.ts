@@ -1,4 +1,4 @@
-/** A disk of plain arrays that answers at once: for tests that look at every byte of a file. */
+/** A synchronous in-memory disk, for tests that inspect every byte of a file. */
 import {
   type Disk,
   type DiskCallback,

@@ -1,6 +1,6 @@
 /**
- * Logs with one thing wrong: every fault of docs/internals/disk-faults.md that can hit a log on its own. Each is what a process wrote, and then what
- * a disk may have made of it.
+ * Logs with a single fault, one for each log fault in docs/internals/disk-faults.md. Each case writes a valid log, and then
+ * damages it as a disk might.
  */
 import type { Entry } from "../../../src/core/index.js";
 import { RecordType, RecordWriter } from "../../../src/runtime/log/record.js";
@@ -104,7 +104,7 @@ export const LOGS: Readonly<Record<string, () => Log>> = {
   "the first of three segments": () => overStarts(1),
   "the second of three segments": () => overStarts(2),
   "the third of three segments": () => overStarts(3),
-  "a log that began anew": eventful,
+  "a log that was reset": eventful,
   "a log with a lost entry": recovering,
   "two groups": groups,
 };

@@ -1,4 +1,4 @@
-/** Faults of one disk, or of all, in a cluster of three whole nodes, one test a row of docs/internals/disk-faults.md. */
+/** Faults of one disk, or of all disks, in a cluster of three nodes. Each test covers a row of docs/internals/disk-faults.md. */
 import { describe, expect, test } from "vitest";
 import { type Disk, type DiskCallback, DiskError } from "../../../src/runtime/ports.js";
 import { applyEffect, copyOf, stateOf } from "../../../src/sim/crash-points/disk-state.js";

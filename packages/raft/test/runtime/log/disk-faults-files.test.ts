@@ -1,4 +1,4 @@
-/** Faults of the disk under the identity and the snapshots, one test a row of docs/internals/disk-faults.md. */
+/** Disk faults in the identity file and the snapshots. Each test covers a row of docs/internals/disk-faults.md. */
 import { describe, expect, test } from "vitest";
 import type { SnapshotMetadata } from "../../../src/core/index.js";
 import { openSnapshots, type SnapshotStore } from "../../../src/runtime/group/snapshots/snapshot-store.js";

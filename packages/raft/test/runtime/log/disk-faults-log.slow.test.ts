@@ -1,6 +1,6 @@
 /**
- * Faults of the disk under the log, one test a row of docs/internals/disk-faults.md that log.slow.test.ts leaves open. The name of a test
- * begins with its row.
+ * Disk faults in the log: the rows of docs/internals/disk-faults.md that log.slow.test.ts does not cover. Each title starts with
+ * the ID of its row.
  */
 import { describe, expect, test } from "vitest";
 import { crc32c } from "../../../src/runtime/crc32c.js";

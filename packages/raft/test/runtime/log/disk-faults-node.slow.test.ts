@@ -1,4 +1,4 @@
-/** Faults of the disk under a whole node that is a cluster by itself, one test a row of docs/internals/disk-faults.md. */
+/** Disk faults in a single-member cluster. Each test covers a row of docs/internals/disk-faults.md. */
 import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";

@@ -1,4 +1,4 @@
-/** The identity of a directory: two copies, either of which will do; with none of them nobody starts (D24, D25). */
+/** The identity file has two copies. Either one is enough to start, and a node with neither refuses to start (D24, D25). */
 import { expect, test } from "vitest";
 import { ByteReader } from "../../../src/core/bytes.js";
 import { type Identity, readIdentity, writeIdentity } from "../../../src/runtime/process/identity.js";

@@ -1,4 +1,4 @@
-/** At 200,000 commits a second, a log's indexes pass 2^32 in six hours. */
+/** The log must preserve numbers beyond 2^32, which its indexes reach in six hours at 200,000 commits a second. */
 import { expect, test } from "vitest";
 import { batchBytes, encodeBatch, readBatch, readEnd } from "../../../src/runtime/log/batch.js";
 import { BLOCK_BYTES, RECORD_HEADER_BYTES } from "../../../src/runtime/log/record.js";

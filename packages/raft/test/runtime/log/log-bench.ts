@@ -1,4 +1,4 @@
-/** A write-ahead log on a disk of arrays, opened, written and opened again in one breath. */
+/** A test harness that opens, writes and reopens a write-ahead log synchronously, on an in-memory disk. */
 import { expect } from "vitest";
 import type { Entry, HardState, LogPosition } from "../../../src/core/index.js";
 import type { GroupLog, RecoveredGroup } from "../../../src/runtime/log/group-log.js";

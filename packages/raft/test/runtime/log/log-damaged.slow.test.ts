@@ -1,4 +1,4 @@
-/** Logs of every history, with snapshots, and damage: a start has all that was there, or knows that it has not. By seeds. */
+/** Seeded logs with random histories, snapshots and damage. Startup must recover every entry, or report the loss. */
 import { expect, test } from "vitest";
 import type { Entry, HardState } from "../../../src/core/index.js";
 import { reconcile } from "../../../src/runtime/group/machine/state-loader.js";

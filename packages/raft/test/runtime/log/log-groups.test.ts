@@ -1,4 +1,4 @@
-/** One log for many groups: what goes when, and what a group that was removed leaves behind. */
+/** A log that many groups share: when its segments are removed, and what a removed group leaves behind. */
 import { expect, test } from "vitest";
 import type { RecoveredGroup } from "../../../src/runtime/log/group-log.js";
 import { openLog } from "../../../src/runtime/log/open-log.js";

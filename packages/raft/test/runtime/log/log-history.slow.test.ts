@@ -1,6 +1,4 @@
-/**
- * Records that are whole, and stand where they do not belong; a log that begins anew; and batches that wait for each other.
- */
+/** Intact records in the wrong position, log resets, and batches that arrive during a write. */
 import { describe, expect, test } from "vitest";
 import { LogDamage } from "../../../src/runtime/log/recovery.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";

@@ -1,4 +1,4 @@
-/** No file of the log is larger than a segment, whatever is written at once; and what takes several counts whole or not at all. */
+/** No log file exceeds the segment size, however large a write is. A write that spans several segments is atomic. */
 import { expect, test } from "vitest";
 import type { Entry } from "../../../src/core/index.js";
 import { crc32c } from "../../../src/runtime/crc32c.js";

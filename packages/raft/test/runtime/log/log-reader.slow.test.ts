@@ -1,7 +1,6 @@
 /**
- * Whatever is wrong with a log, a start gives back what was written or knows that something is lost; and the offline tools say the same
- * of it: that it is whole, that its last write was cut short, or that it is damaged, with the same entries, the same lost ones, and the
- * same vote.
+ * Whatever the damage to a log, startup must return what was written or report a loss. The offline tools must agree with startup
+ * on the verdict (intact, torn or damaged), the entries, the lost entries and the vote.
  */
 import { expect, test } from "vitest";
 import type { Index, LogItem, Term } from "../../../src/core/index.js";

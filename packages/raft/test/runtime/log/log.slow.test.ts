@@ -1,4 +1,4 @@
-/** The write-ahead log: what goes in comes out, and what every kind of damage gets. */
+/** The write-ahead log: reading back what was written, and the handling of every kind of damage. */
 import { describe, expect, test } from "vitest";
 import type { Entry } from "../../../src/core/index.js";
 import { crc32c } from "../../../src/runtime/crc32c.js";

@@ -1,6 +1,6 @@
 /**
- * The power goes while a member that has lost something starts, and while the others repair it: at every step the next start must
- * find a log that it can go on with, and so must the one after that, when the cluster has written more.
+ * Cuts the power at every step while a member with a damaged log starts and is repaired. The next start must find a usable log,
+ * and so must the start after that, once the cluster has written more.
  */
 import { expect, test } from "vitest";
 import { clusterIdOf, type NodeStorage, runTask } from "../../../src/runtime/index.js";

@@ -1,4 +1,4 @@
-/** The files of snapshots: only what is whole counts, the two newest are kept, and what is sent was checked. */
+/** Snapshot files: only complete files are used, the two newest are kept, and data is verified before it is sent. */
 import { describe, expect, test } from "vitest";
 import type { SnapshotContent, SnapshotMetadata, SnapshotPieceRead } from "../../../src/core/index.js";
 import {
@@ -144,7 +144,7 @@ describe("a received snapshot", () => {
         ],
       ],
       [
-        "a piece twice",
+        "a duplicate chunk",
         [
           [0, bytes.slice(0, 700)],
           [0, bytes.slice(0, 700)],
@@ -153,7 +153,7 @@ describe("a received snapshot", () => {
       ],
       ["the end is missing", [[0, bytes.slice(0, bytes.length - 1)]]],
       ["a flipped bit", [[0, bytes.map((byte, at) => (at === 1500 ? byte ^ 1 : byte))]]],
-      ["something after its end", [[0, Uint8Array.of(...bytes, 0)]]],
+      ["trailing data", [[0, Uint8Array.of(...bytes, 0)]]],
     ];
     for (const [what, chunks] of cases) {
       const disk = new BytesDisk();

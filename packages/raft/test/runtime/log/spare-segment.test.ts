@@ -1,4 +1,4 @@
-/** The next segment is made of one that nobody needs any more, and holds nothing of it. */
+/** An obsolete segment is recycled as the next segment, and none of its old content may survive. */
 import { describe, expect, test } from "vitest";
 import { SpareSegment } from "../../../src/runtime/log/spare-segment.js";
 import { runTask, type Task } from "../../../src/runtime/task.js";

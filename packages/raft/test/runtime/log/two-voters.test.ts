@@ -1,6 +1,7 @@
 /**
- * A cluster of two voters in which one disk loses something: nobody is elected without that one, and it does not vote before it is
- * whole. What it needs, the other has, or can say that it was never committed; or a person has to help (docs/internals/corruption-repair.md).
+ * A cluster of two voters in which one loses log entries. No leader can be elected without the damaged voter, which does not vote
+ * until it is repaired. The other voter supplies the entry or confirms that it was never committed. Otherwise an operator must
+ * intervene (docs/internals/corruption-repair.md).
  */
 import { expect, test } from "vitest";
 import { recoverDirectory } from "../../../src/runtime/offline/recover.js";

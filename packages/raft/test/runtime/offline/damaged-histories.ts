@@ -1,4 +1,4 @@
-/** Logs of every history, with entries that replaced others, snapshots, and damage of every size behind the last batch. By seeds. */
+/** Generates seeded logs with overwritten entries and snapshots, and with damage of any size before the last batch. */
 import { expect } from "vitest";
 import type { Entry } from "../../../src/core/index.js";
 import { openSnapshots } from "../../../src/runtime/group/snapshots/snapshot-store.js";

@@ -1,7 +1,7 @@
 /**
- * A majority is lost for good, at any moment of a life under load, and somebody recovers the cluster from one survivor, or takes a
- * backup of it and restores that; power is lost while that is done, too. The ledger knows what may be lost by it (what only the others were given) and what may not: whatever the
- * survivor had acknowledged to anybody, or applied. Whole nodes on virtual ports, by seeds.
+ * Seeded disaster recovery on complete nodes with virtual ports. A cluster under load permanently loses its majority at a random
+ * moment. It is recovered from one survivor, or restored from that survivor's backup, with power losses along the way. Writes
+ * that only the lost members received may be lost. Everything that the survivor acknowledged or applied must remain.
  */
 import { expect, test } from "vitest";
 import { submitChange } from "../../../src/runtime/group/requests.js";

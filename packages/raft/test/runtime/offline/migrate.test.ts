@@ -1,4 +1,4 @@
-/** Directories that are created from a state machine, and loaded into one. */
+/** Creating a data directory from a state machine, and loading a data directory into a state machine. */
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -32,7 +32,7 @@ test("members accept each other only if their states, members and tokens are equ
   for (const { incarnation } of strangers) expect(isSameImport(a.incarnation, incarnation)).toBe(false);
 });
 
-test("a member that has not met the others does not start with discovery", async () => {
+test("an imported member that has not bootstrapped with the others does not start with discovery", async () => {
   const { path: directory } = await imported("undiscovered", 7, {});
   const [port] = await freePorts(1);
   const address = `127.0.0.1:${port}`;

@@ -1,4 +1,4 @@
-/** Damage in the part of a log that a snapshot covers: what follows the snapshot is recovered all the same, or it is refused. */
+/** Damage in the part of a log that a snapshot covers. Recovery must keep the entries after the snapshot, or refuse to run. */
 import { describe, expect, test } from "vitest";
 import { openSnapshots } from "../../../src/runtime/group/snapshots/snapshot-store.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";

@@ -1,4 +1,7 @@
-/** Logs of every history, and damage: a recovery brings exactly what the log held, or refuses and says what would be lost. By seeds. */
+/**
+ * Seeded logs with random histories and damage. Recovery must return exactly what the log held, or fail and report what would be
+ * lost.
+ */
 import { expect, test } from "vitest";
 import { planRecovery, type RecoveryRequest } from "../../../src/runtime/offline/recover.js";
 import { Refusal } from "../../../src/runtime/offline/refusal.js";

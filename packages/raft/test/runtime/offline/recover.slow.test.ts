@@ -1,4 +1,4 @@
-/** A cluster goes on with one member when the others are lost for good; and a backup becomes a cluster again. */
+/** Recovering a cluster from its last surviving member, and restoring a backup as a new cluster. */
 import { describe, expect, test } from "vitest";
 import { BackupReader } from "../../../src/runtime/group/snapshots/backup-file.js";
 import { clusterIdOf, crc32c, hexadecimal, Refusal, runTask } from "../../../src/runtime/index.js";

@@ -158,7 +158,7 @@ test("two members that are imported again do not form a cluster of their own", (
 test.each([
   ["was imported from other data", () => imported("c", IMPORTED + 1)],
   ["was not imported", () => new BytesDisk()],
-])("a member that %s is kept out until it is imported like the others", (_case, wrongDisk) => {
+])("a member that %s is rejected until it is imported like the others", (_case, wrongDisk) => {
   for (const name of NAMES) cluster.start(name, name === "c" ? wrongDisk() : imported(name));
   cluster.pass(10 * SECOND);
   expect(NAMES.map(stateOf)).toEqual(["founding", "founding", "founding"]);
@@ -178,7 +178,7 @@ test("a member whose newer snapshot is corrupt falls back on the imported one, a
   expect([stateOf("c"), cluster.operationsOf("c")]).toEqual(["running", [IMPORTED, 1]]);
 });
 
-test("imported members form their cluster although they lose power while they meet", () => {
+test("imported members form their cluster although they lose power during bootstrap", () => {
   for (let seed = 1; seed <= 15; seed += 1) {
     cluster = new VirtualCluster(NAMES, seed);
     random = new SeededRandom(seed, 1);

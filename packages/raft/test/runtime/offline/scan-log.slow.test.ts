@@ -1,4 +1,4 @@
-/** Looking at a log shows what is in it, and names what is lost. That it agrees with a start: log/log-reader.slow.test.ts. */
+/** The offline log scan lists a log's entries and reports the lost ones. log/log-reader.slow.test.ts compares it with startup. */
 import { describe, expect, test } from "vitest";
 import { worstOf } from "../../../src/runtime/log/finding.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";

@@ -1,4 +1,4 @@
-/** What is left of groups in a directory when a process ends in the middle of their beginning, or of their end. */
+/** The files of a group after its process exits during the group's creation or removal. */
 import { expect, it } from "vitest";
 import { SeededRandom } from "../../../src/sim/random.js";
 import { VirtualHosts } from "./virtual-hosts.js";

@@ -1,4 +1,6 @@
-/** A process that is dialled by its address, because its name leads elsewhere or its address has two names: no group may notice it. */
+/**
+ * No group may be affected when a peer is dialed by address, because its name resolves elsewhere or its address has two names.
+ */
 import { expect, test } from "vitest";
 import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
 import { submitChange, submitProposal } from "../../../src/runtime/group/requests.js";

@@ -1,4 +1,4 @@
-/** One log for all groups of a process: what one of them does to it, or suffers, must not cost itself or the others anything. */
+/** All groups of a process share one log. The activity or failure of one group must not cause data loss in any group. */
 import { expect, it } from "vitest";
 import { crc32c } from "../../../src/runtime/crc32c.js";
 import { folderOf } from "../../../src/runtime/process/group-files.js";

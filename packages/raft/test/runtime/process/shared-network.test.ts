@@ -1,4 +1,4 @@
-/** One network for many groups: a group may look for a process elsewhere than the others do, and single words may be lost. */
+/** Many groups share one network. Groups may have different addresses for a process, and individual messages may be lost. */
 import { expect, it } from "vitest";
 import type { Raft } from "../../../src/core/index.js";
 import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";

@@ -1,4 +1,4 @@
-/** Frames with many commands: their checksum is made of those of the commands, which the log can use again. */
+/** A frame's checksum is combined from the checksums of its commands, so that the log can reuse them. */
 import { expect, test } from "vitest";
 import type { AppendEntries } from "../../../src/core/message.js";
 import type { Entry } from "../../../src/core/types.js";

@@ -1,4 +1,4 @@
-/** Bytes for tests of the wire: joined, framed, random from a seed, flipped. */
+/** Byte helpers for the wire tests: concatenation, framing, seeded random bytes and bit flips. */
 import { FRAME_HEADER_BYTES, writeFrameHeader } from "../../../src/runtime/wire/frame.js";
 
 export function bytesOf(...parts: readonly Uint8Array[]): Uint8Array {

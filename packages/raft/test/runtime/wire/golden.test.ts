@@ -1,6 +1,6 @@
 /**
- * The bytes themselves, so that members of different versions go on understanding each other: a payload of each kind, as it has been
- * written since version 5 of the protocol. What is written here may only be added to.
+ * The exact encoding of each kind of payload, unchanged since protocol version 5, so that members of different versions stay
+ * compatible. Add cases, but never change existing ones.
  */
 import { expect, test } from "vitest";
 import type { Message } from "../../../src/core/index.js";
@@ -231,7 +231,7 @@ test.each(MESSAGES)("a message's encoding is stable, and decodes: %o", (message,
   expect(decodePayload(Buffer.from(bytes, "hex"))).toMatchObject({ ok: true, group: 258, message: { type: message.type } });
 });
 
-test.each(NOTES)("a runtime note's encoding is stable, and decodes: %s", (kind, note, bytes) => {
+test.each(NOTES)("a runtime message's encoding is stable, and decodes: %s", (kind, note, bytes) => {
   expect(hex(note)).toBe(bytes);
   expect(decodePayload(note)).toMatchObject({ ok: true, kind });
 });

@@ -64,7 +64,7 @@ function envelope(kind: number, min: number, max: number, body: Uint8Array, rese
 }
 
 describe("the handshake", () => {
-  test("an opening has exactly the expected bytes", () => {
+  test("a handshake request has exactly the expected bytes", () => {
     const bytes = encodeOpening("bulk", { ...HELLO, founders: [{ name: "b", incarnation: 2n }] });
     const body = [
       2,
@@ -109,7 +109,7 @@ describe("the handshake", () => {
     );
   });
 
-  test("openings and responses round-trip", () => {
+  test("requests and responses round-trip", () => {
     for (const channel of ["main", "bulk"] as const) {
       expect(decodeOpening(envelopeOf(encodeOpening(channel, HELLO)))).toEqual({
         channel,
@@ -241,7 +241,7 @@ describe("invalid input", () => {
     expect(read(envelope(1, 1, 1, body, 1))).toContain("has 1 in a reserved byte that must be 0");
   });
 
-  test("an opening is not accepted as a response, nor a response as an opening", () => {
+  test("a handshake request is not accepted as a response, nor a response as a request", () => {
     expect(answer(encodeOpening("main", HELLO))).toMatchObject({ ok: false, reason: expect.stringContaining("echoes") });
     expect(opening(encodeAccepted(1, HELLO))).toMatchObject({ ok: false });
     expect(answer(envelope(9, 1, 1, new Uint8Array()))).toMatchObject({ ok: false });

@@ -1,4 +1,4 @@
-/** Payloads come back as they went; everything else is refused in words, and nothing throws. */
+/** Payloads round-trip. Invalid input is rejected with a reason, and never causes an exception. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry, Message } from "../../../src/core/index.js";
@@ -152,7 +152,7 @@ test("every message round-trips", () => {
   );
 });
 
-test("runtime notes round-trip", () => {
+test("runtime messages round-trip", () => {
   const peerLog = { lastIndex: 7, lastTerm: 3, recovering: true, priority: 9, wasMember: false };
   expect(decodePayload(encodeNote(4, { kind: "peerLog", peerLog }))).toEqual({ ok: true, kind: "peerLog", group: 4, peerLog });
   const notice = {

@@ -1,12 +1,13 @@
 /**
- * Crashes scripted workloads after every effect, with everything that the disk may keep. Whatever was guaranteed must be found,
- * no crash may be taken for damage, and a crash of the recovery must leave the same or an older safe state. Builds with a bug
- * must be caught.
+ * Crashes scripted workloads after every disk operation, and checks the disk images that the crash could leave. All durable data
+ * must survive, no crash may be mistaken for corruption, and a crash during recovery must leave the same or an older safe state.
+ * As a control, builds with seeded bugs must be caught.
  *
- * Every effect, every unsynced sector (lost alone, kept alone) and every prefix of the changes of names is tried. This short run
- * samples the bytes at which writes are cut, and the recoveries that are crashed too. With CRASH_SEEDS (`npm run test:crash --
- * --seeds 5`), the workloads are longer, every cut of the log, the identity and the snapshots is tried, and a kill after every
- * effect. For whole nodes, which have the same files, cuts are still sampled.
+ * The test tries every operation, every unsynced sector (as the only one lost, and as the only one kept) and every prefix of the
+ * directory changes. By default, it samples the offsets at which writes are torn, and the recoveries that are crashed too. With
+ * CRASH_SEEDS (`npm run suite -- crash --seeds 5`), it runs longer workloads, tears the log, the identity and the snapshots at
+ * every offset, and also kills the process after every operation. For complete nodes, which use the same files, the offsets are
+ * still sampled.
  */
 import { describe, expect, test } from "vitest";
 import {

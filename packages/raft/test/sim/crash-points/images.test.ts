@@ -1,4 +1,4 @@
-/** What a crash may leave: every possible image once, and no others. */
+/** The generator of crash images must produce every possible disk image once, and no impossible one. */
 import { describe, expect, test } from "vitest";
 import { applyEffect, type DiskState, type Effect, EMPTY_IMAGE, stateOf } from "../../../src/sim/crash-points/disk-state.js";
 import { imagesOf } from "../../../src/sim/crash-points/images.js";

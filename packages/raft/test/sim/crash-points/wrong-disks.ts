@@ -1,6 +1,5 @@
 /**
- * Wraps the disk like builds with a bug: each wrapper skips or delays what such a build would. The crash points must catch every
- * one of them.
+ * Disk wrappers that imitate buggy builds by skipping or delaying an operation. The crash-point tests must catch each of them.
  */
 import type { Disk, DiskCallback, DiskFile } from "../../../src/runtime/ports.js";
 

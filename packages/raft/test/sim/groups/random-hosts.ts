@@ -1,7 +1,7 @@
 /**
- * Processes with many groups under random faults: killed, closed, paused, cut off, without power, with full or damaged disks,
- * while groups are created, written, moved and removed. Each group must follow the same rules as a single one. Above all, nothing
- * from one group may ever reach another.
+ * Processes with many groups under random faults: kills, shutdowns, pauses, partitions, power losses, and full or damaged disks.
+ * Meanwhile, groups are created, written, moved and removed. Each group must satisfy the same invariants as a single one, and no
+ * data may ever leak from one group to another.
  */
 
 import { submitChange, submitProposal, submitTransfer } from "../../../src/runtime/group/requests.js";

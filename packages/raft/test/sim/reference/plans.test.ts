@@ -1,6 +1,6 @@
 /**
- * Plans of runs in which the reference model once refused a valid step. Made small and stored here, because later versions draw
- * other plans.
+ * Regression plans in which the reference model wrongly rejected a valid step. They are shrunk and stored here, because later
+ * versions generate different plans from the same seeds.
  */
 import { expect, test } from "vitest";
 import { type Plan, registers, World } from "../../../src/sim/index.js";

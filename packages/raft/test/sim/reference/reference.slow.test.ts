@@ -1,6 +1,6 @@
 /**
- * The reference model accepts what the core does under random faults, and refuses many things that Raft forbids, each made by
- * changing a single record of an accepted trace. `REFERENCE_SEEDS=10000` runs more seeds, `REFERENCE_FIRST_SEED` others.
+ * The reference model must accept the core's behavior under random faults, and reject traces in which a single record was changed
+ * to violate Raft. `REFERENCE_SEEDS=10000` runs more seeds, and `REFERENCE_FIRST_SEED` selects other ones.
  */
 import { describe, expect, it } from "vitest";
 import { drawPlan, type Plan } from "../../../src/sim/index.js";
@@ -21,7 +21,7 @@ import { View } from "./view.js";
 const seeds = Number(process.env["REFERENCE_SEEDS"] ?? 7);
 const firstSeed = Number(process.env["REFERENCE_FIRST_SEED"] ?? 1);
 
-describe("the reference and the core", () => {
+describe("the reference model and the core", () => {
   const faults = ["stop", "logTruncated", "snapshotInstalled", "logCompacted", "readConfirmed", "commitAdvanced"];
   it.each([
     ["all kinds of faults", (seed: number) => stormyPlan(seed), faults],

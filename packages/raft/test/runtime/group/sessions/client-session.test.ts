@@ -1,4 +1,4 @@
-/** What a client is told of the commands of its session: never more than is known, and once it is known, that. */
+/** The outcomes that a session reports for its commands. An outcome is definite exactly when the client can know it. */
 import { describe, expect, test } from "vitest";
 import { ByteWriter } from "../../../../src/core/bytes.js";
 import type { Entry, ProposeRequest } from "../../../../src/core/index.js";

@@ -1,4 +1,4 @@
-/** Commands of a session that arrive in another order than they were proposed in, or late: each is executed once, and its response kept. */
+/** Session commands that arrive late or out of order are each executed once, and their results are kept. */
 import { expect, test } from "vitest";
 import { MachineHost } from "../../../../src/runtime/group/machine/machine-host.js";
 import { EchoMachine, replyText, sessionEntry, throughSnapshot } from "./table-script.js";

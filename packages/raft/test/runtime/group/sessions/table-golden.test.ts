@@ -1,6 +1,6 @@
 /**
- * Golden scripts of the session table: each line is an entry of the log. `npx vitest run
- * packages/raft/test/runtime/group/sessions/table-golden.test.ts --update` writes what happens now; read the difference before you keep it.
+ * Golden scripts of the session table, in which each line is a log entry. To record the current output, run `npx vitest run
+ * packages/raft/test/runtime/group/sessions/table-golden.test.ts --update`. Review the diff before you commit it.
  */
 
 import { replayScript, scriptsIn } from "@quorate/test-support";

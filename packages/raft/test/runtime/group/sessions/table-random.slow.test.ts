@@ -1,7 +1,6 @@
 /**
- * The table is a function of the log alone: however its entries are cut into batches, and wherever a node is restored from a
- * snapshot between two of them, the same replies come out, the same commands are executed, and the same table stands at the end.
- * And it keeps its limits at every moment.
+ * The session table must depend only on the log. However the entries are batched, and wherever a node restores a snapshot, the
+ * responses, the executed commands and the final table must be the same. The table must also stay within its limits.
  */
 import fc from "fast-check";
 import { expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * A session table beside a machine, driven by the lines of a golden script: each line is an entry of the log, and what is printed
- * is what became of it. The machine answers every command with the command and a count of all it has executed.
+ * Drives a session table and a state machine from a golden script. Each line is a log entry, and the output is its result. The
+ * machine returns each command with the number of commands that it has executed.
  */
 
 import { ByteWriter } from "../../../../src/core/bytes.js";
