@@ -1,4 +1,4 @@
-/** The API reference says what the types and their comments say. `npm run docs:api` is this test with `--update`. */
+/** The API reference must match the types and their doc comments. `npm run docs:api` runs this test with `--update`. */
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
@@ -30,6 +30,6 @@ test("every export is listed in api-contents.ts, is a type that a listed name us
   expect(unclassified()).toEqual([]);
 });
 
-test("every everyday call has an example", () => {
+test("every commonly used call has an example", () => {
   expect(withoutExample()).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** What a program of somebody else's sees: the types as they are shipped, under the strictest settings, and the example in the README of @quorate/raft. */
+/** Compiles the shipped types as a user's project would, with the strictest settings, and the README example of @quorate/raft. */
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** No folder that must be deterministic asks for time, chance, a platform or a promise. */
+/** The deterministic folders must not use clocks, randomness, platform APIs or promises. */
 import { describe, expect, it } from "vitest";
 import { bannedUses, PROMISE_FACE } from "./determinism.js";
 import { exists, readSources } from "./layout.js";

@@ -1,6 +1,6 @@
 /**
- * What the deterministic folders may not touch: time, chance, the platform, whatever differs between engines, and (where a
- * driver must run to rest) promises. One seed replays a whole cluster only because none of these is ever asked.
+ * The APIs that deterministic folders must not use: clocks, randomness, the platform, anything that differs between engines, and
+ * promises where a driver must run synchronously. Replaying a cluster from its seed depends on this.
  */
 import { type Folder, folderOf } from "./layout.js";
 import { lineOf, nodesOf, stringOf, type Visit } from "./scanner.js";

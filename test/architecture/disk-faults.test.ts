@@ -1,4 +1,7 @@
-/** The page on faults of the disk and the tests agree: every row is there, and has a test of its name where the page says. */
+/**
+ * docs/internals/disk-faults.md must match the tests: each fault has a row, and a test with its ID in the files that the row
+ * names.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 

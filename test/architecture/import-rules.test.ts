@@ -1,6 +1,6 @@
 /**
- * The import arrows of the house. Every rule is shown to fail on a small bad example before it is held against the
- * sources, so that none of them passes for nothing.
+ * The architecture's import rules. Each rule must first reject a small bad example, so that none can pass vacuously on the real
+ * sources.
  */
 import { describe, expect, it } from "vitest";
 import { circles, wrongImports, wrongInLayers } from "./import-rules.js";

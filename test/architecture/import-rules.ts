@@ -1,4 +1,4 @@
-/** The import arrows, checked: each function takes sources and returns what is wrong with them, one line each. */
+/** Checks the import rules. Each function takes source files, and returns one line per violation. */
 import { posix } from "node:path";
 import { ENTRY_FOLDERS, type Folder, folderOf, LAYERED, type Part, PURE_FUNCTIONS, RULES, reachable } from "./layout.js";
 import { findImports, type Import } from "./scanner.js";

@@ -1,4 +1,4 @@
-/** docs/internals/invariants.md and the code say the same: every invariant of the core has a row, and every row a place that knows it. */
+/** docs/internals/invariants.md must match the code: every invariant of the core has a row, and every row links to its check. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ROOT } from "./layout.js";

@@ -1,7 +1,6 @@
 /**
- * The house as data: which folder may import which. Each list names what a folder imports directly; it may also import
- * what stands further up the same way (a chain core, runtime, platform lets platform use core), but a way that is for
- * types stays for types.
+ * Which folder may import which. Each list names a folder's direct imports, and permissions are transitive: if platform may
+ * import runtime and runtime may import core, platform may import core. A type-only permission stays type-only along the chain.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 

@@ -1,4 +1,6 @@
-/** Links between files of this repository lead somewhere; and what we say that we have beside others, a test of ours shows. */
+/**
+ * Links between the repository's files must resolve, and every claim in the comparison with other projects must link to a test.
+ */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,6 +1,6 @@
 /**
- * What the package and compiler files promise: the library has no dependencies, versions are exact, nothing runs at
- * installation, the lock file names no addresses, and the compiler's projects follow the import arrows.
+ * Checks the package manifests and compiler projects: the library has no dependencies, versions are exact, no install script
+ * runs, the lock file has no registry URLs, and project references follow the import rules.
  */
 import { describe, expect, it } from "vitest";
 import { exists, FOLDERS, type Folder, RULES, reachable, readJson, readJsonWithComments, readText } from "./layout.js";

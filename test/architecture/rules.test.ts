@@ -1,4 +1,4 @@
-/** Comments name rules of docs/internals/rules.md; each must be there. */
+/** Every rule that a comment cites must exist in docs/internals/rules.md. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ROOT, readSources } from "./layout.js";

@@ -1,7 +1,6 @@
-// The tests that clients of etcd bring along, against three servers of this build and against etcd where it is installed:
-// `npm run suite -- clients [--only node,python,rust]`.
-// Fetches the clients from GitHub, PyPI and crates.io into the user's cache folder. They expect port 2379 and stop servers by their names, so each
-// run has namespaces of its own for network and processes, and everything in them ends with it.
+// Runs the test suites of etcd's client libraries against three Quorate servers, and against etcd if it is installed: `npm run
+// suite -- clients [--only node,python,rust]`. Downloads the clients from GitHub, PyPI and crates.io into the user's cache
+// folder. Their tests expect port 2379 and stop servers by name, so each run gets its own network and PID namespaces.
 import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";

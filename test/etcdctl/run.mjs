@@ -1,6 +1,5 @@
-// etcd's own command line, of the versions that people use today, and its client for Go against a cluster of this build:
-// `node test/etcdctl/run.mjs`.
-// Builds them with Go, once, in the user's cache folder, and runs the tests that name them.
+// Runs current versions of etcdctl, and etcd's Go client, against a Quorate cluster: `npm run suite -- etcdctl`. Builds them once
+// with Go, in the user's cache folder, and runs the tests that use them.
 import { spawnSync } from "node:child_process";
 import { buildGoProgramOrSkip } from "../tools/go-program.mjs";
 

@@ -1,6 +1,6 @@
-// gRPC's own clients in several languages, curl and h2load, against the gRPC server of this build, and etcd's client for Go against a store:
-// `npm run suite -- grpc [--only python,java]`. Each makes calls, streams, cancels, lets deadlines pass, and reads an answer of 100 MB.
-// What they need is fetched and built once, in the user's cache folder.
+// Runs the gRPC clients of several languages, curl and h2load against Quorate's gRPC server, and etcd's Go client against a
+// store: `npm run suite -- grpc [--only python,java]`. The checks cover unary calls, streams, cancellation, deadlines and a 100
+// MB response. The clients are downloaded and built once, in the user's cache folder.
 import { spawn, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";

@@ -1,5 +1,5 @@
-// h2spec, the conformance tests of HTTP/2 and HPACK, against the transport of the client port: `node test/h2spec/run.mjs`.
-// Builds it with Go, once, in the user's cache folder.
+// Runs h2spec, the conformance suite for HTTP/2 and HPACK, against the client port's transport: `npm run suite -- h2spec`. Builds
+// h2spec once with Go, in the user's cache folder.
 import { spawn } from "node:child_process";
 import { createServer } from "node:net";
 import { Connection, PreparedHeaders } from "../../packages/quorate/dist/transport/index.js";

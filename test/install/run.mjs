@@ -1,5 +1,5 @@
-// Installs the packages as a user does, in folders outside this checkout, and uses them there:
-// `npm run test:install [-- --from tarballs|git] [--npm 10]`. From git it is the newest commit that is installed.
+// Installs the packages as a user does, in folders outside this checkout, and uses them there: `npm run suite -- install [--from
+// tarballs|git] [--npm 10]`. From git, it installs the latest commit.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

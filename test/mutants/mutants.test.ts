@@ -1,4 +1,4 @@
-/** The table of seeded bugs still fits the sources and the tests, so that a refactoring is noticed before the long run. */
+/** Checks that the seeded bugs still match the sources and the tests, so that a refactoring is noticed before the long run. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -13,7 +13,7 @@ describe("each seeded bug", () => {
     for (const mutant of MUTANTS) expect.soft(() => edited(mutant, readFileSync(join(ROOT, mutant.file), "utf8"))).not.toThrow();
   });
 
-  test("of the store quotes no comment", () => {
+  test("in the quorate package matches no comment text", () => {
     for (const { id, file, find } of MUTANTS)
       if (file.startsWith("packages/quorate/")) expect.soft(find, id).not.toMatch(/\/[/*]/);
   });

@@ -1,7 +1,7 @@
-// Cuts the network between real servers:
+// Partitions the network between real servers:
 // `npm run suite -- partitions [--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd] [--update-docs]`.
-// Runs packages/quorate/test/cuts in namespaces of its own for network, mounts and processes. So it needs no rights on the
-// machine's network, and the system removes everything when the first process in there ends, whatever ended it.
+// Runs packages/quorate/test/cuts in its own network, mount and PID namespaces. It therefore needs no privileges on the machine's
+// network, and the kernel cleans up when the first process in the namespaces exits, for whatever reason.
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

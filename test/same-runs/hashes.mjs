@@ -1,5 +1,5 @@
-// Prints a line for each of some simulated runs: seed, event hash, events. The same on every machine and every Node.js that
-// runs the same build: `node test/same-runs/hashes.mjs --seeds 20`.
+// Prints the seed, event hash and event count of several simulated runs: `node test/same-runs/hashes.mjs --seeds 20`. The output
+// of one build must be identical on every machine and every version of Node.js.
 import { parseArgs } from "node:util";
 import { drawPlan, registers, World } from "../../packages/raft/dist/sim/index.js";
 

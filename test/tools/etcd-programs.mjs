@@ -1,4 +1,4 @@
-// What the suites that involve etcd share: its programs, which are built with Go, a stand-in for it, and a way to run a test file.
+// Helpers for the suites that involve etcd: building its programs with Go, a stand-in for etcd, and running a test file.
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { CLI } from "@quorate/test-support";

@@ -1,5 +1,5 @@
-// How fast the simulator is, on one core: events a second of processor time in storms with all checks on, and how much faster
-// than real time a quiet cluster of five runs. `node test/tools/simulator-speed.mjs` after `npm run build`.
+// Measures the simulator's speed on one core: events per second of CPU time under heavy faults with all checks on, and the
+// speedup over real time for a fault-free cluster of five. Run `node test/tools/simulator-speed.mjs` after `npm run build`.
 import { drawPlan, FAIR_WEATHER, registers, World } from "../../packages/raft/dist/sim/index.js";
 
 Error.stackTraceLimit = 0;

@@ -1,4 +1,4 @@
-// What the suites share that install the packages as a user does, in a project outside this checkout.
+// Helpers for the suites that install the packages as a user does, in a project outside this checkout.
 import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, delimiter, dirname, join } from "node:path";

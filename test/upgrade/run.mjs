@@ -1,5 +1,5 @@
-// A rolling upgrade from another revision to this build, and back: `npm run test:upgrade -- [--from REVISION]`.
-// Builds the revision (default: the parent commit) in a temporary directory, unless --from names a built checkout.
+// A rolling upgrade from another revision to this build, and back: `npm run suite -- upgrade [--from REVISION]`. Builds the
+// revision (default: the parent commit) in a temporary directory, unless --from names a built checkout.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { parseArgs } from "node:util";

@@ -20,7 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 
-/** Java's Netty transport: prints a line for each thing that works. Argument: the port. */
+/** Tests Java's Netty transport, and prints a line for each check that passes. Argument: the port. */
 public class Client {
   private static final MethodDescriptor.Marshaller<byte[]> PLAIN =
       new MethodDescriptor.Marshaller<>() {

@@ -1,4 +1,4 @@
-// etcd's client for Go: prints a line for each thing that works. Argument: the port of a store.
+// Tests etcd's Go client, and prints a line for each check that passes. Argument: the port of a store.
 package main
 
 import (

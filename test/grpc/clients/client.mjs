@@ -1,4 +1,4 @@
-// @grpc/grpc-js: prints a line for each thing that works. Argument: the port.
+// Tests @grpc/grpc-js, and prints a line for each check that passes. Argument: the port.
 import { deepStrictEqual, strictEqual } from "node:assert";
 import { Client, credentials, status } from "@grpc/grpc-js";
 

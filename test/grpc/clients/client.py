@@ -1,4 +1,4 @@
-"""Python's grpcio: prints a line for each thing that works. Argument: the port."""
+"""Tests Python's grpcio, and prints a line for each check that passes. Argument: the port."""
 
 import sys
 from threading import Event

@@ -1,4 +1,4 @@
-//! Rust's tonic: prints a line for each thing that works. Argument: the port.
+//! Tests Rust's tonic, and prints a line for each check that passes. Argument: the port.
 use std::time::Duration;
 
 use tokio::time::timeout;

@@ -1,5 +1,5 @@
 #!/bin/sh
-# curl: prints a line for each thing that works. Argument: the port.
+# Tests curl, and prints a line for each check that passes. Argument: the port.
 set -eu
 port=$1
 work=$(mktemp -d)

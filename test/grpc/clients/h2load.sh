@@ -1,5 +1,5 @@
 #!/bin/sh
-# h2load: prints a line for each thing that works; it has neither cancellation nor deadlines of its own. Argument: the port.
+# Tests h2load, which has no cancellation or deadlines, and prints a line for each check that passes. Argument: the port.
 set -eu
 port=$1
 work=$(mktemp -d)

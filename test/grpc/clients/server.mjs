@@ -1,4 +1,4 @@
-// What the clients call: a gRPC server of this build on a free port, without a store behind it.
+// The server that the clients call: Quorate's gRPC server on a free port, without a store.
 import { createServer } from "node:net";
 import { GrpcServer } from "../../../packages/quorate/dist/transport/grpc/server.js";
 

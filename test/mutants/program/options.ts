@@ -1,4 +1,4 @@
-/** The command line. */
+/** Parses the options of `npm run suite -- mutants`. */
 import { parseArgs } from "node:util";
 import { groupBy, type Mutant, testStemOf } from "./mutant.js";
 

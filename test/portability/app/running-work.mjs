@@ -1,5 +1,5 @@
-// The rule of how running work ends (docs/guides/shutdown.md), as a black-box test that needs no test runner. Every kind of work
-// meets every style of function and every stop. `app.mjs work` runs it.
+// A black-box test of how running work ends (docs/guides/shutdown.md), which needs no test runner. It covers every combination of
+// a kind of work, a style of function and a way of stopping. `app.mjs work` runs it.
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { spawn } from "node:child_process";

@@ -1,4 +1,4 @@
-/** Closing a store keeps running work exclusive, and never takes work that was cut short for complete. */
+/** Closing a store keeps running work exclusive, and never records interrupted work as complete. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const CLIENT_DRAIN: readonly Mutant[] = [

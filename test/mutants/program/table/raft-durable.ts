@@ -1,4 +1,4 @@
-/** State machines that keep themselves on disk: data, applied index and sessions in one transaction. */
+/** On-disk state machines store their data, applied index and sessions in one transaction. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const DURABLE: readonly Mutant[] = [

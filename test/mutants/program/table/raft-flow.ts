@@ -1,4 +1,4 @@
-/** Flow: what may wait, for whom, and how much is kept (docs/reference/limits.md). */
+/** Flow control and the limits on queues and retained data (docs/reference/limits.md). */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const FLOW: readonly Mutant[] = [

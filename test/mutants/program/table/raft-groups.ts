@@ -1,4 +1,4 @@
-/** Many groups in one process, and rest where nothing happens (docs/guides/many-groups.md). */
+/** Many groups in one process, and the quiescence of idle groups (docs/guides/many-groups.md). */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const GROUPS: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Leadership that is handed over (dissertation 3.10), leases (6.4.1), and leaders whose process ended. */
+/** Leadership transfer (dissertation 3.10), leader leases (6.4.1), and the detection of a leader's exit. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const LEADERSHIP: readonly Mutant[] = [

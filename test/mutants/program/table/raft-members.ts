@@ -1,4 +1,4 @@
-/** Members that come and go (Raft section 6, dissertation chapter 4). */
+/** Membership changes (Raft section 6, dissertation chapter 4). */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const MEMBERS: readonly Mutant[] = [

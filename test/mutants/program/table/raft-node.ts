@@ -1,4 +1,4 @@
-/** The node around the core: what callers are told, the driver's time, who the members are, and the wire. */
+/** The node around the core: request outcomes, the driver's timing, member identity, and the wire protocol. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const NODE: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Tools for directories that no node uses: what they say, and what they make. */
+/** The offline tools: what they report about a data directory, and the directories and backups that they create. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const OFFLINE: readonly Mutant[] = [

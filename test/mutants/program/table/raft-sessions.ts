@@ -1,4 +1,4 @@
-/** Sessions (dissertation section 6.3): the table at every node, the stamps in the log, and what a client makes of them. */
+/** Sessions (dissertation section 6.3): the session table, the timestamps in the log, and the client's side. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const SESSIONS: readonly Mutant[] = [
