@@ -21,7 +21,7 @@ function linkOf(player: SimulationPlayer): Link {
   return parseLink(formatLink({ ...origin.link, at: player.now }));
 }
 
-/** Lets a lead, and then performs each action, such as "crash b", with 300 ms in between. */
+/** Elects node a, and then performs each action, such as "crash b", with 300 ms in between. */
 function after(...actions: string[]): SimulationPlayer {
   const player = new SimulationPlayer(parseLink("#do=0.timeout.a&t=300000"));
   for (const action of actions) {
