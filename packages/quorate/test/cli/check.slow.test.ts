@@ -26,7 +26,7 @@ interface Said {
   readonly error: string;
 }
 
-/** Runs the command; `clock` gives the time at each look. */
+/** Runs the command. `clock` returns the time whenever the command reads it. */
 async function say(words: readonly string[], standardInput = "", clock: () => number = () => 0): Promise<Said> {
   let out = "";
   let error = "";
@@ -50,7 +50,7 @@ async function say(words: readonly string[], standardInput = "", clock: () => nu
   return { code, out, error };
 }
 
-/** A text in pieces that cut its characters. */
+/** Yields a text in chunks that split its characters. */
 async function* chunksOf(text: string): AsyncGenerator<Uint8Array> {
   const bytes = Buffer.from(text);
   for (let at = 0; at < bytes.length; at += 7) yield bytes.subarray(at, at + 7);

@@ -21,14 +21,14 @@ afterAll(async () => {
   await cluster.close();
 });
 
-/** Runs `script` in a shell under the lock or as the leader of this name. It is to begin by printing its process id. */
+/** Runs `script` in a shell, under a lock or as a leader. The script must start by printing its process ID. */
 function hold(words: readonly string[], script: string): Child {
   return processes.node(words.join(" "), CLI, [...words, "--endpoints", cluster.endpoints.join(), "--", "sh", "-c", script]);
 }
 
 const pidOf = async (child: Child): Promise<number> => Number(await child.waitForLine((line) => /^\d+$/.test(line), "its id"));
 
-/** As `ps` has it: T is stopped; "": it is gone. */
+/** The process state as `ps` reports it: T if the process is stopped, and "" if it has exited. */
 const stateOf = (pid: number): string =>
   spawnSync("ps", ["-o", "state=", "-p", String(pid)], { encoding: "utf8" })
     .stdout.trim()

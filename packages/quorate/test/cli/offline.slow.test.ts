@@ -17,7 +17,7 @@ const NO_BUMP_WARNING: unknown = expect.stringMatching(
 let processes: Processes;
 let folder: string;
 let ports: readonly number[];
-/** What `etcd3` was told to have written. */
+/** The writes that the cluster acknowledged to the `etcd3` client. */
 const acknowledged = new Map<string, string>();
 
 const path = (name: string): string => join(folder, name);
@@ -80,7 +80,7 @@ async function everything(port: number): Promise<ReadonlyMap<string, string>> {
   }
 }
 
-/** The words after `quorate serve` in what a command printed. */
+/** The arguments after `quorate serve` in a command's output. */
 function startWords(out: string): readonly string[] {
   const line = out.split("\n").find((each) => each.startsWith("  quorate serve --name") && !each.includes("--join")) ?? "";
   return line.trim().split(" ").slice(2);

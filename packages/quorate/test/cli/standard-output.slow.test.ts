@@ -12,7 +12,7 @@ const ENTRIES = 3000;
 let folder: string;
 let data: string;
 
-/** A directory whose description is far larger than what a pipe takes at once. */
+/** Creates a directory whose `log inspect` output is far larger than a pipe's buffer. */
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "quorate-output-"));
   data = join(folder, "a");

@@ -27,7 +27,7 @@ const REPORT: StatusReport = {
   peers: 0,
 };
 
-/** Reports every 20 ms; what else it does is its first argument. */
+/** A child program that reports every 20 ms. Its first argument selects its other behavior. */
 const PROGRAM = `
 const report = ${JSON.stringify(REPORT)};
 const [behaviour] = process.argv.slice(2);

@@ -18,7 +18,7 @@ afterAll(async () => {
   await server.close();
 });
 
-/** What it prints until it has printed `last`. */
+/** Returns the command's output up to `last`. */
 async function printed(words: readonly string[], last: string): Promise<string> {
   let out = "";
   await new Promise<void>((resolve, reject) => {

@@ -24,7 +24,7 @@ const lock = (): Promise<Lock> => acquireLock(cluster.context, "lock", {});
 const permit = (): Promise<Lock> => acquirePermit(cluster.context, "semaphore", 2, {});
 const count = (method: string): number => cluster.requests.filter((each) => each === method).length;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-/** Far shorter than a short wait. */
+/** Waits for much less time than a waiter relies on its watch before it reads the queue. */
 const moment = (): Promise<void> => settle(30);
 
 /** Lease IDs count from 1, so the calls get the keys "lock/1", "lock/2" and so on. */

@@ -13,7 +13,7 @@ export function examplesIn(page: string): readonly string[] {
   return [...readFileSync(join(ROOT, page), "utf8").matchAll(/```ts\n(.*?)```/gs)].map(([, example = ""]) => example);
 }
 
-/** What an example says that it prints: the comment behind a `console.log`, and lines that are nothing but a comment. */
+/** An example's expected output: the comment after each `console.log`, and lines that contain only a comment. */
 export function promised(example: string): readonly string[] {
   return [...example.matchAll(/(?:^|console\.log\(.*)\/\/ (.*)$/gm)].map(([, text = ""]) => text);
 }

@@ -19,7 +19,8 @@ afterAll(async () => {
 });
 
 /**
- * Work of every kind: input that has arrived, timers, files, awaits. What runs first after the pause says whether the signal had fired.
+ * A lock holder with pending input, timers, file I/O and awaits. Whichever runs first after the pause reports whether the signal
+ * had fired.
  */
 const HOLDER = `
 import { createHook } from "node:async_hooks";

@@ -26,7 +26,7 @@ afterEach(async () => {
 });
 afterAll(() => folder.remove());
 
-/** Its address. `asks`: for certificates of clients. */
+/** Starts a server, and resolves with its address. With `asks`, the server requests client certificates. */
 async function start({ certFile, keyFile }: Certificate, asks = false, more: Partial<ServerOptions> = {}): Promise<string> {
   const trusted = asks ? { trustedCaFile: ours.certFile } : {};
   const single = await openSingle(true, { clientTls: { certFile, keyFile, ...trusted }, ...more }, { warn: () => undefined });
@@ -34,7 +34,9 @@ async function start({ certFile, keyFile }: Certificate, asks = false, more: Par
   return `127.0.0.1:${single.port}`;
 }
 
-/** Null: a write came through. A store would try again until its time is up; here the first connection decides. */
+/**
+ * Resolves with the error of a write, or null if it succeeded. Unlike a store, this does not retry after the first connection.
+ */
 async function failure(address: string, tls?: ConnectTlsOptions): Promise<string | null> {
   const first = new Endpoint(normalizeAddress(address, tls !== undefined), {
     credentials: clientCredentials(tls),

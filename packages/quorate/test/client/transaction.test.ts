@@ -9,7 +9,7 @@ import { putRequest, TestStore } from "../store/harness.js";
 
 const ORIGIN = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
 
-/** `afterRead` is called once, between the first answer and the next. */
+/** `afterRead` is called once, between the first response and the second. */
 function open(server: TestStore, afterRead: () => void): Store {
   let reads = 0;
   const unary = async (path: string, request: Uint8Array): Promise<Uint8Array> => {

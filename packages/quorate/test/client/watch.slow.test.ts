@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { collectWarnings } from "./warnings.js";
 import { type Reached, WAYS } from "./ways.js";
 
-/** The next changes of a watch, shortly written. */
+/** The next changes of a watch, in a compact notation. */
 async function take(watch: AsyncGenerator<Change<string>, void>, count: number): Promise<readonly string[]> {
   const taken: string[] = [];
   while (taken.length < count) {

@@ -24,10 +24,11 @@ interface Plan {
 
 const PLAN: Plan = JSON.parse(process.env["CUTS"] ?? '{ "kinds": [], "cuts": [] }');
 /**
- * It takes about a second. A connection that waits for TCP to send again shows in a cut of 13 seconds: TCP does so after 12.6 and 25.4.
+ * Catching up takes about a second. A 13-second partition exposes a connection that waits for TCP to retransmit, which happens
+ * after 12.6 and 25.4 seconds.
  */
 const LEVEL_WITHIN_MS = 8000;
-/** Between two cuts, so that the next one finds a cluster at rest. */
+/** The pause between two partitions, so that each starts with a stable cluster. */
 const QUIET_MS = 2000;
 
 let processes = new Processes();

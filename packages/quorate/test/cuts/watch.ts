@@ -9,7 +9,7 @@ const PUT_EVERY_MS = 50;
 /** For one put and one read. Longer than an election, so that a put may wait for it. */
 const DEADLINE_MS = 3000;
 
-/** Puts to every server all the time; each value is the time at which it was sent. */
+/** Continuously puts to every server. Each value is the time at which it was sent. */
 export class Watch {
   readonly #clients: readonly Etcd3[];
   /** When the last put was acknowledged, and the longest time between two. */

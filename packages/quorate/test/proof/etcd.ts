@@ -5,8 +5,8 @@ import type { Found } from "./history.js";
 type Policy = NonNullable<NonNullable<IOptions["faultHandling"]>["global"]>;
 
 /**
- * By default the client asks again by itself after an error; a write could then happen twice, or a swap that succeeded be
- * reported as refused by itself. Here a call is one call.
+ * By default, the client retries after an error. A write could then be applied twice, or a successful swap be reported as failed
+ * by its own retry. This policy sends each call exactly once.
  */
 const ONCE: Policy = {
   _altReturn: undefined as never,

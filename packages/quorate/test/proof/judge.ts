@@ -4,7 +4,7 @@ import { connect } from "./etcd.js";
 import type { History, Operation } from "./history.js";
 import { chainOf, complaints, inParallel } from "./verdict.js";
 
-/** An operation as the checker wants it. */
+/** Converts an operation to the checker's format. */
 function forChecker(operation: Operation): Checked {
   const common = { process: operation.client, key: operation.key, call: operation.invokedAt, return: operation.returnedAt };
   if (operation.kind === "read") return { ...common, f: "read", input: null, output: operation.result };
@@ -13,7 +13,7 @@ function forChecker(operation: Operation): Checked {
   return { ...common, f: "cas", input: { value: operation.value, expected: operation.expected?.revision ?? 0 }, output };
 }
 
-/** Everything that is wrong, one line each. Every endpoint is asked, so that each server's own state is judged. */
+/** Returns one line per violation. Queries every endpoint, so that each server's own state is checked. */
 export async function judge(history: History, servers: { readonly endpoints: readonly string[] }): Promise<string[]> {
   const wrong: string[] = [];
   const clients = servers.endpoints.map((endpoint) => connect([endpoint], 20_000));

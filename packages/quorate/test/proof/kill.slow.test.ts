@@ -22,7 +22,7 @@ const WRITES_BETWEEN = process.env["KILLS"] === undefined ? 500 : 1000;
 const KINDS = ["snapshot", "anytime", "segment", "anytime", "election", "everyone"] as const;
 type Kind = (typeof KINDS)[number];
 
-/** A moment that does not come within this time is passed over; the next kill of its kind tries again. */
+/** How long to wait for a kill's target moment. If it does not come, the next kill of that kind tries again. */
 const PATIENCE_MS = 15_000;
 
 let processes = new Processes();

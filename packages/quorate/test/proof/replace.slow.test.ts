@@ -22,7 +22,7 @@ const WRITES_BETWEEN = 400;
 /** The default of `quorate serve`, which this cluster runs with. */
 const ELECTION_TIMEOUT_MS = 1000;
 const WRITE_DEADLINE_MS = 10_000;
-/** So that a newcomer needs a snapshot and the entries after it. */
+/** These flags make a new member need a snapshot and the entries after it. */
 const WORDS = ["--snapshot-entries", "500", "--trailing-entries", "100", "--segment-bytes", "1048576"];
 
 let processes = new Processes();

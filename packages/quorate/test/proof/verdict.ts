@@ -9,7 +9,7 @@ import type { Etcd3 } from "etcd3";
 import { found } from "./etcd.js";
 import type { Found, Operation, Write } from "./history.js";
 
-/** Every version of a key, oldest first. Read at explicit revisions, so that it can be had while others write. */
+/** Every version of a key, oldest first. It reads at explicit revisions, so concurrent writes do not affect it. */
 export async function chainOf(etcd: Etcd3, key: string): Promise<Found[]> {
   const chain: Found[] = [];
   let response = await etcd.get(key).exec();
@@ -29,7 +29,7 @@ export async function chainOf(etcd: Etcd3, key: string): Promise<Found[]> {
   return chain.reverse();
 }
 
-/** What is wrong with what clients were told about one key, one line each. */
+/** Returns one line for each response about a key that contradicts the key's chain of versions. */
 export function complaints(key: string, operations: readonly Operation[], chain: readonly Found[]): string[] {
   const wrong: string[] = [];
   const place = new Map(chain.map((version, at) => [version.value, at]));

@@ -3,7 +3,7 @@
 import { pause } from "@quorate/test-support";
 import { connect, type Keys, type Store } from "quorate";
 
-/** Below it is what they watch. */
+/** The prefix that the watchers watch. */
 export const WATCHED = "w/";
 export const KEYS = Array.from({ length: 10 }, (_, place) => `${WATCHED}${place}`);
 /** The last value of each key. */

@@ -25,7 +25,7 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-/** All three follow one leader. */
+/** Waits until all three servers follow the same leader. */
 async function settled(servers: Servers): Promise<void> {
   await until(
     () => servers.names.every((name) => (servers.report(name)?.leader ?? "") === servers.leader()),
@@ -33,7 +33,7 @@ async function settled(servers: Servers): Promise<void> {
   );
 }
 
-/** It is away until another one leads, and for a moment more. */
+/** Kills or pauses the leader, and brings it back shortly after another server has been elected. */
 async function letFall(servers: Servers, leader: Name, how: "kill" | "pause"): Promise<void> {
   if (how === "kill") await servers.kill(leader);
   else servers.pause(leader);

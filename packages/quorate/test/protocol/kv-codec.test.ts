@@ -31,7 +31,7 @@ function theirs(name: string): protobufjs.Type {
 
 const OPTIONS: protobufjs.IConversionOptions = { longs: String, enums: Number, defaults: true, arrays: true, oneofs: true };
 
-/** Buffers and arrays of bytes made alike, long integers as decimal strings, so that both sides compare. */
+/** Normalizes buffers and byte arrays, and turns long integers into decimal strings, so that both sides can be compared. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return `bytes:${Buffer.from(value).toString("hex")}`;
   if (typeof value === "bigint") return value.toString();

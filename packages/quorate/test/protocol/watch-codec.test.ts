@@ -22,7 +22,7 @@ schema.loadSync("rpc.proto");
 
 const { watchRequest: request, watchResponse: response } = any;
 
-/** Buffers and arrays of bytes made alike. */
+/** Normalizes buffers and byte arrays, so that both sides can be compared. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
   if (Array.isArray(value)) return value.map(plain);
@@ -30,7 +30,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, plain(each)]));
 }
 
-/** Read and written once more by protobufjs; it writes repeated numbers packed, as Go does. */
+/** Decodes and re-encodes a message with protobufjs, which packs repeated numbers as Go does. */
 function again(name: string, message: Uint8Array): Uint8Array {
   const type = schema.lookupType(`etcdserverpb.${name}`);
   return type.encode(type.decode(message)).finish();

@@ -42,7 +42,7 @@ const EXPECTED: Readonly<Record<string, string>> = {
   ...Object.fromEntries([1, 2, 3, 4, 5].map((number) => [`late/${number}`, `${number}`])),
 };
 
-/** Everything is there, with its history. */
+/** Checks that all keys are present, with their history. */
 async function check(
   name: string,
   directory: string,

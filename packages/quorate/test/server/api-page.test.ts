@@ -6,7 +6,7 @@ import { IN_PROCESS } from "../../src/transport/context.js";
 import type { Routes } from "../../src/transport/grpc/router.js";
 import { openSingle, type Single } from "./single.js";
 
-/** As the page calls them. */
+/** The services, under the names that the page uses. */
 const SERVICES = ["KV", "Cluster", "Maintenance", "Watch", "Lease", "Lock", "Election", "Auth"];
 
 let single: Single;
@@ -15,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => single.close());
 
-/** Methods by service, of which the page says that they are there, or missing. */
+/** The methods that the page lists as supported (column 2) or unsupported (column 3), by service. */
 function onPage(column: 2 | 3): ReadonlyMap<string, readonly string[]> {
   const page = readFileSync(new URL("../../../../docs/reference/etcd-api.md", import.meta.url), "utf8");
   const rows = page.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));

@@ -24,11 +24,11 @@ import { seeded } from "./differential/random.js";
 import { Line } from "./line.js";
 import { call, frame, openSingle, type Single } from "./single.js";
 
-/** Another version than the installed one can be named. */
+/** BESIDE_ETCD selects an etcd binary other than the installed one. */
 const program = process.env["BESIDE_ETCD"] ?? "etcd";
 const { status, stdout } = spawnSync(program, ["--version"], { encoding: "utf8" });
 const missing = status !== 0;
-/** From 3.7 on it leaves the lease out of an answer with keys only. */
+/** From 3.7 on, etcd omits the lease from keys-only responses. */
 const hasLeaseWithKeysOnly = Number(/Version: 3\.(\d+)/.exec(stdout)?.[1]) < 7;
 if (missing) console.log("etcd is not installed (Debian: etcd-server)");
 

@@ -17,10 +17,10 @@ const runs = (program: string): boolean =>
 const programs = ["etcdctl", ...(process.env["ETCDCTL_PROGRAMS"] ?? "").split(",")].filter((each) => each !== "" && runs(each));
 if (programs.length === 0) console.log("etcdctl is not installed (Debian: etcd-client)");
 
-/** What the clients do takes a while where other tests keep the machine busy. */
+/** Generous, because the clients are slow while other tests keep the machine busy. */
 const LIMIT_MS = 300_000;
 
-/** How a format shows a text that begins so. In JSON that is base64, which takes three bytes at a time. */
+/** How an output format shows a value that starts with `text`. JSON uses base64, which encodes three bytes at a time. */
 const shown = (format: Format, text: string): string =>
   format === "json" ? Buffer.from(text.slice(0, text.length - (text.length % 3))).toString("base64") : text;
 

@@ -76,7 +76,7 @@ const goodTxn = encodeTxnRequest({
   failure: [{ kind: "txn", request: { compare: [], success: [], failure: [] } }],
 });
 
-/** A write and a read go through, and nothing was thrown where nobody catches it. */
+/** Checks that a write and a read succeed, and that no exception went uncaught. */
 async function serves(): Promise<void> {
   expect((await call(single.port, "/etcdserverpb.KV/Put", frame(goodPut))).code).toBe(0);
   const read = await call(single.port, "/etcdserverpb.KV/Range", frame(goodRange));
@@ -85,7 +85,7 @@ async function serves(): Promise<void> {
   expect(single.server.node.status().state).toBe("running");
 }
 
-/** A server may wait a while for the rest of something; it is not waited for longer than this. */
+/** A server may wait for the rest of an incomplete input. The test waits only this long for its reaction. */
 const PATIENCE_MS = 200;
 
 /** Sends bytes to the port as they are, and goes when the server has ended the connection, or is patient for too long. */

@@ -12,7 +12,7 @@ afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end();
 });
 
-/** Answers at once, with a lot, or when it is told to. */
+/** Opens a server whose methods respond at once, with a large message, or when the test releases them. */
 async function open(): Promise<{ readonly port: number; readonly grpc: GrpcServer; readonly release: () => void }> {
   const waiting: ((reply: Reply) => void)[] = [];
   const grpc = new GrpcServer({

@@ -19,7 +19,7 @@ function write(writer: WireWriter, fields: Fields): WireWriter {
   return writer;
 }
 
-/** The fields of an answer by their number: numbers, and bytes as text. */
+/** The fields of a response by field number: numbers, and bytes as text. */
 export class Answer {
   /** Of a field that came several times the last one. */
   readonly #fields = new Map<number, bigint | Uint8Array>();

@@ -15,7 +15,7 @@ afterAll(() => single.close());
 const maintenance = (method: string, request: Uint8Array = EMPTY): Promise<Answer> =>
   call(single.port, `/etcdserverpb.Maintenance/${method}`, frame(request));
 
-/** The numbers of a message's fields, with the value of those that are one. */
+/** A message's field numbers, with the values of its numeric fields. */
 function fieldsOf(message: Uint8Array): ReadonlyMap<number, number | null> {
   const fields = new Map<number, number | null>();
   const reader = new WireReader(message);

@@ -38,7 +38,7 @@ afterAll(() => single.close());
 
 type Samples = ReadonlyMap<string, number>;
 
-/** By name and labels, as they are written. */
+/** Scrapes the metrics, and returns the samples by name and labels. */
 async function scrape({ port } = single): Promise<Samples> {
   const answer = await fetch(`http://127.0.0.1:${port}/metrics`);
   expect(answer.headers.get("content-type")).toBe("text/plain; version=0.0.4; charset=utf-8");

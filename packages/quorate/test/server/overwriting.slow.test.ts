@@ -46,7 +46,7 @@ function start(name: string, scheduler: Scheduler, network: VirtualNetwork): Ser
   return { host, node: createNodeApi(host), keeper: null };
 }
 
-/** Lets promises go on between two moments of the virtual world. */
+/** Lets pending promises run between two steps of the simulation. */
 function realTurn(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve);

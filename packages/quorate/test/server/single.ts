@@ -14,7 +14,7 @@ export interface Single {
   readonly close: () => Promise<void>;
 }
 
-/** `alone` false: a cluster of three of which this is the only one that is up, so it is never founded. */
+/** If `alone` is false, this is the only running member of a cluster of three, which therefore never bootstraps. */
 export async function openSingle(
   alone = true,
   more: Partial<ServerOptions> = {},
@@ -50,8 +50,8 @@ export async function openSingle(
 }
 
 /**
- * Until the server has written where clients reach it and that it knows leases, which it does in its own time. Where a test counts
- * entries of the log, these two are not to come in between.
+ * Waits until the server has published its client URL and its support for leases, which it does in the background. Tests that
+ * count log entries call this first, so that those two entries do not interfere.
  */
 export async function introduced({ server }: Single): Promise<void> {
   await until(

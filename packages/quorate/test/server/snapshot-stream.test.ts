@@ -13,7 +13,7 @@ import type { StreamCall, StreamListener } from "../../src/transport/grpc/router
 import type { GrpcError } from "../../src/transport/grpc/status.js";
 import { openSingle } from "./single.js";
 
-/** What the stream uses of a node: a backup without end, and whether its file is still held. */
+/** A mock backend with an endless backup, and a promise that resolves when the backup is released. */
 function play(): { readonly backend: Backend; readonly letGo: Promise<void> } {
   let release = (): void => {};
   const letGo = new Promise<void>((resolve) => {

@@ -21,7 +21,7 @@ const warnings: string[] = [];
 let ours: Authority;
 let server: Certificate;
 let client: Certificate;
-/** Without an authority for clients: none of them needs a certificate. */
+/** TLS files without a client CA, so clients need no certificate. */
 let forAll: Pick<Certificate, "certFile" | "keyFile">;
 
 beforeAll(() => {

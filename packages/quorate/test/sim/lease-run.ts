@@ -30,7 +30,7 @@ import { type Act, LeaseTruth } from "./lease-truth.js";
 
 /** Several clients use each of these leases, so that their grants, renewals and revocations race. */
 const SHARED_LEASES = [1n, 2n, 3n] as const;
-/** So many clients have a lease of their own. */
+/** The number of clients that have their own lease. */
 const OWNERS = 4;
 
 interface OwnLease {

@@ -19,7 +19,7 @@ import type {
 } from "../../src/protocol/index.js";
 
 const bytes = fc.uint8Array({ maxLength: 200 });
-/** Signed, up to what a number holds exactly. */
+/** Signed integers within the safe range of a number. */
 const int64 = fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 300 }), fc.maxSafeInteger());
 const natural = fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 300 }), fc.maxSafeNat());
 const lease = fc.oneof(fc.constant(0n), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }));
@@ -68,7 +68,7 @@ export const compactionRequest: fc.Arbitrary<CompactionRequest> = fc.record({ re
 
 const nothing = new Uint8Array(0);
 
-/** Only the operand of the target is set, as the wire has it. */
+/** Only the target's operand is set, as on the wire. */
 export const compare: fc.Arbitrary<Compare> = fc
   .record({
     result: fc.integer({ min: 0, max: 3 }),

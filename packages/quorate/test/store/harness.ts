@@ -35,7 +35,7 @@ import {
 export const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "latin1"));
 export const text = (from: Uint8Array): string => Buffer.from(from.buffer, from.byteOffset, from.byteLength).toString("latin1");
 
-/** A request with texts for its bytes, and fields left out. */
+/** A request with strings in place of bytes, and with optional fields. */
 export type Texts<Request> = { [Field in keyof Request]?: Request[Field] extends Uint8Array ? string : Request[Field] };
 
 export const rangeRequest = (fields: Texts<RangeRequest>): RangeRequest => ({
@@ -83,7 +83,7 @@ export const compare = (fields: Texts<Compare>): Compare => ({
   value: bytes(fields.value ?? ""),
 });
 
-/** The other end of a range that holds all keys from its first on. */
+/** The range end that selects all keys from the start key on. */
 export const OPEN = "\0";
 
 export type Answer<Response> = { readonly revision: number; readonly response: Response };

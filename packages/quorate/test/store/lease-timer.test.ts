@@ -8,7 +8,7 @@ type State = ReturnType<LeaseMember["status"]>;
 const SOMEBODY: NodeStatus["leader"] = { name: "a", address: "a:1" };
 const LEADS: State = { role: "leader", leader: SOMEBODY, transferring: false, currentTerm: 1, leaderHeardMs: 0, clusterId: "c1" };
 
-/** A member whose node applies at once what it proposes. */
+/** A member whose node applies each proposal immediately. */
 class Member {
   store = new TestStore();
   nowMs = 1000;

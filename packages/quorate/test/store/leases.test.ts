@@ -10,7 +10,7 @@ const NOT_FOUND = "NotFound: etcdserver: requested lease not found";
 
 const keysOf = (store: TestStore, id: bigint): string => [...store.machine.leases.keysOf(id)].sort().join(" ");
 
-/** What the keys themselves say of a lease. */
+/** The keys whose own records name this lease. */
 function holding(store: TestStore, id: bigint): string {
   const answer = store.range(ALL);
   if (typeof answer === "string") throw new Error(answer);

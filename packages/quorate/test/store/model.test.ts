@@ -16,7 +16,7 @@ const end = fc.oneof(
   { weight: 2, arbitrary: key },
   { weight: 1, arbitrary: fc.constant(OPEN) },
 );
-/** Now and then large, so that a history fills several slabs and pieces. */
+/** Occasionally large, so that a history fills several slabs and chunks. */
 const value = fc.oneof(
   { weight: 8, arbitrary: fc.constantFrom("", "x", "y", "zz") },
   { weight: 1, arbitrary: fc.integer({ min: 1, max: 60_000 }).map((length) => "z".repeat(length)) },
@@ -27,7 +27,7 @@ const lease = fc.oneof(
   { weight: 2, arbitrary: fc.constantFrom(...LEASES) },
   { weight: 1, arbitrary: fc.constant(99n) },
 );
-/** Revisions as parts of the current one, so that they mean something in a history of any length. */
+/** Revisions as fractions of the current one, so that they are meaningful in a history of any length. */
 const revisionPart = fc.oneof(
   { weight: 2, arbitrary: fc.constant(null) },
   { weight: 3, arbitrary: fc.double({ min: -0.1, max: 1.05, noNaN: true }) },

@@ -15,11 +15,11 @@ function filled(): TestStore {
   return store;
 }
 
-/** Half a megabyte is compared in no time by a buffer, and in a second by `toEqual`. */
+/** Comparing half a megabyte as buffers is instant, while `toEqual` takes a second. */
 const isSame = (one: readonly Uint8Array[] | StoreFault, other: readonly Uint8Array[] | StoreFault): boolean =>
   !("code" in one) && !("code" in other) && Buffer.concat(one).equals(Buffer.concat(other));
 
-/** All of it happens to keys before and behind the place where the reading stands. */
+/** Changes keys both before and after the current position of the read. */
 function meddle(store: TestStore, round: number): void {
   for (let key = round; key < KEYS; key += 997) store.put({ key: nameOf(key), value: `newer ${round}` });
   for (let key = 3 * round + 1; key < KEYS; key += 1499) store.delete({ key: nameOf(key) });

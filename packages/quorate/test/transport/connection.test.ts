@@ -19,7 +19,7 @@ interface Opened {
   readonly taken: () => number;
 }
 
-/** Every request gets the answer. The client takes a piece in so many milliseconds, and is asked for a sign of life after `idleMs`. */
+/** Every request gets `answer`. The client reads one chunk every `pieceMs`, and is pinged after `idleMs`. */
 function open(answer: Uint8Array, pieceMs: number, idleMs: number): Opened {
   let taken = 0;
   const socket = new Duplex({

@@ -14,7 +14,7 @@ import { type Header, HeaderWriter } from "./header-writer.js";
 import { frameOf, message, number, RawClient } from "./raw-client.js";
 
 const MEBIBYTE = 1024 * 1024;
-/** What all the floods may leave in memory, on top of the answers that the server may keep. */
+/** The memory that all floods together may leave allocated, in addition to the responses that the server may buffer. */
 const ALLOWED_BYTES = 48 * MEBIBYTE;
 const MAX_UNREAD_BYTES = 16 * MEBIBYTE;
 const CHUNK_BYTES = 64 * 1024;
@@ -58,7 +58,7 @@ function memory(): number {
   return heapUsed + external;
 }
 
-/** Sends the pieces until the server has had enough, or takes no more. */
+/** Sends the chunks until the server closes the connection or stops reading. */
 async function send(client: RawClient, pieces: Iterable<Buffer>): Promise<void> {
   for (const piece of pieces) {
     const isStuck = await Promise.race([client.write(piece).then(() => false), setTimeout(500, true)]);

@@ -13,7 +13,7 @@ const HEADERS = new PreparedHeaders([{ name: ":status", value: "200", isCommon: 
 const TRAILERS = new PreparedHeaders([{ name: "grpc-status", value: "0", isCommon: true }]);
 const BODY = new Uint8Array(100);
 
-/** What the server answers to these bytes. */
+/** The server's response to these bytes. */
 async function answerTo(chunks: readonly Uint8Array[]): Promise<Buffer> {
   const sent: Buffer[] = [];
   const socket = new Duplex({
@@ -53,7 +53,7 @@ async function answerTo(chunks: readonly Uint8Array[]): Promise<Buffer> {
   return Buffer.concat(sent);
 }
 
-/** The code of the server's last word; null: there was none. Fails where the answer is no row of whole frames. */
+/** The error code with which the server closed the connection, or null. Fails unless the response consists of complete frames. */
 function codeOf(answer: Buffer): number | null {
   let code: number | null = null;
   let at = 0;

@@ -25,7 +25,7 @@ export function number(value: number): Buffer {
   return bytes;
 }
 
-/** A gRPC message of so many bytes. */
+/** A gRPC message of the given size. */
 export function message(bytes: number): Buffer {
   const whole = Buffer.alloc(5 + bytes);
   whole.writeUInt32BE(bytes, 1);

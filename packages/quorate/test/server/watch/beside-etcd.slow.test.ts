@@ -77,7 +77,7 @@ const write = async (keys: readonly string[], deletes: boolean): Promise<void> =
   if (deletes) deletions.add(revision);
 };
 
-/** What each watcher was told, in order, however it was spread over responses. */
+/** The events that a watcher received, in order, however they were split into responses. */
 function told(client: WatchClient, id: bigint): string[] {
   return client.responses
     .filter(({ watchId }) => watchId === id)

@@ -27,7 +27,7 @@ afterEach(() => {
   for (const child of children.splice(0)) child.kill("SIGKILL");
 });
 
-/** What it prints, once that holds the last words. */
+/** Resolves with etcdctl's output once it contains `last`. */
 async function watched(options: readonly string[], last: string, input = ""): Promise<string> {
   const child = spawn("etcdctl", [`--endpoints=127.0.0.1:${single.port}`, "watch", ...options], { env });
   children.push(child);

@@ -117,7 +117,7 @@ export class WatchClient {
   }
 }
 
-/** `0@5 created`, `0@6 PUT a=1@6 DELETE b@6`: the id, the revision of the header, what is set, the events. */
+/** Formats a response as its watch ID, header revision, flags and events: `0@5 created`, or `0@6 PUT a=1@6 DELETE b@6`. */
 export function words(response: WatchResponse): string {
   const { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events } = response;
   const said = [

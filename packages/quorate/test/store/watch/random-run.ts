@@ -5,7 +5,7 @@ import { type Interest, rangeOf, type Watcher } from "../../../src/store/index.j
 import { bytes, deleteRequest, OPEN, putRequest } from "../harness.js";
 import { Recorder, World } from "./world.js";
 
-/** What a random run does. */
+/** One action of a random run. */
 export type Act =
   | { readonly act: "put" | "delete" | "txn"; readonly keys: readonly string[] }
   | { readonly act: "watch"; readonly low: string; readonly end: string; readonly from: number; readonly view: number }
