@@ -85,7 +85,7 @@ function record(client: number, { f, input, key = null, output, call }: Pending,
   return { process: client, f, key, input, output: end === null ? null : output, call, return: end };
 }
 
-/** Another answer for an operation, with that of a similar one to borrow. Null: no change. */
+/** Returns a different result for an operation, possibly borrowed from a similar operation, or null to leave it unchanged. */
 export type OtherAnswer = (random: SeededRandom, operation: Operation, other: Operation) => unknown;
 
 /** The same history with one change, which usually makes it non-linearizable. */

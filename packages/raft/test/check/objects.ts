@@ -14,7 +14,7 @@ export interface Played {
   readonly otherAnswer: OtherAnswer;
 }
 
-/** Draws values: few different ones, or each one once. */
+/** Generates values, either from a small set or all distinct. */
 function values(few: boolean): (random: SeededRandom) => number {
   let next = 0;
   return (random) => {
@@ -23,7 +23,7 @@ function values(few: boolean): (random: SeededRandom) => number {
   };
 }
 
-/** Some of these are others joined together, so that a value does not show who wrote what. */
+/** Some of these are concatenations of others, so that a value does not reveal which appends produced it. */
 const FEW_TEXTS = ["a", "b", "ab", ""];
 
 /** A key with text values, because clients append to it. */

@@ -21,7 +21,7 @@ function acknowledge(raft: Raft, ...members: readonly string[]): void {
   for (const from of members) hears(raft, from, { ...answer, matchIndex });
 }
 
-/** To whom, what, and which commit index it tells. */
+/** The recipient, type and commit index of each message. */
 const messagesIn = (outputs: readonly Output[]): readonly (readonly [string, Message["type"], number?])[] =>
   outputs.flatMap(({ messages }) =>
     messages.map(({ to, message }) =>

@@ -7,7 +7,7 @@ import { becomeLeader, settle, snapshotAt, startCore } from "./one-core.js";
 const { electionTimeoutMicros: TIMEOUT, heartbeatIntervalMicros: INTERVAL } = DEFAULT_OPTIONS;
 const ELECTED_AT = TIMEOUT;
 
-/** `a` leads, and these answer each of its heartbeats for ten election timeouts, or until it gives up. Returns when that was. */
+/** `a` leads, and `answering` respond to its heartbeats for ten election timeouts, or until it steps down. Returns that time. */
 function leadsUntil(configuration: Configuration, answering: readonly string[]): number | null {
   const raft: Raft = startCore({ snapshot: snapshotAt(0, 0, configuration) });
   becomeLeader(

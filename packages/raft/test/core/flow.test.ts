@@ -19,7 +19,7 @@ function acknowledge(raft: Raft, matchIndex = raft.lastLogIndex): readonly Outpu
   return hears(raft, "b", { type: "AppendEntriesResponse", ...answer, matchIndex });
 }
 
-/** `b` has all of its log. */
+/** A leader whose whole log is replicated to `b`. */
 function leader(options: Partial<RaftOptions> = {}): Raft {
   const raft = startCore({ options });
   becomeLeader(raft);

@@ -13,7 +13,7 @@ import {
 const text = (bytes: Uint8Array): string =>
   [...bytes].map((byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : "?")).join("");
 
-/** `session +300ms "x"`: appended by a leader that had led for so long. */
+/** `session +300ms "x"` is an entry that a leader appended 300 ms after its election. */
 function formatSession(data: Uint8Array): string {
   const stamp = readStamp(data);
   return stamp === null ? "session without a stamp" : `session +${stamp.ledFor / 1000}ms "${text(stamp.request)}"`;

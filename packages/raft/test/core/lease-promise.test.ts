@@ -17,7 +17,7 @@ function promised(): Raft {
   return raft;
 }
 
-/** Whether `c` is given a vote at that time. */
+/** Whether the node grants `c` a vote at that time. */
 function votes(raft: Raft, now: number, term: number): boolean {
   raft.receive(now, "c", { type: "RequestVote", term, lastLogIndex: 9, lastLogTerm: 1, leadershipTransfer: false });
   return settle(raft).some(({ messages }) =>

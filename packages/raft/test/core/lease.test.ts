@@ -9,7 +9,7 @@ import { becomeLeader, settle, snapshotAt, startCore } from "./one-core.js";
 
 const { electionTimeoutMicros: TIMEOUT, heartbeatIntervalMicros, clockDriftPerMille: DRIFT } = DEFAULT_OPTIONS;
 const LEASE = Math.floor((TIMEOUT * (1000 - DRIFT)) / (1000 + DRIFT));
-/** Without chance, a server campaigns after exactly the minimum election timeout. */
+/** Without randomness, a server campaigns after exactly the minimum election timeout. */
 const ELECTED_AT = TIMEOUT;
 const SENT_AT = ELECTED_AT + heartbeatIntervalMicros;
 

@@ -33,7 +33,7 @@ export function snapshotAt(lastIncludedIndex: number, lastIncludedTerm: number, 
   return { lastIncludedIndex, lastIncludedTerm, configuration, configurationIndex: 0 };
 }
 
-/** A server with id `a` unless it is said otherwise, that has nothing. */
+/** Starts a core with an empty state. Its ID is `a` by default. */
 export function startCore(start: Partial<RaftStart> = {}): Raft {
   return new Raft({
     id: "a",
@@ -47,7 +47,7 @@ export function startCore(start: Partial<RaftStart> = {}): Raft {
   });
 }
 
-/** Takes until there is nothing more; every batch is durable at once, every entry applied unless `applies` is false. */
+/** Drains the core's output. Every batch is durable at once, and every entry is applied unless `applies` is false. */
 export function settle(raft: Raft, applies = true): readonly Output[] {
   const outputs: Output[] = [];
   do {

@@ -28,7 +28,7 @@ function at(raft: Raft, now: number, from: string, message: Message): readonly M
   return messagesOf(settle(raft));
 }
 
-/** Follows `b`, which leads term 1 and was heard just now. */
+/** A follower that has just heard from `b`, the leader of term 1. */
 function follower(): Raft {
   const raft = startCore();
   hears(raft, "b", heartbeat(1));

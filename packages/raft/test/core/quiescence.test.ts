@@ -7,7 +7,7 @@ const OPTIONS = { idleHeartbeatMicros: 10_000_000 };
 
 let clock = 0;
 
-/** `a` leads, and both others have everything. */
+/** `a` leads, and both followers are caught up. */
 function leading(): Raft {
   const raft = startCore({ options: OPTIONS });
   becomeLeader(raft);
@@ -29,7 +29,7 @@ function acknowledges(raft: Raft, from: string, matchIndex = raft.lastLogIndex):
   });
 }
 
-/** So many rounds of heartbeats, each answered by these. */
+/** Runs `count` heartbeat rounds, to which the members in `answered` respond. */
 function rounds(raft: Raft, count: number, answered: readonly string[]): void {
   for (let round = 0; round < count; round += 1) {
     clock += 100_000;

@@ -26,7 +26,7 @@ const answer = (readRound: number): Message => ({ type: "HeartbeatResponse", ter
 const ready = (outputs: readonly Output[]): readonly (readonly [number, number])[] =>
   outputs.flatMap(({ readsReady }) => readsReady.map(({ id, index }) => [id, index] as const));
 
-/** Asks for a read, and gives the round of heartbeats that goes out for it. */
+/** Requests a read, and returns the heartbeat round that is sent for it. */
 function ask(raft: Raft, id: number): number {
   expect(raft.read(0, id)).toBe("accepted");
   const outputs = settle(raft);

@@ -31,7 +31,7 @@ function damaged(between: readonly LogItem[] = []): Raft {
 const messagesOf = (outputs: readonly Output[]): readonly Message[] =>
   outputs.flatMap(({ messages }) => messages.map(({ message }) => message));
 
-/** Its timer runs out: it asks the others. */
+/** Fires the node's timer, so that it asks the other members for the lost entry. */
 function asks(raft: Raft): void {
   raft.advance(raft.take().deadline ?? 0);
   expect(messagesOf(settle(raft)).map(({ type }) => type)).toContain("EntryStatusRequest");

@@ -26,7 +26,7 @@ const acknowledged = (term: number, matchIndex: number): Message => ({
   hintTerm: 0,
 });
 
-/** Up to where these outputs acknowledge entries, one number for each response. */
+/** The index that each response in these outputs acknowledges. */
 function acknowledgements(outputs: readonly Output[]): readonly number[] {
   return outputs.flatMap(({ messages }) =>
     messages.flatMap(({ message }) => (message.type === "AppendEntriesResponse" && message.success ? [message.matchIndex] : [])),

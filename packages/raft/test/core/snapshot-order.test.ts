@@ -8,7 +8,7 @@ import { BytesDisk } from "../runtime/log/bytes-disk.js";
 import { open } from "../runtime/log/log-bench.js";
 import { becomeLeader, broken, command, hears, settle, snapshotAt, standing, startCore } from "./one-core.js";
 
-/** A follower that has a snapshot at 3 in its hands, received as a whole from `b` and not installed yet. */
+/** A follower that has received a complete snapshot at index 3 from `b`, but has not installed it yet. */
 function receiving(): Raft {
   const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [command(1, 1)] });
   const [output] = hears(raft, "b", {

@@ -9,7 +9,7 @@ import { becomeLeader, command, hears, settle, snapshotAt, startCore } from "./o
 const TIMEOUT = 1_000_000;
 const CONTENT = { length: 100, hash: "one" };
 
-/** Where the chunks begin that the leader wants to send now, and to whom. */
+/** The recipient and offset of each chunk that the leader wants to send now. */
 const asked = (outputs: readonly Output[]): readonly (readonly [string, number])[] =>
   outputs.flatMap(({ snapshotReads }) => snapshotReads.map(({ to, offset }) => [to, offset] as const));
 

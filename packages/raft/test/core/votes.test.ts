@@ -15,14 +15,14 @@ function requestVote(term: number, [lastLogIndex, lastLogTerm]: readonly [number
 
 const granted = (term: number): Message => ({ type: "RequestVoteResponse", term, voteGranted: true });
 
-/** What these outputs say to somebody who asked for a vote. */
+/** Whether each vote response in these outputs grants the vote. */
 function votesIn(outputs: readonly Output[]): readonly boolean[] {
   return outputs.flatMap(({ messages }) =>
     messages.flatMap(({ message }) => (message.type === "RequestVoteResponse" ? [message.voteGranted] : [])),
   );
 }
 
-/** It asks for votes in term 1, and its own counts. */
+/** A candidate in term 1 whose own vote already counts. */
 function candidate(voters: readonly string[], start: { readonly learners?: string[]; readonly outgoing?: string[] } = {}): Raft {
   const { learners = [], outgoing = [] } = start;
   const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(voters, learners, outgoing)) });

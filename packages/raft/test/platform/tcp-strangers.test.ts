@@ -23,7 +23,7 @@ function client(to: Endpoint): RawClient {
   return made;
 }
 
-/** Two connected nodes, to check that they still talk. */
+/** Two connected nodes, to check that they can still exchange messages. */
 async function pair(
   options: ConstructorParameters<typeof Endpoint>[1] = {},
 ): Promise<{ a: Endpoint; b: Endpoint; stillTalking: () => Promise<void> }> {

@@ -12,7 +12,7 @@ let ours: Authority;
 let theirs: Authority;
 let a: Certificate;
 let b: Certificate;
-/** A file with both authorities. */
+/** A file with both CA certificates. */
 let both: string;
 
 beforeAll(() => {

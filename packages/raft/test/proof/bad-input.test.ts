@@ -59,7 +59,7 @@ async function opened(more: Partial<RaftNodeOptions> = {}): Promise<RaftNode> {
   return node;
 }
 
-/** A directory with a past: a node that has written something, and was closed. */
+/** Creates the data directory of a node that has written some data and was closed. */
 async function past(): Promise<string> {
   const node = await opened();
   await node.propose(new Uint8Array(1000).fill(7));
@@ -82,7 +82,7 @@ async function refused(more: Partial<RaftNodeOptions>): Promise<RaftError> {
   return outcome;
 }
 
-/** Every file and folder below, with what is in it. The lock is no data: it comes and goes with the process. */
+/** Lists every file and folder with its content, except the lock, which exists only while the process runs. */
 function contents(of: string): string[] {
   return readdirSync(of, { recursive: true, withFileTypes: true })
     .filter((entry) => !entry.name.startsWith("lock."))

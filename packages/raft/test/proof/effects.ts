@@ -31,7 +31,7 @@ export type Effect = { readonly n: number; readonly at: number } & (
   | { readonly k: "answer"; readonly index: number; readonly term: number }
 );
 
-/** One line each; a last line without its end, cut off by a kill, is left out. */
+/** Parses one effect per line. Ignores a last line that a kill has truncated. */
 export function parseEffects(text: string): Effect[] {
   const lines = text.split("\n");
   lines.pop();

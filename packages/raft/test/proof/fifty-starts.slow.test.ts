@@ -13,7 +13,7 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-/** All of them are up and wait, then are let go together; the winner. */
+/** Starts all processes, releases them at the same time, and resolves with the one that acquires the directory. */
 async function compete(cluster: Cluster): Promise<Child> {
   // At the lowest priority: fifty programs must not take the time that other tests measure.
   const start = (): Child => cluster.start("a", { environment: { HOLD: "1" }, under: ["nice", "-n", "19"] });

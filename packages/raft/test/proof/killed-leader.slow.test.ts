@@ -8,7 +8,7 @@ import { afterEach, expect, test } from "vitest";
 import { Cluster, NAMES } from "./members.js";
 
 const ELECTION_TIMEOUT_MS = 30_000;
-/** A connection must have lasted before its loss says something; the transport takes two seconds for that. */
+/** The transport treats a broken connection as evidence only if it had been open for two seconds. */
 const LASTED_MS = 2500;
 
 let processes = new Processes();

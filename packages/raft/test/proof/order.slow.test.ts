@@ -10,11 +10,11 @@ import { decodePayload } from "../../src/runtime/wire/payload.js";
 import { type Effect, judge, parseEffects } from "./effects.js";
 import { Cluster, NAMES } from "./members.js";
 
-/** Small segments, so that the log goes over several of them. */
+/** Small segments, so that the log spans several of them. */
 const OPTIONS = { electionTimeoutMs: 400, heartbeatIntervalMs: 50, segmentBytes: 256 * 1024 };
 const KILLS = 4;
 const LOAD_MS = 500;
-/** What every member does at least under one load, however slow the machine is. */
+/** The minimum number of responses from every member under one load, however slow the machine is. */
 const LOAD_ANSWERS = 45;
 const LOAD_SYNCS = 15;
 

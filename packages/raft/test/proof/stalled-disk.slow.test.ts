@@ -15,10 +15,10 @@ if (missing !== null) console.warn(`The proof of the stalled disk is left out: $
 const ELECTION_TIMEOUT_MS = 1500;
 const OPTIONS = { electionTimeoutMs: ELECTION_TIMEOUT_MS, heartbeatIntervalMs: 150, segmentBytes: 1024 * 1024 };
 const HELD_MS = 10_000;
-/** From this sync of the leader on. */
+/** The first of the leader's syncs that strace delays. */
 const HELD_FROM = 60;
 
-/** Of the thread that has begun most of them. */
+/** The number of syncs started by the thread that has started the most. */
 function syncsBegun(trace: string): number {
   const byThread = new Map<string, number>();
   for (const [, thread = ""] of readFileSync(trace, "latin1").matchAll(/^(\d+) +fdatasync\(/gm))

@@ -36,7 +36,7 @@ async function has(cluster: Cluster, name: string, entries: number): Promise<voi
   );
 }
 
-/** An election that nobody can win without this member. */
+/** Forces an election that no candidate can win without this member's vote. */
 async function electionWith(cluster: Cluster, name: string): Promise<void> {
   const [one = "", other = ""] = NAMES.filter((each) => each !== name);
   for (const each of [one, other]) {
@@ -58,7 +58,7 @@ function judgeTrace(name: string, effects: readonly Effect[]): ProcessJudge {
   return judge;
 }
 
-/** Acknowledgements and votes among what leaves. */
+/** Counts the acknowledgements and votes among the sent messages. */
 function promises(effects: readonly Effect[]): number {
   return effects
     .flatMap((effect) => (effect.k === "flush" ? effect.sent : []))

@@ -12,7 +12,7 @@ import type { Effect } from "./effects.js";
 
 const CALLS = "fdatasync,fsync,write,writev,sendto,sendmsg,pwrite64,rename,renameat,renameat2,ftruncate";
 
-/** How to run a program under strace. It is the program that is the child then (-D), and that signals reach. */
+/** The command to run a program under strace. With -D, the program itself is the child process, and receives the signals. */
 export function straceCommand(output: string, ...more: readonly string[]): string[] {
   // -xx: strings in hexadecimal; -yy: what a descriptor stands for; -s: no string is cut off.
   const always = ["-D", "-f", "-xx", "-yy", "-s", "4194304", "-e", `trace=${CALLS}`, "-o", output];

@@ -1,7 +1,7 @@
 import { Processes, until } from "@quorate/test-support";
 import { expect, test } from "vitest";
 
-/** Keeps the thread for so long, as a command that a test runs with spawnSync does. */
+/** Blocks the thread for this long, as spawnSync does in a test. */
 function block(ms: number): void {
   const end = performance.now() + ms;
   while (performance.now() < end);

@@ -14,7 +14,7 @@ const FILES = JSON.parse(readFileSync(new URL("groups.json", import.meta.url), "
 const directory = mkdtempSync(join(tmpdir(), "quorate-released-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** The machine that the files are of. */
+/** The state machine that wrote the fixture. */
 class Lines implements StateMachine {
   lines: string[] = [];
 

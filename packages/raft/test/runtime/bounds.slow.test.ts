@@ -92,7 +92,7 @@ test("both a follower and the leader reject commands while their state machine l
   expect(told.length).toBe(1);
 });
 
-/** Every byte of the commands that a core holds. */
+/** The total size of the commands that a core holds in memory. */
 function bytesInMemory(raft: Raft): number {
   let sum = 0;
   for (let index = raft.logStart.index + 1; index <= raft.lastLogIndex; index += 1) sum += raft.entryAt(index)?.data.length ?? 0;

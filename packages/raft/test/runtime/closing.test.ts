@@ -8,7 +8,7 @@ import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeBench, POISON } from "./node-bench.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
-/** Can't apply its `broken`-th entry; those after it it would take. */
+/** Fails on entry number `broken`, but would accept later entries. */
 class Breaking extends Tally {
   readonly broken: number;
   seen = 0;

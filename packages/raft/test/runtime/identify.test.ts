@@ -16,7 +16,7 @@ const membersChange = (part: Partial<Extract<MembershipChange, { kind: "members"
   ...part,
 });
 
-/** The only voter, which leads, with the learner c of incarnation 1. */
+/** A sole voter that leads, with the learner c at incarnation 1. */
 function alone(connected: () => string | null) {
   const configuration: Configuration = {
     voters: ["a"],

@@ -9,7 +9,7 @@ import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeBench } from "./node-bench.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
-/** Leader of a cluster that has been quiet for a while, and the others. */
+/** The leader and the followers of a cluster that has been idle for a while. */
 function settled(
   leases: boolean,
   names: readonly string[] = ["a", "b", "c"],

@@ -20,7 +20,7 @@ function change(nodes: VirtualNodes, at: string, wanted: Parameters<typeof submi
   return outcome;
 }
 
-/** Nobody hears it, and it hears nobody, until the returned function is called. */
+/** Isolates the node in both directions until the returned function is called. */
 function cutOff(nodes: VirtualNodes, name: string): () => void {
   const own = nodes.node(name).address;
   const others = nodes.nodes.filter((each) => each.name !== name);

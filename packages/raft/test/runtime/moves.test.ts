@@ -5,7 +5,7 @@ import { submitChange } from "../../src/runtime/group/requests.js";
 import type { Founder } from "../../src/runtime/index.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
-/** What the nodes are started with, which a test may change between two lives. */
+/** The nodes and their startup settings, which a test may change between restarts. */
 class World {
   readonly addresses = new Map<string, string>();
   founders: readonly Founder[];

@@ -24,7 +24,7 @@ function append(prevLogIndex: number, entries: readonly Entry[], leaderCommit: n
   };
 }
 
-/** A node alone that has applied 1 … count, one after the other, and was closed. */
+/** A single-member node that has applied the commands 1 to `count` in order, and was then closed. */
 function written(count: number, given: ConstructorParameters<typeof NodeBench>[2] = {}, bytes = 1): BytesDisk {
   const disk = new BytesDisk();
   const bench = new NodeBench(disk, ["a"], given);
@@ -38,7 +38,7 @@ function written(count: number, given: ConstructorParameters<typeof NodeBench>[2
   return disk;
 }
 
-/** The result of a task on a disk that answers at once. */
+/** The result of a task on a synchronous disk. */
 function now<T>(task: () => Task<T>): T {
   const got: { result?: T } = {};
   runTask(task, (error, result) => {

@@ -5,7 +5,7 @@ import type { BackupSource } from "../../src/runtime/group/snapshots/online-back
 import { BytesDisk, flip } from "./log/bytes-disk.js";
 import { ListMachine, NodeBench } from "./node-bench.js";
 
-/** Writes the same state in another way each time, in more bytes than are read at once. */
+/** Serializes the same state differently each time, into more bytes than one read returns. */
 class SignedList extends ListMachine {
   #written = 0;
 

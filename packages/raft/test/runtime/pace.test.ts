@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Pace } from "../../src/runtime/pace.js";
 import type { Clock } from "../../src/runtime/ports.js";
 
-/** A clock on which time passes by hand, with one timer. */
+/** A manual clock with a single timer. */
 function handClock(): Clock & { time: number; timer: { readonly at: number; readonly callback: () => void } | null } {
   return {
     time: 0,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { createProposal, type Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 
-/** A command, and what its caller was told. */
+/** A proposal, and the outcomes that its caller received. */
 function proposal(timeout = 1000): { readonly proposal: Proposal; readonly told: string[] } {
   const told: string[] = [];
   return {
@@ -14,7 +14,7 @@ function proposal(timeout = 1000): { readonly proposal: Proposal; readonly told:
   };
 }
 
-/** One that waits, one that a leader has, one in the log at 7/2. */
+/** Three proposals: one queued, one forwarded to a leader, and one in the log at index 7, term 2. */
 function three(): { readonly proposals: Proposals; readonly told: readonly string[][] } {
   const proposals = new Proposals();
   const [waiting, forwarded, placed] = [proposal(), proposal(), proposal()];

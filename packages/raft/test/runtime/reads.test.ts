@@ -18,7 +18,7 @@ function read(expiresAt = 1000): { readonly read: Read; readonly told: string[] 
   return { told, read: { expiresAt, settled: false, settle: (error) => told.push(error?.code ?? "look") } };
 }
 
-/** Asks, and gives back the numbers that were asked under. */
+/** Sends the pending ReadIndex requests, and returns their IDs. */
 function ask(reads: Reads, now: number, answer: "accepted" | "notLeader" = "accepted"): readonly number[] {
   const numbers: number[] = [];
   reads.ask(now, (id) => {

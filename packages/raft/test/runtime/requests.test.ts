@@ -9,7 +9,7 @@ import { Registers, Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualN
 import { BytesDisk } from "./log/bytes-disk.js";
 import { ListMachine, NodeBench } from "./node-bench.js";
 
-/** A node that waits for another initial member, who never comes. */
+/** A node that waits for another initial member, which never starts. */
 function lonelyFounder(): { readonly host: NodeHost<Registers>; readonly scheduler: Scheduler } {
   const scheduler = new Scheduler();
   const clock = new VirtualClock(scheduler);

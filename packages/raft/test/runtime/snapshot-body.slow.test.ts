@@ -23,7 +23,7 @@ function bodyWith(below: (limit: number) => number): Uint8Array {
   return new Uint8Array(Buffer.concat([...parts, writer.end()]));
 }
 
-/** What a reader makes of it, in chunks that may be empty. */
+/** A reader's verdict on a body that is split into chunks, some of which may be empty. */
 function verdict(body: Uint8Array, returnsChunks: boolean, below: (limit: number) => number): string {
   const reader = new BodyReader(returnsChunks);
   const most = [2, 100, 3000, 70_000][below(4)] ?? 2;

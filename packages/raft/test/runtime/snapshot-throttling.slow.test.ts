@@ -6,7 +6,7 @@ import { ListMachine, NodeBench } from "./node-bench.js";
 const MEBIBYTE = 1024 * 1024;
 const CHUNKS = 12;
 
-/** A node whose state has a MiB for each chunk, and takes `millis` for it. */
+/** A node whose snapshot has chunks of 1 MiB, each of which takes `millis` to produce. */
 function benchWithLargeState(
   snapshotLogBytes: number,
   { chunks = CHUNKS, snapshotLogEntries = 3, millis = (_chunk: number): number => 2 } = {},

@@ -5,11 +5,11 @@ import { submitRead } from "../../src/runtime/group/requests.js";
 import { memberName, type NodeEvent, type RaftNodeOptions } from "../../src/runtime/index.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
-/** A snapshot has some hundred bytes, and takes a dozen chunks. */
+/** With these options, a snapshot has a few hundred bytes and takes about a dozen chunks. */
 const OPTIONS: Partial<RaftNodeOptions<Tally>> = { snapshotLogEntries: 5, trailingEntries: 0, snapshotChunkBytes: 20 };
 const FIVE = ["a", "b", "c", "d", "e"];
 
-/** One node was away for longer than the others keep their log, and is back. */
+/** A cluster in which one node has returned after the others compacted the entries that it needs. */
 function withOneLeftBehind(
   names: readonly string[],
   options = OPTIONS,

@@ -29,7 +29,7 @@ async function stackOf(request: Promise<unknown>, meanwhile: () => void = () => 
   return failed;
 }
 
-/** A line of a stack, in this function of this file. Source maps leave out the word "async". */
+/** Matches a stack frame of the named function in this file. Source maps omit the word "async". */
 function lineIn(name: string): RegExp {
   return new RegExp(`at (async )?(Object\\.)?${name} .*stacks\\.test\\.ts`);
 }

@@ -22,7 +22,7 @@ function hello(name: string, incarnation: bigint): PeerHello {
   return { clusterId: bench.handler.hello().clusterId, name, incarnation, boot: 1, founders: [], version: 5 };
 }
 
-/** Changes the members, as far as that goes without anybody's help. */
+/** Runs a membership change as far as it can proceed without help from other nodes. */
 function change(
   wanted: Parameters<typeof submitChange>[1],
   onProgress: ((progress: MembershipProgress) => void) | null = null,

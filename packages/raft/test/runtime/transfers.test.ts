@@ -9,7 +9,7 @@ interface Outcome {
   leader: string | null;
 }
 
-/** Asks a node, and lets the world go on until there is a response. */
+/** Requests a transfer at a node, and runs the simulation until there is a response. */
 function transfer(nodes: VirtualNodes, at: string, to: string | null, timeoutMs?: number): Outcome {
   const outcome: { settled: Outcome | null } = { settled: null };
   submitTransfer(nodes.node(at).host, to, timeoutMs, (error, leader) => {

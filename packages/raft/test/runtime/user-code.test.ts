@@ -10,7 +10,7 @@ import { BytesDisk, flip } from "./log/bytes-disk.js";
 import { ListMachine, NodeBench, POISON } from "./node-bench.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
-/** Can't be frozen once it is told so. */
+/** A machine whose snapshots fail on demand. */
 class Unfrozen extends ListMachine {
   isBroken = false;
 
@@ -76,7 +76,7 @@ test("a factory that returns no machine for the leader's snapshot stops its node
   expect(nodes.node("c").host.failure).toContain("no memory");
 });
 
-/** Gives all that it has in one chunk, which is too large. */
+/** A machine that returns its whole state in one oversized chunk. */
 class OneChunk extends Tally {
   override *snapshot(): Iterable<Uint8Array> {
     yield new Uint8Array(17 * 1024 * 1024);

@@ -165,7 +165,7 @@ test("a follower suppresses one immediate duplicate of an acknowledgement, and n
   expect([isOmitted(3, 4, 20_001), isOmitted(4, 4, 20_002, 2)]).toEqual([false, false]);
 });
 
-/** Both others have an entry, and commit it, before the leader's own disk has it. */
+/** Both followers store an entry, so that it commits before it is durable on the leader. */
 function committedElsewhere(propose: (bench: NodeBench) => void): { readonly bench: NodeBench; readonly first: number } {
   const bench = leadingBench();
   acknowledge(bench, 1, "c");

@@ -7,7 +7,7 @@ import { drawPlan, Finding, type Incident, type Plan, type RunReport, registers,
 
 const FIRST = "n0, which is cut off";
 
-/** The first node leads, is cut off, and is asked to lead again when it is back. */
+/** The first node leads, is partitioned, and gets leadership back when the partition heals. */
 function cutOffLeader(seed: number, clocks: "within" | "outside"): Plan {
   const drawn = drawPlan(seed, { nodes: 3, leases: true, clocks, stormMicros: 8_000_000, kinds: [] });
   const election = drawn.options.electionTimeoutMs * 1000;

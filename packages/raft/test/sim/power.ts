@@ -13,7 +13,7 @@ export function runPower(seed: number, withoutSync = false): RunReport {
   return new World({ plan: powerPlan(seed), workload: registers, withoutSync }).run();
 }
 
-/** Need not occur in every run, but must in one of ten. */
+/** Situations that need not occur in every run, but must occur in at least one of ten. */
 const PROMISED = ["tornTail", "logTruncated", "snapshotInstalled", "killed", "blackout", "snapshotTaken", "powerLost"] as const;
 
 /** Runs every second seed. Throws the first finding, with its seed. */

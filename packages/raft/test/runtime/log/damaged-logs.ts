@@ -15,7 +15,7 @@ export interface DamagedLog {
   readonly disk: BytesDisk;
 }
 
-/** A log before the damage: which of its segments is damaged, and where each of that one's batches begins; the last is the end. */
+/** A log before the damage: the segment to damage, and the offsets of its batches. The last offset is the end of the data. */
 export interface Log {
   readonly disk: BytesDisk;
   readonly path: string;
@@ -43,7 +43,7 @@ function plain(): Log {
   return logIn(threeBatches([entry(4, 2), entry(5, 2, new Uint8Array(700).fill(9))]).disk, 1);
 }
 
-/** Three starts; the last two repeat the batch that the one before them may have left in the cache only. */
+/** A log after three starts. The last two rewrite the batch that the previous process may have left only in the page cache. */
 function overStarts(id: number): Log {
   const disk = new BytesDisk();
   for (let life = 1; life <= 3; life += 1) {

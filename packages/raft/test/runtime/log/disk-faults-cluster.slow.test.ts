@@ -21,7 +21,7 @@ interface Three {
   readonly others: readonly string[];
 }
 
-/** Three that were founded, each on the disk that `wrap` makes of its own. */
+/** Bootstraps a cluster of three. `wrap` can wrap the disk of each member to inject faults. */
 function three(wrap: (disk: BytesDisk, name: string) => Disk = (disk) => disk): Three {
   const cluster = new VirtualCluster(NAMES);
   const disks = new Map(NAMES.map((name) => [name, new BytesDisk()]));

@@ -23,7 +23,7 @@ function flip(bytes: Uint8Array, at: number, bit: number): void {
   bytes[at] = (bytes[at] ?? 0) ^ (1 << bit);
 }
 
-/** Reads of this file give what `spoil` makes of them. */
+/** Wraps a disk so that reads of this file go through `spoil`. */
 function withReads(disk: BytesDisk, path: string, spoil: (file: DiskFile) => DiskFile["read"]): Disk {
   return {
     ...methodsOf(disk),
@@ -37,7 +37,7 @@ const short =
   (at, length, done) =>
     file.read(at, length, (error, bytes) => done(error, bytes?.slice(0, -1) ?? null));
 
-/** Every byte of a copy that means something: magic, format, length, checksum and fields. */
+/** The number of significant bytes in a copy: magic, format, length, checksum and fields. */
 function meaningful(bytes: Uint8Array): number {
   return 14 + new DataView(bytes.buffer, bytes.byteOffset).getUint32(6, true);
 }

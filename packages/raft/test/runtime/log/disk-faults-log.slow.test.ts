@@ -28,7 +28,7 @@ const WHOLE = "1:1 2:1 3:1 4:2 5:2";
 const contents = (disk: BytesDisk): Map<string, Uint8Array> =>
   new Map([...disk.files].map(([path, bytes]) => [path, bytes.slice()]));
 
-/** Places of the records of a batch: where their magic stands. */
+/** The offsets of a batch's records, found by their magic numbers. */
 function records(bytes: Uint8Array, from: number, to: number): number[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const found: number[] = [];

@@ -18,7 +18,7 @@ function written(identity = IDENTITY): BytesDisk {
   return disk;
 }
 
-/** What is found, or the message of what is wrong. */
+/** The identity on the disk, the error message if it is invalid, or null if there is none. */
 function found(disk: BytesDisk): Identity | string | null {
   let got: Identity | string | null = "no answer";
   runTask(

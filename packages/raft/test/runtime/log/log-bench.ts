@@ -19,7 +19,7 @@ export const EMPTY: RecoveredGroup = {
   entries: [],
 };
 
-/** A clock that stands still; its timers are fired by hand. */
+/** A clock that never advances. The test fires its timers. */
 export class StillClock implements Clock {
   readonly timers: (() => void)[] = [];
   now(): number {

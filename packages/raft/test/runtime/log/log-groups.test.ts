@@ -11,7 +11,7 @@ import { entry, OWNER, SEGMENT_BYTES, StillClock, state, terms } from "./log-ben
 
 const NOTHING = { onDurable: () => undefined, onError: () => undefined };
 
-/** A disk whose syncs of some file wait until they are let go. */
+/** A disk that blocks the syncs of one file until the test releases them. */
 class HeldDisk extends BytesDisk {
   holds: (path: string) => boolean = () => false;
   readonly held: (() => void)[] = [];

@@ -5,7 +5,7 @@ import { segmentPath } from "../../../src/runtime/log/segment.js";
 import { BytesDisk } from "./bytes-disk.js";
 import { entry, honest, type Opened, open, refused, state, THREE, type Verdict } from "./log-bench.js";
 
-/** Where the first batch of a segment stands whose header takes one block. */
+/** The offset of the first batch in a segment whose header takes one block. */
 const FIRST_BATCH = 4096;
 const SECTOR = 512;
 

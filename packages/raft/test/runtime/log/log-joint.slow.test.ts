@@ -31,7 +31,7 @@ function long(): BytesDisk {
   return disk;
 }
 
-/** Every disk that a loss of power may leave while the log is opened. */
+/** Every disk image that a power loss may leave while the log is being opened. */
 function* losses(disk: BytesDisk): Generator<{ readonly when: string; readonly image: DiskImage }> {
   const recording = new RecordingDisk<never>(stateOf({ files: disk.files, folders: new Set(["", "log"]) }));
   find(recording.mount());

@@ -42,11 +42,11 @@ const named = (index: Index, term: Term, data: Uint8Array | null): string =>
 
 const ofStart = (item: LogItem): string => named(item.index, item.term, item.type === "lost" ? null : item.data);
 
-/** Every entry that was asked for is there, be it by its name. */
+/** Whether the scan has identified every entry, at least by its index and term. */
 const knowsAll = ({ log, endIsLost }: ScannedLog): boolean =>
   log.unsure === null && !endIsLost && log.entries.length === log.last.index - log.start.index;
 
-/** What was written: all of it, or all but the last write. */
+/** The two acceptable results: everything that was written, or everything but the last write. */
 type Truth = readonly [RecoveredGroup, RecoveredGroup];
 
 function truthOf({ disk, path, ends }: Log): Truth {

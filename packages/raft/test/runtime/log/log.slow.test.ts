@@ -30,7 +30,7 @@ import {
   type Verdict,
 } from "./log-bench.js";
 
-/** All of it, short enough to compare quickly. */
+/** A digest of the whole recovered state, which is quick to compare. */
 const digest = ({ hardState, start, entries }: RecoveredGroup): string =>
   JSON.stringify([
     hardState,
@@ -247,7 +247,7 @@ describe("a torn write is discarded, and nothing else is", () => {
   });
 });
 
-/** Starts on copies of the disk, each killed one operation later than the one before: what is left opens like the disk itself. */
+/** Starts on copies of the disk, and kills each start one operation later. Every copy must then open like the original. */
 function expectSameAfterKills(base: BytesDisk): void {
   const wanted = open(base.copy()).found;
   for (let kill = 0, finished = false; !finished; kill += 1) {

@@ -19,7 +19,7 @@ function metadata(lastIncludedIndex: number, lastIncludedTerm = 1): SnapshotMeta
   return { lastIncludedIndex, lastIncludedTerm, configuration: configurationOf(["a"]), configurationIndex: 0 };
 }
 
-/** A disk of arrays answers at once, so every callback has come when a call returns. */
+/** The in-memory disk is synchronous, so every callback has run when a call returns. */
 function openedAt(disk: BytesDisk): FoundSnapshots {
   const got: { found?: FoundSnapshots; error?: Error } = {};
   runTask(

@@ -30,7 +30,9 @@ function putSnapshot(disk: BytesDisk, lastIncludedIndex: number, lastIncludedTer
   writing.finish((error) => expect(error).toBeNull());
 }
 
-/** `snapshots`: also takes some of its own, and is sent some by leaders whose entries it never had. */
+/**
+ * Generates a log history. With `snapshots`, the node also takes snapshots, and installs some that cover entries it never had.
+ */
 export function live(chance: SeededRandom, snapshots = false): History {
   const disk = new BytesDisk();
   let log = open(disk);
@@ -76,7 +78,7 @@ export function live(chance: SeededRandom, snapshots = false): History {
   return { disk, entries: entries.slice(snapshot), snapshot, ends };
 }
 
-/** A bit, or a sector, a block or two of them that the disk never got. */
+/** Flips a bit, or simulates a lost write of a sector, a block or two blocks. */
 export function damage({ disk, ends }: Pick<History, "disk" | "ends">, chance: SeededRandom): void {
   const path = chance.pick(segmentsOf(disk)) ?? "";
   const end = ends.get(path) ?? 0;

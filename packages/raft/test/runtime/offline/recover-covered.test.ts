@@ -12,7 +12,7 @@ import { entry, OWNER, open, state } from "../log/log-bench.js";
 
 const NEW: RecoveryRequest = { name: "d", address: "d:7000", token: "", dropAfter: null };
 
-/** Nine entries, a batch for each, a snapshot at 5; and of the batch that ends there nothing is left. */
+/** Nine entries in separate batches, with a snapshot at index 5. The batch that ends at index 5 is destroyed. */
 function withoutTheFifth(committed: (index: number) => number): BytesDisk {
   const disk = new BytesDisk();
   const log = open(disk);

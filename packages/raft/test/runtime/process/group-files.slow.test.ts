@@ -44,7 +44,7 @@ it("a removed group never returns with an empty log, even if the group list is r
   }
 });
 
-/** Says whether the list that the process knew at its next start was older than the last removal, as it is most often. */
+/** Returns whether the group list at the process's next start predated the last removal, which is the usual case. */
 function removedByOlderList(seed: number): boolean {
   const world = new VirtualHosts(three, { seed });
   world.create("a", "first");

@@ -46,7 +46,7 @@ function change(world: VirtualHosts, node: () => NodeHost<Ledger>, wanted: Wante
   world.until("the members are changed", () => isDone, 90_000);
 }
 
-/** Writes on and on. Gives how it went. */
+/** Writes continuously, and reports the results. */
 function writer(
   world: VirtualHosts,
   host: string,

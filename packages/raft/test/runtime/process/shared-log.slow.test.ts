@@ -39,7 +39,7 @@ it.each([8, 9, 10, 11, 12])(
   },
 );
 
-/** One process that can't repair anything by others; "lost" has no snapshot left that is whole, and no log from its beginning. */
+/** A process without peers to repair it. Its group "lost" has no intact snapshot, and its log has been compacted. */
 function withLostGroup(): VirtualHosts {
   const world = new VirtualHosts(["a"], { options: { snapshotLogEntries: 5, trailingEntries: 0 } });
   world.create("a", "lost");

@@ -18,7 +18,7 @@ function change<Machine extends StateMachine>(world: VirtualHosts, node: NodeHos
   world.until("the change is made", () => done, 70_000);
 }
 
-/** Null as long as it is not there. */
+/** A group's core on this host, or null if it does not exist yet. */
 const raftOf = (world: VirtualHosts, name: string, group: string): Raft | null =>
   world.at(name).host.find(group)?.node.running?.raft ?? null;
 

@@ -27,7 +27,7 @@ const HELLO: Hello = {
   ],
 };
 
-/** The envelope, or why there is none; null: more is to come. */
+/** Returns the envelope, the reason why it is invalid, or null if more bytes are needed. */
 function read(bytes: Uint8Array): Envelope | string | null {
   const read = decoding(() => new HandshakeReader().push(bytes));
   return read.ok ? read.value : read.reason;
@@ -42,7 +42,7 @@ function envelopeOf(bytes: Uint8Array): Envelope {
 const opening = (bytes: Uint8Array, ours?: VersionRange) => decoding(() => decodeOpening(envelopeOf(bytes), ours));
 const answer = (bytes: Uint8Array) => decoding(() => decodeResponse(envelopeOf(bytes)));
 
-/** An envelope by hand, as another version would write it. */
+/** Builds an envelope by hand, as another version would write it. */
 function envelope(kind: number, min: number, max: number, body: Uint8Array, reserved = 0): Uint8Array {
   const header = Uint8Array.of(
     0x51,

@@ -367,7 +367,9 @@ export class RandomHosts {
   }
 }
 
-/** One of two voters has lost an unknown entry. It can't vote, and without it nobody is elected (docs/internals/corruption-repair.md). */
+/**
+ * One of two voters has lost an unknown entry. It cannot vote, so no leader can be elected (docs/internals/corruption-repair.md).
+ */
 function isBeyondRepair(nodes: readonly NodeHost<Ledger>[]): boolean {
   const cores = nodes.flatMap(({ running }) => running?.raft ?? []);
   const damaged = cores.filter(({ recovering }) => recovering !== null).map(({ id }) => id);

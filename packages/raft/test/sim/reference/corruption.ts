@@ -12,7 +12,7 @@ export interface Place {
   readonly node: NodeView;
 }
 
-/** What replaces the record at this place. Null: this corruption is not possible here. */
+/** The records that replace the one at this position, or null if this corruption does not apply there. */
 export type Change = readonly TraceRecord[] | null;
 
 export interface Corruption {

@@ -98,13 +98,13 @@ describe("the reference model and scripted membership changes", () => {
 
 // ---- Corruptions ----
 
-/** Two places per trace, so that no single trace has all of them. */
+/** Two positions per trace, so that no single trace supplies all of them. */
 const PLACES = 2;
 const TRACES = 3;
 
 const MAX_RUNS = 200;
 
-/** Simulates a run only when a corruption has found no place in the earlier ones. */
+/** Simulates a run only when a corruption applies nowhere in the earlier runs. */
 function lazyTraces(planOf: (seed: number) => Plan): Iterable<Trace> {
   const traces: Trace[] = [];
   return {

@@ -9,7 +9,7 @@ import { type ListMachine, NodeBench } from "../../node-bench.js";
 
 type Options = Partial<RaftNodeOptions<ListMachine>>;
 
-/** A node that follows b, whose part the test plays. */
+/** A follower of b, whose messages the test supplies. */
 class Follower {
   readonly bench: NodeBench;
   readonly told: string[] = [];

@@ -44,7 +44,10 @@ test("in any order, each command is executed once and keeps its first result", (
   });
 });
 
-/** What became of these commands of session 1, the last of several: the time of the leader's stamp, sequence, and from where the client waits. */
+/**
+ * The results of these commands of session 1. Each has the leader's timestamp, its sequence number, and the client's lowest
+ * pending sequence number.
+ */
 function repliesTo(commands: readonly (readonly [ledFor: number, sequence: number, lowestWaiting: number])[]): readonly string[] {
   const host = new MachineHost(new EchoMachine());
   const replies: string[] = [];

@@ -13,7 +13,7 @@ const SESSIONS = 3;
 const REQUESTS = 4;
 const BYTES = 9;
 
-/** Ids are places in the log: the first two entries open sessions, and others do here and there. */
+/** Session IDs are log indexes. The first two entries open sessions, and some later entries do too. */
 const session = fc.constantFrom(1, 1, 1, 2, 2, 3, 5);
 const request = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("open" as const), expireAfter: fc.integer({ min: 1, max: 60 }) }) },
@@ -119,7 +119,7 @@ test("the session table does not depend on how the log is split into batches and
   expect(expired).toBeGreaterThan(300);
 });
 
-/** Which sessions are open after each entry, worked out anew for each from all of the entries up to it. */
+/** The open sessions after each entry, each recomputed from the start of the log. */
 function openBy(log: readonly Entry[], steps: readonly Step[]): readonly (readonly number[])[] {
   // Cluster time at each entry: within a term what the stamps say, over terms the sum of what each has brought.
   const times: number[] = [];
