@@ -11,7 +11,7 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const folder = mkdtempSync(join(ROOT, "node_modules", ".consumer-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** What the compiler complains of. */
+/** The compiler's errors for a program. */
 async function complaints(name: string, text: string, types: readonly string[]): Promise<string> {
   const project = join(folder, `${name}.json`);
   writeFileSync(join(folder, `${name}.mts`), text);

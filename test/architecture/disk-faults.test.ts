@@ -8,10 +8,10 @@ import { expect, test } from "vitest";
 const FOLDER = new URL("../../packages/raft/test/runtime/log/", import.meta.url);
 const page = readFileSync(new URL("../../docs/internals/disk-faults.md", import.meta.url), "utf8");
 
-/** For each row, what its last column names. */
+/** The test files that the last column names, for each fault ID. */
 const rows = new Map([...page.matchAll(/^\| (D\d+) \|.*\| ([^|]*) \|$/gm)].map(([, row = "", tests = ""]) => [row, tests]));
 
-/** The rows that the names of a file's tests begin with. */
+/** The fault IDs with which a file's test titles start. */
 function rowsIn(file: string): ReadonlySet<string> {
   const text = readFileSync(new URL(file, FOLDER), "utf8");
   const names = [...text.matchAll(/\btest\(\s*["`]((?:D\d+ )+)/g)].flatMap(([, row = ""]) => row.trim().split(" "));

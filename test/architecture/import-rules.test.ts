@@ -15,7 +15,7 @@ function dependenciesOf(name: string): string[] {
   return Object.keys(dependencies);
 }
 
-/** What is wrong with one file that has this text. */
+/** The violations in a file with this content. */
 function wrongWith(path: string, text: string): string[] {
   return wrongImports(new Map([[path, text]]), { dependencies: { raft: [], quorate: ["@quorate/raft", "sorted-btree"] } });
 }

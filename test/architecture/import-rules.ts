@@ -18,7 +18,7 @@ function importsOf(sources: Sources): ReadonlyMap<string, readonly Import[]> {
   return new Map([...sources].map(([path, text]) => [path, parsed.get(text) ?? []]));
 }
 
-/** Imports that no arrow allows. */
+/** The imports that no rule allows. */
 export function wrongImports(sources: Sources, allowed: Allowed): string[] {
   const wrong: string[] = [];
   for (const [path, imports] of importsOf(sources)) {

@@ -27,7 +27,7 @@ export const FOLDERS = [
   "quorate",
 ] as const;
 
-/** A folder of a package's src; a package's name alone is what lies in src itself. */
+/** A folder in a package's src. A package name alone stands for the files directly in src. */
 export type Folder = (typeof FOLDERS)[number];
 
 export interface Rule {

@@ -14,7 +14,7 @@ const PAGES = [
     .map((name) => `docs/${name}`),
 ];
 
-/** The files that a page leads to, from the root of the repository; addresses elsewhere are left out. */
+/** The files that a page links to, relative to the repository's root. External URLs are omitted. */
 function linked(page: string, text = readFileSync(join(ROOT, page), "utf8")): readonly string[] {
   return [...text.matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)]
     .map(([, target = ""]) => target)
@@ -31,7 +31,7 @@ test("the index lists every page of the manual", () => {
   expect(PAGES.filter((page) => /^docs\/(?!api\/).+\//.test(page) && !listed.includes(page))).toEqual([]);
 });
 
-/** As GitHub makes them of headings. */
+/** The anchors that GitHub generates from a page's headings. */
 function anchors(page: string): readonly string[] {
   const text = readFileSync(join(ROOT, page), "utf8").replace(/```.*?```/gs, "");
   return [...text.matchAll(/^#+ +(.*)$/gm)].map(([, heading = ""]) =>
