@@ -9,7 +9,7 @@
  * A command makes its writes and then calls `commit`. Nothing here fails, because requests are validated first
  * (protocol/kv/checks.ts, txn.ts).
  *
- * Growth: each version needs its bytes, about 30 more for encoding and 64 for numbers, until it is compacted *and* its slab was
+ * Growth: each version needs its bytes, about 30 more for encoding and 24 to 40 for numbers, until it is compacted *and* its slab was
  * tidied (tidy.ts). Each key needs about 75 bytes more in the index, until its tombstone is removed. Nothing is deleted
  * automatically: the server compares `sizeInBytes` with a quota and compacts (api/space). The services limit the size of
  * requests.
@@ -141,8 +141,11 @@ export class MvccStore {
     head.createRevision = 0;
     // A tombstone's body contains only the key field.
     const length = keyFieldLength(previous);
-    const reference = this.records.append(head, length, cursor);
-    copyBody(previous, length, cursor);
+    let reference = this.records.appendBorrowing(head, length, cursor);
+    if (reference === NO_RECORD) {
+      reference = this.records.append(head, length, cursor);
+      copyBody(previous, length, cursor);
+    }
     this.index.setNewest(slot, indexEntry(reference, true));
     this.tombstones += 1;
     this.keyCount -= 1;
@@ -150,17 +153,22 @@ export class MvccStore {
 
   /** Adds a record from a snapshot. Records come in order of revisions, with bodies as `put` or `delete` made them. */
   restore(modRevision: number, sub: number, keyValue: KeyValue, body: Uint8Array): void {
-    const { head, cursor } = this;
+    const { head, cursor, previous } = this;
     const key = keyFromBytes(keyValue.key);
     const slot = this.index.find(key);
     this.attach(key, slot, keyValue.lease);
     head.modRevision = modRevision;
     head.sub = sub;
-    linkAfter(this.records, this.newestReference(slot), head, cursor, this.probe);
+    linkAfter(this.records, this.newestReference(slot), head, previous, this.probe);
     head.version = keyValue.version;
     head.createRevision = keyValue.createRevision;
-    const reference = this.records.append(head, body.length, cursor);
-    cursor.bytes.set(body, cursor.bodyStart);
+    // Only a tombstone can be as short as its key. It borrows as it did before, so that a restart does not enlarge the store.
+    const isOnlyKey = head.previous !== NO_RECORD && !previous.isTombstone && body.length === keyFieldLength(previous);
+    let reference = isOnlyKey ? this.records.appendBorrowing(head, body.length, cursor) : NO_RECORD;
+    if (reference === NO_RECORD) {
+      reference = this.records.append(head, body.length, cursor);
+      cursor.bytes.set(body, cursor.bodyStart);
+    }
     this.enter(key, slot, reference, keyValue.version === 0);
   }
 

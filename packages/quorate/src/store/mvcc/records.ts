@@ -1,20 +1,26 @@
 /**
  * Stores every version of every key in the order of writing: an append-only sequence of records in slabs, buffers of up to 1 MiB
  * outside the JavaScript heap. There is no object per key or version, so a million of them cost the garbage collector nothing. A
- * record is 64 bytes of numbers, followed by the version as etcd would store it (a mvccpb.KeyValue). A range copies that into its
- * response unchanged, and a hash of the history covers exactly the bytes that etcd hashes.
+ * record is a head of numbers, followed by the version as etcd would store it (a mvccpb.KeyValue), padded to a multiple of eight
+ * bytes. A range copies that body into its response unchanged, and a hash of the history covers exactly the bytes that etcd hashes.
  *
- *     0  modRevision        f64   the revision that wrote it
- *     8  createRevision     f64   0 for a tombstone
- *    16  version            f64   0 for a tombstone
- *    24  supersededAt       f64   the revision that wrote the key's next record; 0: this is its newest
- *    32  previous           f64   reference of the key's record before this one, or NO_RECORD
- *    40  jump               f64   reference of an older one, for logarithmic search (history.ts)
- *    48  sub                u32   its place among the records of its revision
- *    52  body length        u32
- *    56  depth              u32   how many records the key's chain has up to this one
- *    60  unused             u32
- *    64  body, padded to a multiple of eight
+ *     0  shape              u32   the length of the body (28 bits), two flags, and the form of the head (2 bits)
+ *     4  modRevision        i32   the revision that wrote it
+ *     8  supersededAt       f64   the revision that wrote the key's next record; 0: this is its newest
+ *    16  sub                u32   its place among the records of its revision
+ *    20  previous           i32   reference of the key's record before this one, or none
+ *    24  jump               i32   reference of an older one, for logarithmic search (history.ts). Default: `previous`
+ *    28  depth              u32   how many records the key's chain has up to this one. Default: 2, or 1 without `previous`
+ *    32  createRevision     i32   Default: `modRevision`, or 0 for a tombstone
+ *    36  version            u32   Default: 1, or 0 for a tombstone
+ *
+ * Locks and `once` fill the history with small keys that are created and soon deleted, so the overhead of a record matters:
+ *
+ * - The head ends at 24 or 32 if the remaining fields have their defaults.
+ * - Revisions and references are offsets from the bases of the slab. If a number does not fit, the head is wide: `depth` is at 4,
+ *   and `modRevision`, `previous`, `jump`, `createRevision` and `version` follow as f64 from 24 on.
+ * - A tombstone's body is only the key, with which the body of the previous record begins. If that record is in the same slab,
+ *   the tombstone borrows those bytes, and has none of its own.
  *
  * A record never changes, except that `supersededAt` is set once. This determines whether compaction has removed it: see
  * `isDead`. So compacting is a single assignment, a frozen view needs only the list of slabs as it was, and memory can be freed
@@ -28,7 +34,22 @@
 import { STEP_KEYS } from "../steps.js";
 
 export const NO_RECORD = -1;
-export const HEAD_BYTES = 64;
+/** The forms of a head. Each of the first three is one place of 8 bytes longer than the one before. */
+const SHORT = 0;
+const LINKED = 1;
+const FULL = 2;
+const WIDE = 3;
+const SHORT_PLACES = 3;
+const WIDE_PLACES = 8;
+/** The parts of a record's shape. */
+const FORM_MASK = 3;
+const TOMBSTONE_FLAG = 4;
+const BORROWS_FLAG = 8;
+const LENGTH_SHIFT = 4;
+/** The offset that stands for NO_RECORD. Every other offset is smaller in magnitude. */
+const NO_OFFSET = -0x8000_0000;
+/** Requests are far smaller, and no page of an imported etcd snapshot is larger. */
+const MAX_BODY_BYTES = 2 ** (32 - LENGTH_SHIFT) - 1;
 /** The number of 8-byte positions in a slab, which limits the offset in a reference to 1 MiB. */
 const UNITS = 131_072;
 export const SLAB_BYTES = UNITS * 8;
@@ -39,7 +60,13 @@ const WASTE_PART = 8;
 /** Allows for keys and revisions of different lengths in a slab of large records. */
 const SLACK_BYTES = 1024;
 
-export interface Slab {
+/** What the offsets in the heads of a slab are relative to. */
+interface Bases {
+  readonly baseReference: number;
+  readonly baseRevision: number;
+}
+
+export interface Slab extends Bases {
   /** The range of slab ids that this slab covers. A merged slab covers several. */
   readonly firstId: number;
   readonly lastId: number;
@@ -56,6 +83,7 @@ export interface Slab {
 function createSlab(
   firstId: number,
   lastId: number,
+  baseRevision: number,
   buffer: ArrayBuffer,
   references: Float64Array | null,
   places: Uint32Array | null,
@@ -63,6 +91,8 @@ function createSlab(
   return {
     firstId,
     lastId,
+    baseReference: firstId * UNITS,
+    baseRevision,
     bytes: new Uint8Array(buffer),
     doubles: new Float64Array(buffer),
     words: new Uint32Array(buffer),
@@ -79,8 +109,55 @@ export interface RecordView {
   readonly lastUsed: number;
 }
 
-export function recordBytes(bodyLength: number): number {
-  return HEAD_BYTES + ((bodyLength + 7) & ~7);
+function headPlaces(form: number): number {
+  return form === WIDE ? WIDE_PLACES : SHORT_PLACES + form;
+}
+
+function recordBytes(form: number, bodyLength: number): number {
+  return headPlaces(form) * 8 + ((bodyLength + 7) & ~7);
+}
+
+function fits(offset: number): boolean {
+  return offset > NO_OFFSET && offset < -NO_OFFSET;
+}
+
+/** The shortest form that holds this head in a slab with these bases. */
+function formOf(head: Readonly<RecordHead>, { baseReference, baseRevision }: Bases): number {
+  const { modRevision, createRevision, version, previous, jump, depth } = head;
+  if (!fits(modRevision - baseRevision)) return WIDE;
+  if ((previous !== NO_RECORD && !fits(previous - baseReference)) || (jump !== NO_RECORD && !fits(jump - baseReference)))
+    return WIDE;
+  if (version > 1 || (version === 1 && createRevision !== modRevision))
+    return fits(createRevision - baseRevision) && fits(version) ? FULL : WIDE;
+  return jump === previous && depth === (previous === NO_RECORD ? 1 : 2) ? SHORT : LINKED;
+}
+
+/** Adds a record to a slab that has space for it, and returns its place. The caller writes the body, unless it is borrowed. */
+function addRecord(slab: Slab, head: Readonly<RecordHead>, form: number, bodyLength: number, borrows: boolean): number {
+  const { doubles, words, baseReference, baseRevision } = slab;
+  const place = slab.used >>> 3;
+  const at = place * 2;
+  slab.used += recordBytes(form, borrows ? 0 : bodyLength);
+  words[at] = (bodyLength << LENGTH_SHIFT) | (borrows ? BORROWS_FLAG : 0) | (head.version === 0 ? TOMBSTONE_FLAG : 0) | form;
+  words[at + 4] = head.sub;
+  if (form === WIDE) {
+    words[at + 1] = head.depth;
+    doubles[place + 3] = head.modRevision;
+    doubles[place + 4] = head.previous;
+    doubles[place + 5] = head.jump;
+    doubles[place + 6] = head.createRevision;
+    doubles[place + 7] = head.version;
+    return place;
+  }
+  words[at + 1] = head.modRevision - baseRevision;
+  words[at + 5] = head.previous === NO_RECORD ? NO_OFFSET : head.previous - baseReference;
+  if (form === SHORT) return place;
+  words[at + 6] = head.jump === NO_RECORD ? NO_OFFSET : head.jump - baseReference;
+  words[at + 7] = head.depth;
+  if (form === LINKED) return place;
+  words[at + 8] = head.createRevision - baseRevision;
+  words[at + 9] = head.version;
+  return place;
 }
 
 /** Reads one record at a time. Cursors are reused because there are millions of records. */
@@ -106,41 +183,76 @@ export class RecordCursor {
     this.words = slab.words;
   }
 
-  get modRevision(): number {
-    return this.doubles[this.place] as number;
+  /** The head's field at this many bytes, as a u32. */
+  private word(offset: number): number {
+    return this.words[this.place * 2 + (offset >>> 2)] as number;
   }
-  get createRevision(): number {
-    return this.doubles[this.place + 1] as number;
+  /** The head's field at this many bytes, as an f64. */
+  private double(offset: number): number {
+    return this.doubles[this.place + (offset >>> 3)] as number;
   }
-  get version(): number {
-    return this.doubles[this.place + 2] as number;
+  private revision(offset: number): number {
+    return this.slab.baseRevision + (this.word(offset) | 0);
   }
-  get supersededAt(): number {
-    return this.doubles[this.place + 3] as number;
+  private reference(offset: number): number {
+    const stored = this.word(offset) | 0;
+    return stored === NO_OFFSET ? NO_RECORD : this.slab.baseReference + stored;
   }
-  set supersededAt(revision: number) {
-    this.doubles[this.place + 3] = revision;
+  private get form(): number {
+    return this.word(0) & FORM_MASK;
   }
-  get previous(): number {
-    return this.doubles[this.place + 4] as number;
+  private get borrows(): boolean {
+    return (this.word(0) & BORROWS_FLAG) !== 0;
   }
-  get jump(): number {
-    return this.doubles[this.place + 5] as number;
-  }
-  get sub(): number {
-    return this.words[this.place * 2 + 12] as number;
+
+  get isTombstone(): boolean {
+    return (this.word(0) & TOMBSTONE_FLAG) !== 0;
   }
   get bodyLength(): number {
-    return this.words[this.place * 2 + 13] as number;
+    return this.word(0) >>> LENGTH_SHIFT;
+  }
+  get modRevision(): number {
+    return this.form === WIDE ? this.double(24) : this.revision(4);
+  }
+  get supersededAt(): number {
+    return this.double(8);
+  }
+  set supersededAt(revision: number) {
+    this.doubles[this.place + 1] = revision;
+  }
+  get sub(): number {
+    return this.word(16);
+  }
+  get previous(): number {
+    return this.form === WIDE ? this.double(32) : this.reference(20);
+  }
+  get jump(): number {
+    const { form } = this;
+    return form === WIDE ? this.double(40) : this.reference(form === SHORT ? 20 : 24);
   }
   get depth(): number {
-    return this.words[this.place * 2 + 14] as number;
+    const { form } = this;
+    if (form === SHORT) return this.previous === NO_RECORD ? 1 : 2;
+    return this.word(form === WIDE ? 4 : 28);
   }
-  get isTombstone(): boolean {
-    return this.version === 0;
+  get createRevision(): number {
+    const { form } = this;
+    if (form < FULL) return this.isTombstone ? 0 : this.modRevision;
+    return form === WIDE ? this.double(48) : this.revision(32);
+  }
+  get version(): number {
+    const { form } = this;
+    if (form < FULL) return this.isTombstone ? 0 : 1;
+    return form === WIDE ? this.double(56) : this.word(36);
   }
   get bodyStart(): number {
-    return this.place * 8 + HEAD_BYTES;
+    // A slab with borrowed bodies has not been tidied, so the offset of a reference is a place.
+    const owner = this.borrows ? this.previous - this.slab.baseReference : this.place;
+    return (owner + headPlaces((this.words[owner * 2] as number) & FORM_MASK)) * 8;
+  }
+  /** The distance to the next record, in bytes. */
+  get size(): number {
+    return recordBytes(this.form, this.borrows ? 0 : this.bodyLength);
   }
 
   /**
@@ -154,7 +266,7 @@ export class RecordCursor {
   }
 }
 
-const EMPTY_SLAB = createSlab(0, 0, new ArrayBuffer(0), null, null);
+const EMPTY_SLAB = createSlab(0, 0, 0, new ArrayBuffer(0), null, null);
 
 /** The fields of a new record except its body. */
 export interface RecordHead {
@@ -209,22 +321,33 @@ export class RecordLog {
 
   /** Adds a record and moves the cursor to it. The caller must fill in the body at once. Returns its reference. */
   append(head: RecordHead, bodyLength: number, cursor: RecordCursor): number {
-    const size = recordBytes(bodyLength);
-    const slab = this.slabFor(size);
-    const { doubles, words } = slab;
-    const place = slab.used >>> 3;
-    doubles[place] = head.modRevision;
-    doubles[place + 1] = head.createRevision;
-    doubles[place + 2] = head.version;
-    doubles[place + 4] = head.previous;
-    doubles[place + 5] = head.jump;
-    words[place * 2 + 12] = head.sub;
-    words[place * 2 + 13] = bodyLength;
-    words[place * 2 + 14] = head.depth;
-    slab.used += size;
-    this.usedBytes += size;
+    if (bodyLength > MAX_BODY_BYTES)
+      throw new RangeError(`a record of ${bodyLength} bytes exceeds the limit of ${MAX_BODY_BYTES}`);
+    let slab = this.order.at(-1) ?? EMPTY_SLAB;
+    let form = formOf(head, slab);
+    if (!hasSpace(slab, recordBytes(form, bodyLength))) {
+      slab = this.openSlab(recordBytes(WIDE, bodyLength), head.modRevision);
+      form = formOf(head, slab);
+    }
+    return this.add(slab, head, form, bodyLength, false, cursor);
+  }
+
+  /**
+   * Adds a tombstone whose body is the first `bodyLength` bytes of the previous record's, which must not be a tombstone. Returns
+   * NO_RECORD, and does nothing, unless both can be in the same slab.
+   */
+  appendBorrowing(head: RecordHead, bodyLength: number, cursor: RecordCursor): number {
+    const slab = this.order.at(-1) ?? EMPTY_SLAB;
+    const form = formOf(head, slab);
+    if (head.previous < slab.baseReference || !hasSpace(slab, recordBytes(form, 0))) return NO_RECORD;
+    return this.add(slab, head, form, bodyLength, true, cursor);
+  }
+
+  private add(slab: Slab, head: RecordHead, form: number, bodyLength: number, borrows: boolean, cursor: RecordCursor): number {
+    const place = addRecord(slab, head, form, bodyLength, borrows);
+    this.usedBytes += slab.used - place * 8;
     cursor.stand(slab, place);
-    return slab.firstId * UNITS + place;
+    return slab.baseReference + place;
   }
 
   freeze(): RecordView {
@@ -246,19 +369,14 @@ export class RecordLog {
     }
   }
 
-  private slabFor(size: number): Slab {
-    const open = this.order.at(-1);
-    return open !== undefined && open.references === null && open.used + size <= open.bytes.length ? open : this.openSlab(size);
-  }
-
-  private openSlab(size: number): Slab {
+  private openSlab(size: number, revision: number): Slab {
     const open = this.order.at(-1);
     if (open !== undefined) this.close(this.order.length - 1, open);
     const id = this.byId.length;
     const usual = Math.min(FIRST_SLAB_BYTES * 2 ** Math.min(id, 8), SLAB_BYTES);
     // Large records tend to have similar sizes. A slab that fits a whole number of them need not be trimmed, which would copy it.
     const fitted = size * WASTE_PART > usual ? Math.min(usual, Math.floor(usual / size) * size + SLACK_BYTES) : usual;
-    const slab = createSlab(id, id, new ArrayBuffer(Math.max(fitted, size)), null, null);
+    const slab = createSlab(id, id, revision, new ArrayBuffer(Math.max(fitted, size)), null, null);
     this.order.push(slab);
     this.byId.push(slab);
     this.capacityBytes += slab.bytes.length;
@@ -267,11 +385,23 @@ export class RecordLog {
 
   private close(position: number, open: Slab): void {
     if ((open.bytes.length - open.used) * WASTE_PART <= open.bytes.length) return;
-    const trimmed = createSlab(open.firstId, open.lastId, new ArrayBuffer(open.used), open.references, open.places);
+    const trimmed = createSlab(
+      open.firstId,
+      open.lastId,
+      open.baseRevision,
+      new ArrayBuffer(open.used),
+      open.references,
+      open.places,
+    );
     trimmed.bytes.set(open.bytes.subarray(0, open.used));
     trimmed.used = open.used;
     this.replace(position, position, trimmed);
   }
+}
+
+/** The slab of an oversized record may have space left, but no reference could point there. */
+function hasSpace(open: Slab, size: number): boolean {
+  return open.references === null && open.used < SLAB_BYTES && open.used + size <= open.bytes.length;
 }
 
 /** -1: the record was removed. */
@@ -295,8 +425,8 @@ export function walkSlab(slab: Slab, end: number, cursor: RecordCursor, visit: (
   let count = 0;
   for (let offset = 0; offset < end; count += 1) {
     cursor.stand(slab, offset / 8);
-    const size = recordBytes(cursor.bodyLength);
-    visit(slab.references?.[count] ?? slab.firstId * UNITS + offset / 8);
+    const { size } = cursor;
+    visit(slab.references?.[count] ?? slab.baseReference + offset / 8);
     offset += size;
   }
 }
@@ -315,7 +445,7 @@ export function* walking(
     for (let offset = 0; offset < end; ) {
       cursor.stand(slab, offset / 8);
       if (cursor.modRevision > revision) return;
-      const size = recordBytes(cursor.bodyLength);
+      const { size } = cursor;
       offset += size;
       bytes += size;
       count += 1;
@@ -328,35 +458,41 @@ export function* walking(
   }
 }
 
-/** Creates a slab from those records of `slabs` (neighbours, in order) that `keep` selects. Null if there are none. */
+/**
+ * Creates a slab from those records of `slabs` (neighbours, in order) that `keep` selects. Null if there are none. Each record
+ * gets a head for the new bases, and a body of its own, because the one that it borrowed may be left behind.
+ */
 export function gather(slabs: readonly Slab[], keep: (cursor: RecordCursor) => boolean): Slab | null {
+  const first = slabs[0];
+  const last = slabs.at(-1);
+  if (first === undefined || last === undefined) return null;
   const cursor = new RecordCursor();
   let bytes = 0;
   let count = 0;
   for (const slab of slabs) {
     walkSlab(slab, slab.used, cursor, () => {
       if (!keep(cursor)) return;
-      bytes += recordBytes(cursor.bodyLength);
+      bytes += recordBytes(formOf(cursor, first), cursor.bodyLength);
       count += 1;
     });
   }
-  const first = slabs[0];
-  const last = slabs.at(-1);
-  if (count === 0 || first === undefined || last === undefined) return null;
+  if (count === 0) return null;
   const references = new Float64Array(count);
   const places = new Uint32Array(count);
-  const gathered = createSlab(first.firstId, last.lastId, new ArrayBuffer(bytes), references, places);
+  const gathered = createSlab(first.firstId, last.lastId, first.baseRevision, new ArrayBuffer(bytes), references, places);
+  const copy = new RecordCursor();
   let next = 0;
   for (const slab of slabs) {
     walkSlab(slab, slab.used, cursor, (reference) => {
       if (!keep(cursor)) return;
-      const start = cursor.bodyStart - HEAD_BYTES;
-      const size = recordBytes(cursor.bodyLength);
+      const { bodyStart, bodyLength } = cursor;
+      const place = addRecord(gathered, cursor, formOf(cursor, gathered), bodyLength, false);
+      copy.stand(gathered, place);
+      copy.supersededAt = cursor.supersededAt;
+      gathered.bytes.set(slab.bytes.subarray(bodyStart, bodyStart + bodyLength), copy.bodyStart);
       references[next] = reference;
-      places[next] = gathered.used / 8;
+      places[next] = place;
       next += 1;
-      gathered.bytes.set(slab.bytes.subarray(start, start + size), gathered.used);
-      gathered.used += size;
     });
   }
   return gathered;

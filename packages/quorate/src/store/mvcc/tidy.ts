@@ -15,7 +15,7 @@ import { indexEntry } from "./history.js";
 import type { CompactionHashes } from "./history-hash.js";
 import { type KeyIndex, NO_SLOT } from "./key-index.js";
 import { keyOf } from "./record-fields.js";
-import { gather, RecordCursor, type RecordLog, recordBytes, SLAB_BYTES, type Slab, walkSlab } from "./records.js";
+import { gather, RecordCursor, type RecordLog, SLAB_BYTES, type Slab, walkSlab } from "./records.js";
 
 /** A slab is rewritten if this fraction of it is dead. The smaller fraction applies when space is short. */
 const DEAD_PART = 1 / 2;
@@ -102,7 +102,7 @@ export class Tidying {
     const { cursor, round } = this;
     let live = 0;
     walkSlab(slab, slab.used, cursor, (reference) => {
-      if (!cursor.isDead(round)) live += recordBytes(cursor.bodyLength);
+      if (!cursor.isDead(round)) live += cursor.size;
       else if (cursor.isTombstone && cursor.supersededAt === 0) this.forget(reference);
     });
     return live;

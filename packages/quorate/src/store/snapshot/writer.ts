@@ -27,7 +27,7 @@ import type { ClusterState, FrozenCluster } from "../cluster/state.js";
 import { encodeAttributes } from "../commands.js";
 import { encodeDeadlines, type FrozenLeases, freezeLeases, leaseRecord } from "../leases/records.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
-import { RecordCursor, type RecordView, recordBytes } from "../mvcc/records.js";
+import { RecordCursor, type RecordView } from "../mvcc/records.js";
 
 /** The data is not a snapshot of this store, or it needs a newer build. */
 export class SnapshotError extends Error {
@@ -81,7 +81,7 @@ export function* snapshotChunks(state: FrozenState): Generator<Uint8Array, void,
     const end = position === slabs.length - 1 ? lastUsed : slab.used;
     for (let offset = 0; offset < end; ) {
       cursor.stand(slab, offset / 8);
-      offset += recordBytes(cursor.bodyLength);
+      offset += cursor.size;
       if (cursor.isDead(state.compactedRevision)) continue;
       count += 1;
       putRecordHead(headView, cursor);

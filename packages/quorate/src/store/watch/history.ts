@@ -1,5 +1,5 @@
 /** Reads the store's records in the order of writing, while the store continues to write, compact and tidy. */
-import { RecordCursor, type RecordLog, recordBytes, type Slab } from "../mvcc/records.js";
+import { RecordCursor, type RecordLog, type Slab } from "../mvcc/records.js";
 
 /** What a watch reads from the store. */
 export interface History {
@@ -52,7 +52,7 @@ export class HistoryReader {
       }
       cursor.stand(slab, offset / 8);
       if (cursor.modRevision > currentRevision) return false;
-      this.offset = offset + recordBytes(cursor.bodyLength);
+      this.offset = offset + cursor.size;
       this.revision = cursor.modRevision;
       this.sub = cursor.sub + 1;
       // The visible events must not depend on the progress of tidying.
@@ -62,7 +62,7 @@ export class HistoryReader {
 
   /** Undoes the last `next`. The cursor stays where it is. */
   back(): void {
-    this.offset -= recordBytes(this.cursor.bodyLength);
+    this.offset -= this.cursor.size;
     this.sub = this.cursor.sub;
   }
 
@@ -85,7 +85,7 @@ export class HistoryReader {
     this.slab = null;
     if (slab === undefined) return;
     this.enter(slab, low);
-    while (this.offset < slab.used && this.isBefore(slab, this.offset)) this.offset += recordBytes(this.probe.bodyLength);
+    while (this.offset < slab.used && this.isBefore(slab, this.offset)) this.offset += this.probe.size;
   }
 
   private isBefore(slab: Slab | undefined, offset: number): boolean {
