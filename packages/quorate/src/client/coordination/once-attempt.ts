@@ -43,7 +43,8 @@ export class OnceAttempt implements Opening {
   readonly #context: LockContext;
   readonly #marker: Uint8Array;
   readonly #key: Uint8Array;
-  readonly #id = keyBytes(randomUUID());
+  /** It stays in the history after every call. 60 random bits are enough to tell the attempts at one name apart. */
+  readonly #id = keyBytes(randomUUID().slice(-16));
   /** The claim under which the ID was written. */
   #startedBy: Claim | null = null;
 
