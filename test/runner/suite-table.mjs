@@ -115,10 +115,19 @@ export const SUITES = {
     env: { ROUNDS: "1", GAP: "1" },
   },
   growth: {
-    about: "one key is overwritten continuously on servers with little memory",
-    files: [`${QUORATE}/proof/growth.suite.test.ts`, `${QUORATE}/server/overwriting.slow.test.ts`],
-    numbers: { megabytes: "MEGABYTES" },
-    env: { MEGABYTES: "2000", SIMULATED_SECONDS: "3600" },
+    about: "one key is overwritten continuously on servers with little memory, and a simulated member works for a day",
+    files: [
+      `${QUORATE}/proof/growth.suite.test.ts`,
+      `${QUORATE}/server/overwriting.slow.test.ts`,
+      `${QUORATE}/server/retention.slow.test.ts`,
+    ],
+    numbers: { megabytes: "MEGABYTES", "onces-per-minute": "ONCES_PER_MINUTE" },
+    env: { MEGABYTES: "2000", SIMULATED_SECONDS: "3600", ONCES_PER_MINUTE: "900" },
+  },
+  memory: {
+    about: "an embedded store under steady once calls must stop growing, in memory and on disk",
+    program: "test/memory/run.mjs",
+    synopsis: "[--minutes <n, default 20>] [--rate <calls per second, default 150>]",
   },
   faults: {
     about: "the client behind a proxy that injects faults",

@@ -1,6 +1,7 @@
-/** When history is compacted without being asked: as etcd does it. */
+/** When history is compacted without being asked: closely behind the retention, or as etcd does it. */
+import { inspect } from "node:util";
 import { describe, expect, test } from "vitest";
-import { type AutoCompaction, scheduleOf } from "../../src/api/space/auto-compaction.js";
+import { type AutoCompaction, mistakeIn, scheduleOf } from "../../src/api/space/auto-compaction.js";
 import { compactionSettings } from "../../src/cli/compaction-options.js";
 
 const MINUTE = 60_000;
@@ -19,10 +20,34 @@ function play(settings: AutoCompaction, minutes: number): readonly string[] {
 }
 
 describe("automatic compaction", () => {
-  test("retains one period of history, and waits that long before the first compaction", () => {
-    expect(play({ mode: "periodic", periodMs: 60 * MINUTE }, 240)).toEqual(["60: 1", "120: 61", "180: 121", "240: 181"]);
-    expect(play({ mode: "periodic", periodMs: 10 * MINUTE }, 40)).toEqual(["10: 1", "20: 11", "30: 21", "40: 31"]);
-    expect(play({ mode: "periodic", periodMs: 180 * MINUTE }, 300)).toEqual(["180: 1", "240: 61", "300: 121"]);
+  test.each([10_000, 5 * MINUTE, 60 * MINUTE, 100_000 * MINUTE])(
+    "retains %i ms of history, and at most a tenth more",
+    (periodMs) => {
+      const schedule = scheduleOf({ mode: "periodic", periodMs }, 0);
+      let compacted = 0;
+      // The revision is the time. The checks are irregular, and up to a hundredth of the period apart.
+      for (let nowMs = 0, check = 0; nowMs < 5 * periodMs; check += 1, nowMs += (periodMs / 400) * (1 + (check % 4))) {
+        expect(nowMs - compacted).toBeLessThanOrEqual(1.1 * periodMs);
+        const revision = schedule.due(nowMs, nowMs);
+        if (revision === null) continue;
+        expect(nowMs - revision).toBeGreaterThanOrEqual(periodMs);
+        schedule.done(nowMs, revision);
+        compacted = revision;
+      }
+    },
+  );
+
+  test("does not count the time before its first check, and keeps everything if the period is zero", () => {
+    const schedule = scheduleOf({ mode: "periodic", periodMs: 1000, schedule: "etcd" }, 0);
+    expect([900, 1000, 1899, 1900].map((nowMs) => schedule.due(nowMs, nowMs))).toEqual([null, null, null, 900]);
+    expect(play({ mode: "periodic", periodMs: 0 }, 100)).toEqual([]);
+  });
+
+  test("on etcd's schedule, retains one period of history, and waits that long before the first compaction", () => {
+    const periodic = (minutes: number): AutoCompaction => ({ mode: "periodic", periodMs: minutes * MINUTE, schedule: "etcd" });
+    expect(play(periodic(60), 240)).toEqual(["60: 1", "120: 61", "180: 121", "240: 181"]);
+    expect(play(periodic(10), 40)).toEqual(["10: 1", "20: 11", "30: 21", "40: 31"]);
+    expect(play(periodic(180), 300)).toEqual(["180: 1", "240: 61", "300: 121"]);
   });
 
   test("retains a number of revisions, and checks every five minutes", () => {
@@ -53,6 +78,15 @@ describe("automatic compaction", () => {
     ] as const)
       expect(() => compaction(mode, retention)).toThrow(/--auto-compaction-(mode|retention)/);
   });
+});
+
+test("settings that would never compact anything are reported with their value", () => {
+  for (const valid of [null, { mode: "periodic", periodMs: 0 }, { mode: "revision", revisions: 5 }] as const)
+    expect(mistakeIn(valid)).toBeNull();
+  for (const invalid of [{ periodMs: 300_000 }, { mode: "periodic", periodMs: "5m" }, { mode: "periodic" }, "5m", false]) {
+    expect(play(invalid as AutoCompaction, 100)).toEqual([]);
+    expect(mistakeIn(invalid as AutoCompaction)).toContain(`autoCompaction is ${inspect(invalid)}, so history`);
+  }
 });
 
 test("history counts as expired only once it is known to be outside the retention", () => {

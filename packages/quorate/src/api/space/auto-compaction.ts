@@ -2,9 +2,17 @@
  * Automatic compaction of history, in etcd's two modes (server/etcdserver/api/v3compactor). Only the leader compacts, but every
  * member runs the schedule, so that a new leader continues where the previous one left off.
  */
+import { inspect } from "node:util";
 
+/** Retains history by age or by number of revisions. */
 export type AutoCompaction =
-  | { readonly mode: "periodic"; readonly periodMs: number }
+  | {
+      readonly mode: "periodic";
+      /** History is kept this long, and from ten seconds on at most a tenth longer. A restart begins the period again. */
+      readonly periodMs: number;
+      /** Compacts only once per period or hour, as etcd does, which keeps up to twice as much. */
+      readonly schedule?: "etcd";
+    }
   | { readonly mode: "revision"; readonly revisions: number };
 
 export interface CompactionSchedule {
@@ -16,45 +24,67 @@ export interface CompactionSchedule {
 }
 
 const HOUR_MS = 3_600_000;
-/** How many times the revision is sampled per period, or per hour if the period is longer. */
-const NOTES = 10;
+/**
+ * History outlives its period by the time between two samples, and by the delay of two checks (data-quota.ts). Together they stay
+ * below a tenth of the period. More samples would save little, and each compaction visits the whole store.
+ */
+const SAMPLES_PER_PERIOD = 16;
+const ETCD_SAMPLES_PER_INTERVAL = 10;
 const REVISION_INTERVAL_MS = 300_000;
 
+/** Earlier releases accepted any value, so a mistake causes a warning instead of an error. */
+export function mistakeIn(settings: AutoCompaction | null): string | null {
+  if (settings === null || (settings.mode === "periodic" ? settings.periodMs : settings.revisions) >= 0) return null;
+  return (
+    `autoCompaction is ${inspect(settings)}, so history is compacted only when space runs low: ` +
+    'pass null, or an object such as { mode: "periodic", periodMs: 300000 } or { mode: "revision", revisions: 1000 }'
+  );
+}
+
 export function scheduleOf(settings: AutoCompaction, nowMs: number): CompactionSchedule {
-  return settings.mode === "periodic"
-    ? new PeriodicSchedule(settings.periodMs, nowMs)
-    : new RevisionSchedule(settings.revisions, nowMs);
+  if (settings.mode !== "periodic") return new RevisionSchedule(settings.revisions, nowMs);
+  const { periodMs } = settings;
+  // As in etcd, a period of zero keeps all history.
+  if (!(periodMs > 0 && periodMs < Number.POSITIVE_INFINITY)) return new RevisionSchedule(Number.POSITIVE_INFINITY, nowMs);
+  if (settings.schedule !== "etcd") return new PeriodicSchedule(periodMs, Math.min(periodMs / SAMPLES_PER_PERIOD, HOUR_MS), 0);
+  const intervalMs = Math.min(periodMs, HOUR_MS);
+  return new PeriodicSchedule(periodMs, intervalMs / ETCD_SAMPLES_PER_INTERVAL, intervalMs);
 }
 
 /**
- * Keeps the history of the last period. Compacts for the first time after one period, then once per period, and at least once an
- * hour.
+ * Keeps the history of the last period. A revision expires one period after this member has seen it, by its monotonic clock. It
+ * was written before that, so a lagging member, a restart or a change of the time of day can delay a compaction, but never
+ * advance it.
  */
 class PeriodicSchedule implements CompactionSchedule {
   readonly #periodMs: number;
+  readonly #sampleEveryMs: number;
+  /** The minimum time between two compactions. */
   readonly #intervalMs: number;
-  /** The revisions of the last period, one for each tenth of the interval. */
-  readonly #notes: number[] = [];
-  #nextNoteAt: number;
-  #nextCompactionAt: number;
+  /** The samples that have not expired, oldest first. */
+  readonly #samples: { readonly atMs: number; readonly revision: number }[] = [];
+  #nextSampleAt = Number.NEGATIVE_INFINITY;
+  #nextCompactionAt = Number.NEGATIVE_INFINITY;
+  #expired = 0;
   #compacted = 0;
 
-  constructor(periodMs: number, nowMs: number) {
+  constructor(periodMs: number, sampleEveryMs: number, intervalMs: number) {
     this.#periodMs = periodMs;
-    this.#intervalMs = Math.min(periodMs, HOUR_MS);
-    this.#nextNoteAt = nowMs;
-    this.#nextCompactionAt = nowMs + periodMs;
+    this.#sampleEveryMs = sampleEveryMs;
+    this.#intervalMs = intervalMs;
   }
 
   due(nowMs: number, revision: number): number | null {
-    if (nowMs >= this.#nextNoteAt) {
-      const stepMs = this.#intervalMs / NOTES;
-      this.#notes.push(revision);
-      if (this.#notes.length > this.#periodMs / stepMs + 1) this.#notes.shift();
-      this.#nextNoteAt = nowMs + stepMs;
+    const samples = this.#samples;
+    if (nowMs >= this.#nextSampleAt) {
+      samples.push({ atMs: nowMs, revision });
+      this.#nextSampleAt = nowMs + this.#sampleEveryMs;
     }
-    const oldest = this.#notes[0] ?? 0;
-    return nowMs >= this.#nextCompactionAt && oldest > this.#compacted ? oldest : null;
+    for (let oldest = samples[0]; oldest !== undefined && nowMs - oldest.atMs >= this.#periodMs; oldest = samples[0]) {
+      this.#expired = oldest.revision;
+      samples.shift();
+    }
+    return nowMs >= this.#nextCompactionAt && this.#expired > this.#compacted ? this.#expired : null;
   }
 
   done(nowMs: number, revision: number): void {
@@ -63,8 +93,7 @@ class PeriodicSchedule implements CompactionSchedule {
   }
 
   expired(): number {
-    const coversPeriod = this.#notes.length > this.#periodMs / (this.#intervalMs / NOTES);
-    return coversPeriod ? (this.#notes[0] ?? 0) : 0;
+    return this.#expired;
   }
 }
 

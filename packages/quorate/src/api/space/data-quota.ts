@@ -11,7 +11,7 @@ import { encodeCompactionRequest, NO_SPACE } from "../../protocol/index.js";
 import { alarmCommand, commandOnBehalfOf, encodeCommand, type KvMachine, SYSTEM } from "../../store/index.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import { Poll } from "../poll.js";
-import { type AutoCompaction, type CompactionSchedule, scheduleOf } from "./auto-compaction.js";
+import { type AutoCompaction, type CompactionSchedule, mistakeIn, scheduleOf } from "./auto-compaction.js";
 import { freeCompacted } from "./free-compacted.js";
 import { LogPressure } from "./log-pressure.js";
 
@@ -33,7 +33,7 @@ export interface SpaceOptions {
   /** Writes wait while the in-memory log exceeds `maxLogBytes`. At most `maxWaitingBytes` of writes may wait. */
   readonly maxLogBytes: number;
   readonly maxWaitingBytes: number;
-  /** Called when history is compacted early, at most once a minute. */
+  /** Called if `autoCompaction` is invalid, and at most once a minute when history is compacted early. */
   readonly warn?: (message: string) => void;
 }
 
@@ -61,8 +61,10 @@ export class DataQuota {
     this.#node = node;
     this.#memberId = memberId;
     this.#schedule = autoCompaction === null ? null : scheduleOf(autoCompaction, nowMs());
+    const mistake = mistakeIn(autoCompaction);
+    if (mistake !== null) options.warn?.(mistake);
     this.#nowMs = nowMs;
-    // The schedule samples the revision ten times per period, and each late sample lengthens the retention.
+    // A late sample and a late compaction both lengthen the retention.
     const idleMs = autoCompaction?.mode === "periodic" ? autoCompaction.periodMs / 100 : IDLE_LOOK_EVERY_MS;
     const look = (): void => void this.look().catch(ignore);
     this.#poll = new Poll(look, LOOK_EVERY_MS, Math.min(Math.max(idleMs, LOOK_EVERY_MS), IDLE_LOOK_EVERY_MS));

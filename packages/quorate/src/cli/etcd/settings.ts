@@ -48,7 +48,7 @@ export function etcdSettings(given: GivenFlags): EtcdSettings {
       quotaBytes: quota(given, memory.maxQuotaBytes),
       // As in etcd, a shorter interval is raised to the minimum.
       watchProgressNotifyIntervalMs: progressMs && Math.max(PROGRESS_INTERVAL_MS.min, Math.round(progressMs)),
-      ...compaction(given),
+      ...onEtcdSchedule(compaction(given)),
       auth: authOf(given),
       gateway: gatewayOf(given),
       snapshotFormat: "etcd",
@@ -92,6 +92,11 @@ function compaction(given: GivenFlags): CompactionSettings {
   if (ms !== null && ms > 0 && ms < 1000)
     return replaced("1s", "which is less than this member supports: the limit is 1s, and it is used instead");
   return compactionSettings({ autoCompactionMode, autoCompactionRetention: retention });
+}
+
+function onEtcdSchedule(settings: CompactionSettings): CompactionSettings {
+  const { autoCompaction } = settings;
+  return autoCompaction?.mode === "periodic" ? { autoCompaction: { ...autoCompaction, schedule: "etcd" } } : settings;
 }
 
 function timing(given: GivenFlags): Pick<ServerOptions, "heartbeatIntervalMs" | "electionTimeoutMs"> {

@@ -60,7 +60,7 @@ describe("the command line", () => {
       quotaBytes: 1_000_000,
       gateway: false,
       watchProgressNotifyIntervalMs: 90_000,
-      autoCompaction: { mode: "periodic", periodMs: 7_200_000 },
+      autoCompaction: { mode: "periodic", periodMs: 7_200_000, schedule: "etcd" },
     });
   });
 
