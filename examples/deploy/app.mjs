@@ -36,6 +36,7 @@ const store = await openStore({
   shared: true, // the workers of one machine are one member
   thread: true, // a busy event loop does not stall the cluster
   waitUntilReady: false, // the probes respond while the cluster forms
+  autoCompaction: { mode: "periodic", periodMs: 300_000 }, // coordination needs little history, which is held in memory
   logger: { debug() {}, info: log("info"), warn: log("warn"), error: log("error") },
 });
 
