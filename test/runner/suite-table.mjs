@@ -126,7 +126,7 @@ export const SUITES = {
   },
   memory: {
     about: "an embedded store under steady once calls must stop growing, in memory and on disk",
-    program: "test/memory/run.mjs",
+    program: `${QUORATE}/embedded/steady-memory.mjs`,
     synopsis: "[--minutes <n, default 20>] [--rate <calls per second, default 150>]",
   },
   faults: {

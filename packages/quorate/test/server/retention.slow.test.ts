@@ -2,6 +2,7 @@
  * Members under steady writes, on virtual clocks and disks: they keep the promised history, little more, and stop growing.
  * `npm run suite -- growth` runs the day at the rate of a light application.
  */
+import assert from "node:assert/strict";
 import { checkNodeOptions, createNodeApi, NodeHost, type RaftNode } from "@quorate/raft/runtime";
 import { Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "@quorate/raft/sim";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -59,7 +60,7 @@ class Member {
     const disk = this.disk.mount((body) => clock.asNode(body));
     const ports = { clock, random, disk, transport: network.attach(`${this.#name}:1`, clock) };
     const host = new NodeHost<KvMachine>(checkNodeOptions(options), ports, options.stateMachine);
-    host.open((error) => expect(error).toBeNull());
+    host.open((error) => assert.ifError(error));
     this.#running = { clock, host, node: createNodeApi(host), quota: null };
   }
 
@@ -91,7 +92,8 @@ class Cluster {
     this.names = names;
     this.members = names.map((name) => new Member(this, name));
     for (const member of this.members) member.start();
-    expect(this.scheduler.runUntil(() => this.leader !== undefined, 60_000_000)).toBe(true);
+    this.scheduler.runUntil(() => this.leader !== undefined, 60_000_000);
+    assert.ok(this.leader, "no leader was elected");
   }
 
   get leader(): Member | undefined {
@@ -121,11 +123,13 @@ class Cluster {
     }
     const revisions = this.members.map(({ machine }) => machine?.currentRevision ?? 0);
     this.revisions.push(Math.max(this.revisions.at(-1) ?? 0, ...revisions));
-    expect(this.compactedRevision).toBeLessThanOrEqual(Math.max(1, this.revisionBefore(HOUR_MS)));
+    const promised = Math.max(1, this.revisionBefore(HOUR_MS));
+    assert.ok(this.compactedRevision <= promised, `revision ${promised} was compacted early`);
   }
 
   expectLittleMoreThanAnHour(): void {
-    expect(this.compactedRevision).toBeGreaterThanOrEqual(this.revisionBefore(HOUR_MS + HOUR_MS / 10));
+    const expired = this.revisionBefore(HOUR_MS + HOUR_MS / 10);
+    assert.ok(this.compactedRevision >= expired, `the history before revision ${expired} is still there`);
   }
 }
 
@@ -196,4 +200,5 @@ test("restarts delay compaction by one period, and never advance it", async () =
   }
   await run(cluster, 0.85);
   await run(cluster, 0.25, () => cluster.expectLittleMoreThanAnHour());
+  expect(cluster.compactedRevision).toBeGreaterThan(TICKS_PER_HOUR);
 });

@@ -257,6 +257,14 @@ export const SERVER_WATCHES: readonly Mutant[] = [
       replace: "this.modRevision <= compactedRevision",
     },
   ]),
+  ...bugsIn("packages/quorate/src/api/space/auto-compaction.ts", "server/auto-compaction", [
+    {
+      id: "SW39",
+      title: "history is compacted one sample before its retention has passed",
+      find: "nowMs - oldest.atMs >= this.#periodMs",
+      replace: "nowMs - oldest.atMs >= this.#periodMs - this.#sampleEveryMs",
+    },
+  ]),
   ...bugsIn("packages/quorate/src/store/watch/history.ts", "store/watch/interleavings", [
     {
       id: "SW38",

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { openStore } from "quorate";
 
 const PERIOD_MS = 300_000;
 const MINUTE_MS = 60_000;
@@ -31,11 +32,15 @@ function peakOf(samples) {
   return { data: peak("data"), memory: peak("memory"), disk: peak("disk") };
 }
 
-/** Prints the peak of each minute, and returns them. @param {number} minutes @param {number} rate @param {() => void} collect */
+/** Prints the peak of each minute, and returns them. @param {number} minutes @param {number} rate @param {NodeJS.GCFunction} collect */
 async function measure(minutes, rate, collect) {
-  const { openStore } = await import(new URL("../../packages/quorate/dist/index.js", import.meta.url).href);
   const directory = mkdtempSync(join(tmpdir(), "quorate-memory-"));
-  const store = await openStore({ directory, singleNode: true, autoCompaction: { mode: "periodic", periodMs: PERIOD_MS } });
+  const store = await openStore({
+    directory,
+    singleNode: true,
+    metrics: true,
+    autoCompaction: { mode: "periodic", periodMs: PERIOD_MS },
+  });
   const startMs = performance.now();
   let calls = 0;
   /** @param {number} endMs */
@@ -59,7 +64,7 @@ async function measure(minutes, rate, collect) {
         collect();
         collect();
         const { heapUsed, external } = process.memoryUsage();
-        const data = await store.node.read((/** @type {{ sizeInBytes: number }} */ machine) => machine.sizeInBytes);
+        const data = Number(/^etcd_mvcc_db_total_size_in_bytes (.+)$/m.exec(await store.metrics())?.[1]);
         samples.push({ data, memory: heapUsed + external, disk: bytesIn(directory) });
       }
       peaks.push(peakOf(samples));
@@ -89,7 +94,7 @@ if (globalThis.gc === undefined)
 const steady = (await measure(minutes, rate, globalThis.gc)).slice(WARM_UP_MINUTES);
 const [early, late] = [peakOf(steady.slice(0, steady.length / 2)), peakOf(steady.slice(steady.length / 2))];
 const names = /** @type {const} */ (["data", "memory", "disk"]);
-const growing = names.filter((name) => late[name] > early[name] * MAX_GROWTH);
+const growing = names.filter((name) => !(late[name] <= early[name] * MAX_GROWTH));
 for (const name of growing) console.log(`${name} has grown from ${early[name]} to ${late[name]} bytes`);
 console.log(`${names.length - growing.length} passed, ${growing.length} failed`);
 process.exitCode = growing.length === 0 ? 0 : 1;
