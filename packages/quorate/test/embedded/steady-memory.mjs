@@ -17,8 +17,9 @@ const SAMPLE_MS = 10_000;
 const WARM_UP_MINUTES = 10;
 /** Between two windows, the peaks differ by the timing of snapshots. History that was never freed would add more. */
 const MAX_GROWTH = 1.15;
+const NAMES = /** @type {const} */ (["data", "memory", "disk"]);
 
-/** @typedef {{ data: number, memory: number, disk: number }} Sizes */
+/** @typedef {{ data: number, memory: number, disk: number, retainedCalls: number }} Sizes */
 
 /** @param {string} directory */
 function bytesIn(directory) {
@@ -29,7 +30,7 @@ function bytesIn(directory) {
 /** @param {readonly Sizes[]} samples @returns {Sizes} */
 function peakOf(samples) {
   const peak = (/** @type {keyof Sizes} */ name) => Math.max(...samples.map((sample) => sample[name]));
-  return { data: peak("data"), memory: peak("memory"), disk: peak("disk") };
+  return { data: peak("data"), memory: peak("memory"), disk: peak("disk"), retainedCalls: peak("retainedCalls") };
 }
 
 /** Prints the peak of each minute, and returns them. @param {number} minutes @param {number} rate @param {NodeJS.GCFunction} collect */
@@ -54,6 +55,8 @@ async function measure(minutes, rate, collect) {
   }
   /** @type {Sizes[]} */
   const peaks = [];
+  /** @type {number[]} */
+  const callsAtSamples = [];
   try {
     for (let minute = 0; minute < minutes; minute += 1) {
       /** @type {Sizes[]} */
@@ -65,10 +68,12 @@ async function measure(minutes, rate, collect) {
         collect();
         const { heapUsed, external } = process.memoryUsage();
         const data = Number(/^etcd_mvcc_db_total_size_in_bytes (.+)$/m.exec(await store.metrics())?.[1]);
-        samples.push({ data, memory: heapUsed + external, disk: bytesIn(directory) });
+        const retainedCalls = calls - (callsAtSamples.at(-PERIOD_MS / SAMPLE_MS) ?? 0);
+        callsAtSamples.push(calls);
+        samples.push({ data, memory: heapUsed + external, disk: bytesIn(directory), retainedCalls });
       }
       peaks.push(peakOf(samples));
-      const sizes = Object.entries(peakOf(samples)).map(([name, bytes]) => `${name} ${(bytes / 1e6).toFixed(1)} MB`);
+      const sizes = NAMES.map((name) => `${name} ${(peakOf(samples)[name] / 1e6).toFixed(1)} MB`);
       console.log(`minute ${minute + 1}: ${calls} calls, ${sizes.join(", ")}`);
     }
   } finally {
@@ -93,8 +98,9 @@ if (globalThis.gc === undefined)
 
 const steady = (await measure(minutes, rate, globalThis.gc)).slice(WARM_UP_MINUTES);
 const [early, late] = [peakOf(steady.slice(0, steady.length / 2)), peakOf(steady.slice(steady.length / 2))];
-const names = /** @type {const} */ (["data", "memory", "disk"]);
-const growing = names.filter((name) => !(late[name] <= early[name] * MAX_GROWTH));
+// A busy machine falls behind the rate and then catches up, so that a later period may hold more calls.
+const allowed = MAX_GROWTH * Math.max(1, late.retainedCalls / early.retainedCalls);
+const growing = NAMES.filter((name) => !(late[name] <= early[name] * allowed));
 for (const name of growing) console.log(`${name} has grown from ${early[name]} to ${late[name]} bytes`);
-console.log(`${names.length - growing.length} passed, ${growing.length} failed`);
+console.log(`${NAMES.length - growing.length} passed, ${growing.length} failed`);
 process.exitCode = growing.length === 0 ? 0 : 1;
