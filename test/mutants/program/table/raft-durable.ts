@@ -27,19 +27,19 @@ export const DURABLE: readonly Mutant[] = [
     {
       id: "DM03",
       title: "the log goes before the machine's own storage is durable",
-      find: "    durable.sync((error) => {\n      if (stopped) return;",
+      find: "    host.durable?.sync((error) => {\n      if (this.isStopped) return;",
       replace: `    const atOnce = (done: (error: Error | null) => void): void => {
-      durable.sync(() => undefined);
+      host.durable?.sync(() => undefined);
       done(null);
     };
     atOnce((error) => {
-      if (stopped) return;`,
+      if (this.isStopped) return;`,
     },
     {
       id: "DM04",
       title: "storage that could not be made durable counts as durable",
       find: "      if (error !== null) return group.fail(`the state machine's storage",
-      replace: "      if (error !== null && stopped) return group.fail(`the state machine's storage",
+      replace: "      if (error !== null && this.isStopped) return group.fail(`the state machine's storage",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/table.ts", "runtime/durable", [

@@ -99,22 +99,22 @@ export const FILES: readonly Mutant[] = [
       caughtBy: { file: "runtime/log/snapshot-store" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-work.ts", "runtime/node", [
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/log-freeing.ts", "runtime/node", [
     {
       id: "FI09",
       title: "the log before the newest snapshot is given free, the older snapshot is worth nothing",
-      find: "if (oldestKept !== null) release(oldestKept.index < start.index ? oldestKept : start);",
+      find: "if (oldestKept !== null) this.release(oldestKept.index < start.index ? oldestKept : start);",
       replace: `if (oldestKept !== null) {
         const { lastIncludedIndex, lastIncludedTerm } = raft.snapshot;
-        release(oldestKept.index < 0 ? start : { index: lastIncludedIndex, term: lastIncludedTerm });
+        this.release(oldestKept.index < 0 ? start : { index: lastIncludedIndex, term: lastIncludedTerm });
       }`,
     },
     {
       id: "FI10",
       title: "log that no snapshot covers is given free",
-      find: "if (oldestKept !== null) release(oldestKept.index < start.index ? oldestKept : start);",
+      find: "if (oldestKept !== null) this.release(oldestKept.index < start.index ? oldestKept : start);",
       replace:
-        "if (oldestKept !== null) release({ index: raft.lastApplied, term: raft.termAt(raft.lastApplied) ?? start.term });",
+        "if (oldestKept !== null) this.release({ index: raft.lastApplied, term: raft.termAt(raft.lastApplied) ?? start.term });",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/machine/state-loader.ts", "runtime/log/disk-faults-node", [

@@ -112,7 +112,7 @@ export const SNAPSHOT: readonly Mutant[] = [
     {
       id: "SN15",
       title: "the state is frozen a turn after the index that its snapshot carries was noted",
-      find: "const chunks = orFail(() => host.freeze());",
+      find: "const chunks = this.orFail(() => host.freeze());",
       replace: `let frozen: ReturnType<typeof host.freeze> | null = null;
     const frozenLate = (): ReturnType<typeof host.freeze> => {
       frozen ??= host.freeze();
@@ -121,18 +121,19 @@ export const SNAPSHOT: readonly Mutant[] = [
     const chunks = { next: () => frozenLate().next() };`,
     },
     {
+      id: "SN73",
+      title: "a snapshot is taken of a command that is applied in part",
+      find: "if (host.isBusy) return this.whenIdle(",
+      replace: "if (host.isBusy && this.isStopped) return this.whenIdle(",
+      caughtBy: { file: "runtime/apply-in-steps" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/log-freeing.ts", "runtime/durable", [
+    {
       id: "SN49",
       title: "the log on the disk is said to begin after a snapshot before the entries that contradict it are gone",
       find: "if (raft.isLogStartDurable) log.release(position);",
       replace: "log.release(position);",
-      caughtBy: { file: "runtime/durable" },
-    },
-    {
-      id: "SN73",
-      title: "a snapshot is taken of a command that is applied in part",
-      find: "host.durable !== null): void {\n    if (host.isBusy) {",
-      replace: "host.durable !== null): void {\n    if (host.isBusy && stopped) {",
-      caughtBy: { file: "runtime/apply-in-steps" },
     },
   ]),
   ...bugsIn("packages/raft/src/core/replication/log-append.ts", "core/changes", [

@@ -233,11 +233,11 @@ export class Driver implements GroupLogHandler {
   }
 
   onPinning(): void {
-    this.#snapshots?.freeLog();
+    this.#snapshots?.freeing.freeLog();
   }
 
   onSegment(): void {
-    this.#snapshots?.considerTrimming();
+    this.#snapshots?.trimming.review();
   }
 
   // ---- The turn ----
@@ -310,7 +310,7 @@ export class Driver implements GroupLogHandler {
         this.#leaderNews = true;
       }
       if (event.type === "transferEnded") this.#leaderNews = true;
-      if (event.type === "snapshotDropped") this.#snapshots?.dropPartial();
+      if (event.type === "snapshotDropped") this.#snapshots?.takeover.dropPartial();
       this.#parts.transfers.happened(event);
     }
     // Replication runs in parallel with the local write (dissertation 10.2.1), and starts first. The core holds back any message
@@ -331,7 +331,7 @@ export class Driver implements GroupLogHandler {
     // Check on every turn, because an installed snapshot advances the applied index without applying any entries.
     if (!this.#parts.host.isBusy) this.#parts.reads.applied(this.#raft.lastApplied);
     for (const request of output.snapshotReads) this.#snapshots?.readChunk(request);
-    for (const request of output.snapshotWrites) this.#snapshots?.writeChunk(request);
+    for (const request of output.snapshotWrites) this.#snapshots?.takeover.writeChunk(request);
   }
 
   #sendNotices(): void {

@@ -20,7 +20,7 @@ import { MovedMembers } from "./membership/moved-members.js";
 import { RemovalDetection } from "./membership/removal-detection.js";
 import { MessageSender } from "./peers/message-sender.js";
 import { PeerNotes } from "./peers/peer-notes.js";
-import { createSnapshotWork, metadataAt, type SnapshotWork } from "./snapshots/snapshot-work.js";
+import { metadataAt, SnapshotWork } from "./snapshots/snapshot-work.js";
 import type { NodeStorage } from "./storage.js";
 
 /**
@@ -126,7 +126,7 @@ export function startGroup<Machine extends StateMachine>(
     electionMicros,
   });
   const log = storage.openLog(driver);
-  const snapshots = createSnapshotWork({ group, proposals, peers, raft, driver, host, files: storage.files, log });
+  const snapshots = new SnapshotWork({ group, proposals, peers, raft, driver, host, files: storage.files, log });
   const moved = new MovedMembers(peers, group.number, raft, options.address);
   const membership = new MembershipWork({
     group,

@@ -1,98 +1,134 @@
 /**
- * Frees log segments before the next snapshot would. The log must extend back to the older of two snapshot files, so the newest
- * snapshot is first stored twice (rule: two snapshots).
+ * Removes the log and the files that a new snapshot has made unnecessary. The log on disk is retained from the *older* of the two
+ * newest snapshots, so that the node survives one corrupt file (rule: two snapshots). To free segments before the next snapshot
+ * would, the newest snapshot is therefore first stored twice.
  */
-import type { Index, LogPosition } from "../../../core/types.js";
-import type { StateMachine } from "../../api/state-machine.js";
-import type { SnapshotParts } from "./snapshot-work.js";
+import type { Index, LogPosition, Micros } from "../../../core/types.js";
+import { positionOf } from "./snapshot-file.js";
+import type { SnapshotWork } from "./snapshot-work.js";
+import { patientCompactionPoint } from "./trailing.js";
 
-/** Helpers shared with snapshot-work.ts. */
-export interface FreeingWork {
-  readonly isTaking: () => boolean;
-  /** Takes a throttled snapshot, or waits for the one in progress. */
-  readonly take: (done: (error: Error | null) => void) => void;
-  /** Removes old snapshots, and compacts the log. */
-  readonly compact: (then?: () => void) => void;
-  /** Lets the log on disk drop entries up to `position`. */
-  readonly release: (position: LogPosition) => void;
-}
+/** A follower that has been silent for this many election timeouts must restart its transfer when it returns. */
+const MAX_AWAY_TIMEOUTS = 10;
 
-export interface LogFreeing {
-  /** Rewrites this group's entries, so that the old segments of a shared log that they occupy can be removed. */
-  readonly freeLog: () => void;
-  /**
-   * Drops the log on disk up to a new snapshot. The trailing entries stay in memory, so a follower that restarts needs no snapshot.
-   * Returns false, and does not call `done`, if other work is in the way.
-   */
-  readonly trim: (done: () => void) => boolean;
-  readonly stop: () => void;
-}
-
-export function createLogFreeing<Machine extends StateMachine>(
-  { group, raft, driver, host, files, log }: SnapshotParts<Machine>,
-  { isTaking, take, compact, release }: FreeingWork,
-): LogFreeing {
-  let stopped = false;
+export class LogFreeing {
+  readonly #work: SnapshotWork;
   /** Aborts the copy in progress. */
-  let securing: (() => void) | null = null;
+  #securing: (() => void) | null = null;
 
-  /** Reports the last index of the older file, or null after a failure. */
-  function secure(start: Index, done: (older: Index | null, isCopied: boolean) => void): void {
-    let isOver = false;
-    const giveUp = files.secure(start, (error, older) => {
-      const isCopied = securing !== null;
-      isOver = true;
-      securing = null;
-      if (stopped) return;
-      if (error === null) return done(older, isCopied);
-      // The newest snapshot may be corrupt. The state is still in memory, and the log will repeat its request.
-      group.warning(`a second copy of the newest snapshot could not be written: ${error.message}`);
-      if (!isTaking()) take(() => undefined);
-      done(null, false);
-    });
-    if (!isOver) securing = giveUp;
+  constructor(work: SnapshotWork) {
+    this.#work = work;
   }
 
-  function freeLog(): void {
-    if (stopped || securing !== null) return;
+  /** Cleans up after a snapshot file is written or received. An on-disk state machine's log waits for its own storage instead. */
+  afterFile(): void {
+    if (this.#work.parts.host.durable === null) this.#compact();
+    else this.#prune(() => undefined);
+  }
+
+  /** Compacts the log in memory, given that the state is durable up to `index`. */
+  compactTo(now: Micros, index: Index): void {
+    const { group, raft } = this.#work.parts;
+    raft.compact(now, patientCompactionPoint(raft, index, group.options, now - group.options.electionTimeoutMs * 1000));
+  }
+
+  /**
+   * Lets the log on disk drop entries up to `position`. This is skipped while the log is being reset after a received snapshot,
+   * because the reset sets its own start. Until it is written, the disk holds different entries, which do not follow this
+   * position.
+   */
+  release(position: LogPosition): void {
+    const { raft, log } = this.#work.parts;
+    if (raft.isLogStartDurable) log.release(position);
+  }
+
+  /** Rewrites this group's entries, so that the old segments of a shared log that they occupy can be removed. */
+  freeLog(): void {
+    const { raft, driver, host } = this.#work.parts;
+    if (this.#work.isStopped || this.#securing !== null) return;
     // An on-disk state machine's storage covers all compacted entries, so no file is needed.
     if (host.durable !== null) return driver.tell((core, now) => core.rewriteLog(now, core.logStart.index));
-    secure(raft.logStart.index, (older, isCopied) => {
+    this.#secure(raft.logStart.index, (older, isCopied) => {
       if (older === null) return;
       // Only entries in memory can be rewritten, and they must extend back to the older snapshot.
       driver.tell((core, now) => core.rewriteLog(now, older));
       // The snapshot before those two, and the log that follows it, are no longer needed.
-      if (isCopied) compact();
+      if (isCopied) this.#compact();
     });
   }
 
-  function trim(done: () => void): boolean {
-    if (isTaking() || securing !== null || host.isBusy || host.isRestoring) return false;
+  /**
+   * Drops the log on disk up to a new snapshot. The trailing entries stay in memory, so a follower that restarts needs no snapshot.
+   * Returns false, and does not call `done`, if other work is in the way.
+   */
+  trim(done: () => void): boolean {
+    const work = this.#work;
+    const { raft, host, log } = work.parts;
+    if (work.isWriting() || this.#securing !== null || host.isBusy || host.isRestoring) return false;
     const copy = (error: Error | null): void => {
-      if (stopped || error !== null || securing !== null) return done();
-      secure(raft.snapshot.lastIncludedIndex, (older) => {
+      if (work.isStopped || error !== null || this.#securing !== null) return done();
+      this.#secure(raft.snapshot.lastIncludedIndex, (older) => {
         if (older === null) return done();
-        compact(() => {
+        this.#compact(() => {
           // Beyond the durable index, the disk may still hold entries that a queued write is about to replace.
           const index = Math.min(older, raft.snapshot.lastIncludedIndex, raft.durableIndex);
           const term = raft.termAt(index);
-          if (term !== null) release({ index, term });
+          if (term !== null) this.release({ index, term });
           log.shrink();
           done();
         });
       });
     };
-    if (raft.lastApplied > raft.snapshot.lastIncludedIndex) take(copy);
+    if (raft.lastApplied > raft.snapshot.lastIncludedIndex) work.take(copy);
     else copy(null);
     return true;
   }
 
-  return {
-    freeLog,
-    trim,
-    stop() {
-      stopped = true;
-      securing?.();
-    },
-  };
+  stop(): void {
+    this.#securing?.();
+  }
+
+  #compact(then?: () => void): void {
+    const { raft, driver } = this.#work.parts;
+    this.#prune((oldestKept) => {
+      driver.tell((core, now) => this.compactTo(now, core.snapshot.lastIncludedIndex));
+      const start = raft.logStart;
+      if (oldestKept !== null) this.release(oldestKept.index < start.index ? oldestKept : start);
+      then?.();
+    });
+  }
+
+  /**
+   * Removes old snapshots, except for those being sent and the current one, which new transfers use. The current one may not be the
+   * newest, because a received snapshot can be overtaken by the log before it is installed.
+   */
+  #prune(done: (oldestKept: LogPosition | null) => void): void {
+    const { group, raft, files } = this.#work.parts;
+    const heardSince = group.clock.now() - MAX_AWAY_TIMEOUTS * group.options.electionTimeoutMs * 1000;
+    const alive = [...raft.progress.values()].filter(({ lastContact }) => lastContact >= heardSince);
+    const needed = [raft.snapshot, ...alive.flatMap(({ snapshot }) => snapshot ?? [])].map(positionOf);
+    files.prune((error, oldestKept) => {
+      if (this.#work.isStopped) return;
+      if (error !== null) group.warning(`old snapshots could not be removed: ${error.message}`);
+      done(oldestKept);
+    }, needed);
+  }
+
+  /** Reports the last index of the older file, or null after a failure. */
+  #secure(start: Index, done: (older: Index | null, isCopied: boolean) => void): void {
+    const work = this.#work;
+    let isOver = false;
+    const giveUp = work.parts.files.secure(start, (error, older) => {
+      const isCopied = this.#securing !== null;
+      isOver = true;
+      this.#securing = null;
+      if (work.isStopped) return;
+      if (error === null) return done(older, isCopied);
+      // The newest snapshot may be corrupt. The state is still in memory, and the log will repeat its request.
+      work.parts.group.warning(`a second copy of the newest snapshot could not be written: ${error.message}`);
+      if (!work.isWriting()) work.take();
+      done(null, false);
+    });
+    if (!isOver) this.#securing = giveUp;
+  }
 }

@@ -8,7 +8,6 @@
  */
 import type { Micros } from "../../../core/types.js";
 import { NUMERIC_OPTIONS } from "../../api/options.js";
-import type { StateMachine } from "../../api/state-machine.js";
 import type { TimerHandle } from "../../ports.js";
 import type { LogFreeing } from "./log-freeing.js";
 import { positionOf } from "./snapshot-file.js";
@@ -33,7 +32,7 @@ const BYTES_PER_MICRO = 4;
 const RETENTION = ["snapshotLogEntries", "snapshotLogBytes", "trailingEntries", "maxTrailingBytes"] as const;
 
 export class LogTrimming {
-  readonly #parts: SnapshotParts<StateMachine>;
+  readonly #parts: SnapshotParts;
   readonly #trim: LogFreeing["trim"];
   #isEnabled: boolean;
   #isTrimming = false;
@@ -43,7 +42,7 @@ export class LogTrimming {
   /** The applied index when the last attempt began. */
   #trimmedIndex = -1;
 
-  constructor(parts: SnapshotParts<StateMachine>, trim: LogFreeing["trim"]) {
+  constructor(parts: SnapshotParts, trim: LogFreeing["trim"]) {
     const { options, clock } = parts.group;
     this.#parts = parts;
     this.#trim = trim;

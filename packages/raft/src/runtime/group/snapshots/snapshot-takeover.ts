@@ -13,54 +13,46 @@ import type { SnapshotReceiving } from "./snapshot-store.js";
 import type { SnapshotParts, SnapshotWork } from "./snapshot-work.js";
 
 /** A snapshot that is being received from the leader. */
-interface Receiving<Machine extends StateMachine> {
+interface Receiving {
   readonly position: LogPosition;
   readonly file: SnapshotReceiving;
-  readonly early: TentativeRestore<Machine>;
+  readonly early: TentativeRestore<StateMachine>;
 }
 
 /** A complete, durable snapshot from a leader. Its file is retained until it is released. */
-interface Received<Machine extends StateMachine> {
+interface Received {
   readonly metadata: SnapshotMetadata;
   readonly release: () => void;
-  readonly early: TentativeRestore<Machine>;
+  readonly early: TentativeRestore<StateMachine>;
 }
 
-/** Helpers shared with snapshot-work.ts. */
-export interface SharedWork {
-  readonly isStopped: () => boolean;
-  /** Runs user code. Returns null if it threw, in which case the node has failed. */
-  readonly orFail: <T>(body: () => T, what?: string) => T | null;
-  readonly inTurn: (body: () => void) => void;
-  /** Runs `body` once the state machine has finished any partly applied batch. */
-  readonly whenIdle: (body: () => void) => void;
-  /** Called after a snapshot file has been received, so that older files and log entries can be removed. */
-  readonly afterFile: () => void;
+export interface Takeover {
+  writeChunk(request: SnapshotWriteRequest): void;
+  /** Discards the partially received snapshot. */
+  dropPartial(): void;
 }
 
 /** A new instance that can be discarded. Null for an on-disk state machine, or if the factory always returns the same. */
-function spareMachine<Machine extends StateMachine>({ group, host }: SnapshotParts<Machine>): Machine | null {
+function spareMachine({ group, host }: SnapshotParts): StateMachine | null {
   const machine = host.durable === null ? group.newMachine() : null;
   return machine === host.machine ? null : machine;
 }
 
-export function createTakeover<Machine extends StateMachine>(
-  parts: SnapshotParts<Machine>,
-  { isStopped, orFail, inTurn, whenIdle, afterFile }: SharedWork,
-): Pick<SnapshotWork, "writeChunk" | "dropPartial"> {
+export function createTakeover(work: SnapshotWork): Takeover {
+  const { parts } = work;
   const { group, raft, driver, host, files } = parts;
-  let receiving: Receiving<Machine> | null = null;
+  let receiving: Receiving | null = null;
   let restoring = false;
   /** The newest snapshot received during a restore. It is restored next. */
-  let follows: Received<Machine> | null = null;
+  let follows: Received | null = null;
 
   /**
    * Called once the last chunk is written. Validates the file, restores it into a new state machine, and swaps that in if the
    * core still needs it.
    */
-  function install(from: Receiving<Machine>): void {
+  function install(from: Receiving): void {
     from.file.finish((error, metadata) => {
-      if (isStopped()) return;
+      if (work.isStopped) return;
       if (error !== null || metadata === null) return reject(from, `was rejected: ${error?.message ?? "it has no metadata"}`);
       if (receiving === from) receiving = null;
       const received = { metadata, release: files.hold(from.position), early: from.early };
@@ -70,7 +62,7 @@ export function createTakeover<Machine extends StateMachine>(
     });
   }
 
-  function reject(from: Receiving<Machine>, why: string): void {
+  function reject(from: Receiving, why: string): void {
     group.warning(`a snapshot from the leader ${why}`);
     // Another transfer has started since, possibly for the same position.
     if (receiving !== null && receiving !== from) return;
@@ -81,14 +73,14 @@ export function createTakeover<Machine extends StateMachine>(
   /**
    * Restores one snapshot at a time. A leader may send a newer one meanwhile, and an on-disk state machine can stage only one.
    */
-  function putInPlace(received: Received<Machine>): void {
+  function putInPlace(received: Received): void {
     const { metadata, release } = received;
     const position = positionOf(metadata);
     const ended = (): void => {
       release();
       restoring = false;
       host.isRestoring = false;
-      afterFile();
+      work.freeing.afterFile();
       const next = follows;
       follows = null;
       if (next !== null) putInPlace(next);
@@ -96,7 +88,7 @@ export function createTakeover<Machine extends StateMachine>(
     restoring = true;
     if (host.durable !== null && host.isBusy) {
       // The state machine's storage has an open transaction.
-      whenIdle(() => putInPlace(received));
+      work.whenIdle(() => putInPlace(received));
       return;
     }
     if (position.index <= raft.commitIndex) {
@@ -108,14 +100,14 @@ export function createTakeover<Machine extends StateMachine>(
     host.isRestoring = true;
     const what = `the snapshot at ${position.index} could not be restored: `;
     const early = received.early.finish();
-    const machine = early?.machine ?? orFail(() => (host.durable === null ? group.newMachine() : host.machine), what);
+    const machine = early?.machine ?? work.orFail(() => (host.durable === null ? group.newMachine() : host.machine), what);
     if (machine === null) return;
     const swapIn = (failure: Error | null, restored: Restored | null): void => {
-      if (isStopped()) return;
+      if (work.isStopped) return;
       if (failure !== null || restored === null)
         return group.fail(`${what}${failure?.message ?? "unknown reason"}`, causeOf(failure));
       const { sessions, lastChunk } = restored;
-      orFail(() => {
+      work.orFail(() => {
         // A state machine may publish its state with the last chunk, so one that is about to be discarded must not get it.
         const isNeeded = position.index > raft.commitIndex && raft.role !== "leader";
         if (host.durable === null && isNeeded) lastChunk();
@@ -128,9 +120,9 @@ export function createTakeover<Machine extends StateMachine>(
           group.publish({ type: "snapshotRestored", lastIncludedIndex: position.index });
         });
       }, what);
-      if (!isStopped()) ended();
+      if (!work.isStopped) ended();
     };
-    if (early === null) runTask(() => restoreFrom(files, position, machine, inTurn), swapIn);
+    if (early === null) runTask(() => restoreFrom(files, position, machine, work.inTurn), swapIn);
     else swapIn(null, early);
   }
 
@@ -146,7 +138,7 @@ export function createTakeover<Machine extends StateMachine>(
     if (current === null || current.position.index !== position.index || current.position.term !== position.term) return;
     current.file.write(request.offset, request.data, (error) => {
       parts.peers.free(request.data);
-      if (isStopped() || receiving !== current) return;
+      if (work.isStopped || receiving !== current) return;
       if (error !== null) {
         current.file.abort();
         return reject(current, `could not be written: ${error.message}`);

@@ -1,0 +1,154 @@
+/**
+ * Decides when a node takes a snapshot, and how fast it writes one. Every decision is a pure function of the limits and an
+ * observation of the node, and snapshot-work.ts carries it out. These are the rules:
+ *
+ * 1. A snapshot is due when the log since the last one reaches a limit. While that log is smaller than the last snapshot,
+ *    replaying it is cheaper than rewriting the state, so `snapshotLogBytes` does not count, and a large state allows more entries.
+ * 2. A batch ends at the entry that makes a snapshot due, so that all nodes take theirs at the same index, and a new leader can
+ *    resume a transfer.
+ * 3. An applied barrier (`StateMachine.logBarrier`) makes a snapshot due, and the log is then compacted up to it. After a failure,
+ *    it waits for an election timeout, so that a full disk is not retried for every entry.
+ * 4. One snapshot is written at a time. A request needs one that covers every applied entry, so it cannot share one in progress.
+ * 5. An on-disk state machine syncs its own storage instead of writing a file. That waits, within a bound, while a file is written
+ *    or sent to a follower, because a newer snapshot would restart the transfer.
+ * 6. A large snapshot is throttled, unless something waits for it or the log outgrows it.
+ * 7. Voters take turns at a large snapshot, or every possible quorum would be slow at once. They need no messages: each knows its
+ *    rank from the configuration, and estimates the same duration from the size. A poor estimate only makes the turns overlap.
+ */
+import type { Entry, Index, Micros } from "../../../core/types.js";
+import type { NodeOptions } from "../../api/options.js";
+import { MAX_WAITS } from "./trailing.js";
+
+const MEBIBYTE = 1024 * 1024;
+/** Snapshots below this size are cheap enough to write at any frequency. */
+const LARGE_BYTES = 16 * MEBIBYTE;
+/** With a large state, the log may grow to this multiple of `snapshotLogEntries`. This bounds the replay at startup. */
+const LARGE_ENTRIES_FACTOR = 10;
+/** If the log outgrows the snapshot's progress by this much, several chunks are written together, up to this many bytes. */
+const BEHIND_BYTES = MEBIBYTE;
+const MAX_TOGETHER_BYTES = 4 * MEBIBYTE;
+/** Voters do not take turns at smaller snapshots. */
+const STAGGERED_BYTES = 8 * MEBIBYTE;
+/** A cautious estimate of how fast a throttled snapshot is written: 8 MB per second. */
+const BYTES_PER_MICRO = 8;
+const MAX_TURN_MICROS = 30_000_000;
+
+export type Limits = Pick<NodeOptions, "snapshotLogEntries" | "snapshotLogBytes" | "maxSnapshotLogBytes" | "electionTimeoutMs">;
+
+/** The progress of the snapshot file that is being written. */
+export interface Writing {
+  /** The size of the previous snapshot, and the estimated size of this one. */
+  readonly previousBytes: number;
+  readonly expectedBytes: number;
+  /** Every byte is written, and then read back. */
+  readonly writtenBytes: number;
+  readonly verifiedBytes: number;
+  /** True if a follower, a request or a shutdown is waiting for it. */
+  readonly isUrgent: boolean;
+}
+
+export interface Observation {
+  readonly isOnDisk: boolean;
+  readonly logStart: Index;
+  readonly applied: Index;
+  /** 0 if there is none, as for every on-disk state machine. */
+  readonly barrier: Index;
+  /** The newest snapshot, and the size of its file. An on-disk state machine's own checkpoint has no file. */
+  readonly snapshotIndex: Index;
+  readonly snapshotBytes: number;
+  /** The log that has been applied since the latest snapshot began. */
+  readonly entries: number;
+  readonly bytes: number;
+  readonly writing: Writing | null;
+  /** Whether an on-disk state machine is syncing, and whether its snapshot is being sent. */
+  readonly isSyncing: boolean;
+  readonly isSending: boolean;
+  /** The time since a snapshot last failed, or infinity. */
+  readonly sinceFailure: Micros;
+}
+
+/** What to do after entries were applied. `hurry` ends the current pause of a throttled snapshot. */
+export function decide(limits: Limits, seen: Observation): "nothing" | "take" | "sync" | "hurry" {
+  if (seen.writing !== null && !seen.isOnDisk) return isBehind(limits, seen, seen.writing) ? "hurry" : "nothing";
+  if (seen.isSyncing || seen.applied <= seen.snapshotIndex) return "nothing";
+  if (!isDue(limits, seen) && !isDueForBarrier(limits, seen)) return "nothing";
+  if (!seen.isOnDisk) return "take";
+  const isOverdue = seen.entries >= MAX_WAITS * limits.snapshotLogEntries || seen.bytes >= MAX_WAITS * limits.snapshotLogBytes;
+  return isOverdue || (seen.writing === null && !seen.isSending) ? "sync" : "nothing";
+}
+
+/** How to serve a request for a snapshot file. After `wait`, the request is decided again when the current snapshot ends. */
+export function decideRequest({ writing, snapshotIndex, snapshotBytes, applied }: Observation): "reuse" | "wait" | "take" {
+  if (writing !== null) return "wait";
+  return snapshotIndex >= applied && snapshotBytes > 0 ? "reuse" : "take";
+}
+
+/** How many of these upcoming entries form the next batch. While a snapshot is overdue, batches are not split. */
+export function countUntilDue(limits: Limits, seen: Observation, upcoming: readonly Pick<Entry, "data">[]): number {
+  if (seen.isOnDisk || isDue(limits, seen)) return upcoming.length;
+  let { bytes } = seen;
+  let count = 0;
+  for (const { data } of upcoming) {
+    count += 1;
+    bytes += data.length;
+    if (isDue(limits, seen, seen.entries + count, bytes)) break;
+  }
+  return count;
+}
+
+/** Whether the log still has entries up to a barrier that the newest snapshot covers. */
+export function mustCompactToBarrier({ barrier, logStart, snapshotIndex }: Observation): boolean {
+  return barrier > logStart && barrier <= snapshotIndex;
+}
+
+/** Whether the snapshot in progress pauses between chunks. */
+export function isThrottled(limits: Limits, seen: Observation): boolean {
+  return seen.writing !== null && !seen.writing.isUrgent && !isBehind(limits, seen, seen.writing);
+}
+
+/** Whether another chunk follows at once, after `togetherBytes` have been written without yielding to the event loop. */
+export function writesMore(logBytes: number, { writtenBytes }: Writing, togetherBytes: number): boolean {
+  return togetherBytes < MAX_TOGETHER_BYTES && logBytes >= writtenBytes + BEHIND_BYTES;
+}
+
+/** The duration of one voter's turn, or null while the snapshot is not known to be large. */
+export function turnMicros({ previousBytes, expectedBytes, writtenBytes }: Writing): Micros | null {
+  if (Math.max(previousBytes, writtenBytes) < STAGGERED_BYTES) return null;
+  return Math.min(Math.ceil(Math.max(expectedBytes, writtenBytes) / BYTES_PER_MICRO), MAX_TURN_MICROS);
+}
+
+/**
+ * Whether a voter may still wait for its turn. `share` is the fraction of the voters that go first. It may spend the same fraction
+ * of the allowed log growth on waiting, so that its snapshot still finishes before the next one is due.
+ */
+export function mayWait(limits: Limits, seen: Observation, share: number): boolean {
+  if (share <= 0 || seen.writing?.isUrgent !== false) return false;
+  if (maxLogGrowth(limits) < LARGE_BYTES || seen.barrier > seen.snapshotIndex) return false;
+  const bytes = seen.bytes / share;
+  return bytes < maxLogGrowth(limits) && !isDue(limits, seen, seen.entries / share, bytes);
+}
+
+function isDue(limits: Limits, seen: Observation, entries = seen.entries, bytes = seen.bytes): boolean {
+  if (entries < limits.snapshotLogEntries && bytes < maxLogGrowth(limits)) return false;
+  const stateBytes = seen.isOnDisk ? 0 : seen.snapshotBytes;
+  if (bytes >= Math.min(stateBytes, limits.maxSnapshotLogBytes)) return true;
+  return entries >= limits.snapshotLogEntries * (stateBytes >= LARGE_BYTES ? LARGE_ENTRIES_FACTOR : 1);
+}
+
+function isDueForBarrier(limits: Limits, { barrier, snapshotIndex, applied, sinceFailure }: Observation): boolean {
+  return barrier > snapshotIndex && barrier <= applied && sinceFailure >= limits.electionTimeoutMs * 1000;
+}
+
+/**
+ * A snapshot should finish before the log grows by its limit, because the captured state stays in memory alongside all new data
+ * until then. A node with a small limit has no memory to spare for throttling.
+ */
+function isBehind(limits: Limits, { bytes }: Observation, { expectedBytes, writtenBytes, verifiedBytes }: Writing): boolean {
+  const workBytes = 2 * expectedBytes;
+  if (Math.min(workBytes, maxLogGrowth(limits)) < LARGE_BYTES) return true;
+  return bytes * workBytes > Math.min(writtenBytes + verifiedBytes, workBytes) * maxLogGrowth(limits);
+}
+
+function maxLogGrowth({ snapshotLogBytes, maxSnapshotLogBytes }: Limits): number {
+  return Math.min(snapshotLogBytes, maxSnapshotLogBytes);
+}

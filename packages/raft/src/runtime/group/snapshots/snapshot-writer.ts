@@ -1,0 +1,92 @@
+/** Writes one captured state to a snapshot file, at the pace that snapshot-policy.ts allows. */
+import type { SnapshotMetadata } from "../../../core/output.js";
+import type { SnapshotChunk } from "../machine/machine-host.js";
+import { guard } from "../machine/user-code.js";
+import { mayWait, turnMicros, type Writing, writesMore } from "./snapshot-policy.js";
+import type { SnapshotWriting } from "./snapshot-store.js";
+import type { SnapshotWork } from "./snapshot-work.js";
+
+type Finished = (error: Error | null, bytes: number) => void;
+
+export class SnapshotWriter implements Writing {
+  readonly previousBytes: number;
+  readonly expectedBytes: number;
+  writtenBytes = 0;
+  verifiedBytes = 0;
+  isUrgent = false;
+  /** Callbacks for the end of this snapshot. */
+  readonly waiting: ((error: Error | null) => void)[] = [];
+  readonly file: SnapshotWriting;
+  readonly #work: SnapshotWork;
+  readonly #chunks: Iterator<SnapshotChunk>;
+  readonly #finished: Finished;
+  /** The wait for the voters that go first. */
+  #turn: "unknown" | { readonly share: number; readonly begin: () => void } | "begun" = "unknown";
+
+  constructor(work: SnapshotWork, metadata: SnapshotMetadata, chunks: Iterator<SnapshotChunk>, finished: Finished) {
+    const { snapshotBytes, bytes } = work.observe();
+    this.previousBytes = snapshotBytes;
+    this.expectedBytes = snapshotBytes + bytes;
+    this.#work = work;
+    this.#chunks = chunks;
+    this.#finished = finished;
+    this.file = work.parts.files.begin(metadata, (readBytes, next) => {
+      this.verifiedBytes += readBytes;
+      work.pace.rest(next);
+    });
+  }
+
+  /** Schedules the next chunks, after waiting for this node's turn if that is still to come. */
+  proceed(): void {
+    const work = this.#work;
+    const { group, raft } = work.parts;
+    const micros = this.#turn === "unknown" ? turnMicros(this) : null;
+    if (micros === null) return work.inTurn(() => this.#write());
+    const begin = (): void => {
+      this.#turn = "begun";
+      this.proceed();
+    };
+    // A learner is in no quorum. Its rank is negative, so it does not wait.
+    const rank = raft.configuration.voters.indexOf(raft.id);
+    const share = rank / raft.configuration.voters.length;
+    if (!mayWait(group.options, work.observe(), share)) return begin();
+    const endWait = (): void => {
+      group.clock.clearTimer(timer);
+      begin();
+    };
+    const timer = group.clock.setTimer(group.clock.now() + rank * micros, endWait);
+    this.#turn = { share, begin: endWait };
+  }
+
+  /** Ends the wait for this node's turn if the policy no longer allows it. */
+  reviewTurn(): void {
+    const turn = this.#turn;
+    if (typeof turn === "object" && !mayWait(this.#work.parts.group.options, this.#work.observe(), turn.share)) turn.begin();
+  }
+
+  /** Writes the rest without waiting or pausing. */
+  hurry(): void {
+    this.isUrgent = true;
+    this.reviewTurn();
+    this.#work.pace.hurry();
+  }
+
+  #write(): void {
+    const { pace, parts } = this.#work;
+    pace.begin();
+    for (let togetherBytes = 0; ; ) {
+      const next = guard("snapshot", () => this.#chunks.next());
+      if (next.done === true) return this.file.finish(this.#finished);
+      const { part, bytes } = next.value;
+      this.writtenBytes += bytes.length;
+      togetherBytes += bytes.length;
+      const isLast = !writesMore(parts.host.bytesSinceSnapshot, this, togetherBytes);
+      const added = (error: Error | null): void => {
+        if (error !== null) this.#finished(error, 0);
+        else if (isLast && this.#work.isWriting(this)) pace.rest(() => this.proceed());
+      };
+      this.file.add(bytes, added, part);
+      if (isLast) return;
+    }
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * Runs the snapshot policy of one node, without I/O. Sizes are in MiB, and times in seconds. The election timeout is 1 s.
+ *
+ *   node entries=100 log=64 max-log=256   starts a new node with these limits, which are also the defaults
+ *        state=32                         it has a snapshot of this size
+ *        rank=1 voters=3                  its position among the voters; a learner has rank=-1
+ *        on-disk                          its state machine is on disk
+ *   apply 150, apply 10 1                 applies this many entries, which are empty or have this size each
+ *   barrier                               applies an entry that sets the log barrier
+ *   write 4                               writes chunks of this size, as many as the policy allows without yielding
+ *   verify 4                              reads this much of the file back
+ *   finish 40, fail                       ends the snapshot in progress, with this size or with an error
+ *   synced                                ends the sync of an on-disk state machine
+ *   request                               asks for a snapshot, as a backup does
+ *   sending on, sending off               starts or ends a transfer to a follower
+ *   wait 1                                lets time pass
+ */
+import {
+  countUntilDue,
+  decide,
+  decideRequest,
+  isThrottled,
+  type Limits,
+  mayWait,
+  mustCompactToBarrier,
+  type Observation,
+  turnMicros,
+  type Writing,
+  writesMore,
+} from "../../src/runtime/group/snapshots/snapshot-policy.js";
+
+const MEBIBYTE = 1024 * 1024;
+const SECOND = 1_000_000;
+
+type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
+
+interface Progress extends Mutable<Writing> {
+  readonly index: number;
+  turn: "unknown" | "awaited" | "begun";
+  /** The last answer of `isThrottled`, so that only changes are printed. */
+  wasThrottled: boolean | null;
+}
+
+class Node {
+  readonly output: string[] = [];
+  readonly #limits: Limits;
+  readonly #seen: Mutable<Observation> & { writing: Progress | null };
+  readonly #rank: number;
+  readonly #share: number;
+  #syncIndex = 0;
+  #isRequested = false;
+
+  constructor(words: readonly string[]) {
+    const given = new Map(words.map((word) => word.split("=") as [string, string]));
+    const number = (name: string, otherwise: number): number => Number(given.get(name) ?? otherwise);
+    this.#limits = {
+      snapshotLogEntries: number("entries", 100),
+      snapshotLogBytes: number("log", 64) * MEBIBYTE,
+      maxSnapshotLogBytes: number("max-log", 256) * MEBIBYTE,
+      electionTimeoutMs: 1000,
+    };
+    this.#rank = number("rank", 0);
+    this.#share = this.#rank / number("voters", 3);
+    this.#seen = {
+      isOnDisk: given.has("on-disk"),
+      logStart: 0,
+      applied: 0,
+      barrier: 0,
+      snapshotIndex: 0,
+      snapshotBytes: number("state", 0) * MEBIBYTE,
+      entries: 0,
+      bytes: 0,
+      writing: null,
+      isSyncing: false,
+      isSending: false,
+      sinceFailure: Number.POSITIVE_INFINITY,
+    };
+  }
+
+  run(command: string, [first, second = "0"]: readonly string[]): void {
+    const seen = this.#seen;
+    const bytes = Number(first) * MEBIBYTE;
+    if (command === "apply") this.#apply(Number(first), Number(second) * MEBIBYTE);
+    else if (command === "barrier") {
+      seen.barrier = seen.applied + 1;
+      this.#apply(1, 0);
+    } else if (command === "write") this.#write(bytes);
+    else if (command === "verify") this.#writing.verifiedBytes += bytes;
+    else if (command === "finish") this.#finish(bytes);
+    else if (command === "fail") Object.assign(seen, { writing: null, sinceFailure: 0 });
+    else if (command === "synced") Object.assign(seen, { isSyncing: false, snapshotIndex: this.#syncIndex, snapshotBytes: 0 });
+    else if (command === "request") this.#request();
+    else if (command === "sending") seen.isSending = first === "on";
+    else if (command === "wait") seen.sinceFailure += Number(first) * SECOND;
+    else throw new Error(`unknown command: ${command}`);
+    this.#review();
+  }
+
+  get #writing(): Progress {
+    if (this.#seen.writing === null) throw new Error("no snapshot is in progress");
+    return this.#seen.writing;
+  }
+
+  #apply(count: number, bytes: number): void {
+    const seen = this.#seen;
+    const backlog = Array<{ data: Uint8Array }>(count).fill({ data: new Uint8Array(bytes) });
+    while (backlog.length > 0) {
+      const { length } = backlog.splice(0, countUntilDue(this.#limits, seen, backlog));
+      seen.applied += length;
+      seen.entries += length;
+      seen.bytes += length * bytes;
+      this.output.push(`applies up to ${seen.applied}`);
+      this.#consider();
+    }
+  }
+
+  #consider(): void {
+    const seen = this.#seen;
+    if (mustCompactToBarrier(seen)) {
+      seen.logStart = seen.barrier;
+      this.output.push(`compacts the log up to ${seen.barrier}`);
+    }
+    const action = decide(this.#limits, seen);
+    if (action === "take") this.#take();
+    else if (action === "hurry") this.output.push("ends any pause");
+    else if (action === "sync") {
+      Object.assign(seen, { isSyncing: true, entries: 0, bytes: 0 });
+      this.#syncIndex = seen.applied;
+      this.output.push(`syncs its storage at ${seen.applied}`);
+    }
+  }
+
+  #take(isUrgent = false): void {
+    const seen = this.#seen;
+    const sizes = { previousBytes: seen.snapshotBytes, expectedBytes: seen.snapshotBytes + seen.bytes };
+    const progress = { writtenBytes: 0, verifiedBytes: 0, turn: "unknown", wasThrottled: null } as const;
+    seen.writing = { ...sizes, ...progress, index: seen.applied, isUrgent };
+    if (!seen.isOnDisk) Object.assign(seen, { entries: 0, bytes: 0 });
+    this.output.push(`takes a snapshot at ${seen.applied}`);
+  }
+
+  #write(chunkBytes: number): void {
+    let chunks = 0;
+    do {
+      chunks += 1;
+      this.#writing.writtenBytes += chunkBytes;
+    } while (writesMore(this.#seen.bytes, this.#writing, chunks * chunkBytes));
+    this.output.push(`writes ${chunks} ${chunks === 1 ? "chunk" : "chunks"}`);
+  }
+
+  #finish(snapshotBytes: number): void {
+    Object.assign(this.#seen, { snapshotIndex: this.#writing.index, snapshotBytes, writing: null });
+    if (this.#isRequested) this.#request();
+    this.#consider();
+  }
+
+  #request(): void {
+    const action = decideRequest(this.#seen);
+    this.#isRequested = action === "wait";
+    if (action === "take") this.#take(true);
+    else if (action === "reuse") this.output.push(`responds with the snapshot at ${this.#seen.snapshotIndex}`);
+    else {
+      this.#writing.isUrgent = true;
+      this.output.push(`waits for the snapshot at ${this.#writing.index}`);
+    }
+  }
+
+  /** Prints what has changed about the pace of the snapshot in progress. */
+  #review(): void {
+    const { writing } = this.#seen;
+    if (writing === null) return;
+    const micros = turnMicros(writing);
+    if (micros !== null && writing.turn !== "begun") {
+      const waits = mayWait(this.#limits, this.#seen, this.#share);
+      const seconds = ((this.#rank * micros) / SECOND).toFixed(1);
+      if (waits && writing.turn === "unknown") this.output.push(`waits ${seconds} s for its turn`);
+      if (!waits && writing.turn === "awaited") this.output.push("stops waiting for its turn");
+      writing.turn = waits ? "awaited" : "begun";
+    }
+    const throttled = isThrottled(this.#limits, this.#seen);
+    if (throttled !== writing.wasThrottled) this.output.push(throttled ? "is throttled" : "is not throttled");
+    writing.wasThrottled = throttled;
+  }
+}
+
+export class GoldenSnapshots {
+  #node = new Node([]);
+
+  run(line: string): string {
+    const [command = "", ...words] = line.split(/\s+/);
+    if (command === "node") this.#node = new Node(words);
+    else this.#node.run(command, words);
+    return `${this.#node.output.splice(0).join("\n") || "ok"}\n`;
+  }
+}
