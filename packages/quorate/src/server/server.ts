@@ -5,6 +5,7 @@
  */
 import type { Server } from "node:http";
 import type { Alarm, OpenExtras, RaftNode, ReplicaExtras } from "@quorate/raft";
+import type { HostAndPort } from "@quorate/raft/internal";
 import {
   type AutoCompaction,
   Backend,
@@ -107,22 +108,117 @@ export interface ServerExtras extends OpenExtras {
   readonly processes?: ProcessControl;
 }
 
+/** What the parts of a server share. */
+interface Setup {
+  readonly options: ServerOptions;
+  readonly listenClient: HostAndPort;
+  readonly extras: ServerExtras;
+  readonly warn: (message: string) => void;
+  readonly memory: MemoryPlan;
+  readonly memoryLimitBytes: number;
+  /** Null until the member has opened, and until its node has started. */
+  member: ServerMember | null;
+  backend: Backend | null;
+}
+
+type FrontEnd = Awaited<ReturnType<typeof openFrontEnd>>;
+
 export async function openServer(given: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {
   const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
   const options = withoutForeignOptions(given, warn);
   const listenClient = checkServerOptions(options);
-  const hasClientPort = extras.clientPort !== false;
   const memoryLimitBytes = availableMemory(options.memoryBytes);
   const memory = planMemory(memoryLimitBytes);
   checkFits(options.directory, memory.maxDataBytes);
-  let backend: Backend | null = null;
-  let member: ServerMember | null = null;
+  const setup: Setup = { options, listenClient, extras, warn, memory, memoryLimitBytes, member: null, backend: null };
+  const front = await openFrontEnd(setup);
+  const { leaders, metrics, consoles, guard, gateway, port, clientAddress, notReadyReason } = front;
+  const { pipeline, authority, passwords, backendNow } = front.services;
+  const opened = await openMember(setup, front);
+  setup.member = opened;
+  const stopCollecting = memory.collectAfterBytes === null ? null : collectEarly(memory.collectAfterBytes);
+  const stopGrowing = memory.heapGrowthBytes === null ? null : collectLate(memory.heapGrowthBytes);
+  const publishing = new AbortController();
+  let published = Promise.resolve();
+  let nodeFailed: Promise<string> = opened.failed;
+  const started = opened.started.then((node) => {
+    const peerTls = options.peerAutoTls === true ? {} : options.peerTls;
+    const backend = new Backend(node, authority, spaceOptions(setup), peerTls, behaviorOf(options));
+    setup.backend = backend;
+    backend.space.start();
+    backend.features.start();
+    backend.leases.start();
+    leaders.begin(node.status());
+    void untilReplayed(node).then(async () => {
+      if (extras.holdsUntilCaughtUp === true && !(await hasCaughtUpOnce(backendNow()))) await opened.ready;
+      front.setReady();
+    });
+    nodeFailed = follow(backend, leaders);
+    const clientUrls = front.hasClientPort ? clientUrlsOf(options, clientAddress, opened.peerAddress()) : [];
+    consoles.start(clientUrls);
+    void resetRootPasswordIfAsked(node, options.directory, warn, publishing.signal);
+    published = publish(backend, options.publishedName ?? node.status().id, clientUrls, publishing.signal);
+  });
+  if (options.discover === undefined) await started;
+
+  let closing: Promise<void> | null = null;
+  const close: QuorateServer["close"] = ({ leave = true } = {}) => {
+    closing ??= (async () => {
+      // A member that is still searching has no clients to wait for, and must not start serving while the port closes.
+      if (setup.backend === null) await opened.close(leave);
+      publishing.abort();
+      setup.backend?.space.stop();
+      setup.backend?.features.stop();
+      setup.backend?.leases.stop();
+      stopCollecting?.();
+      stopGrowing?.();
+      leaders.stop();
+      consoles.stop();
+      guard.stop();
+      await gateway.stop(GRACE_MS);
+      await port.stop(GRACE_MS);
+      passwords.stop();
+      await opened.close(leave);
+      await published;
+    })();
+    return closing;
+  };
+  return {
+    get node() {
+      const { backend } = setup;
+      if (backend === null) throw new Error(`the node has not started (${notReadyReason()}): await server.started first`);
+      return backend.node;
+    },
+    clientAddress,
+    routes: pipeline.methods,
+    localHttp: async () => (await import("./local-http.js")).createLocalHttp(await consoles.localRoutes(), notReadyReason),
+    endpoints: pipeline.endpoints,
+    metrics,
+    started,
+    // Stale reads do not wait for overdue keys to be deleted, so the first of them must come after that.
+    ready: started.then(() => opened.ready).then(() => backendNow().leases.deadlines.barrier() ?? undefined),
+    failed: Promise.race([opened.failed, started.then(() => nodeFailed)]),
+    readiness() {
+      const reason = notReadyReason();
+      return { ready: reason === null, reason };
+    },
+    alarms: opened.alarms,
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  };
+}
+
+/** Creates the services, and binds the client port. */
+async function openFrontEnd(setup: Setup) {
+  const { options, listenClient, extras, warn, memory, memoryLimitBytes } = setup;
+  const backend = (): Backend | null => setup.backend;
+  const hasClientPort = extras.clientPort !== false;
   const electionTimeoutMs = options.electionTimeoutMs ?? DEFAULT_ELECTION_MS;
   const leaders = new LeaderWatch(NO_LEADER_TIMEOUTS * electionTimeoutMs);
   const maxConnections = chooseConnectionLimit(options.maxConnections, memory.maxConnections, descriptorLimit(), warn);
   const connections = new ConnectionLimit(maxConnections, warn);
-  const { pipeline, watches, authority, passwords, unsupported, backendNow } = createServices({
-    backend: () => backend,
+  const services = createServices({
+    backend,
     leader: leaders,
     electionTimeoutMs,
     watch: { memoryBytes: memory.maxUnreadBytes, progressIntervalMs: options.watchProgressNotifyIntervalMs },
@@ -131,6 +227,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     interceptors: extras.interceptors ?? [],
     warn,
   });
+  const { pipeline, watches, unsupported, backendNow } = services;
   const routes = pipeline.methods;
   const grpc = new GrpcServer({
     routes,
@@ -139,16 +236,14 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     isLeader: () => leaders.isLeader,
     limits: grpcLimitsOf(options, memory),
   });
-  const alarms = (): readonly Alarm[] => member?.alarms() ?? [];
-  const metered = { backend: () => backend, alarms, leaders, methods: grpc.methods, watches, connections };
+  const alarms = (): readonly Alarm[] => setup.member?.alarms() ?? [];
+  const metered = { backend, alarms, leaders, methods: grpc.methods, watches, connections };
   const metrics = extras.metrics === false ? null : new ServerMetrics(metered, options.heartbeatIntervalMs);
-  const notReadyReason = (): string | null => (member === null ? "the member is starting" : member.notReadyReason());
-  const { discover } = options;
-  pipeline.register(
-    httpRoutes(backendNow, metrics, discover === undefined ? null : { isSearching: () => backend === null, notReadyReason }),
-  );
+  const notReadyReason = (): string | null => (setup.member === null ? "the member is starting" : setup.member.notReadyReason());
+  const discovery = options.discover === undefined ? null : { isSearching: () => setup.backend === null, notReadyReason };
+  pipeline.register(httpRoutes(backendNow, metrics, discovery));
   const consoles = await Consoles.open(options, pipeline, {
-    backend: () => backend,
+    backend,
     backendNow,
     notReadyReason,
     alarms,
@@ -178,12 +273,19 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   const clientAddress = hasOneAddress
     ? await listen(port, listenClient)
     : await listenOnAll(port, options.clientListeners ?? [], guard, pipeline.httpRoutes);
+  return { services, leaders, metrics, consoles, guard, gateway, port, hasClientPort, clientAddress, notReadyReason, setReady };
+}
+
+/** Opens the Raft node. If that fails, it closes the client port again. */
+async function openMember(setup: Setup, { services, leaders, metrics, consoles, guard, port }: FrontEnd): Promise<ServerMember> {
+  const { options, extras, warn, memory } = setup;
+  const { discover } = options;
   const common = nodeOptions(withoutPeerSchemes(options), memory, {
-    observer: watches.hub,
-    onAuthState: authority.observe,
+    observer: services.watches.hub,
+    onAuthState: services.authority.observe,
     onChange() {
       metrics?.store.changed(leaders.isLeader);
-      backend?.storeChanged();
+      setup.backend?.storeChanged();
     },
     ...metrics?.storeOptions,
   });
@@ -195,7 +297,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   const keepsNoBuffers = extras.wrapPorts === undefined;
   const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
   try {
-    member = await (discover === undefined
+    return await (discover === undefined
       ? openStaticMember(common, { ...extras, wrapPorts, keepsNoBuffers })
       : openDiscoveredMember({ ...common, discover }, { wrapPorts, keepsNoBuffers, log }));
   } catch (error) {
@@ -203,83 +305,9 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
     await port.stop(0);
     throw blameMemory(error, options, memory);
   }
-  const opened = member;
-  const stopCollecting = memory.collectAfterBytes === null ? null : collectEarly(memory.collectAfterBytes);
-  const stopGrowing = memory.heapGrowthBytes === null ? null : collectLate(memory.heapGrowthBytes);
-  const publishing = new AbortController();
-  let published = Promise.resolve();
-  let nodeFailed: Promise<string> = opened.failed;
-  const started = opened.started.then((node) => {
-    backend = new Backend(
-      node,
-      authority,
-      spaceOptions(options, memory, warn),
-      options.peerAutoTls === true ? {} : options.peerTls,
-      behaviorOf(options),
-    );
-    backend.space.start();
-    backend.features.start();
-    backend.leases.start();
-    leaders.begin(node.status());
-    void untilReplayed(node).then(async () => {
-      if (extras.holdsUntilCaughtUp === true && !(await hasCaughtUpOnce(backendNow()))) await opened.ready;
-      setReady();
-    });
-    nodeFailed = follow(backend, leaders);
-    const clientUrls = hasClientPort ? clientUrlsOf(options, clientAddress, opened.peerAddress()) : [];
-    consoles.start(clientUrls);
-    void resetRootPasswordIfAsked(node, options.directory, warn, publishing.signal);
-    published = publish(backend, options.publishedName ?? node.status().id, clientUrls, publishing.signal);
-  });
-  if (discover === undefined) await started;
-
-  let closing: Promise<void> | null = null;
-  const close: QuorateServer["close"] = ({ leave = true } = {}) => {
-    closing ??= (async () => {
-      // A member that is still searching has no clients to wait for, and must not start serving while the port closes.
-      if (backend === null) await opened.close(leave);
-      publishing.abort();
-      backend?.space.stop();
-      backend?.features.stop();
-      backend?.leases.stop();
-      stopCollecting?.();
-      stopGrowing?.();
-      leaders.stop();
-      consoles.stop();
-      guard.stop();
-      await gateway.stop(GRACE_MS);
-      await port.stop(GRACE_MS);
-      passwords.stop();
-      await opened.close(leave);
-      await published;
-    })();
-    return closing;
-  };
-  return {
-    get node() {
-      if (backend === null) throw new Error(`the node has not started (${notReadyReason()}): await server.started first`);
-      return backend.node;
-    },
-    clientAddress,
-    routes,
-    localHttp: async () => (await import("./local-http.js")).createLocalHttp(await consoles.localRoutes(), notReadyReason),
-    endpoints: pipeline.endpoints,
-    metrics,
-    started,
-    // Stale reads do not wait for overdue keys to be deleted, so the first of them must come after that.
-    ready: started.then(() => opened.ready).then(() => backendNow().leases.deadlines.barrier() ?? undefined),
-    failed: Promise.race([opened.failed, started.then(() => nodeFailed)]),
-    readiness() {
-      const reason = notReadyReason();
-      return { ready: reason === null, reason };
-    },
-    alarms: opened.alarms,
-    close,
-    [Symbol.asyncDispose]: () => close(),
-  };
 }
 
-function spaceOptions(options: ServerOptions, memory: MemoryPlan, warn: (message: string) => void): SpaceOptions {
+function spaceOptions({ options, memory, warn }: Setup): SpaceOptions {
   return {
     quotaBytes: options.quotaBytes ?? memory.quotaBytes,
     autoCompaction: options.autoCompaction === undefined ? DEFAULT_COMPACTION : options.autoCompaction,

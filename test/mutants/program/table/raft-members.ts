@@ -116,7 +116,7 @@ export const MEMBERS: readonly Mutant[] = [
     {
       id: "MB44",
       title: "a node that was a member may found a cluster, because its log never came to the disk",
-      find: "hasLived || identity.joined?.takenInAt != null;",
+      find: "hasLived || owner.joined?.takenInAt != null;",
       replace: "hasLived;",
     },
   ]),

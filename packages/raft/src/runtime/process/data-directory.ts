@@ -9,16 +9,16 @@ import { StructuredError } from "../api/structured-error.js";
 import { hexadecimal } from "../cluster-id.js";
 import type { Checkpoint } from "../group/machine/durable-machine.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
-import { openSnapshots, type SnapshotStore } from "../group/snapshots/snapshot-store.js";
+import { type FoundSnapshots, openSnapshots } from "../group/snapshots/snapshot-store.js";
 import type { NodeStorage, StoredGroup } from "../group/storage.js";
 import { GROUP, type RecoveredGroup } from "../log/group-log.js";
-import { openLog } from "../log/open-log.js";
+import { type OpenedLog, openLog } from "../log/open-log.js";
 import { foreignOwner, type Owner } from "../log/owner-block.js";
 import { listFolder } from "../log/read.js";
 import { REMEDY } from "../log/remedy.js";
 import { EMPTY_BOUNDS, LOG_FOLDER, segmentId } from "../log/segment.js";
 import { newIncarnation } from "../member-id.js";
-import type { Ports } from "../ports.js";
+import type { Disk, Ports } from "../ports.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import { checkNotBlocked } from "./block.js";
 import { folderOf } from "./group-files.js";
@@ -99,24 +99,26 @@ export function* openDirectory(
 }
 
 /** A group's state according to its own files, before the log is read. */
-interface FoundGroup {
+interface FoundGroup extends FoundSnapshots {
   readonly group: StoredGroup;
-  readonly store: SnapshotStore;
-  readonly newest: SnapshotMetadata | null;
-  readonly damaged: readonly string[];
-  /** Cleans up the group's snapshots. They are not modified until this runs. */
-  readonly tidy: () => Task<void>;
   readonly checkpoint: Checkpoint | null;
   /** How far its state reaches without the log. */
   readonly reached: SnapshotMetadata | null;
 }
 
-function* openLocked(
-  options: DirectoryOptions,
-  own: StoredGroup,
-  others: (() => Task<readonly StoredGroup[]>) | undefined,
-): Task<Directory> {
-  const { disk, clock, random, clusterId, name, segmentBytes, joins = false } = options;
+/** What opening a directory has found, and keeps up to date. */
+interface Opened extends Omit<OpenedLog, "groups"> {
+  readonly groups: Map<number, FoundGroup>;
+  /** The errors of groups that cannot be recovered, while the others continue. */
+  readonly refusals: Map<number, Error>;
+  readonly recovered: Map<number, RecoveredGroup>;
+  /** Adds a group to `groups` or `refusals`. */
+  readonly findGroup: (group: StoredGroup) => Task<void>;
+}
+
+/** Returns the identity of this node's directory, and writes one if the directory is new. */
+function* claimIdentity(options: DirectoryOptions): Task<Identity> {
+  const { disk, random, clusterId, name } = options;
   const found = yield* readIdentity(disk);
   // A killed process may have left the identity file's name, or a directory's, only in the cache.
   yield* perform((done) => disk.syncDirectory("", done));
@@ -140,21 +142,26 @@ function* openLocked(
     );
   if (found === null && options.refusalOfNew != null) throw options.refusalOfNew;
   // Boot 0 means that the node has never promised anything, so a missing log is not a loss.
-  let identity: Identity = found ?? { ...owner, boot: 0, founders: [], joined: null };
+  const identity: Identity = found ?? { ...owner, boot: 0, founders: [], joined: null };
   if (found === null) yield* writeIdentity(disk, identity);
+  return identity;
+}
+
+function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () => Task<readonly StoredGroup[]>): Task<Directory> {
+  const { disk, clock, segmentBytes, joins = false } = options;
+  const owner = yield* claimIdentity(options);
   const groups = new Map<number, FoundGroup>();
-  /** The errors of groups that cannot be recovered, while the others continue. */
   const refusals = new Map<number, Error>();
   const copying = new OneByOne();
-  const look = function* (group: StoredGroup): Task<void> {
+  const findGroup = function* (group: StoredGroup): Task<void> {
     const folder = group.number === GROUP ? SNAPSHOT_FOLDER : `${folderOf(group.number)}/${SNAPSHOT_FOLDER}`;
-    const { store, newest, damaged, tidy } = yield* openSnapshots(disk, owner, folder, copying, group.earlyRestore);
+    const snapshots = yield* openSnapshots(disk, owner, folder, copying, group.earlyRestore);
     try {
       const checkpoint = group.openMachine?.(owner) ?? null;
       // The log is validated and truncated based on the state machine's data, so that data must survive a power loss from now on.
       if (checkpoint !== null && group.syncMachine !== undefined) yield* perform((done) => group.syncMachine?.(done));
-      const reached = newerOf(newest, checkpoint?.metadata ?? null);
-      groups.set(group.number, { group, store, newest, damaged, tidy, checkpoint, reached });
+      const reached = newerOf(snapshots.newest, checkpoint?.metadata ?? null);
+      groups.set(group.number, { ...snapshots, group, checkpoint, reached });
       refusals.delete(group.number);
     } catch (error) {
       // The other groups cannot run without the directory's first group.
@@ -162,15 +169,10 @@ function* openLocked(
       refusals.set(group.number, asError(error));
     }
   };
-  yield* together([own, ...(others === undefined ? [] : yield* others())].map((group) => () => look(group)));
+  yield* together([own, ...(others === undefined ? [] : yield* others())].map((group) => () => findGroup(group)));
   /** Groups whose state machine opened but that cannot be recovered. The new log omits their entries. */
   const givenUp = new Set<number>();
-  const {
-    log,
-    groups: replayed,
-    torn,
-    damage,
-  } = yield* openLog({
+  const { groups: replayed, ...opened } = yield* openLog({
     disk,
     clock,
     owner,
@@ -192,7 +194,7 @@ function* openLocked(
           );
       for (const found of groups.values()) {
         const { number } = found.group;
-        const wrong = checkGroup(found, all.get(number), identity, what);
+        const wrong = checkGroup(found, all.get(number), owner, what);
         if (wrong === null) continue;
         if (number === own.number) throw new Error(`${disk.location}${wrong.what}. Nothing was changed. ${wrong.remedy}`);
         const kept = `${locationOf(disk.location, number)}, and the files in ${disk.location}/${LOG_FOLDER} that end in .aside`;
@@ -211,19 +213,23 @@ function* openLocked(
     },
   });
   const recovered = new Map(replayed);
+  const hasLived = (recovered.get(own.number)?.hardState.currentTerm ?? 0) > 0 || groups.get(own.number)?.reached != null;
+  // The record of this node's membership may have become durable before the log did.
+  const isDecided = hasLived || owner.joined?.takenInAt != null;
+  const identity = { ...owner, joined: isDecided ? owner.joined : joins ? { takenInAt: null } : null, boot: owner.boot + 1 };
   try {
-    const { number } = own;
-    const hasLived = (recovered.get(number)?.hardState.currentTerm ?? 0) > 0 || (groups.get(number)?.reached ?? null) !== null;
-    // The record of this node's membership may have become durable before the log did.
-    const isDecided = hasLived || identity.joined?.takenInAt != null;
-    const joined = isDecided ? identity.joined : joins ? { takenInAt: null } : null;
-    identity = { ...identity, joined, boot: identity.boot + 1 };
     yield* writeIdentity(disk, identity);
   } catch (error) {
-    yield* perform((done) => log.close(() => done(null)));
+    yield* perform((done) => opened.log.close(() => done(null)));
     throw error;
   }
   for (const group of refusals.keys()) if (recovered.has(group)) recovered.set(group, NOTHING);
+  return directoryOf(disk, own.number, identity, { ...opened, groups, refusals, recovered, findGroup });
+}
+
+/** Closing the group `own` closes the whole directory. */
+function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened): Directory {
+  const { log, groups, refusals, recovered, findGroup, damage, torn } = opened;
   const writes = new OneByOne();
   const { boot, founders, joined } = identity;
   const note = (changed: Partial<Identity>, done: (error: Error | null) => void): void => {
@@ -248,7 +254,7 @@ function* openLocked(
       if (at === undefined) throw new Error(`there is no group ${group} in ${disk.location}`);
       return {
         location: locationOf(disk.location, group),
-        incarnation: owner.incarnation,
+        incarnation: identity.incarnation,
         boot,
         joined: joined !== null,
         takenInAt: identity.joined?.takenInAt ?? null,
@@ -275,8 +281,7 @@ function* openLocked(
         counters: () => ({ ...log.counters }),
         close: (done) =>
           at.store.close(() => {
-            if (group === own.number)
-              return log.close(() => writes.run(() => perform((unlocked) => disk.unlock(unlocked)), done));
+            if (group === own) return log.close(() => writes.run(() => perform((unlocked) => disk.unlock(unlocked)), done));
             log.leave(group);
             done();
           }),
@@ -284,7 +289,7 @@ function* openLocked(
     },
     addGroup(group, done) {
       runTask(
-        () => look(group),
+        () => findGroup(group),
         (error) => done(error ?? refusals.get(group.number) ?? null),
       );
     },

@@ -9,9 +9,7 @@
 import type { Micros } from "../../../core/types.js";
 import { NUMERIC_OPTIONS } from "../../api/options.js";
 import type { TimerHandle } from "../../ports.js";
-import type { LogFreeing } from "./log-freeing.js";
-import { positionOf } from "./snapshot-file.js";
-import type { SnapshotParts } from "./snapshot-work.js";
+import type { SnapshotWork } from "./snapshot-work.js";
 
 const MEBIBYTE = 1024 * 1024;
 /** The log on disk may exceed the snapshot by this much. */
@@ -32,9 +30,8 @@ const BYTES_PER_MICRO = 4;
 const RETENTION = ["snapshotLogEntries", "snapshotLogBytes", "trailingEntries", "maxTrailingBytes"] as const;
 
 export class LogTrimming {
-  readonly #parts: SnapshotParts;
-  readonly #trim: LogFreeing["trim"];
-  #isEnabled: boolean;
+  readonly #work: SnapshotWork;
+  readonly #isEnabled: boolean;
   #isTrimming = false;
   #timer: TimerHandle | null = null;
   #trimmedAt: Micros;
@@ -42,52 +39,43 @@ export class LogTrimming {
   /** The applied index when the last attempt began. */
   #trimmedIndex = -1;
 
-  constructor(parts: SnapshotParts, trim: LogFreeing["trim"]) {
-    const { options, clock } = parts.group;
-    this.#parts = parts;
-    this.#trim = trim;
-    this.#isEnabled = parts.host.durable === null && RETENTION.every((name) => options[name] <= NUMERIC_OPTIONS[name][0]);
+  constructor(work: SnapshotWork) {
+    const { options, clock } = work.parts.group;
+    this.#work = work;
+    this.#isEnabled = work.parts.host.durable === null && RETENTION.every((name) => options[name] <= NUMERIC_OPTIONS[name][0]);
     this.#trimmedAt = clock.now();
     this.review();
   }
 
   /** Trims the log if it is too long, once that is affordable. */
   review(): void {
-    const { group, raft, host } = this.#parts;
     if (this.#timer !== null || !this.#isTooLong()) return;
-    const { clock } = group;
-    const [index, bytes] = [raft.lastApplied, host.bytesSinceSnapshot];
+    const { clock } = this.#work.parts.group;
+    const before = this.#work.observe();
     this.#timer = clock.setTimer(clock.now() + WATCH_MICROS, () => {
       this.#timer = null;
       if (!this.#isTooLong()) return;
+      const { applied, bytes, snapshotBytes } = this.#work.observe();
       // The growth is negative if a regular snapshot has begun meanwhile.
-      const [entries, growth] = [raft.lastApplied - index, host.bytesSinceSnapshot - bytes];
+      const [entries, growth] = [applied - before.applied, bytes - before.bytes];
       if (entries > BUSY_ENTRIES || growth > BUSY_BYTES || (entries > 0 && growth < 0)) this.#busyAt = clock.now();
-      const isAffordable = clock.now() - this.#busyAt >= CALM_MICROS && (entries === 0 || this.#hasTime());
+      const hasTime = (clock.now() - this.#trimmedAt) * BYTES_PER_MICRO >= snapshotBytes + bytes;
+      const isAffordable = clock.now() - this.#busyAt >= CALM_MICROS && (entries === 0 || hasTime);
       if (!isAffordable || !this.#begin()) this.review();
     });
   }
 
-  get #snapshotBytes(): number {
-    return this.#parts.files.bytesOf(positionOf(this.#parts.raft.snapshot));
-  }
-
   #isTooLong(): boolean {
-    const { raft, log } = this.#parts;
+    const { applied, snapshotBytes } = this.#work.observe();
     // If trimming has not helped, for example because the disk is full, wait for new entries.
-    if (!this.#isEnabled || this.#isTrimming || raft.lastApplied === this.#trimmedIndex) return false;
-    return this.#snapshotBytes <= MAX_STATE_BYTES && (log.bytesOnDisk ?? 0) > this.#snapshotBytes + SLACK_BYTES;
-  }
-
-  #hasTime(): boolean {
-    const { group, host } = this.#parts;
-    return (group.clock.now() - this.#trimmedAt) * BYTES_PER_MICRO >= this.#snapshotBytes + host.bytesSinceSnapshot;
+    if (!this.#isEnabled || this.#isTrimming || this.#work.isStopped || applied === this.#trimmedIndex) return false;
+    return snapshotBytes <= MAX_STATE_BYTES && (this.#work.parts.log.bytesOnDisk ?? 0) > snapshotBytes + SLACK_BYTES;
   }
 
   #begin(): boolean {
-    const { group, raft } = this.#parts;
+    const { group, raft } = this.#work.parts;
     this.#isTrimming = true;
-    const hasBegun = this.#trim(() => {
+    const hasBegun = this.#work.freeing.trim(() => {
       this.#isTrimming = false;
     });
     if (hasBegun) {
@@ -98,8 +86,7 @@ export class LogTrimming {
   }
 
   stop(): void {
-    this.#isEnabled = false;
-    if (this.#timer !== null) this.#parts.group.clock.clearTimer(this.#timer);
+    if (this.#timer !== null) this.#work.parts.group.clock.clearTimer(this.#timer);
     this.#timer = null;
   }
 }

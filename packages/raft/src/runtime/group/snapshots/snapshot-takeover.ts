@@ -10,7 +10,7 @@ import { causeOf } from "../machine/user-code.js";
 import { type Restored, restoreFrom, TentativeRestore } from "./restore.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotReceiving } from "./snapshot-store.js";
-import type { SnapshotParts, SnapshotWork } from "./snapshot-work.js";
+import type { SnapshotWork } from "./snapshot-work.js";
 
 /** A snapshot that is being received from the leader. */
 interface Receiving {
@@ -32,15 +32,8 @@ export interface Takeover {
   dropPartial(): void;
 }
 
-/** A new instance that can be discarded. Null for an on-disk state machine, or if the factory always returns the same. */
-function spareMachine({ group, host }: SnapshotParts): StateMachine | null {
-  const machine = host.durable === null ? group.newMachine() : null;
-  return machine === host.machine ? null : machine;
-}
-
 export function createTakeover(work: SnapshotWork): Takeover {
-  const { parts } = work;
-  const { group, raft, driver, host, files } = parts;
+  const { group, raft, driver, host, files, proposals, peers } = work.parts;
   let receiving: Receiving | null = null;
   let restoring = false;
   /** The newest snapshot received during a restore. It is restored next. */
@@ -116,7 +109,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
           if (host.durable === null) host.replace(machine, sessions);
           else host.replaceDurable(metadata, sessions, lastChunk);
           driver.stateReplaced();
-          parts.proposals.skippedTo(position.index);
+          proposals.skippedTo(position.index);
           group.publish({ type: "snapshotRestored", lastIncludedIndex: position.index });
         });
       }, what);
@@ -126,18 +119,24 @@ export function createTakeover(work: SnapshotWork): Takeover {
     else swapIn(null, early);
   }
 
+  /** A new instance that can be discarded. Null for an on-disk state machine, or if the factory always returns the same. */
+  function spareMachine(): StateMachine | null {
+    // During another restore, a third instance might not fit in memory.
+    const machine = host.durable === null && !restoring ? group.newMachine() : null;
+    return machine === host.machine ? null : machine;
+  }
+
   function writeChunk(request: SnapshotWriteRequest): void {
     const position = positionOf(request);
     if (request.offset === 0) {
       receiving?.file.abort();
-      // During another restore, a third instance might not fit in memory.
-      const early = new TentativeRestore(() => (restoring ? null : spareMachine(parts)));
+      const early = new TentativeRestore(spareMachine);
       receiving = { position, early, file: files.receive(position, request.content, early) };
     }
     const current = receiving;
     if (current === null || current.position.index !== position.index || current.position.term !== position.term) return;
     current.file.write(request.offset, request.data, (error) => {
-      parts.peers.free(request.data);
+      peers.free(request.data);
       if (work.isStopped || receiving !== current) return;
       if (error !== null) {
         current.file.abort();

@@ -28,12 +28,12 @@ import type { SnapshotStore } from "./snapshot-store.js";
 import { createTakeover, type Takeover } from "./snapshot-takeover.js";
 import { SnapshotWriter } from "./snapshot-writer.js";
 
-export interface SnapshotParts<Machine extends StateMachine = StateMachine> {
-  readonly group: Pick<GroupContext<Machine>, "clock" | "fail" | "newMachine" | "options" | "publish" | "warning">;
+export interface SnapshotParts {
+  readonly group: Pick<GroupContext<StateMachine>, "clock" | "fail" | "newMachine" | "options" | "publish" | "warning">;
   readonly proposals: Pick<Proposals, "skippedTo">;
   readonly raft: Raft;
   readonly driver: Pick<Driver, "stateReplaced" | "tell">;
-  readonly host: MachineHost<Machine>;
+  readonly host: MachineHost<StateMachine>;
   readonly files: SnapshotStore;
   readonly log: GroupLog;
   readonly peers: Pick<GroupPeers, "free">;
@@ -58,7 +58,7 @@ export class SnapshotWork {
     this.parts = parts;
     this.pace = new Pace(group.clock, 3, () => !isThrottled(group.options, this.observe()));
     this.freeing = new LogFreeing(this);
-    this.trimming = new LogTrimming(parts, (done) => this.freeing.trim(done));
+    this.trimming = new LogTrimming(this);
     this.takeover = createTakeover(this);
     this.#read = readingAhead(
       (at, done) => (this.isStopped ? done(null, false) : files.read(positionOf(at), at.offset, at.maxBytes, done)),
