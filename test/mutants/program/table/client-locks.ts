@@ -71,7 +71,7 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
       id: "HO01",
       title: "a waiter misses the deletion of its key",
       find: "this.#tokens.get(id) !== token) settle(null);",
-      replace: "this.#tokens.get(id) !== token) settle(enteredAt);",
+      replace: "this.#tokens.get(id) !== token) settle(this.#revision);",
     },
     {
       id: "HO02",
@@ -88,8 +88,8 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     {
       id: "HO04",
       title: "a waiter waits for data that is written while the queue is followed",
-      find: "else if (isCandidate(keyName, keyValue))",
-      replace: "else if (keyName.length > 0)",
+      find: "isDelete || isCandidate(keyName, keyValue)",
+      replace: "isDelete || keyValue.key.length > 0",
     },
     {
       id: "HO05",
@@ -106,8 +106,8 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     {
       id: "HO09",
       title: "a proof that arrives after a pause is trusted",
-      find: "clock.monotonicMs() < deadline ? proof : null",
-      replace: "proof",
+      find: "revision !== null && clock.monotonicMs() < deadline",
+      replace: "revision !== null",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/queue.ts", "client/hand-offs", [

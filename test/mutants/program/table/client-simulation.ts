@@ -377,8 +377,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM33",
       title: "a waiter sleeps although a permit is free",
-      find: "places: this.permits }",
-      replace: "places: this.permits - 1 }",
+      find: "permits: this.permits, token",
+      replace: "permits: this.permits - 1, token",
     },
   ]),
   ...bugsIn("packages/quorate/src/protocol/recipes/candidates.ts", TEST, [
@@ -579,8 +579,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM61",
       title: "the events of a queue admit one waiter too many",
-      find: "++rank > permits",
-      replace: "rank++ > permits",
+      find: "    let rank = 0;",
+      replace: "    let rank = -1;",
     },
     {
       id: "CM62",

@@ -9,7 +9,6 @@ import type { Claim } from "./claim.js";
 import { HandOffs } from "./hand-offs.js";
 import { HolderRecords } from "./holder-records.js";
 import { LeasePool } from "./lease-pool.js";
-import { QueueViews } from "./queue-views.js";
 
 export interface LockContext {
   readonly calls: Calls;
@@ -25,7 +24,6 @@ export interface LockContext {
   readonly entries: Batcher;
   readonly withdrawals: Batcher;
   readonly handOffs: HandOffs;
-  readonly queueViews: QueueViews;
   readonly callers: Callers;
   /** Whether `schedule` and `lead` replace an earlier call with the same name, as code that is reloaded needs. */
   readonly replacesByName: boolean;
@@ -48,7 +46,6 @@ export function createLockContext(calls: Calls, replacesByName = false): LockCon
     entries: new Batcher(calls),
     withdrawals: new Batcher(calls),
     handOffs: new HandOffs(calls, watches),
-    queueViews: new QueueViews(calls, watches),
     callers: new Callers(calls),
     replacesByName,
     campaigns: new Map(),

@@ -1,15 +1,20 @@
 /**
- * Proves a waiter's turn without a read. The response to a waiter's entry lists the queue at one revision, and a watch delivers
- * every later change in order, so together they show the queue at each revision.
+ * Follows the queues of locks and semaphores. The waiters of one store share a watch for each queue, and use it in two ways:
  *
- * This is only a shortcut. It gives up, and leaves the decision to a read, if anything but candidates is stored under the name, if
- * the watch fails or may lose events, or if the wait is long.
+ * - `proveTurn` proves a waiter's turn without a read. The response to a waiter's entry lists the queue at one revision, and a watch
+ *   delivers every later change in order, so together they show the queue at each revision. This is only a shortcut. It gives up,
+ *   and leaves the decision to a read, if anything but candidates is stored under the name, if the watch fails or may lose events,
+ *   or if the wait is long.
+ * - `untilDue` tells a semaphore's waiter when to read again, because any of several keys may free a permit. It grants nothing, so
+ *   it can continue from a new snapshot of the queue whenever its watch fails.
  */
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { isCandidate, type KeyValue } from "../../protocol/index.js";
+import type { WatchEvent } from "../../protocol/watch-client.js";
 import { StoreError } from "../basics/errors.js";
 import type { Calls } from "../calls/calls.js";
 import { type KeyRange, keyId } from "../data/keys.js";
+import { type Replica, replicate } from "../data/watch/replica.js";
 import type { WatchStart } from "../data/watch/watcher.js";
 import type { Watches } from "../data/watch/watches.js";
 
@@ -19,61 +24,78 @@ import type { Watches } from "../data/watch/watches.js";
  */
 export const SHORT_WAIT_MS = 1000;
 
+/** It is a waiter's turn when its key is among the oldest `permits` keys of the queue. */
 export interface Waiter {
   readonly queue: KeyRange;
-  /** The name that the keys of candidates extend. */
-  readonly keyName: Uint8Array;
   readonly permits: number;
   readonly token: number;
   readonly key: Uint8Array;
+}
+
+export interface EnteredWaiter extends Waiter {
+  /** The name that the keys of candidates extend. */
+  readonly keyName: Uint8Array;
   /** The queue right after the waiter has entered it. */
   readonly enteredAt: WatchStart;
   /** The other keys at that revision, or null if the response did not list all of them. */
   readonly others: readonly KeyValue[] | null;
 }
 
-/** Receives the revision at which the turn had come, or null if a read must decide. */
-type Settle = (proof: WatchStart | null) => void;
-
 /** One queue, followed for all waiters of a store. */
-class FollowedQueue {
+class FollowedQueue implements Replica {
   readonly stop = new AbortController();
-  readonly waiters = new Map<string, { readonly token: number; readonly settle: Settle }>();
-  readonly #first: Waiter;
+  readonly waiters = new Map<string, Waiter & { readonly settle: (revision: number | null) => void }>();
   /** The creation revisions of the keys, oldest first. */
-  readonly #tokens: Map<string, number>;
-  #revision: number;
+  #tokens = new Map<string, number>();
+  #revision = 0;
 
-  constructor(first: Waiter, others: readonly KeyValue[]) {
-    const keys = [...others, { key: first.key, createRevision: first.token }].sort((a, b) => a.createRevision - b.createRevision);
-    this.#first = first;
-    this.#tokens = new Map(keys.map(({ key, createRevision }) => [keyId(key), createRevision]));
-    this.#revision = first.enteredAt.revision;
+  reset({ keyValues, revision }: { keyValues: readonly Pick<KeyValue, "key" | "createRevision">[]; revision: number }): void {
+    const byAge = keyValues.toSorted((a, b) => a.createRevision - b.createRevision);
+    this.#tokens = new Map(byAge.map(({ key, createRevision }) => [keyId(key), createRevision]));
+    // The cluster was restored from a backup.
+    if (revision < this.#revision) this.giveUp();
+    this.#revision = revision;
+    this.settleDue();
   }
 
-  async follow(watches: Watches): Promise<void> {
-    const { queue, keyName, enteredAt } = this.#first;
-    for await (const events of watches.follow(queue, enteredAt, this.stop.signal)) {
-      for (const { isDelete, keyValue } of events) {
-        if (isDelete) this.#tokens.delete(keyId(keyValue.key));
-        else if (isCandidate(keyName, keyValue)) this.#tokens.set(keyId(keyValue.key), keyValue.createRevision);
-        else return this.stop.abort();
-        this.#revision = keyValue.modRevision;
-      }
-      this.settleDue();
+  apply(events: readonly WatchEvent[]): void {
+    for (const { isDelete, keyValue } of events) {
+      if (isDelete) this.#tokens.delete(keyId(keyValue.key));
+      else this.#tokens.set(keyId(keyValue.key), keyValue.createRevision);
+      this.#revision = keyValue.modRevision;
     }
+    this.settleDue();
+  }
+
+  /** Resolves with the revision at which the waiter's turn had come, or with null if a read must decide. */
+  join(waiter: Waiter): Promise<number | null> {
+    return new Promise((settle) => {
+      this.waiters.set(keyId(waiter.key), { ...waiter, settle });
+      this.settleDue();
+    });
+  }
+
+  leave({ key }: Waiter): void {
+    this.waiters.delete(keyId(key));
+    if (this.waiters.size === 0) this.stop.abort();
   }
 
   settleDue(): void {
-    const { permits, enteredAt } = this.#first;
-    for (const [id, { token, settle }] of this.waiters)
+    let maxPermits = 0;
+    for (const [id, { token, permits, settle }] of this.waiters) {
       if (this.#revision >= token && this.#tokens.get(id) !== token) settle(null);
+      maxPermits = Math.max(maxPermits, permits);
+    }
     let rank = 0;
     for (const [id, token] of this.#tokens) {
-      if (++rank > permits) return;
+      if (++rank > maxPermits) return;
       const waiter = this.waiters.get(id);
-      if (waiter?.token === token) waiter.settle({ ...enteredAt, revision: this.#revision });
+      if (waiter?.token === token && rank <= waiter.permits) waiter.settle(this.#revision);
     }
+  }
+
+  giveUp(): void {
+    for (const { settle } of this.waiters.values()) settle(null);
   }
 }
 
@@ -92,41 +114,61 @@ export class HandOffs {
    * Resolves with a revision at which it was the waiter's turn, or with null if a read must decide. `deadline` is a time of the
    * monotonic clock. Never rejects.
    */
-  async proveTurn(waiter: Waiter, signal: AbortSignal, deadline: number): Promise<WatchStart | null> {
+  async proveTurn(waiter: EnteredWaiter, signal: AbortSignal, deadline: number): Promise<WatchStart | null> {
     const { clock } = this.#calls;
     const remainingMs = Math.ceil(deadline - clock.monotonicMs());
     const followed = remainingMs <= 0 || signal.aborted ? null : this.#follow(waiter);
     if (followed === null) return null;
-    const id = keyId(waiter.key);
-    const settled = new Promise<WatchStart | null>((settle) => followed.waiters.set(id, { token: waiter.token, settle }));
-    const giveUp = (): void => followed.waiters.get(id)?.settle(null);
+    const settled = followed.join(waiter);
+    const giveUp = (): void => followed.waiters.get(keyId(waiter.key))?.settle(null);
     const cancelTimer = clock.setTimer(remainingMs, giveUp);
     signal.addEventListener("abort", giveUp);
-    followed.settleDue();
-    const proof = await settled;
+    const revision = await settled;
     cancelTimer();
     signal.removeEventListener("abort", giveUp);
-    followed.waiters.delete(id);
-    if (followed.waiters.size === 0) followed.stop.abort();
+    followed.leave(waiter);
     // After a pause of the process, an event can overtake the timer.
-    return clock.monotonicMs() < deadline ? proof : null;
+    return revision !== null && clock.monotonicMs() < deadline ? { ...waiter.enteredAt, revision } : null;
   }
 
-  #follow(waiter: Waiter): FollowedQueue | null {
-    const { queue, keyName, permits, others } = waiter;
+  /** Resolves when the waiter's turn seems to have come or its key is gone, after `timeoutMs`, on abort, or on close. */
+  async untilDue(waiter: Waiter, signal: AbortSignal, timeoutMs: number): Promise<void> {
+    const id = `replica ${keyId(waiter.queue.key)}`;
+    let followed = this.#queues.get(id);
+    if (followed === undefined) {
+      followed = this.#open(id);
+      void replicate({ calls: this.#calls, watches: this.#watches }, waiter.queue, followed, followed.stop.signal);
+    }
+    await this.#calls.waitFor(followed.join(waiter), timeoutMs, signal);
+    followed.leave(waiter);
+  }
+
+  #open(id: string): FollowedQueue {
+    const followed = new FollowedQueue();
+    this.#queues.set(id, followed);
+    followed.stop.signal.addEventListener("abort", () => {
+      this.#queues.delete(id);
+      followed.giveUp();
+    });
+    return followed;
+  }
+
+  #follow({ queue, keyName, permits, key, token, enteredAt, others }: EnteredWaiter): FollowedQueue | null {
     const id = `${permits} ${queue.key.length} ${keyId(keyName)}`;
     const known = this.#queues.get(id);
     if (known !== undefined) return known;
     if (others === null || !others.every((each) => isCandidate(keyName, each))) return null;
-    const followed = new FollowedQueue(waiter, others);
-    this.#queues.set(id, followed);
-    followed.stop.signal.addEventListener("abort", () => {
-      this.#queues.delete(id);
-      for (const { settle } of followed.waiters.values()) settle(null);
-    });
+    const followed = this.#open(id);
+    followed.reset({ keyValues: [...others, { key, createRevision: token }], revision: enteredAt.revision });
+    const follow = async (): Promise<void> => {
+      for await (const events of this.#watches.follow(queue, enteredAt, followed.stop.signal)) {
+        if (!events.every(({ isDelete, keyValue }) => isDelete || isCandidate(keyName, keyValue))) return stop();
+        followed.apply(events);
+      }
+    };
     const stop = (): void => followed.stop.abort();
     this.#isGapless ??= this.#askIfGapless();
-    this.#isGapless.then((isGapless) => (isGapless ? followed.follow(this.#watches) : undefined)).then(stop, stop);
+    this.#isGapless.then((isGapless) => (isGapless ? follow() : undefined)).then(stop, stop);
     return followed;
   }
 

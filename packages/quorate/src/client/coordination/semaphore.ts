@@ -36,7 +36,7 @@ class SemaphoreQueue extends Queue {
   }
 
   protected async waitForTurn({ key, token }: Claim, signal: AbortSignal): Promise<ResponseHeader | null> {
-    const { calls, queueViews } = this.context;
+    const { calls, handOffs } = this.context;
     const queue = candidatesOf(this.nameBytes);
     const older = rangeOp({ ...queue, maxCreateRevision: token - 1, keysOnly: true, limit: this.permits });
     const success = [older, rangeOp({ key, keysOnly: true })];
@@ -46,7 +46,7 @@ class SemaphoreQueue extends Queue {
       if (own?.createRevision !== token) return null;
       if (ahead.length < this.permits) return header;
       this.checkDeadline(`all ${this.permits} permits are taken`);
-      await queueViews.untilNearFront(queue, { token, places: this.permits }, signal, this.remainingMs());
+      await handOffs.untilDue({ queue, permits: this.permits, token, key }, signal, this.remainingMs());
     }
   }
 }
