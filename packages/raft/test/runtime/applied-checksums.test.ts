@@ -5,7 +5,7 @@ import { AppliedChecksums, BLOCK_ENTRIES } from "../../src/runtime/group/diverge
 import type { HostProcess } from "../../src/runtime/process/host-process.js";
 import { decodePayload, encodeNote } from "../../src/runtime/wire/payload.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { SECOND, VirtualCluster } from "./log/virtual-cluster.js";
+import { VirtualCluster } from "./log/virtual-cluster.js";
 
 const entry = (index: number, term = 1): Entry => ({
   index,
@@ -62,7 +62,7 @@ test("a leader reports once where a follower first diverges, and does not report
   const leader = cluster.untilLeader();
   cluster.write(leader, BLOCK_ENTRIES + 5);
   cluster.untilEqual();
-  cluster.pass(SECOND);
+  cluster.run(1000);
   const differences = (): unknown[] => (cluster.events.get(leader) ?? []).filter(({ type }) => type === "appliedDiffers");
   expect(differences()).toEqual([]);
   const hostProcess = cluster.nodes.get(leader)?.host.hostProcess as HostProcess;

@@ -1,23 +1,16 @@
-/** Whole nodes in one thread, on virtual clocks, disks and a network in fair weather: for what several nodes do together. */
+/** A cluster of single-group nodes that count their commands, in a virtual world. */
 import type { Index } from "../../src/core/index.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import {
   checkNodeOptions,
   memberName,
-  type NodeEvent,
   NodeHost,
   type ProposeResult,
   type RaftError,
   type RaftNodeOptions,
   type StateMachine,
 } from "../../src/runtime/index.js";
-import { SeededRandom } from "../../src/sim/random.js";
-import { Scheduler } from "../../src/sim/scheduler.js";
-import { VirtualClock } from "../../src/sim/virtual-clock.js";
-import { VirtualDisk } from "../../src/sim/virtual-disk.js";
-import { VirtualNetwork } from "../../src/sim/virtual-network.js";
-
-const SECOND = 1_000_000;
+import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "./virtual-world.js";
 
 /** Counts what it was given. */
 export class Tally implements StateMachine {
@@ -36,22 +29,14 @@ export class Tally implements StateMachine {
   }
 }
 
-export interface VirtualNode {
-  readonly name: string;
-  readonly address: string;
-  virtualDisk: VirtualDisk;
+export interface VirtualNode extends VirtualProcess {
   host: NodeHost<Tally>;
-  clock: VirtualClock;
-  events: NodeEvent[];
-  boots: number;
 }
 
 export type Settled = { readonly error: RaftError | null; readonly result: ProposeResult | null };
 
-export class VirtualNodes {
-  readonly scheduler = new Scheduler();
-  readonly network = new VirtualNetwork({ scheduler: this.scheduler, random: new SeededRandom(1, 3) });
-  readonly nodes: readonly VirtualNode[];
+export class VirtualNodes extends VirtualWorld<VirtualNode> {
+  readonly nodes: readonly VirtualNode[] = this.processes;
   readonly #options: Partial<RaftNodeOptions<Tally>>;
   readonly #each: (name: string) => Partial<RaftNodeOptions<Tally>>;
 
@@ -60,70 +45,31 @@ export class VirtualNodes {
     options: Partial<RaftNodeOptions<Tally>> = {},
     each: (name: string) => Partial<RaftNodeOptions<Tally>> = () => ({}),
   ) {
+    super();
     this.#options = options;
     this.#each = each;
-    this.nodes = names.map((name) => {
-      const virtualDisk = this.emptyDisk(name);
-      return { name, address: `${name}:7000`, virtualDisk, events: [], boots: 0 } as unknown as VirtualNode;
-    });
-    for (const node of this.nodes) this.start(node.name);
-  }
-
-  emptyDisk(name: string): VirtualDisk {
-    const random = new SeededRandom(1, name.charCodeAt(0));
-    return new VirtualDisk({ scheduler: this.scheduler, random, location: `/${name}`, syncMicros: 500 });
+    for (const name of names) this.add(name);
+    for (const name of names) this.start(name);
   }
 
   node(name: string): VirtualNode {
-    const found = this.nodes.find((each) => each.name === name);
-    if (found === undefined) throw new Error(`there is no node ${name}`);
-    return found;
+    return this.at(name);
   }
 
   start(name: string): void {
     const node = this.node(name);
-    node.boots += 1;
-    const clock = new VirtualClock(this.scheduler);
     const options: RaftNodeOptions<Tally> = {
       id: name,
       cluster: this.nodes.map((each) => ({ name: each.name, address: each.address })),
       directory: name,
       stateMachine: () => new Tally(),
-      heartbeatIntervalMs: 100,
-      electionTimeoutMs: 1000,
-      segmentBytes: 65_536,
+      ...DEFAULT_OPTIONS,
       ...this.#options,
       ...this.#each(name),
     };
-    const host = new NodeHost<Tally>(
-      checkNodeOptions(options),
-      {
-        clock,
-        random: new SeededRandom(node.boots, name.charCodeAt(0)),
-        disk: node.virtualDisk.mount((body) => clock.asNode(body)),
-        transport: this.network.attach(node.address, clock),
-      },
-      options.stateMachine,
-    );
-    host.onEvent = (event) => node.events.push(event);
-    Object.assign(node, { host, clock });
-    host.open(() => undefined);
-  }
-
-  kill(name: string): void {
-    const node = this.node(name);
-    node.clock.kill();
-    this.network.crash(node.address);
-    node.virtualDisk.kill();
-  }
-
-  /** Lets the world go on until something is so; throws when it is not within so many milliseconds. */
-  until(what: string, isSo: () => boolean, limitMs = 20_000): void {
-    if (!this.scheduler.runUntil(isSo, limitMs * 1000)) throw new Error(`not within ${limitMs} ms: ${what}`);
-  }
-
-  run(ms: number): void {
-    this.scheduler.runUntil(() => false, ms * 1000);
+    node.host = new NodeHost<Tally>(checkNodeOptions(options), this.boot(node), options.stateMachine);
+    node.host.onEvent = (event) => node.events.push(event);
+    node.host.open(() => undefined);
   }
 
   /** Until one leads and the others know it. */
@@ -169,9 +115,5 @@ export class VirtualNodes {
         stopped = true;
       },
     };
-  }
-
-  get now(): number {
-    return this.scheduler.now() / SECOND;
   }
 }

@@ -8,7 +8,7 @@ import { SeededRandom } from "../../../src/sim/random.js";
 import { VirtualDisk } from "../../../src/sim/virtual-disk.js";
 import { doesNotSyncBatches } from "../../sim/crash-points/wrong-disks.js";
 import { BytesDisk, flipEntry, methodsOf } from "./bytes-disk.js";
-import { SECOND, VirtualCluster } from "./virtual-cluster.js";
+import { VirtualCluster } from "./virtual-cluster.js";
 
 const NAMES = ["a", "b", "c"];
 /** All nodes have 100 ms. */
@@ -107,7 +107,7 @@ describe("D5 a flipped bit in the middle of a member's log", () => {
     flipEntry(disk, -2);
     cluster.start(victim, disk);
     cluster.start(other, diskOf(set, other).copy());
-    cluster.pass(20 * SECOND);
+    cluster.run(20_000);
     expect(cluster.leader([victim, other])).toBeNull();
     expect(recovering(cluster, victim)).toMatch(
       new RegExp(
@@ -173,7 +173,7 @@ test("D22 a member with a compacted log and no intact snapshot is restored by th
   cluster.write(leader, 2);
   cluster.untilEqual();
   // The leader confirms the repair after its next heartbeat, which can come after the snapshot.
-  cluster.run(() => howRepaired(cluster, victim).length > 0, SECOND / 10);
+  cluster.runUntil(() => howRepaired(cluster, victim).length > 0, 100);
   expect(howRepaired(cluster, victim)).toEqual(["led"]);
   everyoneHas(cluster, cluster.operationsOf(victim));
 });
@@ -195,7 +195,7 @@ test("D12 a leader that cannot read its snapshot for a follower keeps leading, a
   cluster.start(behind, diskOf(set, behind).copy());
   for (let round = 0; round < 5; round += 1) {
     cluster.write(leader, 1);
-    cluster.pass(SECOND / 2);
+    cluster.run(500);
   }
   expect(cluster.leader()).toBe(leader);
   expect(cluster.nodes.get(leader)?.failure).toBeNull();
@@ -215,7 +215,7 @@ test("D12 a leader that finds its snapshot corrupt when a follower needs it send
   const [behind = ""] = others;
   cluster.kill(behind);
   cluster.write(leader, 30);
-  cluster.pass(SECOND);
+  cluster.run(1000);
   const disk = diskOf(set, leader);
   for (const path of [...disk.files.keys()].filter((each) => each.endsWith(".snapshot"))) {
     const bytes = disk.bytesOf(path);
@@ -256,7 +256,7 @@ test("D23 the leader detects a member that returns with an older disk image, and
   cluster.kill(victim);
   cluster.start(victim, old);
   const typesOf = (name: string): readonly string[] => (cluster.events.get(name) ?? []).map(({ type }) => type);
-  cluster.run(() => typesOf(victim).includes("recovered"), 5 * SECOND);
+  cluster.runUntil(() => typesOf(victim).includes("recovered"), 5000);
   expect(typesOf(leader)).toContain("durableRegressed");
   expect(typesOf(victim)).toContain("diskWentBack");
   cluster.untilEqual();
@@ -286,11 +286,11 @@ test("D27 a leader whose disk stalls for ten seconds steps down within two elect
   const settled = cluster.propose(leader);
   const begun = cluster.scheduler.now();
   const leads = (): boolean => cluster.nodes.get(leader)?.host.running?.raft.role === "leader";
-  expect(cluster.run(() => !leads(), 10 * SECOND)).toBe(true);
+  expect(cluster.runUntil(() => !leads(), 10_000)).toBe(true);
   expect(cluster.scheduler.now() - begun).toBeLessThanOrEqual(2 * ELECTION_MICROS);
   const next = cluster.untilLeader(others);
   cluster.write(next, 5);
-  cluster.pass(10 * SECOND);
+  cluster.run(10_000);
   expect(cluster.nodes.get(leader)?.failure).toBeNull();
   stalled = "";
   for (const body of waiting.splice(0)) body();
@@ -309,12 +309,12 @@ describe("D28 a member whose directory was wiped", () => {
     cluster.untilEqual();
     cluster.kill(victim);
     const { host } = cluster.start(victim, new BytesDisk());
-    cluster.pass(2 * SECOND);
+    cluster.run(2000);
     expect(host.state).toBe("founding");
     cluster.write(leader, 3);
     // The leader is gone; of three, one is left that may vote.
     cluster.kill(leader);
-    expect(cluster.run(() => cluster.leader([victim, third]) !== null, 20 * SECOND)).toBe(false);
+    expect(cluster.runUntil(() => cluster.leader([victim, third]) !== null, 20_000)).toBe(false);
     expect(host.running).toBeNull();
     const warnings = (cluster.events.get(third) ?? []).filter((event) => event.type === "warning");
     expect(JSON.stringify(warnings)).toMatch(
@@ -343,9 +343,9 @@ function blackout(
   const leader = cluster.untilLeader();
   for (let count = 0; count < 40; count += 1) {
     cluster.propose(leader);
-    cluster.pass(chance.below(2000));
+    cluster.run(chance.below(2000) / 1000);
   }
-  cluster.run(() => cluster.acknowledged.length >= 25, 5 * SECOND);
+  cluster.runUntil(() => cluster.acknowledged.length >= 25, 5000);
   const acknowledged = [...cluster.acknowledged];
   expect(acknowledged.length).toBeGreaterThanOrEqual(25);
   let unsynced = 0;
@@ -396,7 +396,7 @@ function tornTails(seed: number): { readonly torn: number; readonly lost: number
   cluster.write(leader, 8);
   for (let count = 0; count < 200 && !allWrite(); count += 1) {
     cluster.propose(leader);
-    cluster.pass(500);
+    cluster.run(0.5);
   }
   expect(allWrite()).toBe(true);
   const acknowledged = [...cluster.acknowledged];
@@ -440,7 +440,7 @@ test("D16 a follower without space for the leader's snapshot reports it, keeps r
   const disk = diskOf(set, victim).copy();
   disk.before = ({ kind, path }) => (kind === "write" && path.startsWith("snapshots/") ? "ENOSPC" : null);
   cluster.start(victim, disk);
-  cluster.pass(3 * SECOND);
+  cluster.run(3000);
   expect(cluster.nodes.get(victim)?.failure).toBeNull();
   const warnings = (cluster.events.get(victim) ?? []).filter((event) => event.type === "warning");
   expect(JSON.stringify(warnings)).toMatch(/a snapshot from the leader (could not be written|was refused): .*ENOSPC/);

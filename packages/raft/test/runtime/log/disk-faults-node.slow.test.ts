@@ -13,7 +13,7 @@ import { type Pace, RecordingDisk } from "../../../src/sim/crash-points/recordin
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { BytesDisk } from "./bytes-disk.js";
 import { entry, OWNER, open, state } from "./log-bench.js";
-import { type Past, pastOf, SECOND, VirtualCluster } from "./virtual-cluster.js";
+import { type Past, pastOf, VirtualCluster } from "./virtual-cluster.js";
 
 const REMEDY = /Remove this member from the cluster, move its directory aside, and add the member again with an empty directory/;
 
@@ -220,7 +220,7 @@ describe("snapshots", () => {
     const cluster = new VirtualCluster(["a"]);
     const { host } = cluster.start("a", disk);
     // Stops before the sole voter campaigns.
-    cluster.run(() => host.running !== null, 30_000_000);
+    cluster.runUntil(() => host.running !== null, 30_000);
     // The first life was in term 1, the snapshot is of term 2.
     const { currentTerm, votedFor, snapshot } = host.running?.raft ?? { currentTerm: 0, votedFor: "", snapshot: null };
     expect([currentTerm, votedFor, snapshot?.lastIncludedTerm]).toEqual([2, null, 2]);
@@ -244,11 +244,11 @@ describe("disk errors at run time", () => {
         return code;
       };
       const settled = cluster.propose("a");
-      cluster.pass(SECOND);
+      cluster.run(1000);
       expect(node.failure).toMatch(new RegExp(`the log cannot be written: .*${code}`));
       expect(settled.outcome?.error).toMatchObject({ code: "failed", outcome: "unknown" });
       const { length } = disk.operations;
-      cluster.pass(10 * SECOND);
+      cluster.run(10_000);
       expect(disk.operations.length).toBe(length);
       cluster.kill("a");
       honoured({ disk: disk.copy(), acknowledged: cluster.acknowledged });
@@ -264,9 +264,9 @@ describe("disk errors at run time", () => {
     disk.before = ({ kind }) => (kind === "write" ? "ENOSPC" : null);
     const settled = cluster.propose("a");
     // At once, not only when the write has been stalled for an election timeout.
-    cluster.pass(10_000);
+    cluster.run(10);
     expect(host.running?.raft.role).toBe("follower");
-    cluster.pass(3 * SECOND);
+    cluster.run(3000);
     expect(host.state).toBe("running");
     expect(host.running?.raft.role).not.toBe("leader");
     expect(cluster.acknowledged.length).toBe(3);
@@ -276,7 +276,7 @@ describe("disk errors at run time", () => {
     disk.before = () => null;
     cluster.untilLeader();
     cluster.write("a", 3);
-    cluster.run(() => settled.outcome !== null, 10 * SECOND);
+    cluster.runUntil(() => settled.outcome !== null, 10_000);
     expect(settled.outcome).not.toBeNull();
     cluster.kill("a");
     honoured({ disk: disk.copy(), acknowledged: cluster.acknowledged });
@@ -350,7 +350,7 @@ describe("starting on unsynced files that a killed process left", () => {
     const { disk, goOn } = stopsAt("syncDirectory", "");
     const killed = new VirtualCluster(["a"]);
     killed.start("a", disk.mount());
-    killed.pass(SECOND);
+    killed.run(1000);
     expect(disk.effects.at(-1)).toMatchObject({ kind: "rename", to: "identity" });
     killed.kill("a");
     goOn();

@@ -13,7 +13,7 @@ import { RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { SeededRandom } from "../../../src/sim/random.js";
 import { flipEntry } from "./bytes-disk.js";
-import { agreed, SECOND, VirtualCluster } from "./virtual-cluster.js";
+import { agreed, VirtualCluster } from "./virtual-cluster.js";
 
 const NAMES = ["a", "b", "c"];
 
@@ -53,7 +53,7 @@ function interrupted(meanwhile: number, leaderIsLost: boolean): readonly string[
   const recording = recordingOf(damaged);
   cluster.start(victim, recording.mount());
   cluster.untilEqual(live);
-  cluster.run(() => cluster.nodes.get(victim)?.host.status().recovering === null, SECOND);
+  cluster.runUntil(() => cluster.nodes.get(victim)?.host.status().recovering === null, 1000);
   for (const { when, image } of lossesOf(recording)) {
     const next = new VirtualCluster(NAMES, 9);
     next.operation = 1000;

@@ -7,7 +7,7 @@ import { recoverDirectory } from "../../../src/runtime/offline/recover.js";
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { SeededRandom } from "../../../src/sim/random.js";
 import { BytesDisk, flip, flipEntry } from "./bytes-disk.js";
-import { agreed, SECOND, VirtualCluster } from "./virtual-cluster.js";
+import { agreed, VirtualCluster } from "./virtual-cluster.js";
 
 const NAMES = ["a", "b"];
 
@@ -38,7 +38,7 @@ test("with two voters, a lost entry that the other never had is discarded as unc
   const acknowledged = [...cluster.acknowledged];
   cluster.kill(other);
   const unheard = cluster.propose(leader);
-  cluster.pass(SECOND / 50);
+  cluster.run(20);
   expect(unheard.outcome).toBeNull();
   cluster.kill(leader);
   const disk = diskOf(leader);
@@ -58,7 +58,7 @@ test("two voters wait and say so if the extent of the loss is unknown, and the i
   for (const path of [...disk.files.keys()].filter((each) => each.endsWith(".snapshot"))) flip(disk.bytesOf(path), 4096 + 50, 4);
   cluster.start(leader, disk);
   cluster.start(other, diskOf(other));
-  cluster.pass(20 * SECOND);
+  cluster.run(20_000);
   expect(cluster.leader()).toBeNull();
   expect(cluster.nodes.get(leader)?.host.status().recovering).toMatch(/waiting for a leader/);
   for (const name of NAMES) cluster.kill(name);

@@ -1,23 +1,17 @@
-/** Nodes on virtual ports and on disks that a test chooses, in one thread: started, killed and written to by hand. */
-
+/** A cluster of the crash simulator's nodes, in a virtual world. A test supplies their disks, and starts each of them. */
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import type { NodeEvent, RaftError } from "../../../src/runtime/index.js";
 import type { Disk, Transport } from "../../../src/runtime/ports.js";
-import { addressOf, commandOf, startNode, type VirtualNode } from "../../../src/sim/crash-points/virtual-node.js";
+import { commandOf, startNode, type VirtualNode } from "../../../src/sim/crash-points/virtual-node.js";
 import { SeededRandom } from "../../../src/sim/random.js";
-import { Scheduler } from "../../../src/sim/scheduler.js";
-import { VirtualNetwork } from "../../../src/sim/virtual-network.js";
+import { VirtualWorld } from "../virtual-world.js";
 import { BytesDisk } from "./bytes-disk.js";
-
-export const SECOND = 1_000_000;
 
 export interface Outcome {
   readonly error: RaftError | null;
 }
 
-export class VirtualCluster {
-  readonly scheduler = new Scheduler();
-  readonly network: VirtualNetwork;
+export class VirtualCluster extends VirtualWorld<never> {
   readonly names: readonly string[];
   readonly nodes = new Map<string, VirtualNode>();
   /** Everything that happened, by node, over all its lives. */
@@ -31,8 +25,8 @@ export class VirtualCluster {
   #lives = 0;
 
   constructor(names: readonly string[], seed = 1) {
+    super(seed);
     this.names = names;
-    this.network = new VirtualNetwork({ scheduler: this.scheduler, random: new SeededRandom(seed, 3) });
   }
 
   /** `founders` and `join` where it is not one of this cluster's names. */
@@ -64,24 +58,15 @@ export class VirtualCluster {
   /** Starts it and waits until it is open. Throws if it can't be. */
   open(name: string, disk: Disk): VirtualNode {
     const node = this.start(name, disk);
-    this.run(() => node.opened !== null, 30 * SECOND);
+    this.runUntil(() => node.opened !== null, 30_000);
     if (node.opened === null) throw new Error(`${name} does not open`);
     if (node.opened.error !== null) throw node.opened.error;
     return node;
   }
 
-  kill(name: string): void {
-    this.nodes.get(name)?.clock.kill();
+  override kill(name: string): void {
+    this.halt(name, this.nodes.get(name)?.clock);
     this.nodes.delete(name);
-    this.network.crash(addressOf(name));
-  }
-
-  run(done: () => boolean, limitMicros: number): boolean {
-    return this.scheduler.runUntil(done, limitMicros);
-  }
-
-  pass(micros: number): void {
-    this.run(() => false, micros);
   }
 
   /** Leads, and has committed something in its term. */
@@ -95,7 +80,7 @@ export class VirtualCluster {
   }
 
   untilLeader(among: readonly string[] = this.names): string {
-    if (!this.run(() => this.leader(among) !== null, 30 * SECOND)) throw new Error("no leader within 30 s");
+    if (!this.runUntil(() => this.leader(among) !== null, 30_000)) throw new Error("no leader within 30 s");
     return this.leader(among) ?? "";
   }
 
@@ -117,7 +102,7 @@ export class VirtualCluster {
   write(name: string, count: number): void {
     for (let left = count; left > 0; left -= 1) {
       const settled = this.propose(name);
-      this.run(() => settled.outcome !== null, 10 * SECOND);
+      this.runUntil(() => settled.outcome !== null, 10_000);
       if (settled.outcome === null || settled.outcome.error !== null)
         throw settled.outcome?.error ?? new Error("a write is not settled");
     }
@@ -134,7 +119,7 @@ export class VirtualCluster {
       const newest = leader === null ? -1 : this.nodes.get(leader)?.host.running?.raft.lastLogIndex;
       return among.every((name) => this.nodes.get(name)?.host.running?.raft.lastApplied === newest);
     };
-    return this.run(equal, 60 * SECOND);
+    return this.runUntil(equal, 60_000);
   }
 
   untilEqual(among: readonly string[] = this.names): void {

@@ -14,7 +14,8 @@ import { addressOf } from "../../../src/sim/crash-points/virtual-node.js";
 import { SeededRandom } from "../../../src/sim/random.js";
 import { VirtualClock } from "../../../src/sim/virtual-clock.js";
 import { VirtualDisk } from "../../../src/sim/virtual-disk.js";
-import { SECOND, VirtualCluster } from "../log/virtual-cluster.js";
+import { VirtualCluster } from "../log/virtual-cluster.js";
+import { SECOND } from "../virtual-world.js";
 
 const SEEDS = 16;
 const NEW = { name: "s", address: addressOf("s"), token: "", dropAfter: null };
@@ -54,9 +55,9 @@ class Disaster {
       ]);
       for (let count = chance.between(1, 20); count > 0; count -= 1) {
         cluster.propose(chance.pick(founders) ?? "");
-        cluster.pass(chance.below(4000));
+        cluster.run(chance.below(4000) / 1000);
       }
-      cluster.pass(chance.below(SECOND / 3));
+      cluster.run(chance.below(SECOND / 3) / 1000);
       for (const mend of mends) mend();
     }
   }
@@ -103,7 +104,7 @@ class Disaster {
         () => (byBackup ? this.restore(from, into, ports, losses) : recoverDirectory(from, into, ports, NEW)),
         (error, made) => Object.assign(outcome, { made, error, ended: true }),
       );
-      cluster.run(() => outcome.ended, losses > 0 ? chance.below(80_000) : 60 * SECOND);
+      cluster.runUntil(() => outcome.ended, (losses > 0 ? chance.below(80_000) : 60 * SECOND) / 1000);
       // An attempt that was finished before the power went is not written over.
       if (outcome.error !== null && !outcome.error.message.includes("is not empty")) throw outcome.error;
       if (losses <= 0 && !outcome.ended) throw new Error("it does not come to an end");
@@ -124,7 +125,7 @@ class Disaster {
     submitChange(host, { kind: "members", add }, how, (error) => {
       outcome.said = error?.message ?? "done";
     });
-    cluster.run(() => outcome.said !== null, 40 * SECOND);
+    cluster.runUntil(() => outcome.said !== null, 40_000);
     return outcome.said;
   }
 }
@@ -162,7 +163,7 @@ test("a cluster that is recovered from any survivor has everything that the surv
     // One of the lost comes back after all: it is a stranger, and changes nothing.
     const old = founders.filter((name) => name !== survivor);
     for (const name of old) cluster.start(name, disaster.virtualDisk(name).mount());
-    cluster.pass(2 * SECOND);
+    cluster.run(2000);
     disaster.losePower("s");
     const next = cluster.untilLeader(["t", "u"]);
     cluster.write(next, 3);

@@ -17,7 +17,7 @@ import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.j
 import { SeededRandom } from "../../../src/sim/random.js";
 import { BytesDisk, flip, flipEntry } from "../log/bytes-disk.js";
 import { entry, OWNER, open as openLogOf, SEGMENT_BYTES, state } from "../log/log-bench.js";
-import { type Past, pastOf, SECOND, VirtualCluster } from "../log/virtual-cluster.js";
+import { type Past, pastOf, VirtualCluster } from "../log/virtual-cluster.js";
 
 const NEW: RecoveryRequest = { name: "d", address: "d:7000", token: "", dropAfter: null };
 const portsOf = (seed: number): { clock: typeof STOPPED_CLOCK; random: SeededRandom } => ({
@@ -101,7 +101,7 @@ describe("recover", () => {
       cluster.untilEqual();
       for (const name of ["a", "b", "c"]) if (name !== leading) cluster.kill(name);
       cluster.propose(leading);
-      cluster.pass(SECOND / 50);
+      cluster.run(20);
     });
     const disk = diskOf(disks, leader);
     const target = new BytesDisk();
@@ -359,7 +359,7 @@ describe("backup and restore", () => {
       cluster.untilEqual();
       for (const name of ["a", "b", "c"]) if (name !== leading) cluster.kill(name);
       cluster.propose(leading);
-      cluster.pass(SECOND / 50);
+      cluster.run(20);
     });
     const shelf = new BytesDisk();
     const backup = runSync(() => backUpDirectory(diskOf(disks, leader), shelf, "b", { ...OPTIONS, uncommitted: false }));

@@ -14,7 +14,7 @@ import { SeededRandom } from "../../../src/sim/random.js";
 import { VirtualClock } from "../../../src/sim/virtual-clock.js";
 import { VirtualDisk } from "../../../src/sim/virtual-disk.js";
 import { BytesDisk } from "../log/bytes-disk.js";
-import { agreed, SECOND, VirtualCluster } from "../log/virtual-cluster.js";
+import { agreed, VirtualCluster } from "../log/virtual-cluster.js";
 
 const NAMES = ["a", "b", "c"];
 /** The only operation in the imported state. */
@@ -36,7 +36,7 @@ function runOffline(task: (ports: Pick<Ports, "clock" | "random">) => Task<unkno
       outcome = error;
     },
   );
-  cluster.run(() => outcome !== undefined, 10 * SECOND);
+  cluster.runUntil(() => outcome !== undefined, 10_000);
   expect(outcome).toBeNull();
 }
 
@@ -87,7 +87,7 @@ function change(name: string, wanted: WantedChange): void {
   submitChange(present(cluster.nodes.get(name), name).host, wanted, options, (error) => {
     outcome = error;
   });
-  cluster.run(() => outcome !== undefined, 30 * SECOND);
+  cluster.runUntil(() => outcome !== undefined, 30_000);
   expect(outcome).toBeNull();
 }
 
@@ -108,7 +108,7 @@ describe.each([
     cluster.kill("a");
     restart("b", imported("b"));
     cluster.start("c", diskOf("c"));
-    cluster.pass(10 * SECOND);
+    cluster.run(10_000);
     expect([cluster.leader(), stateOf("b")]).toEqual([null, "founding"]);
     expect(warningsOf("b")).toContainEqual(expect.stringContaining("c has recorded this node with another data directory"));
 
@@ -137,7 +137,7 @@ describe.each([
     startAll(diskFor);
     for (const learner of ["d", "e"]) {
       restart("c", leftover.copy());
-      cluster.pass(5 * SECOND);
+      cluster.run(5000);
       expect([stateOf("a"), stateOf("b")]).toEqual(["running", "running"]);
       change("a", { kind: "members", addLearners: [{ name: learner, address: addressOf(learner) }] });
     }
@@ -151,7 +151,7 @@ test("two members that are imported again do not form a cluster of their own", (
   cluster.write(cluster.untilLeader(), 1);
   cluster.kill("a");
   for (const name of ["b", "c"]) restart(name, imported(name));
-  cluster.pass(10 * SECOND);
+  cluster.run(10_000);
   expect([stateOf("b"), stateOf("c")]).toEqual(["founding", "founding"]);
 });
 
@@ -160,7 +160,7 @@ test.each([
   ["was not imported", () => new BytesDisk()],
 ])("a member that %s is kept out until it is imported like the others", (_case, wrongDisk) => {
   for (const name of NAMES) cluster.start(name, name === "c" ? wrongDisk() : imported(name));
-  cluster.pass(10 * SECOND);
+  cluster.run(10_000);
   expect(NAMES.map(stateOf)).toEqual(["founding", "founding", "founding"]);
   expect(warningsOf("a")).toContainEqual(expect.stringContaining("initial member c was not imported the same way as this node"));
   restart("c", imported("c"));
@@ -190,7 +190,7 @@ test("imported members form their cluster although they lose power while they me
     for (const { name, disk } of members) importInto(disk.mount(), name);
     for (const { name, disk } of members) cluster.start(name, disk.mount());
     for (let losses = 0; losses < 6; losses += 1) {
-      cluster.pass(random.below(60_000));
+      cluster.run(random.below(60_000) / 1000);
       const { name, disk } = present(random.pick(members), "a member");
       disk.powerLoss(random);
       restart(name, disk.mount());
@@ -221,7 +221,7 @@ test.each(["restore", "recover"])("a member that repeats its %s with the same to
 
   cluster.kill("s");
   startFromSource();
-  cluster.pass(10 * SECOND);
+  cluster.run(10_000);
   expect(["s", "t", "u"].map(stateOf)).toEqual(["removed", "running", "running"]);
   cluster.untilEqual(["t", "u"]);
   expect(cluster.operationsOf("t")).toEqual([1, 2, 3, 4]);

@@ -1,4 +1,4 @@
-/** Whole processes with many groups in one thread, on virtual clocks, disks and a network that may be cut. */
+/** A cluster of processes with many groups, in a virtual world. */
 import type { Index } from "../../../src/core/index.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import {
@@ -10,14 +10,11 @@ import {
   type RaftHostOptions,
   type StateMachine,
 } from "../../../src/runtime/index.js";
-import type { Transport } from "../../../src/runtime/ports.js";
 import type { GroupRecord } from "../../../src/runtime/process/group-files.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
-import { SeededRandom } from "../../../src/sim/random.js";
-import { Scheduler } from "../../../src/sim/scheduler.js";
-import { VirtualClock } from "../../../src/sim/virtual-clock.js";
-import { VirtualDisk } from "../../../src/sim/virtual-disk.js";
-import { VirtualNetwork } from "../../../src/sim/virtual-network.js";
+import type { VirtualClock } from "../../../src/sim/virtual-clock.js";
+import type { WatchedTransport } from "../../../src/sim/virtual-network.js";
+import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "../virtual-world.js";
 
 /** Remembers every command in order, and where it stood. */
 export class Ledger implements StateMachine {
@@ -53,16 +50,8 @@ export function commandOf(value: number, length = 4): Uint8Array {
   return bytes;
 }
 
-export interface VirtualHost {
-  readonly name: string;
-  readonly address: string;
-  readonly virtualDisk: VirtualDisk;
-  readonly isInitialMember: boolean;
+export interface VirtualHost extends VirtualProcess {
   host: GroupHost<Ledger>;
-  clock: VirtualClock;
-  /** Of the process, since it was first started. */
-  events: NodeEvent[];
-  boots: number;
   opened: boolean;
   refusal: Error | null;
 }
@@ -79,68 +68,38 @@ export interface VirtualHostsOptions {
   readonly happened?: (host: string, record: GroupRecord, event: NodeEvent) => void;
 }
 
-export class VirtualHosts {
-  readonly scheduler = new Scheduler();
-  readonly network: VirtualNetwork<string>;
-  readonly hosts: readonly VirtualHost[];
+export class VirtualHosts extends VirtualWorld<VirtualHost> {
+  readonly hosts: readonly VirtualHost[] = this.processes;
+  readonly #initialMembers: readonly string[];
   readonly #given: VirtualHostsOptions;
-  readonly #seed: number;
 
   constructor(names: readonly string[], given: VirtualHostsOptions = {}) {
+    super(given.seed);
+    this.#initialMembers = names;
     this.#given = given;
-    this.#seed = given.seed ?? 1;
-    this.network = new VirtualNetwork({ scheduler: this.scheduler, random: new SeededRandom(this.#seed, 3) });
-    this.hosts = [...names, ...(given.standby ?? [])].map((name) => {
-      const virtualDisk = new VirtualDisk({
-        scheduler: this.scheduler,
-        random: new SeededRandom(this.#seed, name.charCodeAt(0)),
-        location: `/${name}`,
-        syncMicros: 500,
-      });
-      const address = `${name}:7000`;
-      return {
-        name,
-        address,
-        virtualDisk,
-        isInitialMember: names.includes(name),
-        events: [],
-        boots: 0,
-      } as unknown as VirtualHost;
-    });
+    for (const name of [...names, ...(given.standby ?? [])]) this.add(name);
     for (const { name } of this.hosts) this.start(name);
-  }
-
-  at(name: string): VirtualHost {
-    const found = this.hosts.find((each) => each.name === name);
-    if (found === undefined) throw new Error(`there is no process ${name}`);
-    return found;
   }
 
   start(name: string): void {
     const at = this.at(name);
-    at.boots += 1;
-    const clock = new VirtualClock(this.scheduler);
-    const founders = this.hosts.filter(({ isInitialMember }) => isInitialMember);
     const options: RaftHostOptions<Ledger> = {
       id: name,
       address: at.address,
-      cluster: founders.map((each) => ({ name: each.name, address: each.address })),
+      cluster: this.#initialMembers.map((each) => ({ name: each, address: this.at(each).address })),
       directory: name,
       stateMachine: (_name, id) => new Ledger((index, command) => this.#given.applied?.(name, id, index, command)),
-      heartbeatIntervalMs: 100,
-      electionTimeoutMs: 1000,
-      segmentBytes: 65_536,
+      ...DEFAULT_OPTIONS,
       idleHeartbeatMs: 20_000,
       ...this.#given.options,
       ...this.#given.each?.(name),
     };
-    const host = createGroupHost(options, () => ({
-      clock,
-      random: new SeededRandom(this.#seed * 1000 + at.boots, name.charCodeAt(0)),
-      disk: at.virtualDisk.mount((body) => clock.asNode(body)),
-      transport: this.#attach(at.address, clock),
-    }));
-    Object.assign(at, { host, clock, opened: false, refusal: null });
+    const host = createGroupHost(options, () => {
+      const ports = this.boot(at, this.seed * 1000);
+      this.#watch(at.address, ports.transport);
+      return ports;
+    });
+    Object.assign(at, { host, opened: false, refusal: null });
     host.onGroupEvent = (record, event) => this.#given.happened?.(name, record, event);
     const before = host.root.onEvent;
     host.root.onEvent = (event) => {
@@ -154,8 +113,7 @@ export class VirtualHosts {
   }
 
   /** Messages of the protocol may be lost by themselves; anything else arrives as long as its connection does. */
-  #attach(address: string, clock: VirtualClock): Transport {
-    const transport = this.network.attach(address, clock);
+  #watch(address: string, transport: WatchedTransport<string>): void {
     transport.send = (peer, channel, payload) => {
       const decoded = decodePayload(payload);
       const note = decoded.ok && decoded.kind === "message" ? decoded.message.type : null;
@@ -163,32 +121,16 @@ export class VirtualHosts {
       if (leaves) this.#given.sent?.(address, decoded);
       return leaves;
     };
-    return transport;
   }
 
-  kill(name: string): void {
-    const at = this.at(name);
-    at.clock.kill();
-    this.network.crash(at.address);
-    at.virtualDisk.kill();
-    at.opened = false;
+  protected override halt(name: string, clock: VirtualClock): void {
+    super.halt(name, clock);
+    this.at(name).opened = false;
   }
 
-  losePower(name: string, chance: SeededRandom): void {
-    const at = this.at(name);
-    at.clock.kill();
-    this.network.crash(at.address);
-    at.virtualDisk.powerLoss(chance);
-    at.opened = false;
-  }
-
-  /** Lets the world go on until something is so; throws when it is not within so many milliseconds. */
-  until(what: string, isSo: () => boolean, limitMs = 30_000): void {
-    if (!this.scheduler.runUntil(isSo, limitMs * 1000)) throw new Error(`not within ${limitMs} ms: ${what}`);
-  }
-
-  run(ms: number): void {
-    this.scheduler.runUntil(() => false, ms * 1000);
+  /** Many groups need more time than one. */
+  override until(what: string, holds: () => boolean, limitMs = 30_000): void {
+    super.until(what, holds, limitMs);
   }
 
   node(name: string, group: string): NodeHost<Ledger> {

@@ -1,0 +1,106 @@
+/**
+ * The harness for complete nodes in one thread, on virtual clocks, disks and a network. Its subclasses only choose what a process
+ * runs: a single group (virtual-nodes.ts), many groups (process/virtual-hosts.ts), or the crash simulator's node on a disk that
+ * the test supplies (log/virtual-cluster.ts).
+ */
+import type { NodeEvent } from "../../src/runtime/index.js";
+import type { Ports } from "../../src/runtime/ports.js";
+import { addressOf } from "../../src/sim/crash-points/virtual-node.js";
+import { SeededRandom } from "../../src/sim/random.js";
+import { Scheduler } from "../../src/sim/scheduler.js";
+import { VirtualClock } from "../../src/sim/virtual-clock.js";
+import { VirtualDisk } from "../../src/sim/virtual-disk.js";
+import { VirtualNetwork, type WatchedTransport } from "../../src/sim/virtual-network.js";
+
+export const SECOND = 1_000_000;
+
+/** The node options that tests start from. */
+export const DEFAULT_OPTIONS = { heartbeatIntervalMs: 100, electionTimeoutMs: 1000, segmentBytes: 65_536 };
+
+export interface VirtualProcess {
+  readonly name: string;
+  readonly address: string;
+  virtualDisk: VirtualDisk;
+  /** The clock of its latest start. */
+  clock: VirtualClock;
+  /** The events since its first start. */
+  events: NodeEvent[];
+  boots: number;
+}
+
+export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
+  readonly scheduler = new Scheduler();
+  readonly network: VirtualNetwork<string>;
+  protected readonly seed: number;
+  protected readonly processes: Process[] = [];
+
+  constructor(seed = 1) {
+    this.seed = seed;
+    this.network = new VirtualNetwork({ scheduler: this.scheduler, random: new SeededRandom(seed, 3) });
+  }
+
+  /** The virtual time, in seconds. */
+  get now(): number {
+    return this.scheduler.now() / SECOND;
+  }
+
+  run(ms: number): void {
+    this.runUntil(() => false, ms);
+  }
+
+  /** Returns whether the condition held within the limit. */
+  runUntil(holds: () => boolean, limitMs: number): boolean {
+    return this.scheduler.runUntil(holds, Math.round(limitMs * 1000));
+  }
+
+  /** Throws unless the condition holds within the limit. */
+  until(what: string, holds: () => boolean, limitMs = 20_000): void {
+    if (!this.runUntil(holds, limitMs)) throw new Error(`not within ${limitMs} ms: ${what}`);
+  }
+
+  at(name: string): Process {
+    const found = this.processes.find((each) => each.name === name);
+    if (found === undefined) throw new Error(`there is no process ${name}`);
+    return found;
+  }
+
+  emptyDisk(name: string): VirtualDisk {
+    const random = new SeededRandom(this.seed, name.charCodeAt(0));
+    return new VirtualDisk({ scheduler: this.scheduler, random, location: `/${name}`, syncMicros: 500 });
+  }
+
+  kill(name: string): void {
+    this.halt(name, this.at(name).clock);
+    this.at(name).virtualDisk.kill();
+  }
+
+  losePower(name: string, chance: SeededRandom): void {
+    this.halt(name, this.at(name).clock);
+    this.at(name).virtualDisk.powerLoss(chance);
+  }
+
+  /** Stops a process's timers, and breaks its connections. */
+  protected halt(name: string, clock: VirtualClock | undefined): void {
+    clock?.kill();
+    this.network.crash(addressOf(name));
+  }
+
+  /** Adds a process with an empty disk. Its other fields are set when it starts. */
+  protected add(name: string): void {
+    const process = { name, address: addressOf(name), virtualDisk: this.emptyDisk(name), events: [], boots: 0 };
+    this.processes.push(process as unknown as Process);
+  }
+
+  /** Creates the ports for a process's next start. Its randomness depends on `firstSeed` and the number of its starts. */
+  protected boot(process: Process, firstSeed = 0): Ports & { readonly transport: WatchedTransport<string> } {
+    const clock = new VirtualClock(this.scheduler);
+    process.clock = clock;
+    process.boots += 1;
+    return {
+      clock,
+      random: new SeededRandom(firstSeed + process.boots, process.name.charCodeAt(0)),
+      disk: process.virtualDisk.mount((body) => clock.asNode(body)),
+      transport: this.network.attach(process.address, clock),
+    };
+  }
+}
