@@ -1,4 +1,4 @@
-/** docs/internals/invariants.md and the code say the same: every invariant of the core has a row, and every row a place that knows it. */
+/** docs/internals/invariants.md and the code say the same: every invariant has a row, and every row a place that knows it. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ROOT } from "./layout.js";
@@ -19,30 +19,35 @@ function rowsOf(heading: string): readonly Row[] {
     .filter((line) => line.startsWith("| ") && !line.startsWith("| ---") && !line.startsWith("| Invariant |"))
     .map((line) => {
       const cells = line.split("|").map((cell) => cell.trim());
-      const files = [...(cells[4] ?? "").matchAll(/\(\.\.\/\.\.\/([^)]+)\)/g)].map(([, path = ""]) => path);
+      const files = [...(cells.at(-2) ?? "").matchAll(/\(\.\.\/\.\.\/([^)]+)\)/g)].map(([, path = ""]) => path);
       return { name: (cells[1] ?? "").replaceAll("`", ""), files };
     });
 }
 
 /** The names in calls of `invariant(…)`, with the files that hold them. */
-function namesInCore(): ReadonlyMap<string, ReadonlySet<string>> {
+function namesIn(folders: readonly string[]): ReadonlyMap<string, ReadonlySet<string>> {
   const names = new Map<string, Set<string>>();
-  const folder = "packages/raft/src/core/";
-  for (const file of readdirSync(new URL(folder, ROOT), { recursive: true, encoding: "utf8" })) {
+  const files = folders.flatMap((folder) =>
+    readdirSync(new URL(folder, ROOT), { recursive: true, encoding: "utf8" }).map((file) => folder + file),
+  );
+  for (const file of files) {
     if (!file.endsWith(".ts")) continue;
-    for (const { node } of nodesOf(readFileSync(new URL(folder + file, ROOT), "utf8"))) {
+    for (const { node } of nodesOf(readFileSync(new URL(file, ROOT), "utf8"))) {
       if (node.type !== "CallExpression" || node.callee.type !== "Identifier" || node.callee.name !== "invariant") continue;
       const name = stringOf(node.arguments[1]) ?? "a computed name";
-      names.set(name, (names.get(name) ?? new Set()).add(folder + file));
+      names.set(name, (names.get(name) ?? new Set()).add(file));
     }
   }
   return names;
 }
 
-test("the documented invariants match those of the core, and link to the files that enforce them", () => {
-  const names = namesInCore();
-  expect(names.size).toBeGreaterThan(20);
-  const rows = rowsOf("Per-node invariants");
+test.each([
+  ["Per-node invariants", ["packages/raft/src/core/"], 20],
+  ["Storage invariants", ["packages/raft/src/runtime/"], 10],
+])("the table of %s matches the code, and links to the files that enforce them", (heading, folders, minimum) => {
+  const names = namesIn(folders);
+  expect(names.size).toBeGreaterThan(minimum);
+  const rows = rowsOf(heading);
   expect(rows.map(({ name }) => name).sort()).toEqual([...names.keys()].sort());
   for (const { name, files } of rows) expect([...files].sort(), name).toEqual([...(names.get(name) ?? [])].sort());
 });

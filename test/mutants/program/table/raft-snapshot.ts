@@ -112,13 +112,13 @@ export const SNAPSHOT: readonly Mutant[] = [
     {
       id: "SN15",
       title: "the state is frozen a turn after the index that its snapshot carries was noted",
-      find: "const chunks = this.orFail(() => host.freeze());",
-      replace: `let frozen: ReturnType<typeof host.freeze> | null = null;
-    const frozenLate = (): ReturnType<typeof host.freeze> => {
-      frozen ??= host.freeze();
-      return frozen;
-    };
-    const chunks = { next: () => frozenLate().next() };`,
+      find: "      return host.freeze();",
+      replace: `      let frozen: ReturnType<typeof host.freeze> | null = null;
+      const frozenLate = (): ReturnType<typeof host.freeze> => {
+        frozen ??= host.freeze();
+        return frozen;
+      };
+      return { next: () => frozenLate().next() };`,
     },
     {
       id: "SN73",

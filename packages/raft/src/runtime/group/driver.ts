@@ -13,6 +13,7 @@ import type { Envelope, Output } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { Entry, Index, MemberId, Micros } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
+import type { BatchInvariants } from "../log/batch-invariants.js";
 import type { GroupLog, GroupLogHandler } from "../log/group-log.js";
 import type { Clock, DiskError, TimerHandle } from "../ports.js";
 import { asError } from "../task.js";
@@ -39,6 +40,7 @@ export interface DriverParts {
   readonly execution: Execution | null;
   readonly reads: Reads;
   readonly transfers: Transfers;
+  readonly batches: BatchInvariants;
   /** Returns false if the message was dropped and will certainly not arrive. */
   readonly send: (to: MemberId, message: Message) => boolean;
   readonly flush: () => void;
@@ -319,6 +321,7 @@ export class Driver implements GroupLogHandler {
     for (const envelope of output.messages) if (!this.#notices.holds(envelope, this.#raft, now)) this.#sendOut(envelope);
     if (output.messages.length > 0 && (output.persist !== null || output.snapshotWrites.length > 0)) this.#parts.flush();
     if (output.persist !== null) {
+      this.#parts.batches.check(output.persist);
       // A follower may block on the sync, because it has nothing else to do. A leader must not, so that it can detect a stalled
       // disk.
       this.#log?.append(output.persist, this.#raft.role === "follower");

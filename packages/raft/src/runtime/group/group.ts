@@ -398,6 +398,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   /** Stops the node after a fatal error. It sends no more messages, and settles all pending requests. */
   fail(reason: string, cause?: unknown): void {
+    // The core reports its own violations, and passes no cause.
+    if (cause instanceof InvariantViolation && this.isUp)
+      this.publish({ type: "invariantViolated", invariant: cause.invariant, detail: cause.detail });
     // A closing node keeps running during its leadership transfer. Stop it now, because a state machine that failed on one entry
     // must not be given the next.
     if (this.#state === "closed" && this.#endHandOver !== null) {

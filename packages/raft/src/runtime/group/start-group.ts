@@ -6,6 +6,7 @@ import type { RaftStart } from "../../core/start.js";
 import type { Index } from "../../core/types.js";
 import { executorOf } from "../api/executor.js";
 import type { StateMachine } from "../api/state-machine.js";
+import { BatchInvariants } from "../log/batch-invariants.js";
 import type { GroupLog } from "../log/group-log.js";
 import { memberId } from "../member-id.js";
 import type { GroupContext } from "./context.js";
@@ -98,6 +99,7 @@ export function startGroup<Machine extends StateMachine>(
   });
   const context = owner === null ? null : { owner, metadataAt: (index: number, term: number) => metadataAt(raft, index, term) };
   const host = new MachineHost(machine, sessions, context);
+  host.skipTo(raft.lastApplied);
   const sender = new MessageSender(peers, group.number, () => hostProcess.flush());
   const versions = executor === undefined ? null : new CodeVersions(group, raft, executor?.code);
   const wake = (): void => driver.schedule();
@@ -117,6 +119,7 @@ export function startGroup<Machine extends StateMachine>(
       return sender.send(to, message);
     },
     flush: () => sender.flush(),
+    batches: new BatchInvariants(recovered),
     takeReadActivity: hostProcess.watchReads(),
     onApplying: (entries) => notes.applying(entries),
     changeResponded: (response) => membership.answered(response),

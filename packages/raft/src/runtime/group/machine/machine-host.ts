@@ -4,6 +4,7 @@
  *
  * The session table is updated by the same entries, and is captured and restored together with the machine.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { SnapshotMetadata } from "../../../core/output.js";
 import type { Entry, Index, Term } from "../../../core/types.js";
 import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
@@ -58,6 +59,8 @@ export class MachineHost<Machine extends StateMachine> {
   /** Sees the results of every batch before the callers do. */
   onResults: ((commands: readonly CommittedEntry[], results: Results) => void) | null = null;
   #work: Work | null = null;
+  /** The last entry that the state includes, at least in part. Null in the offline tools, which run no core to compare it with. */
+  #index: Index | null = null;
 
   /** `context` is needed only for an on-disk state machine. */
   constructor(machine: Machine, sessions: SessionTable = new SessionTable(), context: DurableContext | null = null) {
@@ -78,6 +81,18 @@ export class MachineHost<Machine extends StateMachine> {
 
   get machine(): Machine {
     return this.#machine;
+  }
+
+  /** Records that the state is, or is about to be replaced by, that of a snapshot at `index`. */
+  skipTo(index: Index): void {
+    invariant(this.#index === null || index > this.#index, "a snapshot never moves the state back", `${this.#index} to ${index}`);
+    this.#index = index;
+  }
+
+  /** Throws unless the state is exactly that after the entry at `index`. */
+  checkIsAt(index: Index): void {
+    const state = `${this.isBusy ? "part of " : ""}${this.#index}`;
+    invariant(!this.isBusy && this.#index === index, "a snapshot holds the state at its index", `${state} as ${index}`);
   }
 
   /** Swaps in a state machine that was restored from a snapshot. */
@@ -114,6 +129,11 @@ export class MachineHost<Machine extends StateMachine> {
     const context = this.#context;
     const last = entries.at(-1);
     if (last === undefined) return true;
+    if (this.#index !== null) {
+      if (this.isBusy || last.index !== this.#index + entries.length)
+        invariant(false, "entries are applied once, in order", `${entries.length} up to ${last.index} after ${this.#index}`);
+      this.#index = last.index;
+    }
     if (durable === null || context === null) return this.#begin(this.#sort(entries), applied, null);
     const records = (): readonly KeptRecord[] => {
       return changedRecords(context.owner, context.metadataAt(last.index, last.term), this.#sessions);

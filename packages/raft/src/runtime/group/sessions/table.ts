@@ -10,6 +10,7 @@
  * batch boundaries, which differ between nodes.
  */
 import { readStamp } from "../../../core/cluster-time.js";
+import { invariant } from "../../../core/invariants.js";
 import { EMPTY_BYTES, type Entry, type Index, type LogPosition, type Micros, type Term } from "../../../core/types.js";
 import { decodeSessionRequest, type SessionCommand, type SessionLimits, type SessionRequest } from "./request.js";
 
@@ -84,6 +85,8 @@ export class SessionTable {
   #changed: Set<Index> | null = null;
   /** No session expires before this time; saves looking at all of them for every entry. */
   #nothingExpiresBefore: Micros = Number.MAX_SAFE_INTEGER;
+  /** The index of the latest command whose second pass has run. */
+  #finished: Index = 0;
 
   /** True if the log has never contained a session entry. */
   get isPristine(): boolean {
@@ -125,6 +128,8 @@ export class SessionTable {
     if (request.kind === "open") return this.#open(entry.index, request);
     const session = this.sessions.get(request.session);
     if (session === undefined) return answered({ type: "expired" });
+    // Members scan for expired sessions at different times, so one that a scan has missed would make them diverge.
+    if (this.time > expiryOf(session)) invariant(false, "an expired session is never used", `${session.id} at ${this.time}`);
     session.lastUsed = this.time;
     this.#changed?.add(session.id);
     switch (request.kind) {
@@ -212,7 +217,10 @@ export class SessionTable {
     executed.set(sequence, now);
     return {
       command,
-      finish(given) {
+      finish: (given) => {
+        // Otherwise a retry could be answered before the original's result is stored.
+        if (index <= this.#finished) invariant(false, "results are stored in log order", `${index} after ${this.#finished}`);
+        this.#finished = index;
         release(session, freed);
         const result = given ?? EMPTY_BYTES;
         if (session.keptBytes + result.length <= session.maxResultBytes) {
@@ -282,4 +290,5 @@ function forget(session: Session, lowestWaiting: number): Executed[] {
 
 function release(session: Session, freed: readonly Executed[]): void {
   for (const { result } of freed) session.keptBytes -= result?.length ?? 0;
+  if (session.keptBytes < 0) invariant(false, "a result is freed once", `${session.keptBytes} bytes in session ${session.id}`);
 }

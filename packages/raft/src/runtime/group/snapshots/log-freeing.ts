@@ -3,6 +3,7 @@
  * newest snapshots, so that the node survives one corrupt file (rule: two snapshots). To free segments before the next snapshot
  * would, the newest snapshot is therefore first stored twice.
  */
+import { InvariantViolation, invariant } from "../../../core/invariants.js";
 import type { Index, LogPosition, Micros } from "../../../core/types.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotWork } from "./snapshot-work.js";
@@ -39,7 +40,11 @@ export class LogFreeing {
    */
   release(position: LogPosition): void {
     const { raft, log } = this.#work.parts;
-    if (raft.isLogStartDurable) log.release(position);
+    const covered = raft.snapshot.lastIncludedIndex;
+    this.#work.orFail(() => {
+      invariant(position.index <= covered, "released <= snapshot", `${position.index} > ${covered}`);
+      if (raft.isLogStartDurable) log.release(position);
+    });
   }
 
   /** Rewrites this group's entries, so that the old segments of a shared log that they occupy can be removed. */
@@ -109,6 +114,7 @@ export class LogFreeing {
     const needed = [raft.snapshot, ...alive.flatMap(({ snapshot }) => snapshot ?? [])].map(positionOf);
     files.prune((error, oldestKept) => {
       if (this.#work.isStopped) return;
+      if (error instanceof InvariantViolation) return group.fail(error.message, error);
       if (error !== null) group.warning(`old snapshots could not be removed: ${error.message}`);
       done(oldestKept);
     }, needed);

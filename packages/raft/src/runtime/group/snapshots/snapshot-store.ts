@@ -3,6 +3,7 @@
  * reported, so only durable, intact snapshots count. The two newest are kept. If the log no longer extends back to the older one,
  * the newest is stored twice instead.
  */
+import { invariant } from "../../../core/invariants.js";
 import { isSameContent, type SnapshotContent } from "../../../core/message.js";
 import type { SnapshotMetadata, SnapshotPieceRead } from "../../../core/output.js";
 import type { Index, LogPosition } from "../../../core/types.js";
@@ -446,6 +447,7 @@ export class SnapshotStore {
     for (const stored of surplus) {
       // A new snapshot with this name may have been started in the meantime.
       if (this.#inUse.has(stored.path)) continue;
+      invariant(!this.#stored.slice(-2).includes(stored), "the two newest snapshots are kept", stored.path);
       yield* remove(this.#disk, stored.path);
       this.#stored = this.#stored.filter((each) => each !== stored);
     }

@@ -79,11 +79,8 @@ export function createTakeover(work: SnapshotWork): Takeover {
       if (next !== null) putInPlace(next);
     };
     restoring = true;
-    if (host.durable !== null && host.isBusy) {
-      // The state machine's storage has an open transaction.
-      work.whenIdle(() => putInPlace(received));
-      return;
-    }
+    // A busy on-disk state machine has an open transaction.
+    if (host.durable !== null && host.isBusy) return work.whenIdle(() => putInPlace(received));
     if (position.index <= raft.commitIndex) {
       // The node has caught up past the snapshot in the meantime. Tell the core that the transfer is over, and keep the current
       // state.
@@ -106,6 +103,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
         if (host.durable === null && isNeeded) lastChunk();
         driver.tell((core, now) => {
           if (!core.snapshotInstalled(now, metadata)) return;
+          host.skipTo(position.index);
           if (host.durable === null) host.replace(machine, sessions);
           else host.replaceDurable(metadata, sessions, lastChunk);
           driver.stateReplaced();

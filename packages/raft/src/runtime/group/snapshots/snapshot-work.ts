@@ -7,6 +7,7 @@
  * configuration. The chunks are written while the state machine continues. Only once the file is durable and verified does
  * log-freeing.ts compact the log.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { SnapshotMetadata, SnapshotReadRequest } from "../../../core/output.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, LogPosition, Micros, Term } from "../../../core/types.js";
@@ -168,12 +169,14 @@ export class SnapshotWork {
   }
 
   #begin(isUrgent: boolean): void {
-    const { raft, host } = this.parts;
+    const { host } = this.parts;
     if (host.isBusy) return this.whenIdle(() => this.isWriting() || this.#begin(isUrgent));
-    const metadata = metadataAt(raft, raft.lastApplied);
-    // A member that has just joined may not know the configuration at this index, and a snapshot must include it.
-    if (metadata.configuration.voters.length === 0) return;
-    const chunks = this.orFail(() => host.freeze());
+    const metadata = this.#appliedMetadata();
+    if (metadata === null) return;
+    const chunks = this.orFail(() => {
+      invariant(this.#writer === null, "one snapshot is written at a time", `another at ${metadata.lastIncludedIndex}`);
+      return host.freeze();
+    });
     if (chunks === null) return;
     const writer = new SnapshotWriter(this, metadata, chunks, (error, bytes) => {
       if (this.isWriting(writer)) this.#written(metadata, error, bytes);
@@ -211,8 +214,8 @@ export class SnapshotWork {
   /** Syncs an on-disk state machine, so that everything applied so far survives without the log. That serves as its snapshot. */
   #sync(): void {
     const { group, raft, driver, host } = this.parts;
-    const metadata = metadataAt(raft, raft.lastApplied);
-    if (metadata.configuration.voters.length === 0) return;
+    const metadata = this.#appliedMetadata();
+    if (metadata === null) return;
     host.resetCounters();
     this.#isSyncing = true;
     host.durable?.sync((error) => {
@@ -227,6 +230,16 @@ export class SnapshotWork {
       group.publish({ type: "snapshotTaken", lastIncludedIndex, bytes: 0 });
       this.freeing.release(raft.logStart);
     });
+  }
+
+  /** The metadata for a snapshot of the current state, or null if there can be none. */
+  #appliedMetadata(): SnapshotMetadata | null {
+    const { raft, host } = this.parts;
+    // A failed core no longer counts applied entries, and is about to report its own violation.
+    if (raft.failed || this.orFail(() => host.checkIsAt(raft.lastApplied)) === null) return null;
+    const metadata = metadataAt(raft, raft.lastApplied);
+    // A member that has just joined may not know the configuration at this index, and a snapshot must include it.
+    return metadata.configuration.voters.length === 0 ? null : metadata;
   }
 
   #nothingToTake(): Error {
