@@ -261,6 +261,7 @@ export class KvMachine implements StateMachine {
           results.push(encodeFault(malformed(error.message)));
         }
       }
+      this.store.checkCommitted();
       revisions.push(this.store.currentRevision);
     }
     yield* this.store.tidying.keepingUp();
@@ -272,6 +273,7 @@ export class KvMachine implements StateMachine {
   }
 
   snapshot(): Iterable<Uint8Array> {
+    this.store.checkCommitted();
     return snapshotChunks(freeze(this.store, this.cluster));
   }
 

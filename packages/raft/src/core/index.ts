@@ -15,7 +15,7 @@ export { readStamp } from "./cluster-time.js";
 export { isTransferring, type TransferEnd, type TransferRefusal } from "./election/transfer.js";
 export * from "./event.js";
 export { TABLE } from "./handlers.js";
-export { InvariantViolation } from "./invariants.js";
+export { InvariantViolation, invariant } from "./invariants.js";
 export * from "./membership/configuration.js";
 export { decodeConfiguration, encodeConfiguration } from "./membership/configuration-codec.js";
 export type { MembershipOutcome } from "./membership/membership.js";

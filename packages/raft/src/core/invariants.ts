@@ -19,7 +19,10 @@ export class InvariantViolation extends Error {
 }
 matchAcrossCopies(InvariantViolation, "InvariantViolation");
 
-/** Throws unless `holds`. Only raft.ts catches the error. `detail` may be a function, which is called only on failure. */
+/**
+ * Throws unless `holds`, and whoever catches the error must stop the node. `detail` may be a function, which is called only on failure.
+ * @internal
+ */
 export function invariant(holds: boolean, name: string, detail: string | (() => string)): asserts holds {
   if (!holds) throw new InvariantViolation(name, typeof detail === "string" ? detail : detail());
 }

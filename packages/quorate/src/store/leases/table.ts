@@ -6,6 +6,7 @@
  * A lease needs about 400 bytes, and each of its keys about 70 besides its text. Both count towards the store's size, and so
  * towards the quota.
  */
+import { invariant } from "@quorate/raft/core";
 import type { LeaseCheckpoint } from "./checkpoint.js";
 
 /** A snapshot copies the table in one turn of the event loop, so it must be small. */
@@ -160,6 +161,7 @@ export class LeaseTable {
 
   /** The id must be free. */
   grant(id: bigint, ttl: number, index: number, deadlineMs = 0): void {
+    if (this.byId.has(id)) invariant(false, "a lease is granted once", id.toString(16));
     const lease = new Held(id, ttl, index, deadlineMs);
     if (deadlineMs !== 0) this.deadlineCount += 1;
     this.byId.set(id, lease);

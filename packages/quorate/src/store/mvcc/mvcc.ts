@@ -15,6 +15,7 @@
  * requests.
  */
 
+import { invariant } from "@quorate/raft/core";
 import { keyFromBytes } from "../../protocol/keys.js";
 import type { KeyValue } from "../../protocol/kv/messages.js";
 import { decodeKeyValue } from "../../protocol/kv/response-codec.js";
@@ -100,6 +101,11 @@ export class MvccStore {
     this.changes = 0;
   }
 
+  /** Throws between a command's first write and its `commit`. Such writes would become visible with the next command's. */
+  checkCommitted(): void {
+    if (this.changes > 0) invariant(false, "a command commits all its writes", `${this.changes} after ${this.currentRevision}`);
+  }
+
   /** The newest record of an existing key. NO_RECORD: no such key. */
   latest(key: string): number {
     const slot = this.index.find(key);
@@ -133,6 +139,8 @@ export class MvccStore {
 
   /** Like `delete`, for a key's slot. The key is copied from its last record, which is read anyway. */
   deleteAt(slot: number): void {
+    if (slot === NO_SLOT || isTombstoneEntry(this.index.newestAt(slot)))
+      invariant(false, "only an existing key is deleted", `after revision ${this.currentRevision}`);
     const { head, cursor, previous } = this;
     this.begin(slot);
     const lease = this.leases.size === 0 ? 0n : leaseOf(previous);
@@ -169,6 +177,8 @@ export class MvccStore {
    * future.
    */
   compact(revision: number): void {
+    if (!(this.compactedRevision < revision && revision <= this.currentRevision))
+      invariant(false, "compacted < compaction <= current", `${this.compactedRevision}, ${revision}, ${this.currentRevision}`);
     this.compactionHashes.start(this.records, this.compactedRevision, revision);
     this.compactedRevision = revision;
     this.tidying.start(revision);
@@ -213,6 +223,8 @@ export class MvccStore {
     head.sub = this.changes;
     this.changes += 1;
     linkAfter(this.records, this.newestReference(slot), head, this.previous, this.probe);
+    if (head.previous !== NO_RECORD && this.previous.modRevision > head.modRevision)
+      invariant(false, "a key's revisions never decrease", `${this.previous.modRevision} to ${head.modRevision}`);
   }
 
   private enter(key: string, slot: number, reference: number, tombstone: boolean): void {
