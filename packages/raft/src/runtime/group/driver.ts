@@ -13,6 +13,7 @@ import type { Envelope, Output } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { Entry, Index, MemberId, Micros } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
+import type { BatchInvariants } from "../log/batch-invariants.js";
 import type { GroupLog, GroupLogHandler } from "../log/group-log.js";
 import type { Clock, DiskError, TimerHandle } from "../ports.js";
 import { asError } from "../task.js";
@@ -39,6 +40,7 @@ export interface DriverParts {
   readonly execution: Execution | null;
   readonly reads: Reads;
   readonly transfers: Transfers;
+  readonly batches: BatchInvariants;
   /** Returns false if the message was dropped and will certainly not arrive. */
   readonly send: (to: MemberId, message: Message) => boolean;
   readonly flush: () => void;
@@ -233,11 +235,11 @@ export class Driver implements GroupLogHandler {
   }
 
   onPinning(): void {
-    this.#snapshots?.freeLog();
+    this.#snapshots?.freeing.freeLog();
   }
 
   onSegment(): void {
-    this.#snapshots?.considerTrimming();
+    this.#snapshots?.trimming.review();
   }
 
   // ---- The turn ----
@@ -310,7 +312,7 @@ export class Driver implements GroupLogHandler {
         this.#leaderNews = true;
       }
       if (event.type === "transferEnded") this.#leaderNews = true;
-      if (event.type === "snapshotDropped") this.#snapshots?.dropPartial();
+      if (event.type === "snapshotDropped") this.#snapshots?.takeover.dropPartial();
       this.#parts.transfers.happened(event);
     }
     // Replication runs in parallel with the local write (dissertation 10.2.1), and starts first. The core holds back any message
@@ -319,6 +321,7 @@ export class Driver implements GroupLogHandler {
     for (const envelope of output.messages) if (!this.#notices.holds(envelope, this.#raft, now)) this.#sendOut(envelope);
     if (output.messages.length > 0 && (output.persist !== null || output.snapshotWrites.length > 0)) this.#parts.flush();
     if (output.persist !== null) {
+      this.#parts.batches.check(output.persist);
       // A follower may block on the sync, because it has nothing else to do. A leader must not, so that it can detect a stalled
       // disk.
       this.#log?.append(output.persist, this.#raft.role === "follower");
@@ -331,7 +334,7 @@ export class Driver implements GroupLogHandler {
     // Check on every turn, because an installed snapshot advances the applied index without applying any entries.
     if (!this.#parts.host.isBusy) this.#parts.reads.applied(this.#raft.lastApplied);
     for (const request of output.snapshotReads) this.#snapshots?.readChunk(request);
-    for (const request of output.snapshotWrites) this.#snapshots?.writeChunk(request);
+    for (const request of output.snapshotWrites) this.#snapshots?.takeover.writeChunk(request);
   }
 
   #sendNotices(): void {

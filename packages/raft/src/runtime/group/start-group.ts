@@ -6,6 +6,7 @@ import type { RaftStart } from "../../core/start.js";
 import type { Index } from "../../core/types.js";
 import { executorOf } from "../api/executor.js";
 import type { StateMachine } from "../api/state-machine.js";
+import { BatchInvariants } from "../log/batch-invariants.js";
 import type { GroupLog } from "../log/group-log.js";
 import { memberId } from "../member-id.js";
 import type { GroupContext } from "./context.js";
@@ -20,7 +21,7 @@ import { MovedMembers } from "./membership/moved-members.js";
 import { RemovalDetection } from "./membership/removal-detection.js";
 import { MessageSender } from "./peers/message-sender.js";
 import { PeerNotes } from "./peers/peer-notes.js";
-import { createSnapshotWork, metadataAt, type SnapshotWork } from "./snapshots/snapshot-work.js";
+import { metadataAt, SnapshotWork } from "./snapshots/snapshot-work.js";
 import type { NodeStorage } from "./storage.js";
 
 /**
@@ -98,6 +99,7 @@ export function startGroup<Machine extends StateMachine>(
   });
   const context = owner === null ? null : { owner, metadataAt: (index: number, term: number) => metadataAt(raft, index, term) };
   const host = new MachineHost(machine, sessions, context);
+  host.skipTo(raft.lastApplied);
   const sender = new MessageSender(peers, group.number, () => hostProcess.flush());
   const versions = executor === undefined ? null : new CodeVersions(group, raft, executor?.code);
   const wake = (): void => driver.schedule();
@@ -117,6 +119,7 @@ export function startGroup<Machine extends StateMachine>(
       return sender.send(to, message);
     },
     flush: () => sender.flush(),
+    batches: new BatchInvariants(recovered),
     takeReadActivity: hostProcess.watchReads(),
     onApplying: (entries) => notes.applying(entries),
     changeResponded: (response) => membership.answered(response),
@@ -126,7 +129,7 @@ export function startGroup<Machine extends StateMachine>(
     electionMicros,
   });
   const log = storage.openLog(driver);
-  const snapshots = createSnapshotWork({ group, proposals, peers, raft, driver, host, files: storage.files, log });
+  const snapshots = new SnapshotWork({ group, proposals, peers, raft, driver, host, files: storage.files, log });
   const moved = new MovedMembers(peers, group.number, raft, options.address);
   const membership = new MembershipWork({
     group,
