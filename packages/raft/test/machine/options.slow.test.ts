@@ -104,7 +104,7 @@ test("a string converts holdAtVersion, but never makes a machine versioned", asy
 NODE_CALL_OPTIONS satisfies {
   openSession: Rules<Omit<OpenSessionOptions, "signal" | "resume">>;
   resume: Rules<OpenSessionOptions["resume"]>;
-  change: Rules<Omit<ChangeOptions, "signal"> & { learner: boolean }>;
+  change: Rules<ChangeOptions & { learner: boolean }>;
   close: Rules<Parameters<RaftNode["close"]>[0]>;
 };
 
@@ -116,6 +116,9 @@ test("a node's own calls take numbers and switches as strings", async () => {
   expect([resumed.id, resumed.nextSequence]).toEqual([id, 3]);
   expect(await node.read(() => "read", { consistency: { atLeast: String(id) } } as never)).toBe("read");
   await expect(node.membership.wait({ expectedIndex: "last" } as never)).rejects.toThrow('expectedIndex is "last": it must be');
+  const inheriting = Object.assign(Object.create({ signal: AbortSignal.abort() }), { timeoutMs: "5000" });
+  await expect(node.membership.wait(inheriting)).rejects.toMatchObject({ code: "aborted" });
+  await expect(node.openSession(inheriting)).rejects.toMatchObject({ code: "aborted" });
 
   const member = { name: "b", address: `127.0.0.1:${await freePort()}`, incarnation: "0123456789abcdef" };
   await node.membership.add(member, { learner: "true", waitFor: "committed" } as never);

@@ -169,8 +169,8 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF25",
       title: "a replica recovers in place while the other voters are electing a leader",
-      find: "members.length < 2 ||",
-      replace: "members.length < 9 ||",
+      find: ".length >= 2;",
+      replace: ".length >= 9;",
       caughtBy: { file: "runtime/offline/in-place/interference", test: "have just returned" },
     },
   ]),

@@ -7,6 +7,8 @@ const NUMBER: OptionRule = {
   convert: asNumber,
   fallback: (value) => ({ value, effect: null }),
 };
+/** An option needs a rule to survive the copy of an object that inherits it. */
+const ANYTHING: OptionRule = { values: "any value", accepts: () => true };
 const SWITCH = coercing(BOOLEAN, Boolean);
 
 export const NODE_CALL_OPTIONS = {
@@ -18,6 +20,7 @@ export const NODE_CALL_OPTIONS = {
     timeoutMs: NUMBER,
     learner: ignoring(BOOLEAN, "voters are added"),
     onProgress: ignoring(FUNCTION),
+    signal: ANYTHING,
     waitFor: ignoring({ values: '"done" or "committed"', accepts: (value) => value === "done" || value === "committed" }),
   },
   close: { handOver: SWITCH },

@@ -47,12 +47,15 @@ export function* findWorkingCluster(
   const probes = addresses.map((address) => () => reportOf(address));
   const electionMicros = node.electionTimeoutMs * 1000;
   const deadline = clock.now() + ELECTION_TIMEOUTS * electionMicros;
+  let mayElect = false;
   for (;;) {
+    // A silent address can make one round outlast the deadline, so only a round that began after it is final.
+    const isLastRound = clock.now() >= deadline;
     const reports = yield* together(probes, MAX_PROBES_IN_FLIGHT);
     const witness = addresses[reports.findIndex((report) => report !== null && report.leader !== null)];
     if (witness !== undefined) return `the replica at ${witness} has a leader, so there would be two clusters`;
-    const members = reports.filter((report) => report !== null && report.cluster !== null);
-    if (members.length < 2 || clock.now() >= deadline) return null;
+    mayElect ||= reports.filter((report) => report !== null && report.cluster !== null).length >= 2;
+    if (!mayElect || isLastRound) return null;
     yield* perform((done) => clock.setTimer(clock.now() + electionMicros, () => done(null)));
   }
 }

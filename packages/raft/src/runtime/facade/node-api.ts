@@ -74,9 +74,9 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   }
 
   function openSession(options: OpenSessionOptions = {}): Promise<Session> {
-    const { signal, ...request } = converted("openSession", options);
+    const request = { ...converted("openSession", options) };
     if (request.resume) request.resume = converted("resume", request.resume);
-    return promised(signal, (settle) =>
+    return promised(options.signal, (settle) =>
       openClientSession(node, request, (error, session) => settle(error, session === null ? null : sessionApi(session))),
     );
   }

@@ -5,6 +5,7 @@ import { checkReplicaOptions, hexadecimal, ReplicaHost, type ReplicaPorts } from
 import { worstOf } from "../../../../src/runtime/log/finding.js";
 import { finishRecovery, type RecoveryOutcome } from "../../../../src/runtime/offline/in-place.js";
 import { type ScannedDirectory, scanDirectory } from "../../../../src/runtime/offline/scan-directory.js";
+import type { Transport } from "../../../../src/runtime/ports.js";
 import { runTask, type Task } from "../../../../src/runtime/task.js";
 import { runSync } from "../../../../src/sim/crash-points/run-sync.js";
 import { appendCommand, NumberList } from "../../../../src/sim/deployment/number-list.js";
@@ -103,16 +104,15 @@ export class Hosts {
     return (done) => clock.setImmediate(() => done(null, addresses));
   }
 
-  /** The first half of `openReplica`. Returns undefined if the process dies. */
-  finish(host: Host, process: Process): RecoveryOutcome | undefined {
+  /** The first half of `openReplica`. Returns undefined if the process dies. `delaySeconds` slows down one probe. */
+  finish(host: Host, process: Process, delaySeconds = 0): RecoveryOutcome | undefined {
     const clock = new VirtualClock(this.#scheduler);
     const transport = this.#network.attach(host.address, clock);
-    const objection = () =>
-      findWorkingCluster(this.#settings, {
-        clock,
-        lookup: this.#lookup(clock),
-        probe: (...given) => transport.probe?.(...given),
-      });
+    const probe: NonNullable<Transport["probe"]> = (address, ...rest) => {
+      if (address !== host.address || delaySeconds === 0) transport.probe?.(address, ...rest);
+      else clock.setTimer(clock.now() + delaySeconds * SECOND, () => transport.probe?.(address, ...rest));
+    };
+    const objection = () => findWorkingCluster(this.#settings, { clock, lookup: this.#lookup(clock), probe });
     let outcome: RecoveryOutcome | undefined;
     runTask(
       () => finishRecovery(host.tree.mount(process), PREVIOUS, objection),

@@ -107,15 +107,19 @@ test("a half-swapped directory is neither backed up nor recovered elsewhere, and
 });
 
 test.for([
-  { returning: 2, outcome: { discarded: expect.stringContaining("has a leader") } },
-  { returning: 1, outcome: "recovered" },
-])("a start waits for an election among $returning other voters that have just returned", ({ returning, outcome }) => {
-  const hosts = new Hosts(1);
-  const [survivor, ...others] = hosts.all as [Host, ...Host[]];
-  for (const host of hosts.all) hosts.kill(host);
-  runSync(() => prepareRecovery(survivor.tree.mount(), ports, requestOf("new")));
-  for (const host of others.slice(0, returning)) hosts.open(host);
-  hosts.settle(0.01);
-  expect(others.map((host) => hosts.viewOf(host)?.hasLeader)).not.toContain(true);
-  expect(hosts.finish(survivor, new Process())).toEqual(outcome);
-});
+  { returning: 2, delay: 0, outcome: { discarded: expect.stringContaining("has a leader") } },
+  { returning: 2, delay: 6, outcome: { discarded: expect.stringContaining("has a leader") } },
+  { returning: 1, delay: 0, outcome: "recovered" },
+])(
+  "a start waits for an election among $returning other voters that have just returned, if a probe takes $delay s",
+  ({ returning, delay, outcome }) => {
+    const hosts = new Hosts(1);
+    const [survivor, ...others] = hosts.all as [Host, ...Host[]];
+    for (const host of hosts.all) hosts.kill(host);
+    runSync(() => prepareRecovery(survivor.tree.mount(), ports, requestOf("new")));
+    for (const host of others.slice(0, returning)) hosts.open(host);
+    hosts.settle(0.01);
+    expect(others.map((host) => hosts.viewOf(host)?.hasLeader)).not.toContain(true);
+    expect(hosts.finish(survivor, new Process(), delay)).toEqual(outcome);
+  },
+);
