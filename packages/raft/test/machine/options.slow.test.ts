@@ -116,7 +116,7 @@ test("a node's own calls take numbers and switches as strings", async () => {
   expect([resumed.id, resumed.nextSequence]).toEqual([id, 3]);
   expect(await node.read(() => "read", { consistency: { atLeast: String(id) } } as never)).toBe("read");
   await expect(node.membership.wait({ expectedIndex: "last" } as never)).rejects.toThrow('expectedIndex is "last": it must be');
-  const inheriting = Object.assign(Object.create({ signal: AbortSignal.abort() }), { timeoutMs: "5000" });
+  const inheriting = { __proto__: { signal: AbortSignal.abort() }, timeoutMs: "5000" } as never;
   await expect(node.membership.wait(inheriting)).rejects.toMatchObject({ code: "aborted" });
   await expect(node.openSession(inheriting)).rejects.toMatchObject({ code: "aborted" });
 
