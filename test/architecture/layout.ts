@@ -40,7 +40,13 @@ export interface Rule {
 }
 
 /** Functions of the library that a folder may import even if it is otherwise limited to types. */
-export const PURE_FUNCTIONS: ReadonlySet<string> = new Set(["crc32c", "decodeUtf8", "encodeUtf8Lossy", "withChecksums"]);
+export const PURE_FUNCTIONS: ReadonlySet<string> = new Set([
+  "crc32c",
+  "decodeUtf8",
+  "encodeUtf8Lossy",
+  "invariant",
+  "withChecksums",
+]);
 
 export const RULES: Readonly<Record<Folder, Rule>> = {
   "raft/core": { imports: [] },
