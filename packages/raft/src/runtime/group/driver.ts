@@ -9,11 +9,10 @@
 
 import { STEP_DOWN } from "../../core/event.js";
 import type { ChangeResponse, Message, ProposeRequest } from "../../core/message.js";
-import type { Envelope, Output } from "../../core/output.js";
+import type { Envelope, Output, PersistBatch } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { Entry, Index, MemberId, Micros } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
-import type { BatchInvariants } from "../log/batch-invariants.js";
 import type { GroupLog, GroupLogHandler } from "../log/group-log.js";
 import type { Clock, DiskError, TimerHandle } from "../ports.js";
 import { asError } from "../task.js";
@@ -40,7 +39,7 @@ export interface DriverParts {
   readonly execution: Execution | null;
   readonly reads: Reads;
   readonly transfers: Transfers;
-  readonly batches: BatchInvariants;
+  readonly batches: { check(batch: PersistBatch): void };
   /** Returns false if the message was dropped and will certainly not arrive. */
   readonly send: (to: MemberId, message: Message) => boolean;
   readonly flush: () => void;

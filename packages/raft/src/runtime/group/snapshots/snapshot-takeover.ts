@@ -10,7 +10,7 @@ import { causeOf } from "../machine/user-code.js";
 import { type Restored, restoreFrom, TentativeRestore } from "./restore.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotReceiving } from "./snapshot-store.js";
-import type { SnapshotWork } from "./snapshot-work.js";
+import type { SnapshotWork, Takeover } from "./snapshot-work.js";
 
 /** A snapshot that is being received from the leader. */
 interface Receiving {
@@ -24,12 +24,6 @@ interface Received {
   readonly metadata: SnapshotMetadata;
   readonly release: () => void;
   readonly early: TentativeRestore<StateMachine>;
-}
-
-export interface Takeover {
-  writeChunk(request: SnapshotWriteRequest): void;
-  /** Discards the partially received snapshot. */
-  dropPartial(): void;
 }
 
 export function createTakeover(work: SnapshotWork): Takeover {

@@ -8,7 +8,7 @@
  * log-freeing.ts compact the log.
  */
 import { invariant } from "../../../core/invariants.js";
-import type { SnapshotMetadata, SnapshotReadRequest } from "../../../core/output.js";
+import type { SnapshotMetadata, SnapshotReadRequest, SnapshotWriteRequest } from "../../../core/output.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, LogPosition, Micros, Term } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
@@ -26,7 +26,7 @@ import { type ReadChunk, readingAhead } from "./read-ahead.js";
 import { positionOf } from "./snapshot-file.js";
 import { countUntilDue, decide, decideRequest, isThrottled, mustCompactToBarrier, type Observation } from "./snapshot-policy.js";
 import type { SnapshotStore } from "./snapshot-store.js";
-import { createTakeover, type Takeover } from "./snapshot-takeover.js";
+import { createTakeover } from "./snapshot-takeover.js";
 import { SnapshotWriter } from "./snapshot-writer.js";
 
 export interface SnapshotParts {
@@ -40,11 +40,17 @@ export interface SnapshotParts {
   readonly peers: Pick<GroupPeers, "free">;
 }
 
+export interface Takeover {
+  writeChunk(request: SnapshotWriteRequest): void;
+  /** Discards the partially received snapshot. */
+  dropPartial(): void;
+}
+
 export class SnapshotWork {
   readonly parts: SnapshotParts;
   readonly pace: Pace;
   readonly freeing: LogFreeing;
-  readonly trimming: LogTrimming;
+  readonly trimming: { review(): void; stop(): void };
   readonly takeover: Takeover;
   readonly #read: ReadChunk;
   /** Work that waits for the state machine to finish a partly applied batch. */
@@ -164,7 +170,7 @@ export class SnapshotWork {
   }
 
   /** Whether `writer`, or by default any writer, is still at work. */
-  isWriting(writer = this.#writer): boolean {
+  isWriting(writer: object | null = this.#writer): boolean {
     return !this.isStopped && writer !== null && writer === this.#writer;
   }
 
