@@ -36,6 +36,7 @@ afterEach(async () => {
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const warnings = (): string[] => logger.lines.filter(({ level }) => level === "warn").map(({ message }) => message);
 const isRecorded = (name: string): boolean => cluster.store.list({ key: `_quorate/once/${name}` }) !== "";
+const onceKeys = (): string => cluster.store.list({ key: "_quorate/once/", rangeEnd: "_quorate/once0" });
 const unrecorded = (): string[] => ran.filter((name) => !isRecorded(name));
 const schedule = (work: Work, options?: ScheduleOptions) => store.schedule("job", "1 0 * * * *", work, options);
 
@@ -109,8 +110,7 @@ describe.each(SHUTDOWNS)("a shutdown by %s", (_, start) => {
       result = await bill("ann");
     });
     await settle();
-    const keys = cluster.store.list({ key: "_quorate/once/", rangeEnd: "_quorate/once0" });
-    expect([ran, result, keys]).toMatchObject([[], { outcome: "not-executed" }, ""]);
+    expect([ran, result, onceKeys()]).toMatchObject([[], { outcome: "not-executed" }, ""]);
   });
 
   test("does not cost a result if the signal is first taken afterward", async () => {
@@ -184,6 +184,39 @@ describe("close", () => {
     cluster.store.put({ key: "inbox", value: "mail" });
     await settle();
     expect([results, result]).toEqual([[false, false, true, "led", "mail"], { value: true }]);
+  });
+
+  test.each<[string, () => Promise<unknown>]>([
+    [
+      "a failed call of its nested lock",
+      () => store.lock("account", ({ signal }) => store.lock("account", { signal, timeoutMs: 0 }).catch(() => undefined)),
+    ],
+    [
+      "the end of a leadership that it has stopped",
+      () => {
+        const stopping = new AbortController();
+        return store.lead("clerk", { signal: stopping.signal }, ({ signal }) => {
+          setTimeout(() => stopping.abort(), 100);
+          return once(signal, "abort");
+        });
+      },
+    ],
+  ])("does not keep a running once waiting for %s", async (_, call) => {
+    const result = await track(bill("ann", () => sleep(4000).then(call)));
+    void store.close();
+    await settle();
+    expect(result).toEqual({ value: true });
+  });
+
+  test("leaves no key of a once whose first write is in flight", async () => {
+    cluster.beforeResponse = (method) => {
+      if (method !== "Txn") return undefined;
+      cluster.beforeResponse = () => undefined;
+      void store.close();
+      return sleep(100);
+    };
+    expect(await track(bill("ann"))).toMatchObject({ value: { code: "closed", outcome: "not-executed" } });
+    expect(onceKeys()).toBe("");
   });
 
   test("costs no result through the other calls and locks of the enclosing function", async () => {
@@ -305,6 +338,17 @@ test("the signal option ends the wait for an outage, but not the recording", asy
   cluster.beforeRequest = () => undefined;
   await settle();
   expect([isRecorded("ann"), "value" in closed]).toEqual([true, true]);
+});
+
+test("a once that is aborted while its first write is in flight leaves no key behind", async () => {
+  const request = new AbortController();
+  cluster.beforeResponse = (method) => {
+    if (method !== "Txn") return undefined;
+    request.abort();
+    return sleep(100);
+  };
+  const result = await track(store.once("ann", () => undefined, { signal: request.signal }));
+  expect([result, onceKeys()]).toMatchObject([{ error: { code: "aborted", outcome: "not-executed" } }, ""]);
 });
 
 describe("with keepMs", () => {

@@ -85,6 +85,12 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
       find: "if (orphaned !== null) return orphaned;",
       replace: "void orphaned;",
     },
+    {
+      id: "CD13",
+      title: "a function inside a once waits for that once during close",
+      find: " && this.enclosingGraces().length === 0",
+      replace: "",
+    },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/once-attempt.ts", "client/once", [
     {
@@ -92,6 +98,18 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
       title: "a once gives up its record if the try with a lease fails",
       find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
       replace: "{ timeoutMs: FINISH_MS });",
+    },
+    {
+      id: "CD14",
+      title: "close leaves the key of a once that was acquiring its lock",
+      find: "whileClosing: true",
+      replace: "whileClosing: false",
+    },
+    {
+      id: "CD15",
+      title: "a once leaves its key if its first write gets no response",
+      find: "this.#mayHaveStarted = true;",
+      replace: "",
     },
   ]),
 ];

@@ -131,8 +131,8 @@ export const CLIENT_RECIPES: readonly Mutant[] = [
     {
       id: "CX20",
       title: "work is recorded as complete although a later attempt has started",
-      find: "compare: [hasValue(this.#key, this.#id)]",
-      replace: "compare: []",
+      find: "txnRequest({ compare: [hasValue(this.#key, this.#id)]",
+      replace: "txnRequest({ compare: []",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/data/counter.ts", "client/counter", [

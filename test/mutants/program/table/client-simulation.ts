@@ -201,8 +201,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM26",
       title: "once is marked as completed after a later attempt has started",
-      find: "compare: [hasValue(this.#key, this.#id)]",
-      replace: "compare: []",
+      find: "txnRequest({ compare: [hasValue(this.#key, this.#id)]",
+      replace: "txnRequest({ compare: []",
     },
     {
       id: "CM28",
@@ -251,8 +251,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM76",
       title: "job.stop() reaches a function while its once is running",
-      find: "this.#gracesBeforeClose() : this.#onces.graces)",
-      replace: "this.#gracesBeforeClose() : [])",
+      find: "this.#gracesBeforeClose() : this.#onces.graces;",
+      replace: "this.#gracesBeforeClose() : [];",
     },
     {
       id: "CM77",

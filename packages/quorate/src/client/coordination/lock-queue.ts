@@ -54,7 +54,10 @@ class LockQueue extends Queue {
   protected async enter(claim: Claim): Promise<Place> {
     if (this.#opening !== undefined || this.remainingMs() <= 0) {
       const entry = entryIfFree(this.nameBytes, this.candidate(claim), this.#opening?.request);
-      const { header, responses, isRepeated } = await this.submit(claim, [entry]);
+      const { header, responses, isRepeated } = await this.submit(claim, [entry]).catch((error: unknown) => {
+        this.#opening?.abandoned();
+        throw error;
+      });
       const { succeeded, found } = conditionalOf(responses[0]);
       claim.answered(succeeded ? header.revision : 0, isRepeated);
       if (succeeded) {

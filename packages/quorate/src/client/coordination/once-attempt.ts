@@ -31,6 +31,9 @@ import type { LockContext } from "./context.js";
 import type { Opening } from "./queue.js";
 import { FINISH_MS, recordResult } from "./record-result.js";
 
+/** `close` does not wait for a call that is acquiring its lock, so the withdrawal of that call may come after the drain. */
+const WITHDRAWAL_OPTIONS = { timeoutMs: FINISH_MS, whileClosing: true };
+
 /** The end of an attempt whose function has finished. */
 export interface Completion {
   /** Rejects if the marker cannot be written. */
@@ -46,6 +49,8 @@ export class OnceAttempt implements Opening {
   readonly #id = keyBytes(randomUUID());
   /** The claim under which the ID was written. */
   #startedBy: Claim | null = null;
+  /** A request that writes the ID got no response. */
+  #mayHaveStarted = false;
 
   constructor(context: LockContext, name: string) {
     this.#context = context;
@@ -62,21 +67,33 @@ export class OnceAttempt implements Opening {
     this.#startedBy = claim;
   }
 
+  abandoned(): void {
+    this.#mayHaveStarted = true;
+  }
+
   /** Resolves with whether the attempt has started. It needs no request if the lock was free. */
   async start(claim: Claim, options: RequestOptions): Promise<boolean> {
     if (this.#startedBy === claim) return true;
     const { compare, success } = this.request;
     const request = { compare: [...compare, wasCreatedAt(claim.key, claim.token)], success };
-    const { response } = await txn(this.#context.calls, request, "repeatable", options);
+    const { response } = await txn(this.#context.calls, request, "repeatable", options).catch((error: unknown) => {
+      this.abandoned();
+      throw error;
+    });
     if (response.succeeded) this.executed(claim);
     return response.succeeded;
   }
 
   /** Ends the attempt without a marker. Never rejects: if the request fails, the next attempt replaces the key. */
   async withdraw(claim = this.#startedBy): Promise<void> {
-    if (claim === null) return;
-    if (this.#startedBy === null) return await claim.release();
-    const withdrawal = txn(this.#context.calls, this.#ending(claim, []), "repeatable", { timeoutMs: FINISH_MS });
+    const { calls } = this.#context;
+    if (claim === null || this.#startedBy === null) {
+      const deletion = { compare: [hasValue(this.#key, this.#id)], success: [deleteOp({ key: this.#key })] };
+      // It is not awaited, because the cluster may be down, and a call that was aborted must reject at once.
+      if (this.#mayHaveStarted) txn(calls, deletion, "repeatable", WITHDRAWAL_OPTIONS).catch(() => undefined);
+      return await claim?.release();
+    }
+    const withdrawal = txn(calls, this.#ending(claim, []), "repeatable", WITHDRAWAL_OPTIONS);
     const isWithdrawn = hasReleased(withdrawal);
     // The function may have released the lock by itself, in which case `release` does not wait for the request.
     await Promise.all([isWithdrawn, claim.release(isWithdrawn)]);

@@ -43,6 +43,8 @@ export interface Opening {
   /** If a comparison fails, the call joins the queue without it. */
   readonly request: Pick<TxnRequest, "compare" | "success">;
   executed(claim: Claim): void;
+  /** The call has stopped waiting for the response, so the request may have been executed. */
+  abandoned(): void;
 }
 
 /** What the response to an entry shows. */

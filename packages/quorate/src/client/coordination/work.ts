@@ -191,7 +191,7 @@ export class Work {
   nestedOncesEnded(): Promise<void> {
     const graces = (): Grace[] => {
       const { running } = this;
-      return running === null || running.#signal === undefined ? this.#nestedGraces() : running.#gracesBeforeClose();
+      return running === null || running.#signal === undefined ? this.#nestedGraces() : running.#gracesBeforeShutdown();
     };
     return new Promise((resolve) => afterGraces(graces, resolve));
   }
@@ -306,7 +306,9 @@ export class Work {
   readonly #gracesBeforeClose = (): Grace[] =>
     this.#grace === null ? [...this.#callers.graces].filter(({ isActive }) => isActive) : this.#nestedGraces();
 
-  readonly #gracesBeforeShutdown = (): Grace[] => (this.#calls.drain.isOver() ? this.#gracesBeforeClose() : this.#onces.graces);
+  /** What a refusal or a requested stop waits for. Inside a running `once`, waiting for `close` would stall that `once` itself. */
+  readonly #gracesBeforeShutdown = (): Grace[] =>
+    this.#calls.drain.isOver() && this.enclosingGraces().length === 0 ? this.#gracesBeforeClose() : this.#onces.graces;
 
   /** The shutdown that has aborted this function's `signal`, or that waits only for the `once` functions inside it. */
   #shutdownOfSignal(): AbortSignal | undefined {
