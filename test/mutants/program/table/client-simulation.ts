@@ -191,6 +191,18 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       replace: "void warnAboutStop;",
     },
     {
+      id: "CM91",
+      title: "a once starts although a shutdown has arrived while it acquired its lock",
+      find: " && (caller?.refusalOfOnce() ?? null) === null",
+      replace: "",
+    },
+    {
+      id: "CM92",
+      title: "once waits out an outage although its signal option is aborted",
+      find: "if (signal === undefined) return await cleanedUp",
+      replace: "if (signal === undefined || FINISH_MS > 0) return await cleanedUp",
+    },
+    {
       id: "CM68",
       title: "once gives up at once when its signal option is aborted after the function",
       find: "calls.waitFor(cleanedUp, FINISH_MS)",
@@ -233,6 +245,12 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       title: "a record never uses the shared lease that is at hand",
       find: "keepSeconds === null ? null : expiring.takeShared(keepSeconds)",
       replace: "keepSeconds === null || keepSeconds > 0 ? null : expiring.takeShared(keepSeconds)",
+    },
+    {
+      id: "CM93",
+      title: "a once gives up its record if the try with a lease fails",
+      find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
+      replace: "{ timeoutMs: FINISH_MS });",
     },
     {
       id: "CM73",
@@ -283,6 +301,24 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       title: "a once runs although it can only inherit a shutdown",
       find: "isInsideOnce ? undefined : work.#shutdownOfSignal();",
       replace: "isInsideOnce || work.#request !== undefined ? undefined : work.#shutdownOfSignal();",
+    },
+    {
+      id: "CM94",
+      title: "close tells other work to stop while a once may obey its signal",
+      find: "[...this.#callers.graces].filter(({ isActive }) => isActive)",
+      replace: "[...this.enclosingGraces(), ...this.#nestedGraces()]",
+    },
+    {
+      id: "CM95",
+      title: "a once starts after its stopped caller has ended",
+      find: "if (orphaned !== null) return orphaned;",
+      replace: "void orphaned;",
+    },
+    {
+      id: "CM96",
+      title: "a job learns late of the stop of its leader, whose signal its once may obey",
+      find: "request?.signal, this.#owner)",
+      replace: "request?.signal, this.#owner && undefined)",
     },
     {
       id: "CM81",

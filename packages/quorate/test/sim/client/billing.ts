@@ -1,6 +1,7 @@
 /** Generates correct programs that bill each customer in a `once`: in a job, in a leader, or for a request. ledger.ts checks them. */
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Leadership, Lock } from "../../../src/client/index.js";
+import type { Leadership, Lock, ScheduledJob } from "../../../src/client/index.js";
 import { type App, codeOf, describe, type Settled, settle, TIMER_SLACK_MS } from "./app.js";
 import type { Cluster } from "./cluster.js";
 import { TTLS_MS } from "./execution.js";
@@ -17,6 +18,8 @@ interface Scope {
   readonly held: Leadership | null;
   /** A lock without a function, which the enclosing code holds. */
   readonly guard?: Lock;
+  /** The signal of the leader that has scheduled the enclosing job. */
+  readonly owner?: AbortSignal | undefined;
   /** The enclosing `once`. */
   readonly batch?: Entry;
   /** Notes that the enclosing function has left work undone because of a stop. */
@@ -41,7 +44,28 @@ const STEPS: readonly Step[] = [
     unlessClosed(app.store.lock(`ledger-${name}`, ({ signal }) => sleep(app.world.random.between(1, 150), true, { signal }))),
   ({ shift: { app } }, { name }) => app.store.lead(`clerk-${name}`, () => true).then((result) => result === true),
   ({ shift: { app } }) => watchBriefly(app),
+  // The store cannot know that a function has read the signal of unrelated work, so the function must throw.
+  ({ shift: { app } }) => {
+    const signal = shards.get(app);
+    if (codeOf(signal?.reason) === "closed") signal?.throwIfAborted();
+    return true;
+  },
 ];
+
+/** The signal of a lock that each process holds apart from its billing. */
+const shards = new WeakMap<App, AbortSignal>();
+
+function holdShard(app: App): Promise<unknown> {
+  const hold = ({ signal }: Lock): Promise<unknown> => {
+    shards.set(app, signal);
+    return whenAborted(signal);
+  };
+  return settle(app.store.lock(`shard-${app.process.pid}`, hold));
+}
+
+async function whenAborted(signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, "abort");
+}
 
 function passesCheck(held: Leadership | null | undefined): boolean {
   try {
@@ -94,32 +118,46 @@ export class Billing {
   start(app: App): void {
     const { world } = app;
     const stopsFirst = world.random.chance(500);
-    const program = world.pick(["job", "job", "leader", "leader", "requests"]);
-    if (program === "job") app.run(JOB, () => this.#schedule(app, stopsFirst));
-    else if (program === "leader") app.run("collector", () => this.#lead(app, stopsFirst));
+    const program = world.pick(["job", "job", "leader", "leader", "leader's job", "requests"]);
+    const collect = (held: Leadership): Promise<void> => this.#work(app, { held, cutShort() {} });
+    const schedule = ({ signal }: Leadership): Promise<void> => this.#scheduleAsLeader(app, signal);
+    app.run("shard", () => holdShard(app));
+    if (program === "job") app.run(JOB, () => this.#scheduleUntilShutdown(app, stopsFirst));
+    else if (program === "leader") app.run("collector", () => this.#lead(app, stopsFirst, collect));
+    else if (program === "leader's job") app.run("collector", () => this.#lead(app, stopsFirst, schedule));
     else app.repeat("request", 600, () => this.#billNext({ shift: shiftOf(app, 1), held: null, cutShort() {} }));
   }
 
-  async #schedule(app: App, stopsFirst: boolean): Promise<void> {
+  #schedule(app: App, signal: AbortSignal, owner?: AbortSignal): Promise<Settled<ScheduledJob>> {
     const { world, store } = app;
     const runTimeoutMs = this.#hasStops ? world.pick([undefined, 900]) : undefined;
+    const options = { ttlMs: world.pick(TTLS_MS), retries: 3, retryDelayMs: 100, runTimeoutMs, signal };
+    const work = (held: Leadership): Promise<void> =>
+      this.#work(app, { held, owner, cutShort: () => this.#unfinishedRuns.add(held.token) }, runTimeoutMs);
+    return settle(store.schedule(JOB, "*/2 * * * * *", work, options));
+  }
+
+  async #scheduleAsLeader(app: App, signal: AbortSignal): Promise<void> {
+    const scheduled = await this.#schedule(app, signal, signal);
+    if ("error" in scheduled) return;
+    await whenAborted(signal);
+    await scheduled.result.stop();
+  }
+
+  async #scheduleUntilShutdown(app: App, stopsFirst: boolean): Promise<void> {
     const stopping = new AbortController();
-    const options = { ttlMs: world.pick(TTLS_MS), retries: 3, retryDelayMs: 100, runTimeoutMs, signal: stopping.signal };
-    const work = (run: Leadership): Promise<void> =>
-      this.#work(app, run, runTimeoutMs, () => this.#unfinishedRuns.add(run.token));
-    const scheduled = await settle(store.schedule(JOB, "*/2 * * * * *", work, options));
+    const scheduled = await this.#schedule(app, stopping.signal);
     if ("error" in scheduled || !stopsFirst) return;
     app.beforeClose.push(() => {
-      if (world.random.chance(500)) stopping.abort();
+      if (app.world.random.chance(500)) stopping.abort();
       return scheduled.result.stop();
     });
   }
 
-  async #lead(app: App, stopsFirst: boolean): Promise<void> {
+  async #lead(app: App, stopsFirst: boolean, work: (held: Leadership) => Promise<void>): Promise<void> {
     const stopping = new AbortController();
     const { signal } = stopping;
     const options = { ttlMs: app.world.pick(TTLS_MS), signal };
-    const work = (held: Leadership): Promise<void> => this.#work(app, held, undefined, () => undefined);
     const campaign = async (): Promise<void> => {
       while (!signal.aborted && !app.isClosing) await settle(app.store.lead("collector", options, work));
     };
@@ -133,8 +171,9 @@ export class Billing {
   }
 
   /** The function of a job or a leader. */
-  async #work(app: App, held: Leadership, runTimeoutMs: number | undefined, cutShort: () => void): Promise<void> {
+  async #work(app: App, reach: Omit<Scope, "shift"> & { readonly held: Leadership }, runTimeoutMs?: number): Promise<void> {
     const { world } = app;
+    const { held, owner } = reach;
     const shift = shiftOf(app, world.pick([1, 1, 3]));
     if (runTimeoutMs !== undefined) shift.stops.push({ fromMs: world.nowMs + runTimeoutMs, untilMs: Number.POSITIVE_INFINITY });
     let abortedAtMs: number | null = null;
@@ -146,11 +185,23 @@ export class Billing {
         "a shutdown was held back for longer than drainTimeoutMs",
       );
     };
-    if (world.random.chance(700)) held.signal.addEventListener("abort", onAbort);
-    const scope = { shift, held, cutShort };
+    // A job whose functions obey the leader's signal must take its own, or it is not told to stop.
+    if (owner !== undefined || world.random.chance(700)) held.signal.addEventListener("abort", onAbort);
+    // Only `close` waits for the `once` functions of a job before it stops the job's leader.
+    owner?.addEventListener("abort", () => {
+      if (codeOf(owner.reason) !== "closed") shift.stops.push({ fromMs: world.nowMs, untilMs: Number.POSITIVE_INFINITY });
+    });
+    const scope = { ...reach, shift };
     if (this.#hasStops && world.random.chance(300)) await this.#loseLock(shift);
     for (const _round of [1, 2]) await (world.random.chance(400) ? this.#guarded(scope) : this.#pool(scope));
+    if (world.random.chance(250)) await this.#abandonOnStop(scope, held.signal);
     if (abortedAtMs !== null && world.random.chance(500)) await saveCheckpoint(shift, held, abortedAtMs);
+  }
+
+  /** Bills in a lock function, but does not wait for it after a stop. */
+  async #abandonOnStop(scope: Scope, signal: AbortSignal): Promise<void> {
+    const billed = settle(scope.shift.app.store.lock(`desk-${++this.#count}`, () => this.#pool(scope)));
+    await Promise.race([billed, whenAborted(signal)]);
   }
 
   /** Loses a nested lock, catches the error, and carries on. */
@@ -226,8 +277,8 @@ export class Billing {
       this.#ledger.end(entry, "result" in ended);
       if ("error" in ended) throw ended.error;
     };
-    // Random times would seldom hit the few milliseconds in which the call acquires its lock.
-    if (world.random.chance(200)) shift.app.habits.ambushes.shift()?.(shift.app);
+    // Random times would seldom hit the few milliseconds in which the call acquires its lock, after its first read.
+    if (world.random.chance(400)) void shift.app.sleep(3, 7).then(() => shift.app.habits.ambushes.shift()?.(shift.app));
     open.add(name);
     this.#inProgress.set(name, shift.app);
     const settled = await settle(store.once(name, shift.app.counted(work), options));
@@ -262,6 +313,7 @@ async function billCustomer(scope: Scope, entry: Entry, own: Lock): Promise<void
   // Random times would seldom hit the moments just before and after a function.
   if (world.random.chance(300)) habits.ambushes.shift()?.(app);
   await app.sleep(1, world.random.chance(50) ? 4000 : 400);
+  if (scope.owner?.aborted === true) return;
   if (!(await world.pick(STEPS)(scope, entry, own))) return;
   entry.hasEffect = true;
   await app.sleep(1, 100);

@@ -2,7 +2,7 @@
  * The side effects of the functions that billing.ts passes to `once`, and the promises about them. It knows what the program did
  * and which faults were injected, but nothing about how the client decides whether a function has finished.
  */
-import { type App, describe, type Settled, TIMER_SLACK_MS } from "./app.js";
+import { type App, codeOf, describe, type Settled, TIMER_SLACK_MS } from "./app.js";
 import type { Cluster } from "./cluster.js";
 import { TTLS_MS } from "./execution.js";
 import type { KeyEvent } from "./history.js";
@@ -103,7 +103,7 @@ export class Ledger {
       this.#require(this.#isComplete(entry.name), entry, "resolves, although no function has done its work");
       if (settled.result) this.#checkCost(entry);
       if (settled.result && app.shutdownAtMs < (entry.endedAtMs ?? 0)) world.reach("billed during a shutdown");
-    } else if (entry.hasReturned) this.#checkDiscarded(entry);
+    } else if (entry.hasReturned) this.#checkDiscarded(entry, settled.error);
     else if (entry.startedAtMs === null && entry.shift.discarded > 0) world.reach("refused after a discarded result");
   }
 
@@ -126,10 +126,11 @@ export class Ledger {
     return app.wasDisturbedSince(startedAtMs - Math.max(...TTLS_MS));
   }
 
-  #checkDiscarded(entry: Entry): void {
+  #checkDiscarded(entry: Entry, error: unknown): void {
     const { name, shift } = entry;
     const { app, stops, concurrency } = shift;
-    if (this.#isDisturbed(shift)) return;
+    // An outage only delays a record, unless another caller takes over, or the caller or `close` stops waiting.
+    if (this.#isDisturbed(shift) && (app.isDrainOver || ["lost", "aborted"].includes(codeOf(error) ?? ""))) return;
     const isReported = app.warnings.some((warning) => warning.includes(`"${name}"`) && warning.includes("markFinished()"));
     this.#require(isReported, entry, "has returned and is not recorded, but no warning says so");
     if (entry.excuse !== "a stop") return;
