@@ -20,6 +20,8 @@ interface Scope {
   readonly guard?: Lock;
   /** The signal of the leader that has scheduled the enclosing job. */
   readonly owner?: AbortSignal | undefined;
+  /** The enclosing function ends as soon as this signal is aborted, without waiting for its calls. */
+  readonly abandoned?: AbortSignal;
   /** The enclosing `once`. */
   readonly batch?: Entry;
   /** Notes that the enclosing function has left work undone because of a stop. */
@@ -200,7 +202,8 @@ export class Billing {
 
   /** Bills in a lock function, but does not wait for it after a stop. */
   async #abandonOnStop(scope: Scope, signal: AbortSignal): Promise<void> {
-    const billed = settle(scope.shift.app.store.lock(`desk-${++this.#count}`, () => this.#pool(scope)));
+    const bill = (): Promise<void> => this.#pool({ ...scope, abandoned: signal });
+    const billed = settle(scope.shift.app.store.lock(`desk-${++this.#count}`, bill));
     await Promise.race([billed, whenAborted(signal)]);
   }
 
@@ -310,6 +313,7 @@ function shiftOf(app: App, concurrency: number): Shift {
 async function billCustomer(scope: Scope, entry: Entry, own: Lock): Promise<void> {
   const { app } = scope.shift;
   const { world, habits } = app;
+  if (scope.abandoned?.aborted === true) return;
   // Random times would seldom hit the moments just before and after a function.
   if (world.random.chance(300)) habits.ambushes.shift()?.(app);
   await app.sleep(1, world.random.chance(50) ? 4000 : 400);
