@@ -191,6 +191,18 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       replace: "void warnAboutStop;",
     },
     {
+      id: "CM91",
+      title: "a once starts although a shutdown has arrived while it acquired its lock",
+      find: " && (caller?.refusalOfOnce() ?? null) === null",
+      replace: "",
+    },
+    {
+      id: "CM92",
+      title: "once waits out an outage although its signal option is aborted",
+      find: "if (signal === undefined) return await cleanedUp",
+      replace: "if (signal === undefined || FINISH_MS > 0) return await cleanedUp",
+    },
+    {
       id: "CM68",
       title: "once gives up at once when its signal option is aborted after the function",
       find: "calls.waitFor(cleanedUp, FINISH_MS)",
@@ -201,8 +213,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM26",
       title: "once is marked as completed after a later attempt has started",
-      find: "compare: [hasValue(this.#key, this.#id)]",
-      replace: "compare: []",
+      find: "txnRequest({ compare: [hasValue(this.#key, this.#id)]",
+      replace: "txnRequest({ compare: []",
     },
     {
       id: "CM28",
@@ -235,6 +247,12 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       replace: "keepSeconds === null || keepSeconds > 0 ? null : expiring.takeShared(keepSeconds)",
     },
     {
+      id: "CM93",
+      title: "a once gives up its record if the try with a lease fails",
+      find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
+      replace: "{ timeoutMs: FINISH_MS });",
+    },
+    {
       id: "CM73",
       title: "a record with keepMs gets no lease",
       find: "keepSeconds === null || hasLease",
@@ -251,8 +269,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM76",
       title: "job.stop() reaches a function while its once is running",
-      find: "this.#gracesBeforeClose() : this.#onces.graces)",
-      replace: "this.#gracesBeforeClose() : [])",
+      find: "this.#gracesBeforeClose() : this.#onces.graces;",
+      replace: "this.#gracesBeforeClose() : [];",
     },
     {
       id: "CM77",
@@ -283,6 +301,24 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       title: "a once runs although it can only inherit a shutdown",
       find: "isInsideOnce ? undefined : work.#shutdownOfSignal();",
       replace: "isInsideOnce || work.#request !== undefined ? undefined : work.#shutdownOfSignal();",
+    },
+    {
+      id: "CM94",
+      title: "close tells other work to stop while a once may obey its signal",
+      find: "[...this.#callers.graces].filter(({ isActive }) => isActive)",
+      replace: "[...this.enclosingGraces(), ...this.#nestedGraces()]",
+    },
+    {
+      id: "CM95",
+      title: "a once starts after its stopped caller has ended",
+      find: "if (orphaned !== null) return orphaned;",
+      replace: "void orphaned;",
+    },
+    {
+      id: "CM96",
+      title: "a job learns late of the stop of its leader, whose signal its once may obey",
+      find: "request?.signal, this.#owner)",
+      replace: "request?.signal, this.#owner && undefined)",
     },
     {
       id: "CM81",
