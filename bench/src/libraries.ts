@@ -12,8 +12,11 @@ import { median } from "./statistics.js";
 const VERSIONS = { hashicorp: "1.7.3", wal: "0.4.0", dragonboat: "3.3.8" };
 const IN_FLIGHT = [1, 64, 1024];
 const PAYLOAD_BYTES = 256;
-/** Node.js compiles a young process's code while it runs, so every cluster first gets each load for this long. */
-const PREPARE_MS = 2000;
+/** Node.js optimizes code that has run often, so every cluster first gets many commands, and then many small batches. */
+const PREPARATION = [
+  { inFlight: 1024, measureMs: 2000 },
+  { inFlight: 8, measureMs: 7000 },
+];
 const WARM_UP_MS = 500;
 
 interface Library {
@@ -52,8 +55,8 @@ function librariesFor({ execArgv }: Where): readonly Library[] {
 async function measureOnce({ title, open, rates }: Library, directory: string, measureMs: number): Promise<void> {
   const cluster = await open(directory);
   try {
-    for (const inFlight of IN_FLIGHT)
-      await cluster.load(inFlight, { payloadBytes: PAYLOAD_BYTES, warmUpMs: 0, measureMs: PREPARE_MS });
+    for (const step of PREPARATION)
+      await cluster.load(step.inFlight, { payloadBytes: PAYLOAD_BYTES, warmUpMs: 0, measureMs: step.measureMs });
     for (const [index, inFlight] of IN_FLIGHT.entries()) {
       const { commitsPerSecond } = await cluster.load(inFlight, { payloadBytes: PAYLOAD_BYTES, warmUpMs: WARM_UP_MS, measureMs });
       rates[index]?.push(commitsPerSecond);
@@ -82,7 +85,7 @@ await runBench({
   name: "libraries",
   about: "Counts the synced commits of three processes of each library. It needs Go. Factors are relative to the faster peer.",
   numbers: {
-    rounds: { meaning: "rounds in which the libraries take turns; the median is shown", standard: 5, low: 1, high: 100 },
+    rounds: { meaning: "rounds in which the libraries take turns; the median is shown", standard: 3, low: 1, high: 100 },
     seconds: { meaning: "the length of each measurement", standard: 3, low: 1, high: 60 },
   },
   hasProfiles: true,

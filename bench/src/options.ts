@@ -29,13 +29,6 @@ export interface BenchOptions {
   readonly words: readonly string[];
 }
 
-/**
- * Commands and their promises stay alive until they are applied. With its default settings, V8 therefore marks the whole heap
- * several times a second, on helper threads that compete with the nodes for the cores. These flags save about a fifth of the CPU
- * time with thousands of commands in flight, and let the heap grow to five times the live data.
- */
-const NODE_OPTIONS = "--no-parallel-scavenge --heap-growing-percent=400 --max-semi-space-size=32";
-
 export const HELP = `Usage: npm run bench -- throughput [options]
 
 Commits and reads of three embedded nodes, puts and reads through gRPC, and a restart with a long log; beside etcd where it
@@ -46,7 +39,7 @@ is installed. With the defaults it takes about forty minutes.
   --warm-up <n>            seconds of load before it (default 4)
   --prepare <n>            seconds of load for each cluster before the first measurement (default 15; 0.1 to 600): Node.js
                            compiles the code of a young process while it runs
-  --node-options <words>   options of Node.js for the embedded nodes (default "${NODE_OPTIONS}")
+  --node-options <words>   options of Node.js for the embedded nodes (default: none)
   --rounds <n>             how often everything is measured; medians are shown (default 3; 1 to 100)
   --turns <n>              how often writes and ranges are measured in each round (default 2; 1 to 100): a single measurement may
                            be a third above or below the next one
@@ -83,7 +76,7 @@ export function parseOptions(words: readonly string[]): BenchOptions | null {
     measureMs: number(given, "seconds", 3, 0.2, 600) * 1000,
     warmUpMs: number(given, "warm-up", 4, 0.1, 600) * 1000,
     prepareMs: number(given, "prepare", 15, 0.1, 600) * 1000,
-    nodeOptions: String(given["node-options"] ?? NODE_OPTIONS)
+    nodeOptions: String(given["node-options"] ?? "")
       .split(" ")
       .filter((word) => word !== ""),
     rounds: whole(given, "rounds", 3, 1, 100),
