@@ -22,7 +22,7 @@ const WARM_UP_MS = 500;
 interface Library {
   readonly title: string;
   readonly isPeer: boolean;
-  open(directory: string): Promise<LoadedCluster>;
+  readonly open: (directory: string) => Promise<LoadedCluster>;
   /** The measurements for each element of `IN_FLIGHT`. */
   readonly rates: number[][];
 }
