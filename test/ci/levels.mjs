@@ -44,7 +44,7 @@ export const RELEASE = [
   ...["versioned --seeds 200", "drafts", "deployment --seeds 200"].map(suite),
 
   ...["kill --kills 50", "billing", "watches --leaders 30", "faults --seeds 200"].map(suite),
-  ...["members", "growth", "discovery", "pm2", "partitions --kinds quorate"].map(suite),
+  ...["members", "growth", "memory", "discovery", "pm2", "partitions --kinds quorate"].map(suite),
 
   ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"].map(suite),
   ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),

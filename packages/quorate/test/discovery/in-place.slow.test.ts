@@ -139,7 +139,9 @@ test("a server is asked for its leader on its client port, and the command warns
   await expect.poll(() => recover(third), patient).toMatch(/^2 .*could not check .*no member is running.*pass --yes/s);
   others[1]?.kill("SIGKILL");
   serve(cwd, a, own);
-  await expect.poll(() => recover(own, " --yes"), patient).toMatch(/^0 (?!.*could not check).*restart this replica/s);
+  // A recovery that is prepared before the server has opened its directory would take effect at this start.
+  await expect.poll(() => recover(own), patient).toMatch(/^2 (?!.*could not check).*pass --yes/s);
+  expect(await recover(own, " --yes")).toMatch(/^0 (?!.*could not check).*restart this replica/s);
 });
 
 /** The marker and the renames of a swap, as version 0.5.0 writes them. */
