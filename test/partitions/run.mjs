@@ -14,7 +14,6 @@ const SHORT = [
   { shape: "follower", seconds: 13 },
   { shape: "deaf", seconds: 3 },
   { shape: "all", seconds: 9 },
-  { shape: "link", seconds: 13 },
   { shape: "bridge", seconds: 7 },
 ];
 

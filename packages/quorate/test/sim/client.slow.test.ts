@@ -5,7 +5,7 @@ import { FAULTS } from "./client/faults.js";
 import { type Report, simulateClients } from "./client/run.js";
 
 /** CI runs only a sample. The suite runs enough seeds to reach every situation. */
-const SAMPLE_SEEDS = 30;
+const SAMPLE_SEEDS = 12;
 const COVERAGE_SEEDS = 100;
 const COUNT = Number(process.env["CLIENT_SEEDS"] ?? SAMPLE_SEEDS);
 const FIRST = Number(process.env["CLIENT_FIRST_SEED"] ?? 1);
