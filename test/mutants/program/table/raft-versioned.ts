@@ -158,7 +158,7 @@ export const VERSIONED: readonly Mutant[] = [
       replace: 'this.#hasLeftDamaged = "never" in',
     },
   ]),
-  ...bugsIn("packages/raft/src/platform/termination.ts", { file: "proof/user-code", test: "shortage of descriptors" }, [
+  ...bugsIn("packages/raft/src/platform/termination.ts", "platform/termination", [
     {
       id: "VL26",
       title: "a timeout is started without free descriptors, which aborts the process",
