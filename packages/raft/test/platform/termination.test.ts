@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { hasSpareDescriptors } from "../../src/platform/descriptors.js";
 import { runWithin } from "../../src/platform/termination.js";
 
-vi.mock("../../src/platform/descriptors.js", () => ({ hasSpareDescriptors: vi.fn() }));
+vi.mock("../../src/platform/descriptors.js", () => ({ hasSpareDescriptors: vi.fn<() => boolean>() }));
 
 test("a function is terminated only while descriptors are free", () => {
   const spinFor = (ms: number) => () => {
