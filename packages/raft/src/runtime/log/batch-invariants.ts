@@ -40,7 +40,7 @@ export class BatchInvariants {
         );
       if (index === this.#lastIndex + 1 && term < this.#lastTerm)
         invariant(false, "stored terms never decrease", `entry ${index} has term ${term} after ${this.#lastTerm}`);
-      // A log that starts anew writes its committed entries again.
+      // A reset of the log rewrites its committed entries.
       const kept = logStart === null ? this.#commitIndex : logStart.position.index;
       if (index <= kept) invariant(false, "committed entries are never overwritten", `${index} <= ${kept}`);
       this.#lastIndex = last.index;
