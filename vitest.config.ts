@@ -39,12 +39,14 @@ const ISOLATED = [
 const ALL = ["{test,examples,bench}/**/*.test.ts", "packages/*/test/**/*.test.ts"];
 
 /**
- * A file's name determines when it runs: `x.test.ts` always, `x.slow.test.ts` with TESTS=all, and `x.suite.test.ts` only through
- * its suite, which provides the programs or the isolation that it needs. A file that is named on the command line always runs.
+ * A file's name determines when it runs: `x.test.ts` by default, `x.slow.test.ts` with TESTS=slow, and both with TESTS=all.
+ * `x.suite.test.ts` runs only through its suite, which provides the programs or the isolation that it needs. A file that is named
+ * on the command line always runs.
  */
-function excludedLevels(): readonly string[] {
+function excludedNames(): readonly string[] {
   if (process.argv.some((word) => word.endsWith(".test.ts"))) return [];
-  return process.env["TESTS"] === "all" ? ["suite"] : ["suite", "slow"];
+  if (process.env["TESTS"] === "slow") return ["!(*.slow)"];
+  return process.env["TESTS"] === "all" ? ["*.suite"] : ["*.suite", "*.slow"];
 }
 // Vitest ignores a path that matches nothing, so a renamed file would silently leave its suite.
 for (const word of process.argv)
@@ -52,8 +54,10 @@ for (const word of process.argv)
 
 // Tests connect only to their own servers, so they need no extra CAs, which Node.js would parse in every child process.
 delete process.env["NODE_EXTRA_CA_CERTS"];
+// The tests start thousands of processes. Since Node.js 22.1, this saves each of them from compiling the same modules again.
+process.env["NODE_COMPILE_CACHE"] ??= resolve(import.meta.dirname, "node_modules/.cache/compiled");
 
-const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...excludedLevels().map((level) => `**/*.${level}.test.ts`)];
+const EXCLUDED = ["**/node_modules/**", "**/dist/**", ...excludedNames().map((name) => `**/${name}.test.ts`)];
 // CI runs these through their suite, which adds more back ends.
 if (process.env["WITHOUT_CONTRACT"] === "1") EXCLUDED.push(...CONTRACT_FILES);
 
@@ -108,7 +112,8 @@ export default defineConfig({
     ],
     server: { deps },
     pool: "forks",
-    maxWorkers: availableParallelism(),
+    // Many tests wait for timeouts and elections, so one more worker keeps the cores busy.
+    maxWorkers: availableParallelism() + 1,
     retry: 0,
     // These limits only catch hangs.
     testTimeout: 120_000,

@@ -18,10 +18,11 @@ jobs:
         # Together, these run every step in test/ci/levels.mjs, which a test checks.
         include:
           - { name: Lint and docs, steps: --only lint --only generate --only site }
-          - { name: Tests 1, steps: --only TESTS=all, shard: 1/4 }
-          - { name: Tests 2, steps: --only TESTS=all, shard: 2/4 }
-          - { name: Tests 3, steps: --only TESTS=all, shard: 3/4 }
-          - { name: Tests 4, steps: --only TESTS=all, shard: 4/4 }
+          - { name: Quick tests, steps: --only '20.19 npm test' }
+          - { name: Slow tests 1, steps: --only TESTS=slow, shard: 1/4 }
+          - { name: Slow tests 2, steps: --only TESTS=slow, shard: 2/4 }
+          - { name: Slow tests 3, steps: --only TESTS=slow, shard: 3/4 }
+          - { name: Slow tests 4, steps: --only TESTS=slow, shard: 4/4 }
           - { name: Compatibility, steps: --only contract --only upgrade }
           - { name: Faults and cost, steps: --only simulate --only partitions --only bench }
           - { name: Packages, steps: --only package --only tarballs --only portability }

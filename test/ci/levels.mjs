@@ -2,12 +2,17 @@
 
 /** The releases that must stay compatible, newest first. */
 const RELEASES = ["fd1625d4", "5c6f2fc", "9c846f3", "da4d1ac", "2f13935"];
-const NODE_VERSIONS = ["22", "24", "26"];
+/** The supported versions of Node.js besides 24, on which .ci/run starts the steps. */
+const OLDEST_NODE = "20.19";
+const OTHER_NODES = [OLDEST_NODE, "22", "26"];
 /** The seeded bugs take hours, so they run in parts, and an interrupted check repeats only one. */
 const MUTANT_PARTS = 12;
 
 /** @param {string} words the name and the options of one of the suites that `npm run suite` lists */
 const suite = (words) => `npm run suite --silent -- ${words}`;
+
+/** @param {string} version of Node.js @param {string} command */
+const onNode = (version, command) => `bash test/tools/with-node.sh ${version} ${command}`;
 
 /** The steps that the release check shares with CI. On GitHub, TEST_SHARD divides the tests among several jobs. */
 const COMMON = [
@@ -15,10 +20,12 @@ const COMMON = [
   "npm run generate --silent -- --check",
   "npm run site --silent",
   "if command -v actionlint >/dev/null; then actionlint; else echo 'skipped: actionlint is not installed'; fi",
-  "npm run bench --silent -- calls",
+  // The count includes Node's own functions, so its limit holds for one version.
+  onNode(OLDEST_NODE, "npm run bench --silent -- calls"),
+  onNode(OLDEST_NODE, "npm test --silent"),
   suite("contract"),
   // Some of these tests are skipped without etcd 3.7.
-  'node test/tools/build-etcd.mjs 3.7.5; TESTS=all WITHOUT_CONTRACT=1 npm test --silent -- --shard "$TEST_SHARD"',
+  'node test/tools/build-etcd.mjs 3.7.5; TESTS=slow WITHOUT_CONTRACT=1 npm test --silent -- --shard "$TEST_SHARD"',
   suite(`upgrade --from ${RELEASES[0]}`),
   suite("package"),
   suite("install --from tarballs"),
@@ -39,7 +46,7 @@ export const RELEASE = [
   `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
 
   "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
-  `bash test/same-runs/run.sh ${NODE_VERSIONS.join(" ")}`,
+  `bash test/same-runs/run.sh ${OTHER_NODES.join(" ")}`,
   ...["power", "crash", "recovery", "reference", "groups", "store", "client-simulation --seeds 500"].map(suite),
   ...["versioned --seeds 200", "drafts", "deployment --seeds 200"].map(suite),
 
@@ -49,10 +56,11 @@ export const RELEASE = [
   ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"].map(suite),
   ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
 
-  ...["install --from git --npm 10", "install --from git --npm 12.2.3", "frameworks", "portability"].map(suite),
-  ...NODE_VERSIONS.flatMap((version) =>
-    ["npm test --silent", suite("platform")].map((command) => `bash test/tools/with-node.sh ${version} ${command}`),
-  ),
+  onNode(OLDEST_NODE, suite("install --from git --npm 10")),
+  ...["install --from git --npm 12.2.3", "frameworks", "portability"].map(suite),
+  "npm test --silent",
+  ...OTHER_NODES.slice(1).map((version) => onNode(version, "npm test --silent")),
+  ...OTHER_NODES.map((version) => onNode(version, suite("platform"))),
 
   ...Array.from({ length: MUTANT_PARTS }, (_, index) => suite(`mutants --part ${index + 1}/${MUTANT_PARTS}`)),
 ];
