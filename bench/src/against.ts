@@ -75,8 +75,8 @@ async function compare(part: Part, other: Build, pairs: number, parent: string, 
   try {
     if (hasTls && !hasOpenssl) throw new BenchFailure("--tls needs openssl to create a certificate, but it is not installed");
     const tls = hasTls ? new Authority(directory, "ca").issue("node") : null;
-    for (const [place, build] of [thisBuild, other].entries())
-      opened.push(await PARTS[part].open(build, join(directory, `${place}`), place === 0 ? tls : null));
+    for (const [index, build] of [thisBuild, other].entries())
+      opened.push(await PARTS[part].open(build, join(directory, `${index}`), index === 0 ? tls : null));
     const [we, they] = opened as [Loaded, Loaded];
     // The first load compiles the code.
     for (const each of opened) await each.commit(2 * commits);

@@ -31,7 +31,7 @@ async function fill(store: Store, keys: number, locks: number): Promise<void> {
     }
   };
   await Promise.all(Array.from({ length: WRITERS }, write));
-  await Promise.all(Array.from({ length: locks }, (_, place) => store.lock(`lock/${place}`, { ttlMs: 600_000 })));
+  await Promise.all(Array.from({ length: locks }, (_, index) => store.lock(`lock/${index}`, { ttlMs: 600_000 })));
   // A deleted key forces range requests to count keys one by one.
   await store.delete("key/0");
 }

@@ -30,12 +30,12 @@ const MEMBER = new URL("./groups/member.js", import.meta.url);
 async function measure(parent: string, groups: number, idleHeartbeatMs: number, seconds: number): Promise<Measured> {
   const directory = mkdtempSync(join(parent, "groups-"));
   const ports = await freePorts(NAMES.length);
-  const cluster = NAMES.map((name, place) => ({ name, address: `127.0.0.1:${ports[place] ?? 0}` }));
+  const cluster = NAMES.map((name, index) => ({ name, address: `127.0.0.1:${ports[index] ?? 0}` }));
   const members = NAMES.map((name): Member => new ForkedNode(name, MEMBER, ["--expose-gc"], ({ error }) => error));
   try {
     await Promise.all(
-      members.map((member, place) => {
-        const id = NAMES[place] ?? "a";
+      members.map((member, index) => {
+        const id = NAMES[index] ?? "a";
         return member.request({ open: { id, cluster, directory: join(directory, id), idleHeartbeatMs } });
       }),
     );
@@ -47,12 +47,12 @@ async function measure(parent: string, groups: number, idleHeartbeatMs: number, 
     const begun = performance.now();
     await pause(seconds * 1000);
     const cpuShare = (cpu() - before) / ((performance.now() - begun) / 1000);
-    const looks = await Promise.all(members.map((member) => member.request("look")));
+    const statuses = await Promise.all(members.map((member) => member.request("look")));
     return {
       groups,
-      quiescent: Math.min(...looks.map(({ quiescent = 0 }) => quiescent)),
+      quiescent: Math.min(...statuses.map(({ quiescent = 0 }) => quiescent)),
       cpuShare,
-      memory: looks.reduce((sum, { memory = 0 }) => sum + memory, 0) / looks.length,
+      memory: statuses.reduce((sum, { memory = 0 }) => sum + memory, 0) / statuses.length,
     };
   } finally {
     await Promise.all(members.map((member) => member.kill()));
@@ -63,8 +63,8 @@ async function measure(parent: string, groups: number, idleHeartbeatMs: number, 
 /** All have all groups, and where they may rest, they do. */
 async function ready(members: readonly Member[], groups: number, mayRest: boolean): Promise<void> {
   for (const begun = performance.now(); performance.now() - begun < READY_WITHIN_MS; await pause(500)) {
-    const looks = await Promise.all(members.map((member) => member.request("look")));
-    if (looks.every((look) => look.groups === groups && (!mayRest || look.quiescent === groups))) return;
+    const statuses = await Promise.all(members.map((member) => member.request("look")));
+    if (statuses.every((status) => status.groups === groups && (!mayRest || status.quiescent === groups))) return;
   }
   throw new BenchFailure(`${groups} groups are not ready after ${READY_WITHIN_MS / 1000} s`);
 }

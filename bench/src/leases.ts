@@ -26,8 +26,8 @@ interface Numbers {
 /** Fields 1 and 2 of a message, as varints. */
 function numbers(...values: readonly number[]): Buffer {
   const bytes: number[] = [];
-  for (const [place, value] of values.entries()) {
-    bytes.push((place + 1) * 8);
+  for (const [index, value] of values.entries()) {
+    bytes.push((index + 1) * 8);
     let rest = value;
     for (; rest >= 0x80; rest = Math.floor(rest / 128)) bytes.push((rest & 0x7f) | 0x80);
     bytes.push(rest);
@@ -124,7 +124,7 @@ async function measure(kind: ServerKind, { leases, ttl, seconds }: Numbers, pare
     await pause(QUIET_MS);
     const idle = await load(cluster, seconds);
     for (let first = 1; first <= leases; first += LEASES_A_CLIENT) {
-      const ids = Array.from({ length: Math.min(LEASES_A_CLIENT, leases + 1 - first) }, (_, place) => first + place);
+      const ids = Array.from({ length: Math.min(LEASES_A_CLIENT, leases + 1 - first) }, (_, index) => first + index);
       const client = new Client(cluster.ports[clients.length % cluster.ports.length] ?? 0, ids);
       clients.push(client);
       await client.grant(ttl);

@@ -13,9 +13,9 @@ export function middle<Run>(runs: readonly Run[], pick: (run: Run) => number): n
 }
 
 export function cpu(runs: readonly (readonly number[])[]): string {
-  const places = runs[0]?.map((_, place) => median(runs.map((run) => run[place] ?? Number.NaN))) ?? [];
-  const shown = places.map((micros) => (micros < 10 ? micros.toFixed(1) : micros.toFixed(0)));
-  return Number.isFinite(places[0]) ? `${shown.join(", ")} µs` : "not known here";
+  const medians = runs[0]?.map((_, index) => median(runs.map((run) => run[index] ?? Number.NaN))) ?? [];
+  const shown = medians.map((micros) => (micros < 10 ? micros.toFixed(1) : micros.toFixed(0)));
+  return Number.isFinite(medians[0]) ? `${shown.join(", ")} µs` : "not known here";
 }
 
 export function count(value: number): string {

@@ -87,12 +87,12 @@ export function parseOptions(words: readonly string[]): BenchOptions | null {
     directory: text(given, "dir") ?? "bench-data",
     out: text(given, "out") ?? "bench-results",
     profileDirectory: text(given, "cpu-prof"),
-    words: words.filter((word, place) => !isPlace(word.split("=")[0]) && !isPlace(words[place - 1])),
+    words: words.filter((word, index) => !isPathOption(word.split("=")[0]) && !isPathOption(words[index - 1])),
   };
 }
 
 /** Names a directory of this machine. */
-function isPlace(option: string | undefined): boolean {
+function isPathOption(option: string | undefined): boolean {
   return option === "--dir" || option === "--out" || option === "--cpu-prof";
 }
 

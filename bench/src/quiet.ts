@@ -32,7 +32,7 @@ export async function untilQuiet(): Promise<void> {
     const pids = childrenOf(process.pid);
     const before = pids.map(cpuSecondsOf);
     await pause(WINDOW_MS);
-    const used = pids.reduce((sum, pid, place) => sum + cpuSecondsOf(pid) - (before[place] ?? 0), 0);
+    const used = pids.reduce((sum, pid, index) => sum + cpuSecondsOf(pid) - (before[index] ?? 0), 0);
     // Where it is not known, there is nothing to wait for.
     if (!(used * 1000 > QUIET_SHARE * WINDOW_MS)) return;
   }

@@ -35,7 +35,7 @@ class Counter implements StateMachine {
 
 const id = process.argv[2] ?? "a";
 const port = Number(process.env["PORT"] ?? 7400);
-const cluster = ["a", "b", "c"].map((name, place) => ({ name, address: `127.0.0.1:${port + place}` }));
+const cluster = ["a", "b", "c"].map((name, index) => ({ name, address: `127.0.0.1:${port + index}` }));
 const directory = join(process.env["DATA"] ?? "data", id);
 
 const node = await openRaftNode({ id, cluster, directory, stateMachine: () => new Counter() });

@@ -28,7 +28,7 @@ function parseFlag(value: unknown): Flag {
 const names = ["a", "b", "c"];
 const name = process.argv[2] ?? "a";
 const port = Number(process.env["PORT"] ?? 7400);
-const cluster = names.map((each, place) => ({ name: each, address: `127.0.0.1:${port + place}` }));
+const cluster = names.map((each, index) => ({ name: each, address: `127.0.0.1:${port + index}` }));
 const directory = join(process.env["DATA"] ?? "data", name);
 const codec = json(parseFlag);
 const store = await openStore({ name, cluster, directory, codec });

@@ -13,7 +13,7 @@ import { openStore } from "quorate";
 
 const name = process.argv[2] ?? "a";
 const port = Number(process.env["PORT"] ?? 7400);
-const cluster = ["a", "b", "c"].map((each, place) => ({ name: each, address: `127.0.0.1:${port + place}` }));
+const cluster = ["a", "b", "c"].map((each, index) => ({ name: each, address: `127.0.0.1:${port + index}` }));
 const store = await openStore({ name, cluster, directory: join(process.env["DATA"] ?? "data", name) });
 console.log(`${name} is open`);
 

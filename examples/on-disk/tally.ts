@@ -85,7 +85,7 @@ class Tally implements StateMachine {
 const id = process.argv[2] ?? "a";
 const port = Number(process.env["PORT"] ?? 7500);
 const names = (process.env["MEMBERS"] ?? "a,b,c").split(",");
-const cluster = names.map((name, place) => ({ name, address: `127.0.0.1:${port + place}` }));
+const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${port + index}` }));
 const directory = join(process.env["DATA"] ?? "data", id);
 mkdirSync(directory, { recursive: true });
 

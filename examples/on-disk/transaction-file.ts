@@ -16,7 +16,7 @@ const CHANGE_BYTES = 8;
 const REMOVED = 0xffffffff;
 const REWRITE_BYTES = 1024 * 1024;
 
-interface Place {
+interface Extent {
   readonly at: number;
   readonly length: number;
 }
@@ -24,7 +24,7 @@ interface Place {
 /** A key and its new value. A null value deletes the key. */
 export type Change = readonly [key: string, value: Uint8Array | null];
 
-function readAt(file: number, { at, length }: Place): Buffer {
+function readAt(file: number, { at, length }: Extent): Buffer {
   const bytes = Buffer.alloc(length);
   if (readSync(file, bytes, 0, length, at) !== length) throw new Error("the file is shorter than it was");
   return bytes;
@@ -49,7 +49,7 @@ export class TransactionFile {
   readonly #path: string;
   #file: number;
   #end = 0;
-  readonly #places = new Map<string, Place>();
+  readonly #extents = new Map<string, Extent>();
 
   constructor(path: string) {
     this.#path = path;
@@ -74,25 +74,25 @@ export class TransactionFile {
       const valueLength = record.readUInt32LE(at + 4);
       const key = record.toString("utf8", at + CHANGE_BYTES, at + CHANGE_BYTES + keyLength);
       at += CHANGE_BYTES + keyLength;
-      if (valueLength === REMOVED) this.#places.delete(key);
-      else this.#places.set(key, { at: start + at, length: valueLength });
+      if (valueLength === REMOVED) this.#extents.delete(key);
+      else this.#extents.set(key, { at: start + at, length: valueLength });
       if (valueLength !== REMOVED) at += valueLength;
     }
   }
 
   get(key: string): Buffer | null {
-    const place = this.#places.get(key);
-    return place === undefined ? null : readAt(this.#file, place);
+    const extent = this.#extents.get(key);
+    return extent === undefined ? null : readAt(this.#file, extent);
   }
 
   /** Returns a point-in-time view of all entries, which later writes do not affect. */
   frozen(): Iterable<readonly [string, Buffer]> {
-    const places = [...this.#places];
+    const extents = [...this.#extents];
     // A separate descriptor keeps this version readable even if the file is replaced.
     const file = openSync(this.#path, "r");
     return (function* () {
       try {
-        for (const [key, place] of places) yield [key, readAt(file, place)] as const;
+        for (const [key, extent] of extents) yield [key, readAt(file, extent)] as const;
       } finally {
         closeSync(file);
       }
@@ -126,14 +126,14 @@ export class TransactionFile {
     closeSync(folder);
     closeSync(this.#file);
     this.#file = openSync(this.#path, "a+");
-    this.#places.clear();
+    this.#extents.clear();
     this.#index(record.subarray(HEADER_BYTES), HEADER_BYTES);
     this.#end = record.length;
   }
 
   /** Makes all earlier writes durable, and compacts the file if most of it is obsolete. */
   sync(done: (error: Error | null) => void): void {
-    const live = [...this.#places.values()].reduce((sum, { length }) => sum + length, 0);
+    const live = [...this.#extents.values()].reduce((sum, { length }) => sum + length, 0);
     if (this.#end > REWRITE_BYTES && this.#end > 4 * live) {
       this.#rewrite(this.frozen());
       return done(null);

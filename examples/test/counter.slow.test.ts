@@ -39,9 +39,9 @@ test("three processes share a counter, lose their leader to kill -9, and converg
 
   let sum = 0;
   let leader = "";
-  for (const [place, name] of NAMES.entries()) {
-    sum += place + 1;
-    const answer = await type(member(name), String(place + 1));
+  for (const [index, name] of NAMES.entries()) {
+    sum += index + 1;
+    const answer = await type(member(name), String(index + 1));
     expect(answer.value).toBe(sum);
     leader = answer.leader;
   }

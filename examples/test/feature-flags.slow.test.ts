@@ -13,11 +13,11 @@ test("a flag that is set in one process is soon seen in all", async () => {
   const environment = { DATA: processes.folder(), PORT: String(port), HTTP_PORT: String(http) };
   const members = ["a", "b", "c"].map((name) => processes.node(name, FLAGS, [name], environment));
   for (const member of members) await member.waitForLine((line) => line === `${member.name} is open`, "that it is open");
-  const ask = async (place: number, init: RequestInit = {}): Promise<string> =>
-    (await fetch(`http://127.0.0.1:${http + place}/new-checkout`, init)).text();
+  const ask = async (index: number, init: RequestInit = {}): Promise<string> =>
+    (await fetch(`http://127.0.0.1:${http + index}/new-checkout`, init)).text();
   const seenByAll = (text: string): Promise<void> =>
     until(
-      async () => (await Promise.all([0, 1, 2].map((place) => ask(place)))).every((each) => each === `${text}\n`),
+      async () => (await Promise.all([0, 1, 2].map((index) => ask(index)))).every((each) => each === `${text}\n`),
       () => `all to see ${text}`,
     );
   await seenByAll('{"isOn":false}');

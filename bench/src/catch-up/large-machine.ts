@@ -11,11 +11,11 @@ const NOTHING = new Uint8Array(0);
 function pieceOf(number: number): Uint8Array {
   const words = new Uint32Array(PIECE_BYTES / 4);
   let word = (number + 1) * 0x9e3779b1;
-  for (let place = 0; place < words.length; place += 1) {
+  for (let index = 0; index < words.length; index += 1) {
     word ^= word << 13;
     word ^= word >>> 17;
     word ^= word << 5;
-    words[place] = word;
+    words[index] = word;
   }
   words[0] = number;
   return new Uint8Array(words.buffer);

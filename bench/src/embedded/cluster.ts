@@ -50,7 +50,7 @@ export interface ClusterSettings {
 export async function openCluster(directory: string, settings: ClusterSettings = {}): Promise<EmbeddedCluster> {
   const { execArgv = [], ...options } = settings;
   const ports = await freePorts(NAMES.length);
-  const cluster = NAMES.map((name, place) => ({ name, address: `127.0.0.1:${ports[place] ?? 0}` }));
+  const cluster = NAMES.map((name, index) => ({ name, address: `127.0.0.1:${ports[index] ?? 0}` }));
   const members = NAMES.map((name) => new Member(name, execArgv));
   const open = ({ name, ask }: Member): Promise<Answer> =>
     ask({ type: "open", id: name, cluster, directory: join(directory, name), ...options }, "opened");
@@ -75,11 +75,11 @@ export async function openCluster(directory: string, settings: ClusterSettings =
     },
     async restartFollower() {
       const leader = await leaderOf(members);
-      const place = members.findIndex((member) => member !== leader);
-      await members[place]?.kill();
+      const index = members.findIndex((member) => member !== leader);
+      await members[index]?.kill();
       const begun = performance.now();
-      const member = new Member(NAMES[place] ?? "a", execArgv);
-      members[place] = member;
+      const member = new Member(NAMES[index] ?? "a", execArgv);
+      members[index] = member;
       await open(member);
       const { entries } = await member.ask({ type: "serve" }, "serves");
       return { ms: performance.now() - begun, entries };

@@ -24,7 +24,7 @@ export async function runLoad({ node, propose }: TallyNode, order: LoadOrder): P
   const seconds = (performance.now() - begin) / 1000;
   load.measure(false);
   const syncs = node.status().log.syncs - syncsBefore;
-  const cpu = order.pids.map((pid, place) => cpuSecondsOf(pid) - (cpuBefore[place] ?? 0));
+  const cpu = order.pids.map((pid, index) => cpuSecondsOf(pid) - (cpuBefore[index] ?? 0));
   await load.stop();
   const { latencies, commits } = load;
   return {

@@ -13,7 +13,7 @@ export async function runReads(node: RaftNode, order: ReadOrder): Promise<ReadRe
   const rounds = countRounds(node);
   const cpuBefore = pids.map(cpuSecondsOf);
   const { latencies, seconds } = await readFor(node, order, order.measureMs);
-  const cpu = pids.map((pid, place) => cpuSecondsOf(pid) - (cpuBefore[place] ?? 0));
+  const cpu = pids.map((pid, index) => cpuSecondsOf(pid) - (cpuBefore[index] ?? 0));
   const reads = latencies.count;
   return {
     consistency,

@@ -26,8 +26,8 @@ import (
 
 const callLimit = 30 * time.Second
 
-func argument(place int) int {
-	value, err := strconv.Atoi(os.Args[place])
+func argument(index int) int {
+	value, err := strconv.Atoi(os.Args[index])
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -48,8 +48,8 @@ func write(client *clientv3.Client, keys int, value string) error {
 		return err
 	}
 	puts := make([]clientv3.Op, keys)
-	for place := range puts {
-		puts[place] = clientv3.OpPut(hex.EncodeToString(random(16)), value)
+	for index := range puts {
+		puts[index] = clientv3.OpPut(hex.EncodeToString(random(16)), value)
 	}
 	_, err := client.Txn(call).Then(puts...).Commit()
 	return err
@@ -63,13 +63,13 @@ func main() {
 	}
 	value := string(random(argument(6)))
 	clients := make([]*clientv3.Client, connections)
-	for place := range clients {
+	for index := range clients {
 		client, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(os.Args[1], ","), Logger: zap.NewNop()})
 		if err != nil {
 			log.Fatal(err)
 		}
 		defer client.Close()
-		clients[place] = client
+		clients[index] = client
 	}
 
 	var started atomic.Int64

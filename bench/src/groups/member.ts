@@ -31,8 +31,8 @@ async function answer(question: GroupsQuestion): Promise<GroupsAnswer> {
   if (typeof question === "object") {
     for (let made = 0; made < question.make; made += 100)
       await Promise.all(
-        Array.from({ length: Math.min(100, question.make - made) }, (_, place) =>
-          open.createGroup(`group ${made + place}`, { timeoutMs: 60_000 }),
+        Array.from({ length: Math.min(100, question.make - made) }, (_, index) =>
+          open.createGroup(`group ${made + index}`, { timeoutMs: 60_000 }),
         ),
       );
     return {};

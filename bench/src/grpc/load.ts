@@ -45,7 +45,7 @@ export async function runPuts(cluster: ServerCluster, streams: number, settings:
   const revisionBefore = await revisionAt(port);
   const cpuBefore = pids.map(cpuSecondsOf);
   await h2load({ ...load, forMs: settings.measureMs, logFile });
-  const cpu = pids.map((pid, place) => cpuSecondsOf(pid) - (cpuBefore[place] ?? 0));
+  const cpu = pids.map((pid, index) => cpuSecondsOf(pid) - (cpuBefore[index] ?? 0));
   const made = (await revisionAt(port)) - revisionBefore;
   const log = await readLog(logFile);
   rmSync(logFile, { force: true });

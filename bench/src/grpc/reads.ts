@@ -49,7 +49,7 @@ export async function runRange(cluster: ServerCluster, read: GrpcRead, settings:
   await h2load({ ...load, forMs: settings.warmUpMs });
   const cpuBefore = pids.map(cpuSecondsOf);
   const bytes = await h2load({ ...load, forMs: settings.measureMs, logFile });
-  const cpu = pids.map((pid, place) => cpuSecondsOf(pid) - (cpuBefore[place] ?? 0));
+  const cpu = pids.map((pid, index) => cpuSecondsOf(pid) - (cpuBefore[index] ?? 0));
   const { latencies, failed, seconds } = await readLog(logFile);
   rmSync(logFile, { force: true });
   const reads = latencies.count;

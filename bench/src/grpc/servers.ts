@@ -35,7 +35,7 @@ interface Server {
   readonly child: Child;
 }
 
-interface Place {
+interface ServerSetup {
   readonly name: string;
   readonly directory: string;
   readonly clientPort: number;
@@ -65,8 +65,8 @@ interface CommandLine {
   readonly words: readonly string[];
 }
 
-const commandLines: { readonly [Kind in ServerKind]: (place: Place) => CommandLine } = {
-  otherEtcd: (place) => commandLines.etcd(place),
+const commandLines: { readonly [Kind in ServerKind]: (setup: ServerSetup) => CommandLine } = {
+  otherEtcd: (setup) => commandLines.etcd(setup),
   etcd: ({ name, directory, clientPort, peers, keepsLog, program }) => {
     const peerUrls = Object.fromEntries([...peers].map(([other, port]) => [other, `http://127.0.0.1:${port}`]));
     return {
@@ -103,12 +103,12 @@ export async function openServers(
   }: ServerSettings = {},
 ): Promise<ServerCluster> {
   const ports = await freePorts(2 * NAMES.length);
-  const peers = new Map(NAMES.slice(0, members).map((name, place) => [name, ports[place] ?? 0]));
+  const peers = new Map(NAMES.slice(0, members).map((name, index) => [name, ports[index] ?? 0]));
   mkdirSync(directory, { recursive: true });
   const processes = new Processes();
-  const start = (place: number): Server => {
-    const name = NAMES[place] ?? "a";
-    const clientPort = ports[NAMES.length + place] ?? 0;
+  const start = (index: number): Server => {
+    const name = NAMES[index] ?? "a";
+    const clientPort = ports[NAMES.length + index] ?? 0;
     const where = { name, directory: join(directory, name), clientPort, peers, keepsLog, program: file };
     const { program, words } = commandLines[kind](where);
     return {
@@ -116,19 +116,19 @@ export async function openServers(
       child: processes.start(name, program, [...(kind === "quorate" ? execArgv : []), ...words, ...more]),
     };
   };
-  const servers = NAMES.slice(0, members).map((_, place) => start(place));
-  const placeOf = (port: number): number => servers.findIndex((server) => server.port === port);
+  const servers = NAMES.slice(0, members).map((_, index) => start(index));
+  const indexOf = (port: number): number => servers.findIndex((server) => server.port === port);
   const cluster: ServerCluster = {
     kind,
     leader: () => leaderOf(kind, servers),
     ports: servers.map(({ port }) => port),
     async kill(port, signal = "SIGKILL") {
-      const child = servers[placeOf(port)]?.child;
+      const child = servers[indexOf(port)]?.child;
       child?.kill(signal);
       await child?.ended;
     },
     restart(port) {
-      servers[placeOf(port)] = start(placeOf(port));
+      servers[indexOf(port)] = start(indexOf(port));
     },
     async close() {
       await Promise.all(servers.map(({ child }) => stop(child)));

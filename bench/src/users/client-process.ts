@@ -46,7 +46,7 @@ async function open({ library, module, member, ports, password, callers }: Clien
   const endpoints = ports.map((port) => `127.0.0.1:${port}`);
   if (library === "quorate") {
     const { connect, openStore } = (await import(module)) as typeof Quorate;
-    const cluster = endpoints.map((address, place) => ({ name: `m${place}`, address }));
+    const cluster = endpoints.map((address, index) => ({ name: `m${index}`, address }));
     const store =
       member === undefined
         ? connect({ endpoints })

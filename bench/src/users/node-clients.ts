@@ -54,7 +54,7 @@ async function open(system: System, setup: Setup, isEmbedded: boolean) {
       const serverCpu = startCpuClock(servers?.pids() ?? []);
       const clientCpu = startCpuClock(apps.map(({ node }) => node.pid));
       const order = { library, module, ports, password, operation, callers, forMs };
-      const active = apps.filter((_, place) => isEverywhere || place === round % apps.length);
+      const active = apps.filter((_, index) => isEverywhere || index === round % apps.length);
       const reports = await Promise.all(active.map(({ node, member }) => node.request({ ...order, member })));
       const operations = reports.reduce((sum, each) => sum + each.operations, 0);
       const seconds = Math.max(...reports.map((each) => each.seconds));

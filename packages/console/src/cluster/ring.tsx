@@ -27,10 +27,10 @@ export interface RingProps {
 
 export function Ring({ view, selectedNode, selectedMessage, onSelectNode, onSelectMessage }: RingProps) {
   const { nodes, brokenLinks = [], messages = [] } = view;
-  const points = new Map(nodes.map(({ name }, place) => [name, pointAt(place, nodes.length)]));
+  const points = new Map(nodes.map(({ name }, index) => [name, pointAt(index, nodes.length)]));
   const pointOf = (name: string): Point => points.get(name) ?? pointAt(0, 1);
   const isBroken = (a: string, b: string): boolean => brokenLinks.some((link) => link.includes(a) && link.includes(b));
-  const pairs = nodes.flatMap(({ name }, place) => nodes.slice(place + 1).map((other) => [name, other.name] as const));
+  const pairs = nodes.flatMap(({ name }, index) => nodes.slice(index + 1).map((other) => [name, other.name] as const));
   return (
     <div class="ring" data-crowded={nodes.length > 6}>
       <svg class="ring-links" viewBox={`0 0 ${WIDTH} ${HEIGHT}`} aria-hidden="true">
@@ -125,9 +125,9 @@ function Node({ node, at, selected, onSelect }: NodeProps) {
 }
 
 /** The first node is at the top, and the others follow clockwise. */
-function pointAt(place: number, count: number): Point {
+function pointAt(index: number, count: number): Point {
   if (count === 1) return { x: WIDTH / 2, y: HEIGHT / 2 };
-  const angle = (2 * Math.PI * place) / count;
+  const angle = (2 * Math.PI * index) / count;
   // A ring with an odd number of nodes has none at the very bottom, so it is moved down to look centered.
   const shift = count % 2 === 0 ? 0 : (RADIUS.y * (1 - Math.cos(Math.PI / count))) / 2;
   return { x: WIDTH / 2 + RADIUS.x * Math.sin(angle), y: HEIGHT / 2 + shift - RADIUS.y * Math.cos(angle) };

@@ -8,7 +8,7 @@ import { visible } from "./format.js";
 import { shortName } from "./nodes.js";
 import { usePolled } from "./poll.js";
 import { logOut, needsLogin, session } from "./session.js";
-import { cluster, failure, followCluster, history, linkTo, place, viewer } from "./state.js";
+import { cluster, failure, followCluster, history, linkTo, route, viewer } from "./state.js";
 import { ClusterPage } from "./views/cluster.js";
 import { Confirmation, Outcome } from "./views/confirm.js";
 import { HoldersPage } from "./views/holders.js";
@@ -28,7 +28,7 @@ function App() {
   const state = cluster.value;
   const { user = null, isRoot = true, nowMs = 0 } = viewer.value ?? {};
   const views = VIEWS.filter(({ id }) => isRoot || id !== "cluster");
-  const view = views.find(({ id }) => id === place.value.view) ?? VIEWS[isRoot ? 0 : 3];
+  const view = views.find(({ id }) => id === route.value.view) ?? VIEWS[isRoot ? 0 : 3];
   const isServing = !isRoot || Boolean(state?.servedBy);
   const jobs = usePolled("job-problems", String(isServing), async () =>
     isServing ? await query("job-problems", {}) : null,

@@ -54,9 +54,9 @@ export function labelOf({ members }: ClusterState, member: MemberState): string 
 }
 
 export function clusterViewOf(state: ClusterState, members: readonly MemberState[]): ClusterView {
-  const brokenLinks = members.flatMap((one, place) =>
+  const brokenLinks = members.flatMap((one, index) =>
     members
-      .slice(place + 1)
+      .slice(index + 1)
       .filter((other) => one.disconnectedFrom.includes(other.name) || other.disconnectedFrom.includes(one.name))
       .map((other) => [one.name, other.name] as const),
   );

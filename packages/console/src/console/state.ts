@@ -73,7 +73,7 @@ addEventListener("hashchange", () => {
 });
 
 /** The fragment has the form `#view?name=value`, so any view can be bookmarked. */
-export const place = computed(() => {
+export const route = computed(() => {
   const [view = "", parameters = ""] = fragment.value.slice(1).split("?", 2);
   return { view, parameters: new URLSearchParams(parameters) };
 });
@@ -85,7 +85,7 @@ export function linkTo(view: string, parameters: Readonly<Record<string, string 
 
 /** Changes parameters of the current view, without an entry in the browser's history. */
 export function setParameters(changes: Readonly<Record<string, string | null>>): void {
-  const { view, parameters } = place.value;
+  const { view, parameters } = route.value;
   location.replace(linkTo(view, { ...Object.fromEntries(parameters), ...changes }));
   fragment.value = location.hash;
 }

@@ -98,12 +98,12 @@ export class RangeStream implements StreamListener {
     const { header, response } = await range(onBehalfOf(this.#call.context, this.#methods), request);
     let start = 0;
     let bytes = 0;
-    for (const [place, { key, value }] of response.kvs.entries()) {
+    for (const [index, { key, value }] of response.kvs.entries()) {
       if (bytes > 0 && bytes + key.length + value.length > SORTED_CHUNK_BYTES) {
-        await this.#send(response.kvs.slice(start, place));
+        await this.#send(response.kvs.slice(start, index));
         if (this.#isOver) return;
         await this.#readAllowed(request, () => undefined);
-        [start, bytes] = [place, 0];
+        [start, bytes] = [index, 0];
       }
       bytes += key.length + value.length + KEY_OVERHEAD_BYTES;
     }

@@ -69,17 +69,17 @@ function write({ session, lowestWaiting, calls }: SessionWrite, outer: CallConte
   let responseBytes = 0;
   return new Promise((resolve, reject) => {
     if (pending === 0) throw new GrpcError(GrpcCode.INVALID_ARGUMENT, "quorate: a write must have at least one call");
-    const finish = (place: number, result: CallResult): void => {
-      results[place] = result;
+    const finish = (index: number, result: CallResult): void => {
+      results[index] = result;
       pending -= 1;
       if (pending > 0) return;
       const failure = commonFailure(results);
       if (failure === null) resolve(encodeCallResults(results));
       else reject(new GrpcError(failure.code, failure.message));
     };
-    const start = ({ sequence, method: number, request }: SessionCall, place: number): void => {
+    const start = ({ sequence, method: number, request }: SessionCall, index: number): void => {
       const path = SESSION_METHODS[number];
-      if (path === undefined) return finish(place, unknownMethod(number));
+      if (path === undefined) return finish(index, unknownMethod(number));
       const method = methods.get(path) as UnaryMethod;
       const inSession: CallInSession = { id: session, sequence, lowestWaiting, isRecorded: false };
       const context: CallContext = { path, caller, metadata, timeoutMs, identity, session: inSession };
@@ -90,15 +90,15 @@ function write({ session, lowestWaiting, calls }: SessionWrite, outer: CallConte
         counts?.sent(bytes);
         counts?.end(GrpcCode.OK, startedAt);
         responseBytes += bytes;
-        if (responseBytes > MAX_RESPONSE_BYTES) finish(place, TOO_LARGE);
-        else finish(place, reply instanceof Uint8Array ? reply : Buffer.concat(reply));
+        if (responseBytes > MAX_RESPONSE_BYTES) finish(index, TOO_LARGE);
+        else finish(index, reply instanceof Uint8Array ? reply : Buffer.concat(reply));
       };
       const failed = (error: unknown): void => {
         const { code, message } = statusFor(mappedError(method, error, context));
         counts?.end(code, startedAt);
         // The prefix is for etcd's clients. It would confuse a program that embeds the store.
         const text = caller.transport === "in-process" ? message.replace(/^etcdserver: /, "") : message;
-        finish(place, { code, message: text, isRecorded: inSession.isRecorded });
+        finish(index, { code, message: text, isRecorded: inSession.isRecorded });
       };
       try {
         Promise.resolve(method.handle(request, context)).then(succeeded, failed).catch(reject);

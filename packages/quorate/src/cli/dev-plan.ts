@@ -52,9 +52,9 @@ const SHORT_STEP = 10;
 const MAX_BASE_PORT = 65_535 - (MAX_DEV_NODES - 1) * SHORT_STEP;
 
 function portsFrom(base: number, count: number): readonly number[] {
-  return Array.from({ length: count }, (_, place) => {
-    if (base > MAX_BASE_FOR_STEPS) return base + place * SHORT_STEP;
-    return place === 0 ? base : base + (place + 1) * PORT_STEP;
+  return Array.from({ length: count }, (_, index) => {
+    if (base > MAX_BASE_FOR_STEPS) return base + index * SHORT_STEP;
+    return index === 0 ? base : base + (index + 1) * PORT_STEP;
   });
 }
 
@@ -72,12 +72,12 @@ export function devPlan(args: DevArgs): DevPlan {
   }
   if (args.data === "") throw usage("--data is empty: specify the directory for the nodes' data");
   const directory = resolve(args.data);
-  const nodes = Array.from({ length: count }, (_, place): NodePlan => {
-    const name = String.fromCharCode("a".charCodeAt(0) + place);
+  const nodes = Array.from({ length: count }, (_, index): NodePlan => {
+    const name = String.fromCharCode("a".charCodeAt(0) + index);
     return {
       name,
-      clientAddress: `${HOST}:${clientPorts[place]}`,
-      peerAddress: `${HOST}:${peerPorts[place]}`,
+      clientAddress: `${HOST}:${clientPorts[index]}`,
+      peerAddress: `${HOST}:${peerPorts[index]}`,
       directory: join(directory, name),
     };
   });

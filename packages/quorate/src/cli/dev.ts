@@ -23,7 +23,7 @@ export interface DevHost {
 const MAIN = builtFile("cli/main.js");
 const MAX_RECENT = 8;
 /** The view is refreshed at this interval even without reports, so that it can show an unresponsive node. */
-const LOOK_EVERY_MS = 500;
+const REFRESH_INTERVAL_MS = 500;
 
 export async function dev(plan: DevPlan, host: DevHost, open: (input: ScreenInput) => Screen = openScreen): Promise<ExitCode> {
   await checkPortsFree(plan);
@@ -76,7 +76,7 @@ class DevCluster {
       asked: ({ action, name }) => this.#command(`${action} ${name}`),
     });
     this.#screen = open({ line: (line) => this.#command(line), quit: () => this.#quit("asked to") });
-    this.#timer = setInterval(() => this.#show(), LOOK_EVERY_MS);
+    this.#timer = setInterval(() => this.#show(), REFRESH_INTERVAL_MS);
     this.#supervisor.startAll();
   }
 

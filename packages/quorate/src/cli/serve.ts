@@ -45,8 +45,8 @@ export interface ServeHost {
 }
 
 /** How often the state is checked. It is reported when it changes, and at least once a second. */
-const LOOK_EVERY_MS = 200;
-const REPORT_EVERY_LOOKS = 5;
+const POLL_INTERVAL_MS = 200;
+const POLLS_PER_REPORT = 5;
 
 const STOP_LIMIT_MS = 10_000;
 const LEAVE_TIMEOUTS = 5;
@@ -122,7 +122,7 @@ export async function serve(
       const change = event.type === "founded" ? null : standingLine(before, standing);
       if (change !== null) tell(change);
     }
-    if (SHOWS.has(event.type)) reporter?.look();
+    if (SHOWS.has(event.type)) reporter?.poll();
   });
   const failure = await ended;
   const removed = server.node.status().state === "removed";
@@ -212,12 +212,12 @@ class Reporter {
   readonly #send: (report: StatusReport) => void;
   readonly #timer: NodeJS.Timeout;
   #last: StatusReport | null = null;
-  #looks = 0;
+  #polls = 0;
 
   constructor(read: () => StatusReport, send: (report: StatusReport) => void) {
     this.#read = read;
     this.#send = send;
-    this.#timer = setInterval(() => this.#tick(), LOOK_EVERY_MS);
+    this.#timer = setInterval(() => this.#tick(), POLL_INTERVAL_MS);
     this.#report(read());
   }
 
@@ -225,7 +225,7 @@ class Reporter {
    * Checks the state after an event. A change of role, term, state or leader is reported immediately. Indexes change constantly,
    * so they wait for the next tick.
    */
-  look(): void {
+  poll(): void {
     const report = this.#read();
     const { role, term, state, leader } = this.#last ?? report;
     if (report.role !== role || report.term !== term || report.state !== state || report.leader !== leader) this.#report(report);
@@ -238,13 +238,13 @@ class Reporter {
 
   #tick(): void {
     const report = this.#read();
-    this.#looks += 1;
-    if (this.#looks >= REPORT_EVERY_LOOKS || JSON.stringify(report) !== JSON.stringify(this.#last)) this.#report(report);
+    this.#polls += 1;
+    if (this.#polls >= POLLS_PER_REPORT || JSON.stringify(report) !== JSON.stringify(this.#last)) this.#report(report);
   }
 
   #report(report: StatusReport): void {
     this.#last = report;
-    this.#looks = 0;
+    this.#polls = 0;
     this.#send(report);
   }
 }

@@ -219,8 +219,8 @@ export function putExactVarint(bytes: Uint8Array, start: number, value: bigint):
   if (high === 0) return putVarint(bytes, start, low);
   // Write the low 28 bits as four bytes. The fifth byte combines the remaining 4 bits of the lower half with 3 bits of the upper
   // half.
-  for (let place = 0; place < 4; place += 1) {
-    bytes[start + place] = (low & 0x7f) | 0x80;
+  for (let offset = 0; offset < 4; offset += 1) {
+    bytes[start + offset] = (low & 0x7f) | 0x80;
     low >>>= 7;
   }
   const middle = low | ((high & 7) << 4);
@@ -302,7 +302,7 @@ export class WireWriter {
     const { bytes: target, at } = this;
     // A view of a few bytes costs more than copying them, and a million views keep the garbage collector busy.
     if (length > MAX_BYTEWISE_COPY) target.set(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end), at);
-    else for (let place = 0; place < length; place += 1) target[at + place] = bytes[start + place] as number;
+    else for (let offset = 0; offset < length; offset += 1) target[at + offset] = bytes[start + offset] as number;
     this.at = at + length;
   }
 

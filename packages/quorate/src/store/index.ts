@@ -37,7 +37,7 @@ export {
   type LeaseGrant,
   MAX_LEASE_TTL,
 } from "./leases/commands.js";
-export { LeaseKeeper, LOOK_EVERY_MS } from "./leases/keeper.js";
+export { LEASE_POLL_MS, LeaseKeeper } from "./leases/keeper.js";
 export { LEASES_LIMIT, type Lease, type LeaseTable } from "./leases/table.js";
 export { type LeaseMember, LeaseTimer } from "./leases/timer.js";
 export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION, type RangeResult } from "./machine.js";

@@ -60,9 +60,9 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > MAX_NODES)
     throw new RangeError(`nodes is ${String(nodes)}: it must be a whole number from 1 to ${MAX_NODES}`);
   const [ports, directory] = await Promise.all([freePorts(2 * nodes), makeTemporaryDirectory()]);
-  const members = Array.from({ length: nodes }, (_, place) => ({
-    name: String.fromCharCode("a".charCodeAt(0) + place),
-    address: `127.0.0.1:${ports[place]}`,
+  const members = Array.from({ length: nodes }, (_, index) => ({
+    name: String.fromCharCode("a".charCodeAt(0) + index),
+    address: `127.0.0.1:${ports[index]}`,
   }));
   const shared = {
     cluster: members,
@@ -70,11 +70,11 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
     heartbeatIntervalMs: Math.max(5, Math.floor(electionTimeoutMs / 10)),
     ...(quotaBytes !== undefined && { quotaBytes }),
   };
-  const servers = members.map(({ name }, place) => ({
+  const servers = members.map(({ name }, index) => ({
     ...shared,
     name,
     directory: join(directory.path, name),
-    listenClient: `127.0.0.1:${ports[nodes + place]}`,
+    listenClient: `127.0.0.1:${ports[nodes + index]}`,
   }));
   const cluster = new Cluster(servers, directory);
   try {
@@ -102,11 +102,11 @@ class Cluster implements TestCluster {
     const control = new Control(memory, servers.length);
     const members = servers[0]?.cluster ?? [];
     const changed = (): void => {
-      for (const look of this.#waiting) look();
+      for (const check of this.#waiting) check();
     };
     this.#control = control;
     this.#directory = directory;
-    this.nodes = servers.map((server, place) => new TestNode({ server, place, members, memory, control, changed }));
+    this.nodes = servers.map((server, index) => new TestNode({ server, index, members, memory, control, changed }));
   }
 
   get endpoints(): readonly string[] {
@@ -137,7 +137,7 @@ class Cluster implements TestCluster {
 
   waitForLeader({ timeoutMs = 30_000 }: { readonly timeoutMs?: number } = {}): Promise<TestNode> {
     return new Promise((resolve, reject) => {
-      const look = (): void => {
+      const check = (): void => {
         const { leader } = this;
         if (leader === null) return;
         end();
@@ -150,10 +150,10 @@ class Cluster implements TestCluster {
       }, timeoutMs);
       const end = (): void => {
         clearTimeout(timer);
-        this.#waiting.delete(look);
+        this.#waiting.delete(check);
       };
-      this.#waiting.add(look);
-      look();
+      this.#waiting.add(check);
+      check();
     });
   }
 

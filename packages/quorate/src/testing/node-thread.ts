@@ -13,7 +13,7 @@ import { Control } from "./control.js";
 import { CLOSE_AND_BLOCK, type FromNode, type NodeThreadData, PAUSE } from "./messages.js";
 import { testPorts } from "./test-ports.js";
 
-const { server: options, place, members, control: memory } = workerData as NodeThreadData;
+const { server: options, place: ownIndex, members, control: memory } = workerData as NodeThreadData;
 const control = new Control(memory, members.length);
 
 function tell(message: FromNode): void {
@@ -24,7 +24,7 @@ parentPort?.on("message", (message) => {
   if (message === CLOSE_AND_BLOCK) closeAndBlock();
   if (message !== PAUSE) return;
   tell({ type: "standsStill" });
-  control.blockWhilePaused(place);
+  control.blockWhilePaused(ownIndex);
 });
 
 /**
@@ -38,11 +38,11 @@ function closeAndBlock(): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
 }
 
-const places = new Map(members.flatMap(({ name, address }, at) => [[name, at] as const, [address, at] as const]));
+const indexes = new Map(members.flatMap(({ name, address }, at) => [[name, at] as const, [address, at] as const]));
 
 /** Members that were added after the cluster started are never partitioned. */
 function isCut(peer: string, ask: (at: number) => boolean): boolean {
-  const at = places.get(peer);
+  const at = indexes.get(peer);
   return at !== undefined && ask(at);
 }
 
@@ -51,8 +51,8 @@ async function serve(): Promise<void> {
     metrics: false,
     wrapPorts: (ports) =>
       testPorts(ports, {
-        isCutTo: (peer) => isCut(peer, (at) => control.isCut(place, at)),
-        isCutFrom: (peer) => isCut(peer, (at) => control.isCut(at, place)),
+        isCutTo: (peer) => isCut(peer, (at) => control.isCut(ownIndex, at)),
+        isCutFrom: (peer) => isCut(peer, (at) => control.isCut(at, ownIndex)),
       }),
   });
   const tellLeadership = (): void => {

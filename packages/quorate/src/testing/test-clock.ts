@@ -75,9 +75,9 @@ export class TestClock implements Clock {
   setTimer(ms: number, callback: () => void, options: TimerOptions = {}): () => void {
     const realTimer = options.mayBeEarly === true ? new AbortController() : null;
     const cancel = (): boolean => {
-      const place = this.#timers.indexOf(timer);
-      if (place < 0) return false;
-      this.#timers.splice(place, 1);
+      const index = this.#timers.indexOf(timer);
+      if (index < 0) return false;
+      this.#timers.splice(index, 1);
       if (timer.isBackground !== true) this.#foregroundCount -= 1;
       // Without a reason, each abort would build an error with a stack trace.
       realTimer?.abort(null);

@@ -28,7 +28,7 @@ export interface ClusterNode {
 
 export interface TestNodeParts {
   readonly server: ServerOptions & { readonly listenClient: string };
-  readonly place: number;
+  readonly index: number;
   readonly members: NodeThreadData["members"];
   readonly memory: SharedArrayBuffer;
   readonly control: Control;
@@ -63,11 +63,11 @@ export class TestNode implements ClusterNode {
   }
 
   start(): Promise<void> {
-    const { server, place, members, memory, control } = this.#parts;
-    control.resume(place);
+    const { server, index, members, memory, control } = this.#parts;
+    control.resume(index);
     this.failure = null;
     this.#leadership = null;
-    const workerData: NodeThreadData = { server, place, members, control: memory };
+    const workerData: NodeThreadData = { server, place: index, members, control: memory };
     const file = builtFile("testing/node-thread.js");
     // The test's environment may enable inspectors or coverage.
     const thread = startWorker(
@@ -114,7 +114,7 @@ export class TestNode implements ClusterNode {
 
   /** Resolves when the thread has closed its connections and blocked, or has exited. */
   #silence(thread: Worker): Promise<void> {
-    const { control, place } = this.#parts;
+    const { control, index } = this.#parts;
     return new Promise((resolve) => {
       thread.ref();
       thread.on("message", ({ type }: FromNode) => {
@@ -123,7 +123,7 @@ export class TestNode implements ClusterNode {
       thread.once("exit", () => resolve());
       thread.postMessage(CLOSE_AND_BLOCK);
       // A paused node must be resumed before it can read the message.
-      control.resume(place);
+      control.resume(index);
     });
   }
 
@@ -135,7 +135,7 @@ export class TestNode implements ClusterNode {
   async pause(): Promise<void> {
     if (this.#state === "killed") throw new Error(`node ${this.name} is killed and can't be paused: restart it first`);
     if (this.#state === "paused") return;
-    this.#parts.control.pause(this.#parts.place);
+    this.#parts.control.pause(this.#parts.index);
     this.#become("paused");
     const thread = this.#thread;
     thread?.ref();
@@ -148,7 +148,7 @@ export class TestNode implements ClusterNode {
 
   resume(): void {
     if (this.#state !== "paused") return;
-    this.#parts.control.resume(this.#parts.place);
+    this.#parts.control.resume(this.#parts.index);
     this.#become("running");
   }
 

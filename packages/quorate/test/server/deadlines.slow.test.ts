@@ -176,7 +176,7 @@ test("the time that it takes to queue many leases does not count as another paus
   });
   const interrupt = vi.spyOn(deadlines, "interrupt");
   deadlines.interrupt();
-  deadlines.look(leases);
+  deadlines.check(leases);
   await deadlines.barrier();
   expect([interrupt.mock.calls.length, leases.size]).toEqual([1, 0]);
 });
@@ -188,9 +188,9 @@ test("a stable leader ignores the deadline from a member whose clock is behind",
   const { leases, grantOverdue, deadlines } = fakeMember("leader");
   deadlines.interrupt();
   await deadlines.barrier();
-  deadlines.look(leases);
+  deadlines.check(leases);
   grantOverdue(1n);
-  deadlines.look(leases);
+  deadlines.check(leases);
   await deadlines.barrier();
   expect(leases.size).toBe(1);
 });

@@ -86,7 +86,7 @@ test("three stores under constant overwrites stay within their quota, and accept
         if (decodeResult((await node.propose(command)).result).ok) written += 1;
       };
       write().catch((error: unknown) => refused.push(error));
-      void keeper?.look().catch(() => undefined);
+      void keeper?.check().catch(() => undefined);
     }
     for (let part = 0; part < 4; part += 1) {
       await realTurn();

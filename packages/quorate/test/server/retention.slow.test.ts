@@ -75,7 +75,7 @@ class Member {
   look(): void {
     if (this.#running === null || this.node === undefined) return;
     this.#running.quota ??= new DataQuota(this.node, 1n, SPACE);
-    this.#running.quota.look().catch(() => undefined);
+    this.#running.quota.check().catch(() => undefined);
   }
 }
 

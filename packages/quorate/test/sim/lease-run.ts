@@ -22,8 +22,8 @@ import {
   encodeLeaseGrant,
   encodeLeaseIds,
   KvMachine,
+  LEASE_POLL_MS,
   LeaseTimer,
-  LOOK_EVERY_MS,
 } from "../../src/store/index.js";
 import { LeaseRules } from "./lease-rules.js";
 import { type Act, LeaseTruth } from "./lease-truth.js";
@@ -135,8 +135,8 @@ class LeaseRun {
     const look = (): void => {
       rules.observe(status());
       if (this.isChurning) rules.checkOverdue(truth.leases);
-      timer.look();
-      clock.setTimer(clock.now() + 1000 * LOOK_EVERY_MS, look);
+      timer.poll();
+      clock.setTimer(clock.now() + 1000 * LEASE_POLL_MS, look);
     };
     look();
   }

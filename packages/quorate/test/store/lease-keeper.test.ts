@@ -1,6 +1,6 @@
 /** The lease keeper's timekeeping. A lease must never expire early, whatever happens to the leader and its clock. */
 import { describe, expect, it } from "vitest";
-import { LeaseKeeper, LOOK_EVERY_MS } from "../../src/store/index.js";
+import { LEASE_POLL_MS, LeaseKeeper } from "../../src/store/index.js";
 import { TestStore } from "./harness.js";
 
 class Watched {
@@ -17,15 +17,15 @@ class Watched {
   look(): string[] {
     const leader = { quorumHeardMs: this.quorumHeardMs, limit: Number.POSITIVE_INFINITY };
     return this.keeper
-      .look(this.now, this.store.machine.leases, this.term, { checkpoint: null, leader })
+      .check(this.now, this.store.machine.leases, this.term, { checkpoint: null, leader })
       .map(({ id }) => String(id));
   }
 
   /** Looks as often as a server does; gives after how many milliseconds each lease was named. */
   run(ms: number): Record<string, number> {
     const named: Record<string, number> = {};
-    for (let passed = LOOK_EVERY_MS; passed <= ms; passed += LOOK_EVERY_MS) {
-      this.now += LOOK_EVERY_MS;
+    for (let passed = LEASE_POLL_MS; passed <= ms; passed += LEASE_POLL_MS) {
+      this.now += LEASE_POLL_MS;
       for (const id of this.look()) named[id] ??= passed;
     }
     return named;
@@ -57,9 +57,9 @@ describe("a lease keeper", () => {
     watched.store.grant(1n, 10);
     watched.run(1000);
     const renewFor = (ms: number): number | null => {
-      for (let passed = LOOK_EVERY_MS; passed <= ms; passed += LOOK_EVERY_MS) {
+      for (let passed = LEASE_POLL_MS; passed <= ms; passed += LEASE_POLL_MS) {
         watched.store.renew(1n);
-        if ("2" in watched.run(LOOK_EVERY_MS)) return passed;
+        if ("2" in watched.run(LEASE_POLL_MS)) return passed;
       }
       return null;
     };

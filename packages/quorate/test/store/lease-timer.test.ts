@@ -1,7 +1,7 @@
 /** When a member proposes lease expiries. */
 import type { NodeStatus } from "@quorate/raft";
 import { expect, it } from "vitest";
-import { CommandKind, type LeaseMember, LeaseTimer, LOOK_EVERY_MS } from "../../src/store/index.js";
+import { CommandKind, LEASE_POLL_MS, type LeaseMember, LeaseTimer } from "../../src/store/index.js";
 import { TestStore } from "./harness.js";
 
 type State = ReturnType<LeaseMember["status"]>;
@@ -38,10 +38,10 @@ class Member {
 
   /** After how many milliseconds no lease is left. */
   run(ms: number): number | null {
-    for (let passed = 0; passed <= ms; passed += LOOK_EVERY_MS) {
+    for (let passed = 0; passed <= ms; passed += LEASE_POLL_MS) {
       if (this.store.machine.leases.size === 0) return passed;
-      this.nowMs += LOOK_EVERY_MS;
-      this.timer.look();
+      this.nowMs += LEASE_POLL_MS;
+      this.timer.poll();
     }
     return null;
   }
@@ -49,7 +49,7 @@ class Member {
 
 it("expires a lease after its TTL, if it is the leader", () => {
   const member = new Member();
-  member.timer.look();
+  member.timer.poll();
   member.store.grant(1n, 2);
   member.state = { ...LEADS, role: "follower" };
   expect(member.run(5000)).toBeNull();
@@ -59,7 +59,7 @@ it("expires a lease after its TTL, if it is the leader", () => {
 
 it("counts from the election, however long the term had no leader", () => {
   const member = new Member();
-  member.timer.look();
+  member.timer.poll();
   member.store.grant(1n, 2);
   member.state = { ...LEADS, role: "candidate", leader: null, currentTerm: 2 };
   expect(member.run(1500)).toBeNull();
@@ -69,7 +69,7 @@ it("counts from the election, however long the term had no leader", () => {
 
 it("expires no lease during a leadership transfer, which delays renewals, and gives a grace period afterwards", () => {
   const member = new Member();
-  member.timer.look();
+  member.timer.poll();
   member.store.grant(1n, 2);
   expect(member.run(1500)).toBeNull();
   member.state = { ...LEADS, transferring: true };
@@ -96,7 +96,7 @@ it("expires a lease only in the term in which its time was counted, because the 
     propose: (command, term) => command[0] === CommandKind.leaseExpire && terms.push(term),
   });
   store.grant(1n, 2);
-  for (; nowMs < 3000; nowMs += LOOK_EVERY_MS) timer.look();
+  for (; nowMs < 3000; nowMs += LEASE_POLL_MS) timer.poll();
   expect(terms).toEqual([1]);
 });
 
@@ -133,8 +133,8 @@ it("does not count the time in which it followed a leader that may have been dea
 
 it("does not count the time in which it led without hearing from a quorum", () => {
   const member = withOldLease();
-  for (let silentMs = 0; silentMs < 100_000; silentMs += LOOK_EVERY_MS) {
-    member.state = { ...LEADS, leaderHeardMs: silentMs + LOOK_EVERY_MS };
+  for (let silentMs = 0; silentMs < 100_000; silentMs += LEASE_POLL_MS) {
+    member.state = { ...LEADS, leaderHeardMs: silentMs + LEASE_POLL_MS };
     expect(member.run(0)).toBeNull();
   }
   member.restart();
@@ -198,8 +198,8 @@ it("expires a lease although no leader lasts for the grace period, and others ar
 it("writes few and small checkpoints under a stable leader, and none without leases", () => {
   const member = new Member();
   for (let count = 0; count < 100; count += 1) {
-    member.nowMs += LOOK_EVERY_MS;
-    member.timer.look();
+    member.nowMs += LEASE_POLL_MS;
+    member.timer.poll();
   }
   expect(member.checkpoints).toEqual([]);
   for (let second = 1; second <= 3000; second += 1) {
@@ -227,7 +227,7 @@ it("expires a backlog as fast as the log commits, with a bounded number of propo
     },
   });
   for (let id = 1n; id <= 10_000n; id += 1n) store.grant(id, 2);
-  for (; nowMs <= 2300; nowMs += LOOK_EVERY_MS) timer.look();
+  for (; nowMs <= 2300; nowMs += LEASE_POLL_MS) timer.poll();
   // No time passes and no regular check runs from here on.
   let mostInFlight = 0;
   while (inFlight.length > 0) {

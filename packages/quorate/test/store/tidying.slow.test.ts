@@ -17,9 +17,9 @@ function put(store: MvccStore, key: string, value = ""): void {
 /** A cursor that counts how often it is moved. */
 class CountingCursor extends RecordCursor {
   moves = 0;
-  override stand(...to: Parameters<RecordCursor["stand"]>): void {
+  override moveTo(...to: Parameters<RecordCursor["moveTo"]>): void {
     this.moves += 1;
-    super.stand(...to);
+    super.moveTo(...to);
   }
 }
 

@@ -30,7 +30,7 @@ test("a queue that is never empty does not grow with the data that it has sent",
     data.add(new Uint8Array(10));
     data.take(into, 0, 10);
   }
-  expect(data.places).toBeLessThan(200);
+  expect(data.slots).toBeLessThan(200);
 });
 
 test("held data is delivered in order, even if more arrives in between", () => {

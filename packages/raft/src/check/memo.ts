@@ -48,32 +48,32 @@ export class DoneSet {
     return this.closedWords << 5;
   }
 
-  has(place: number): boolean {
-    return (((this.words[place >>> 5] ?? 0) >>> (place & 31)) & 1) === 1;
+  has(bit: number): boolean {
+    return (((this.words[bit >>> 5] ?? 0) >>> (bit & 31)) & 1) === 1;
   }
 
-  add(place: number): void {
-    const word = place >>> 5;
-    this.words[word] = (this.words[word] ?? 0) | (1 << (place & 31));
-    this.#turn(place, word);
+  add(bit: number): void {
+    const word = bit >>> 5;
+    this.words[word] = (this.words[word] ?? 0) | (1 << (bit & 31));
+    this.#turn(bit, word);
     if (word >= this.closedWords) return;
     if (word > this.high) this.high = word;
     while (this.low < this.closedWords && this.words[this.low] === -1) this.low += 1;
     if (this.high < this.low - 1) this.high = this.low - 1;
   }
 
-  remove(place: number): void {
-    const word = place >>> 5;
-    this.words[word] = (this.words[word] ?? 0) & ~(1 << (place & 31));
-    this.#turn(place, word);
+  remove(bit: number): void {
+    const word = bit >>> 5;
+    this.words[word] = (this.words[word] ?? 0) & ~(1 << (bit & 31));
+    this.#turn(bit, word);
     if (word >= this.closedWords) return;
     if (word < this.low) this.low = word;
     while (this.high >= this.low && this.words[this.high] === 0) this.high -= 1;
   }
 
-  #turn(place: number, word: number): void {
-    if (word < this.closedWords) this.closedHash ^= scramble(place);
-    else this.openHash ^= scramble(place);
+  #turn(bit: number, word: number): void {
+    if (word < this.closedWords) this.closedHash ^= scramble(bit);
+    else this.openHash ^= scramble(bit);
   }
 }
 

@@ -115,14 +115,14 @@ export class Search<State> {
   }
 
   #take(item: number): boolean {
-    for (const earlier of this.#timeline.awaited(item)) if (!this.#done.has(this.#placeOf(earlier))) return false;
+    for (const earlier of this.#timeline.awaited(item)) if (!this.#done.has(this.#bitOf(earlier))) return false;
     const next = this.#model.step(this.#stateOf(this.#state), this.#timeline.operation(item));
     if (next === null || this.#wastesLast(item, next)) return false;
     const state = this.#intern(next);
-    const place = this.#placeOf(item);
-    this.#done.add(place);
+    const bit = this.#bitOf(item);
+    this.#done.add(bit);
     if (!this.#memo.add(state)) {
-      this.#done.remove(place);
+      this.#done.remove(bit);
       return false;
     }
     this.#order[this.#length] = item;
@@ -154,13 +154,13 @@ export class Search<State> {
     const item = this.#order[this.#length] ?? 0;
     this.#state = this.#before[this.#length] ?? 0;
     if (item < this.#timeline.closed) this.#closed -= 1;
-    this.#done.remove(this.#placeOf(item));
+    this.#done.remove(this.#bitOf(item));
     this.#timeline.unlift(item);
     this.#candidate = this.#timeline.nextCandidate(this.#timeline.callOf(item));
     return true;
   }
 
-  #placeOf(item: number): number {
+  #bitOf(item: number): number {
     const { closed } = this.#timeline;
     return item < closed ? item : this.#done.firstOpen + item - closed;
   }

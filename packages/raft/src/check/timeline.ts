@@ -128,10 +128,10 @@ export class Timeline {
    * before.
    */
   #awaitedBy(alike: ((operation: Operation) => string) | undefined): readonly (readonly number[])[] {
-    const places = new Map(this.items.map(({ original }, item) => [original, item]));
+    const indexes = new Map(this.items.map(({ original }, item) => [original, item]));
     const last = new Map<string, number>();
     return this.items.map(({ operation, after = [] }, item) => {
-      const awaited = after.map((original) => places.get(original)).filter((place) => place !== undefined);
+      const awaited = after.map((original) => indexes.get(original)).filter((index) => index !== undefined);
       if (alike !== undefined && operation.return === null) {
         const kind = alike(operation);
         const before = last.get(kind);

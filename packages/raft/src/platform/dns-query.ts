@@ -97,8 +97,8 @@ function decodeResponses(message: Buffer, type: RecordType): readonly string[] {
 
 function decodeData(message: Buffer, start: number, type: RecordType): string {
   if (type === "SRV") return `${decodeName(message, start + 6).name}:${message.readUInt16BE(start + 4)}`;
-  if (type === "A") return Array.from({ length: 4 }, (_, place) => message.readUInt8(start + place)).join(".");
-  const groups = Array.from({ length: 8 }, (_, place) => message.readUInt16BE(start + 2 * place).toString(16));
+  if (type === "A") return Array.from({ length: 4 }, (_, offset) => message.readUInt8(start + offset)).join(".");
+  const groups = Array.from({ length: 8 }, (_, index) => message.readUInt16BE(start + 2 * index).toString(16));
   // URL shortens the address to its canonical form, as the resolvers do.
   return new URL(`http://[${groups.join(":")}]`).hostname.slice(1, -1);
 }

@@ -53,18 +53,18 @@ export function connectionErrorText(error: Error): string {
 
 /** Describes why listening on an address failed, and the remedy. */
 export function listenErrorText(error: Error, listen: HostAndPort): string {
-  const place = formatAddress(listen);
+  const address = formatAddress(listen);
   switch (codes(error)[0]) {
     case "EADDRINUSE":
-      return `the address ${place} is in use by another process: stop that process, or choose another address to listen on`;
+      return `the address ${address} is in use by another process: stop that process, or choose another address to listen on`;
     case "EADDRNOTAVAIL":
-      return `cannot listen on ${place}: this machine has no such address; use a local address, or 0.0.0.0 for all interfaces`;
+      return `cannot listen on ${address}: this machine has no such address; use a local address, or 0.0.0.0 for all interfaces`;
     case "EACCES":
-      return `cannot listen on ${place}: permission denied; ports below 1024 are privileged, so choose a higher one`;
+      return `cannot listen on ${address}: permission denied; ports below 1024 are privileged, so choose a higher one`;
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return `cannot listen on ${place}: the name ${listen.host} cannot be resolved; use an IP address, or fix name resolution`;
+      return `cannot listen on ${address}: the name ${listen.host} cannot be resolved; use an IP address, or fix name resolution`;
     default:
-      return `cannot listen on ${place}: ${error.message}; choose another address to listen on`;
+      return `cannot listen on ${address}: ${error.message}; choose another address to listen on`;
   }
 }

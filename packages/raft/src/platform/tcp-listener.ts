@@ -112,10 +112,10 @@ export class TcpListener {
   /** Makes sure that the peer at this address can connect to this node. */
   expect(peerAddress: string): void {
     if (this.#onlyLoopback === null) return;
-    void locate(peerAddress).then((place) => {
+    void locate(peerAddress).then((location) => {
       const loopback = this.#onlyLoopback;
-      if (place === "local" || loopback === null || this.#closing !== null) return;
-      if (place === "unresolved")
+      if (location === "local" || loopback === null || this.#closing !== null) return;
+      if (location === "unresolved")
         return this.#context.warn(
           "loopback only",
           `${this.#listen.host} resolves to the loopback address ${loopback}, and the peer ${peerAddress} does not resolve, so this ` +
@@ -308,14 +308,14 @@ export class TcpListener {
   }
 
   #welcome(connection: Connection, greeted: Greeted): void {
-    const place = key(greeted.channel, greeted.hello.name);
-    const before = this.#greeted.get(place);
+    const peerKey = key(greeted.channel, greeted.hello.name);
+    const before = this.#greeted.get(peerKey);
     if (before !== undefined) this.#drop(before);
     clearTimeout(connection.timer);
     this.#pending.delete(connection);
     connection.state = "greeted";
     connection.greeted = greeted;
-    this.#greeted.set(place, connection);
+    this.#greeted.set(peerKey, connection);
   }
 
   #deliver(connection: Connection, { channel, hello, decoder, receipts }: Greeted, chunk: Uint8Array): void {
@@ -358,7 +358,7 @@ export class TcpListener {
   #drop(connection: Connection): void {
     clearTimeout(connection.timer);
     this.#pending.delete(connection);
-    for (const [place, greeted] of this.#greeted) if (greeted === connection) this.#greeted.delete(place);
+    for (const [peerKey, greeted] of this.#greeted) if (greeted === connection) this.#greeted.delete(peerKey);
     connection.state = "closed";
     connection.greeted?.receipts?.stop();
     connection.socket.destroy();

@@ -19,9 +19,9 @@ function buildTables(): Int32Array {
     for (let bit = 0; bit < 8; bit += 1) value = (value & 1) === 1 ? (value >>> 1) ^ POLYNOMIAL : value >>> 1;
     tables[byte] = value;
   }
-  for (let place = 256; place < tables.length; place += 1) {
-    const before = tables[place - 256] ?? 0;
-    tables[place] = (before >>> 8) ^ (tables[before & 255] ?? 0);
+  for (let index = 256; index < tables.length; index += 1) {
+    const before = tables[index - 256] ?? 0;
+    tables[index] = (before >>> 8) ^ (tables[before & 255] ?? 0);
   }
   return tables;
 }
@@ -122,13 +122,13 @@ let zeros: Int32Array | null = null;
 
 function buildZeros(): Int32Array {
   const built = new Int32Array(LENGTH_BITS * 1024);
-  for (let place = 0; place < 1024; place += 1) {
-    const value = (place & 255) << (8 * (place >>> 8));
-    built[place] = (value >>> 8) ^ (TABLES[value & 255] as number);
+  for (let index = 0; index < 1024; index += 1) {
+    const value = (index & 255) << (8 * (index >>> 8));
+    built[index] = (value >>> 8) ^ (TABLES[value & 255] as number);
   }
   // Appending 2n zeros is the same as appending n zeros twice.
-  for (let place = 1024; place < built.length; place += 1)
-    built[place] = afterZeros(built, (place & ~1023) - 1024, built[place - 1024] as number);
+  for (let index = 1024; index < built.length; index += 1)
+    built[index] = afterZeros(built, (index & ~1023) - 1024, built[index - 1024] as number);
   return built;
 }
 

@@ -60,7 +60,7 @@ function finish(a: number, b: number, c: number, d: number): Uint8Array {
   const words = [sum, b + sum, c + sum, d + sum].map(avalanche) as [number, number, number, number];
   const all = (words[0] + words[1] + words[2] + words[3]) | 0;
   const hash = new DataView(new ArrayBuffer(HASH_BYTES));
-  for (const [place, word] of words.entries()) hash.setInt32(4 * place, place === 0 ? all : (word + all) | 0, true);
+  for (const [index, word] of words.entries()) hash.setInt32(4 * index, index === 0 ? all : (word + all) | 0, true);
   return new Uint8Array(hash.buffer);
 }
 

@@ -104,9 +104,9 @@ export function* together<T>(bodies: readonly (() => Task<T>)[], most = 16): Tas
   const left = bodies.entries();
   let failure: Error | null = null;
   const work = function* (): Task<void> {
-    for (const [place, body] of left) {
+    for (const [index, body] of left) {
       if (failure !== null) return;
-      results[place] = yield* body();
+      results[index] = yield* body();
     }
   };
   yield* perform((done) => {

@@ -47,13 +47,13 @@ export class AdminRequests<Machine extends StateMachine> {
         coverage.note("transferAnswered");
       }
     });
-    const look = (wasLate: boolean): void => {
+    const poll = (wasLate: boolean): void => {
       if (settled || at.instance !== instance) return;
       const late = !instance.clock.isPaused;
       if (late && wasLate) complain(`the leadership transfer request at ${at.name} was not settled by its deadline`);
-      this.#options.scheduler.schedule(GRACE_MICROS, () => look(late));
+      this.#options.scheduler.schedule(GRACE_MICROS, () => poll(late));
     };
-    this.#options.scheduler.schedule(2 * timeoutMicros + GRACE_MICROS, () => look(false));
+    this.#options.scheduler.schedule(2 * timeoutMicros + GRACE_MICROS, () => poll(false));
   }
 
   stepDown({ name, instance }: Member<Machine>): void {

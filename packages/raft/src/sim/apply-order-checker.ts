@@ -52,10 +52,10 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   readonly #invariant: ((machine: Machine) => string | null) | null;
   /** In increasing index order, with gaps where the log has entries other than commands. */
   readonly order: Applied[] = [];
-  readonly #placeOf = new Map<number, number>();
+  readonly #positions = new Map<number, number>();
   /** Checksums of whole states, by the number of commands applied. */
   readonly #states = new Map<number, number>();
-  /** The place that each entry of a versioned machine was computed for, by the entry's checksum. */
+  /** The position that each entry of a versioned machine was computed for, by the entry's checksum. */
   readonly #computedFor = new Map<number, number>();
   /** Called when the first node applies an operation. */
   onFirst: ((operation: number, index: Index) => void) | null = null;
@@ -86,16 +86,16 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   }
 
   /** Wraps the executor of a node's machine. */
-  executorFor(name: string, inner: Executor, surroundings: Surroundings | null, place: () => number): Executor {
+  executorFor(name: string, inner: Executor, surroundings: Surroundings | null, position: () => number): Executor {
     return checkedExecutor(inner, {
       name,
       surroundings,
-      place,
+      position,
       blame: (operation) => this.blame(operation),
-      contains: (operation) => this.placeOf(operation) >= 0 && this.placeOf(operation) < place(),
+      contains: (operation) => this.placeOf(operation) >= 0 && this.placeOf(operation) < position(),
       computed: (entry, at) => {
         const digest = crc32c(entry);
-        // Two entries may have the same checksum, and the later place is the weaker claim.
+        // Two entries may have the same checksum, and the later position is the weaker claim.
         this.#computedFor.set(digest, Math.max(at, this.#computedFor.get(digest) ?? 0));
       },
       complain: this.#complain,
@@ -118,27 +118,27 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
     return `operation ${operation}`;
   }
 
-  /** The place of an operation in the order, or -1 if no node has applied it. */
+  /** The position of an operation in the order, or -1 if no node has applied it. */
   placeOf(operation: number): number {
-    return this.#placeOf.get(operation) ?? -1;
+    return this.#positions.get(operation) ?? -1;
   }
 
-  /** Records that a node applied `entry` as command number `place`. Returns the checksum of all commands so far. */
-  applied(name: string, place: number, entry: CommittedEntry, result: Uint8Array | undefined): number {
-    const known = this.order[place];
+  /** Records that a node applied `entry` as command number `position`. Returns the checksum of all commands so far. */
+  applied(name: string, position: number, entry: CommittedEntry, result: Uint8Array | undefined): number {
+    const known = this.order[position];
     const operation = numberOf(entry.data);
     const digest = crc32c(entry.data);
     const resultDigest = crc32c(result ?? EMPTY);
     if (known === undefined) {
-      const before = this.order[place - 1];
-      if (before === undefined ? place !== 0 : before.index >= entry.index)
+      const before = this.order[position - 1];
+      if (before === undefined ? position !== 0 : before.index >= entry.index)
         this.#complain(
           `${name} applied index ${entry.index} out of order, after another node applied index ${before?.index ?? "nothing"}`,
         );
-      if (this.#placeOf.has(operation))
+      if (this.#positions.has(operation))
         this.#complain(`${this.blame(operation)} is in the log twice, the second time at index ${entry.index}`);
-      // An earlier place is possible: the session of a previous command in the batch may have expired.
-      if (place > (this.#computedFor.get(digest) ?? place))
+      // An earlier position is possible: the session of a previous command in the batch may have expired.
+      if (position > (this.#computedFor.get(digest) ?? position))
         this.#complain(
           `${this.blame(operation)} at index ${entry.index} was computed before the entries that precede it were applied`,
         );
@@ -153,7 +153,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
         chain,
       });
       if (operation === OWN_OPERATION) return chain;
-      this.#placeOf.set(operation, place);
+      this.#positions.set(operation, position);
       this.onFirst?.(operation, entry.index);
       return chain;
     }
@@ -176,34 +176,34 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   }
 
   /** Checks that a restored snapshot matches the global order at its position. */
-  restored(name: string, place: number, appliedIndex: Index, chain: number): void {
-    const last = this.order[place - 1];
-    if (place === 0 ? chain !== 0 : last === undefined || last.chain !== chain || last.index !== appliedIndex)
-      this.#complain(`${name} restored a snapshot of ${place} commands up to index ${appliedIndex}, a state that never existed`);
+  restored(name: string, count: number, appliedIndex: Index, chain: number): void {
+    const last = this.order[count - 1];
+    if (count === 0 ? chain !== 0 : last === undefined || last.chain !== chain || last.index !== appliedIndex)
+      this.#complain(`${name} restored a snapshot of ${count} commands up to index ${appliedIndex}, a state that never existed`);
   }
 
   /** Checks that every node has the same state after the same number of commands. */
-  sawState(name: string, place: number, digest: number): void {
-    const known = this.#states.get(place);
-    if (known === undefined) this.#states.set(place, digest);
+  sawState(name: string, position: number, digest: number): void {
+    const known = this.#states.get(position);
+    if (known === undefined) this.#states.set(position, digest);
     else if (known !== digest)
-      this.#complain(`the state of ${name} after ${place} commands differs from another node's after the same commands`);
+      this.#complain(`the state of ${name} after ${position} commands differs from another node's after the same commands`);
   }
 
   /**
-   * Applies all commands to a fresh machine, and calls `look` before the first one (place 0) and after each. Throws what the
+   * Applies all commands to a fresh machine, and calls `visit` before the first one (position 0) and after each. Throws what the
    * machine throws.
    */
-  replay(look: (place: number, machine: Machine) => void): void {
+  replay(visit: (position: number, machine: Machine) => void): void {
     const machine = this.#newMachine();
-    look(0, machine);
-    for (const [place, { index, term, command, resultDigest, operation }] of this.order.entries()) {
+    visit(0, machine);
+    for (const [position, { index, term, command, resultDigest, operation }] of this.order.entries()) {
       const [result] = machine.apply([{ index, term, data: command }]);
       if (crc32c(result ?? EMPTY) !== resultDigest)
         this.#complain(
           `${this.blame(operation)} returns a different result when it is replayed on its own than it did on the nodes`,
         );
-      look(place + 1, machine);
+      visit(position + 1, machine);
     }
   }
 }
@@ -266,7 +266,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     const state = {
       chunks: () => this.snapshot(),
       fill: (chunks: readonly Uint8Array[]): void => {
-        for (const [place, chunk] of chunks.entries()) this.#fill(chunk, place === chunks.length - 1);
+        for (const [index, chunk] of chunks.entries()) this.#fill(chunk, index === chunks.length - 1);
       },
       beginRestore: (): void => {
         this.#aside = new CheckedMachine(this.#name, this.#newInner, this.#applyOrder);
@@ -378,7 +378,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     }
   }
 
-  /** Compares the current state with that of other nodes at the same place. */
+  /** Compares the current state with that of other nodes at the same position. */
   compareState(): void {
     this.#showState();
     let digest = 0;

@@ -14,10 +14,10 @@ export interface ExecutorOwner {
   readonly name: string;
   readonly surroundings: Surroundings | null;
   /** How many commands the state contains. */
-  readonly place: () => number;
+  readonly position: () => number;
   readonly contains: (operation: number) => boolean;
-  /** Reports an entry, and the place in the order that it was computed for. */
-  readonly computed: (entry: Uint8Array, place: number) => void;
+  /** Reports an entry, and the position in the order that it was computed for. */
+  readonly computed: (entry: Uint8Array, position: number) => void;
   readonly complain: (text: string) => never;
   blame(operation: number): string;
 }
@@ -55,11 +55,11 @@ export function isOutdated(executor: Executor): boolean {
 function checkedBatch(batch: Batch, owner: ExecutorOwner): Batch {
   const { name, surroundings, complain } = owner;
   const executed = new Set<number>();
-  let place = owner.place();
+  let position = owner.position();
   const entryOf = (operation: number, data: Uint8Array): Uint8Array => {
     const entry = numbered(operation, data);
-    owner.computed(entry, place);
-    place += 1;
+    owner.computed(entry, position);
+    position += 1;
     return entry;
   };
   function* own(): Generator<Uint8Array | null> {

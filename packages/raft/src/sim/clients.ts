@@ -79,13 +79,13 @@ interface Pending<Machine extends StateMachine> {
 
 /** What a read returned, and how many commands the state contained. */
 interface ReadResponse {
-  readonly place: number;
+  readonly position: number;
   readonly appliedIndex: Index;
   readonly output: unknown;
 }
 
 interface ReadSeen<Machine> {
-  readonly place: number;
+  readonly position: number;
   readonly query: (machine: Machine) => unknown;
   readonly output: string;
   readonly describe: () => string;
@@ -206,19 +206,19 @@ export class Clients<Machine extends StateMachine, State> {
     for (const operation of this.#unknown)
       coverage.note(applyOrder.placeOf(operation) >= 0 ? "writeUnknownExecuted" : "writeUnknownLost");
     for (const [operation, index] of this.acknowledged) {
-      const place = applyOrder.placeOf(operation);
-      if (place < 0 || applyOrder.order[place]?.index !== index)
+      const position = applyOrder.placeOf(operation);
+      if (position < 0 || applyOrder.order[position]?.index !== index)
         complain(`${applyOrder.blame(operation)} was acknowledged at index ${index}, but is missing`);
     }
-    const reads = [...this.#reads].sort((a, b) => a.place - b.place);
+    const reads = [...this.#reads].sort((a, b) => a.position - b.position);
     let next = 0;
-    applyOrder.replay((place, machine) => {
-      for (; next < reads.length && reads[next]?.place === place; next += 1) {
+    applyOrder.replay((position, machine) => {
+      for (; next < reads.length && reads[next]?.position === position; next += 1) {
         const read = reads[next];
         if (read === undefined) continue;
         const output = textOf(read.query(machine));
         if (output !== read.output)
-          complain(`${read.describe()} returned ${read.output} after ${place} commands, but the expected result is ${output}`);
+          complain(`${read.describe()} returned ${read.output} after ${position} commands, but the expected result is ${output}`);
       }
     });
     if (next < reads.length) complain("a read saw more commands than any node applied");
@@ -346,19 +346,19 @@ export class Clients<Machine extends StateMachine, State> {
     return {
       command,
       done: ({ index, result }) => {
-        const place = applyOrder.placeOf(number);
-        if (applyOrder.order[place]?.index !== index)
+        const position = applyOrder.placeOf(number);
+        if (applyOrder.order[position]?.index !== index)
           complain(
             `${applyOrder.blame(number)} was acknowledged at index ${index}, but another operation was applied at that index`,
           );
-        if (crc32c(result) !== applyOrder.order[place]?.resultDigest)
+        if (crc32c(result) !== applyOrder.order[position]?.resultDigest)
           complain(`the client of ${applyOrder.blame(number)} received a different result than the state machines returned`);
-        if (place < floor)
+        if (position < floor)
           complain(
-            `${applyOrder.blame(number)} was applied at position ${place}, but a request that completed before it began had already seen position ${floor}`,
+            `${applyOrder.blame(number)} was applied at position ${position}, but a request that completed before it began had already seen position ${floor}`,
           );
         this.acknowledged.set(number, index);
-        this.#seen = Math.max(this.#seen, place + 1);
+        this.#seen = Math.max(this.#seen, position + 1);
         client.lastIndex = index;
         this.writes += 1;
         const output = outputOf(write, result);
@@ -398,7 +398,7 @@ export class Clients<Machine extends StateMachine, State> {
         complain(`${node.name} served a read, although its code is older than the state`);
       // The client of a versioned machine does not read its local `initial`, because the leader may log a different one.
       if ("isPristine" in machine.inner && machine.inner.isPristine === true) return null;
-      return { place: machine.place, appliedIndex: machine.appliedIndex, output: read.query(machine.inner) };
+      return { position: machine.place, appliedIndex: machine.appliedIndex, output: read.query(machine.inner) };
     };
     if (node.host.running?.host.isBusy === true) coverage.note("readWaitedForSlices");
     submitQuery(node.host, consistency, plan.timeoutMs, query, (error, response) => {
@@ -408,17 +408,17 @@ export class Clients<Machine extends StateMachine, State> {
         return again();
       }
       if (response.value === null) return again();
-      const { place, output, appliedIndex } = response.value;
+      const { position, output, appliedIndex } = response.value;
       if (consistency === "linearizable" || consistency === "lease") {
-        if (place < floor)
+        if (position < floor)
           complain(
-            `a read at ${node.name} saw ${place} commands, but a request that completed before it began had already seen ${floor}`,
+            `a read at ${node.name} saw ${position} commands, but a request that completed before it began had already seen ${floor}`,
           );
-        this.#seen = Math.max(this.#seen, place);
+        this.#seen = Math.max(this.#seen, position);
         this.reads += 1;
         if (node.host.running?.raft.role === "follower") coverage.note("readOnFollower");
         const describe = () => `${operationText(read)} at ${node.name}`;
-        this.#reads.push({ place, query: read.query, output: textOf(output), describe });
+        this.#reads.push({ position, query: read.query, output: textOf(output), describe });
         this.#recorder(client, read, call)(output, scheduler.now());
       } else if (consistency !== "stale") {
         this.#checkAtLeast(node, appliedIndex, consistency.atLeast);

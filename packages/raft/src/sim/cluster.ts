@@ -53,7 +53,7 @@ export interface Note {
 export interface ClusterOptions<Machine extends StateMachine> {
   readonly plan: Plan;
   /** Default: n0, n1 and so on. */
-  readonly nameOf?: (place: number) => string;
+  readonly nameOf?: (index: number) => string;
   readonly scheduler: Scheduler;
   readonly network: VirtualNetwork<Note>;
   readonly applyOrder: ApplyOrderChecker<Machine>;
@@ -82,15 +82,15 @@ export class Cluster<Machine extends StateMachine> {
 
   constructor(options: ClusterOptions<Machine>) {
     this.#options = options;
-    const { plan, scheduler, withoutSync, network, nameOf = (place) => `n${place}` } = options;
-    this.members = Array.from({ length: plan.nodes + plan.standby }, (_, place) => ({
-      place,
-      name: nameOf(place),
-      address: firstAddress(nameOf(place)),
+    const { plan, scheduler, withoutSync, network, nameOf = (index) => `n${index}` } = options;
+    this.members = Array.from({ length: plan.nodes + plan.standby }, (_, index) => ({
+      place: index,
+      name: nameOf(index),
+      address: firstAddress(nameOf(index)),
       virtualDisk: new VirtualDisk({
         scheduler,
-        random: new SeededRandom(plan.seed, 100 + place),
-        location: `/${nameOf(place)}`,
+        random: new SeededRandom(plan.seed, 100 + index),
+        location: `/${nameOf(index)}`,
         syncMicros: plan.syncMicros,
         answersAtOnce: plan.syncMicros <= QUICK_SYNC_MICROS,
         ...(withoutSync ? { ignoresSync: (path: string) => path.endsWith(".segment") } : {}),
@@ -106,7 +106,7 @@ export class Cluster<Machine extends StateMachine> {
       forgetsCommitIndex: false,
       keptDown: false,
       outOfService: null,
-      joins: place >= plan.nodes,
+      joins: index >= plan.nodes,
       memberId: null,
       configuration: null,
     }));
@@ -122,9 +122,9 @@ export class Cluster<Machine extends StateMachine> {
     };
   }
 
-  member(place: number): Member<Machine> {
-    const found = this.members[place];
-    if (found === undefined) throw new RangeError(`there is no node ${place}`);
+  member(index: number): Member<Machine> {
+    const found = this.members[index];
+    if (found === undefined) throw new RangeError(`there is no node ${index}`);
     return found;
   }
 

@@ -174,10 +174,10 @@ function weighted(random: SeededRandom, kinds: readonly IncidentKind[]): Inciden
 }
 
 function shuffled(random: SeededRandom, count: number): number[] {
-  const all = Array.from({ length: count }, (_, place) => place);
-  for (let place = count - 1; place > 0; place -= 1) {
-    const other = random.below(place + 1);
-    [all[place], all[other]] = [all[other] ?? 0, all[place] ?? 0];
+  const all = Array.from({ length: count }, (_, index) => index);
+  for (let index = count - 1; index > 0; index -= 1) {
+    const other = random.below(index + 1);
+    [all[index], all[other]] = [all[other] ?? 0, all[index] ?? 0];
   }
   return all;
 }

@@ -272,7 +272,7 @@ function drawPatience(random: SeededRandom, nodes: number, leases: boolean): rea
 
 /** Makes one clock slow and the others fast, far beyond the configured drift bound. */
 function farApart(nodes: number): readonly number[] {
-  return Array.from({ length: nodes }, (_, place) => (place === 0 ? -400_000 : 400_000));
+  return Array.from({ length: nodes }, (_, index) => (index === 0 ? -400_000 : 400_000));
 }
 
 /** Some limits are low, so that nodes reach them. */

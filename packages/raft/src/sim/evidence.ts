@@ -43,13 +43,13 @@ export class Evidence {
   readonly #operations = new Map<number, Omit<WriteOperation, "command">>();
   /** Each command as its first node applied it, in the order that all nodes share. */
   readonly #steps: SeenStep[] = [];
-  /** The latest batch of any node, and the place of its first command. */
-  #batch: { readonly place: number; readonly steps: readonly SeenStep[] } = { place: 0, steps: [] };
+  /** The latest batch of any node, and the position of its first command. */
+  #batch: { readonly position: number; readonly steps: readonly SeenStep[] } = { position: 0, steps: [] };
   readonly #copies = new Map<number, StateCopy & { readonly name: string }>();
   #keptValues = 0;
   #isLarge = false;
   /** The first difference in each top-level field of the state. */
-  readonly #differences = new Map<string, EvidenceLine & { readonly place: number }>();
+  readonly #differences = new Map<string, EvidenceLine & { readonly position: number }>();
 
   constructor(now: () => Micros) {
     this.#now = now;
@@ -60,37 +60,37 @@ export class Evidence {
   }
 
   /** Called before `apply`, which may throw. */
-  applying(name: string, place: number, steps: readonly Step[]): void {
+  applying(name: string, position: number, steps: readonly Step[]): void {
     const at = this.#now();
-    this.#batch = { place, steps: steps.map((step) => ({ ...step, name, at, result: null })) };
-    for (const [offset, step] of this.#batch.steps.entries()) this.#steps[place + offset] ??= step;
+    this.#batch = { position, steps: steps.map((step) => ({ ...step, name, at, result: null })) };
+    for (const [offset, step] of this.#batch.steps.entries()) this.#steps[position + offset] ??= step;
   }
 
   applied(name: string, machine: StateMachine, results: readonly (Uint8Array | undefined)[]): void {
-    const { place, steps } = this.#batch;
+    const { position, steps } = this.#batch;
     for (const [offset, step] of steps.entries()) step.result = results[offset]?.slice() ?? new Uint8Array();
-    if (!this.#isLarge) this.sawState(name, place + steps.length, machine);
+    if (!this.#isLarge) this.sawState(name, position + steps.length, machine);
   }
 
   /** Compares a node's state with the first state that was seen after the same number of commands. */
-  sawState(name: string, place: number, machine: StateMachine): void {
+  sawState(name: string, position: number, machine: StateMachine): void {
     const [root, state] = "state" in machine ? ["state", machine.state] : ["machine", machine];
     const copy = copyState(state, MAX_STATE);
     this.#isLarge = copy === null || copy.size > MAX_SMALL_STATE;
     if (copy === null) return;
-    const known = this.#copies.get(place);
-    if (known === undefined) return this.#keep(place, { ...copy, name });
-    const index = this.#steps[place - 1]?.index ?? 0;
+    const known = this.#copies.get(position);
+    if (known === undefined) return this.#keep(position, { ...copy, name });
+    const index = this.#steps[position - 1]?.index ?? 0;
     for (const [field, { path, one, other }] of differences(root, copy.value, known.value)) {
       if (this.#differences.has(field) || this.#differences.size >= MAX_DIFFERENCES) continue;
       const where = known.name === name ? `was ${other} there before` : `${other} on ${known.name}`;
       const text = `after index ${index}, ${path} is ${one} on ${name}, but ${where}`;
-      this.#differences.set(field, { at: this.#now(), text, place });
+      this.#differences.set(field, { at: this.#now(), text, position });
     }
   }
 
-  #keep(place: number, copy: StateCopy & { readonly name: string }): void {
-    this.#copies.set(place, copy);
+  #keep(position: number, copy: StateCopy & { readonly name: string }): void {
+    this.#copies.set(position, copy);
     this.#keptValues += copy.size;
     for (const [oldest, { size }] of this.#copies) {
       if (this.#keptValues <= MAX_KEPT_VALUES) break;
@@ -106,7 +106,7 @@ export class Evidence {
 
   /** The lines that explain a failure. */
   lines(): readonly EvidenceLine[] {
-    const { place, steps } = this.#batch;
+    const { position, steps } = this.#batch;
     const named = this.blamed ?? Number.NaN;
     const isNamed = ({ operation }: Step): boolean => operation === named;
     // If two nodes disagree about an operation, show both results.
@@ -114,8 +114,8 @@ export class Evidence {
     const [divergence] = this.#differences.values();
     // A failure that did not follow an apply, such as a second leader, has nothing to do with the latest commands.
     const isRelated = steps[0]?.at === this.#now() || steps[0]?.result === null;
-    const latest = isRelated ? [...this.#steps.slice(0, place), ...steps].reverse() : [];
-    const related = divergence === undefined ? [...blamed, ...latest] : [...blamed, this.#steps[divergence.place - 1]];
+    const latest = isRelated ? [...this.#steps.slice(0, position), ...steps].reverse() : [];
+    const related = divergence === undefined ? [...blamed, ...latest] : [...blamed, this.#steps[divergence.position - 1]];
     const lines = [...new Set(related)]
       .filter((step) => step !== undefined)
       .slice(0, LAST_COMMANDS)

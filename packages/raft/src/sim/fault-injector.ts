@@ -82,7 +82,7 @@ export class FaultInjector<Machine extends StateMachine> {
   #inject(incident: Incident): void {
     if (this.#over) return;
     const { cluster, report, coverage, electionMicros } = this.#options;
-    const node = (place: number): Member<Machine> => cluster.member(place);
+    const node = (index: number): Member<Machine> => cluster.member(index);
     switch (incident.kind) {
       case "kill":
       case "powerLoss":

@@ -123,10 +123,10 @@ export class Operator<Machine extends StateMachine> {
   }
 
   /** The planned node, or the next one that runs as a member. */
-  #memberAsked(place: number): Member<Machine> | null {
+  #memberAsked(index: number): Member<Machine> | null {
     const { members } = this.#options.cluster;
     for (let step = 0; step < members.length; step += 1) {
-      const member = members[(place + step) % members.length];
+      const member = members[(index + step) % members.length];
       if (member?.instance?.opened === true && !member.instance.failed && member.instance.host.state === "running") return member;
     }
     return null;

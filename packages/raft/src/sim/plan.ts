@@ -237,7 +237,7 @@ export interface Plan {
   readonly outsiders: "down" | "cut" | "paused";
 }
 
-/** The election timeout of the node at this place in the list of all nodes. */
+/** The election timeout of the node at this index in the list of all nodes. */
 export function electionTimeoutMs({ options, patience }: Plan, node: number): number {
   return Math.floor((options.electionTimeoutMs * (patience?.[node] ?? 100)) / 100);
 }

@@ -185,10 +185,10 @@ export class SessionClient<Machine extends StateMachine> {
       if (expired) this.#expired(burst);
       else this.#again(burst);
     };
-    const propose = (asked: Asked, place: number): void => {
-      if (session.nextSequence > from + place)
-        complain(`command ${from + place} of session ${session.id} would get the number ${session.nextSequence}`);
-      if (session.nextSequence < from + place || node.isOver()) return one();
+    const propose = (asked: Asked, offset: number): void => {
+      if (session.nextSequence > from + offset)
+        complain(`command ${from + offset} of session ${session.id} would get the number ${session.nextSequence}`);
+      if (session.nextSequence < from + offset || node.isOver()) return one();
       const isWanted = expect(node, () => {
         asked.inDoubt = true;
         one();
@@ -203,9 +203,9 @@ export class SessionClient<Machine extends StateMachine> {
       });
     };
     const gap = plan.gapMicros ?? 0;
-    for (const [place, asked] of burst.commands.entries()) {
-      if (gap === 0) propose(asked, place);
-      else scheduler.schedule(place * gap, () => propose(asked, place));
+    for (const [offset, asked] of burst.commands.entries()) {
+      if (gap === 0) propose(asked, offset);
+      else scheduler.schedule(offset * gap, () => propose(asked, offset));
     }
   }
 

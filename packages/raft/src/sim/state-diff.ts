@@ -3,7 +3,7 @@
 const MAX_TEXT_LENGTH = 80;
 const MAX_DEPTH = 100;
 
-/** A place where two states differ, such as `state.seats.get("A17").owner`, and the two values as text. */
+/** A path at which two states differ, such as `state.seats.get("A17").owner`, and the two values as text. */
 export interface Difference {
   readonly path: string;
   readonly one: string;
@@ -64,7 +64,7 @@ function* differingMembers(path: string, one: unknown, other: unknown): Generato
   }
   // Snapshots keep the order of keys, and commands can observe it.
   const [ourKeys, theirKeys] = [[...ours.keys()], [...theirs.keys()]];
-  const at = ourKeys.findIndex((key, place) => key !== theirKeys[place]);
+  const at = ourKeys.findIndex((key, index) => key !== theirKeys[index]);
   if (at >= 0 && ours.size === theirs.size && ourKeys.every((key) => theirs.has(key)))
     yield [path, { path: `key number ${at + 1} of ${path}`, one: `${ourKeys[at]}`, other: `${theirKeys[at]}` }];
 }
@@ -77,7 +77,7 @@ function memberText(members: ReadonlyMap<string, unknown>, key: string): string 
 function membersOf(value: unknown): ReadonlyMap<string, unknown> | null {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return null;
   const keyText = (key: unknown): string => valueText(key, Number.POSITIVE_INFINITY);
-  if (Array.isArray(value)) return new Map(value.map((member, place) => [`[${place}]`, member]));
+  if (Array.isArray(value)) return new Map(value.map((member, index) => [`[${index}]`, member]));
   if (value instanceof Set) return new Map(Array.from(value, (member) => [`.has(${keyText(member)})`, true]));
   if (value instanceof Map) return new Map(Array.from(value, ([key, member]) => [`.get(${keyText(key)})`, member]));
   const selector = (key: string): string => (/^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${keyText(key)}]`);

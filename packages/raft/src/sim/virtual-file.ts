@@ -91,10 +91,10 @@ export class VirtualFile {
         end = Math.max(end, Math.min(this.#length, (sector + 1) * SECTOR_BYTES));
       };
       const cut = outcome.torn ? random.below(sectors.length + 1) : -1;
-      for (const [place, sector] of sectors.entries()) {
-        if (outcome.torn ? place < cut : random.chance(outcome.keepPerMille)) keep(sector);
+      for (const [index, sector] of sectors.entries()) {
+        if (outcome.torn ? index < cut : random.chance(outcome.keepPerMille)) keep(sector);
         else if (outcome.garbles && random.chance(200)) this.#garble(sector, random);
-        if (outcome.torn && place === cut) end = Math.max(end, this.#tear(sector, random));
+        if (outcome.torn && index === cut) end = Math.max(end, this.#tear(sector, random));
       }
       // The size of a file may be durable before its bytes are. The rest then reads as zeros (ALICE, OSDI 2014).
       this.#durableLength = random.chance(300) ? Math.max(end, this.#length) : end;

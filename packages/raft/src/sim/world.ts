@@ -525,11 +525,11 @@ export class World<Machine extends StateMachine, State> {
 
   #shuffled<T>(items: readonly T[]): T[] {
     const all = [...items];
-    for (let place = all.length - 1; place > 0; place -= 1) {
-      const other = this.#random.below(place + 1);
-      const [a, b] = [all[place], all[other]];
+    for (let index = all.length - 1; index > 0; index -= 1) {
+      const other = this.#random.below(index + 1);
+      const [a, b] = [all[index], all[other]];
       if (a === undefined || b === undefined) continue;
-      all[place] = b;
+      all[index] = b;
       all[other] = a;
     }
     return all;

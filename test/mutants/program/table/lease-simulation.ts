@@ -41,8 +41,8 @@ export const LEASE_SIMULATION: readonly Mutant[] = [
     {
       id: "LS06",
       title: "a lease's time begins with the renewal before the last",
-      find: "this.moments[this.placeOf(renewedAt)]?.at",
-      replace: "this.moments[this.placeOf(renewedAt) - 1]?.at",
+      find: "this.moments[this.positionOf(renewedAt)]?.at",
+      replace: "this.moments[this.positionOf(renewedAt) - 1]?.at",
     },
     {
       id: "LS07",

@@ -20,7 +20,7 @@ export const MIGRATION: readonly Mutant[] = [
     },
   ]),
   ...bugsIn("packages/quorate/src/store/etcd-snapshot/bolt-writer.ts", BOLT, [
-    { id: "MG03", title: "a branch gets a single child", find: "place < level.length - 2", replace: "place < level.length - 1" },
+    { id: "MG03", title: "a branch gets a single child", find: "index < level.length - 2", replace: "index < level.length - 1" },
   ]),
   ...bugsIn("packages/quorate/src/store/etcd-snapshot/import.ts", CONVERT, [
     {

@@ -53,8 +53,8 @@ export const DISCOVERY: readonly Mutant[] = [
     {
       id: "DS07",
       title: "a replica that replaced another between the phases counts toward the ballot",
-      find: "from.name === promises[place]?.from.name",
-      replace: "from.address === promises[place]?.from.address",
+      find: "from.name === promises[index]?.from.name",
+      replace: "from.address === promises[index]?.from.address",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/discovery/member.ts", "runtime/discovery/replicas", [

@@ -114,8 +114,8 @@ export const LOG: readonly Mutant[] = [
     {
       id: "WL11",
       title: "damage before a valid record is cut like a torn tail",
-      find: "if (header !== null && header.sequence - header.place > this.nextSequence) return",
-      replace: "if (header !== null && header.sequence - header.place < 0) return",
+      find: "if (header !== null && header.sequence - header.ordinal > this.nextSequence) return",
+      replace: "if (header !== null && header.sequence - header.ordinal < 0) return",
       caughtBy: { file: "runtime/offline/scan-log" },
     },
     {

@@ -161,7 +161,7 @@ export const REPAIR: readonly Mutant[] = [
       id: "CR22",
       title: "bytes of a command that look like a record are taken for one",
       find: "  if (next !== undefined && next.header.prevChecksum !== header.checksum) return false;\n",
-      replace: "  if (next !== undefined && next.header.place < 0) return false;\n",
+      replace: "  if (next !== undefined && next.header.ordinal < 0) return false;\n",
     },
   ]),
   ...bugsIn("packages/raft/src/core/replication/heartbeat.ts", "core/recovery", [

@@ -114,7 +114,7 @@ export const SERVER_LEASES: readonly Mutant[] = [
     {
       id: "SX17",
       title: "renewals in one batch get each other's TTL",
-      find: "renewed.ttls[place]",
+      find: "renewed.ttls[index]",
       replace: "renewed.ttls[0]",
     },
     {

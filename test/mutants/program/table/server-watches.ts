@@ -71,8 +71,8 @@ export const SERVER_WATCHES: readonly Mutant[] = [
     {
       id: "SW10",
       title: "fragments are not marked as such",
-      find: "place === last ? [] : [FRAGMENT]",
-      replace: "place <= last ? [] : [FRAGMENT]",
+      find: "index === last ? [] : [FRAGMENT]",
+      replace: "index <= last ? [] : [FRAGMENT]",
       caughtBy: { file: "server/watch/watch-service", test: "on a fake clock" },
     },
     {
@@ -146,8 +146,8 @@ export const SERVER_WATCHES: readonly Mutant[] = [
     {
       id: "SW21",
       title: "a watcher that has caught up gets its events again",
-      find: "watcher.next = this.given;\n      watcher.place = null;",
-      replace: "watcher.place = null;",
+      find: "watcher.next = this.given;\n      watcher.owner = null;",
+      replace: "watcher.owner = null;",
     },
     {
       id: "SW22",
@@ -184,7 +184,7 @@ export const SERVER_WATCHES: readonly Mutant[] = [
     {
       id: "SW27",
       title: "a reader keeps its position in a slab that was replaced",
-      find: "|| records.slabAt(this.place) !== this.slab",
+      find: "|| records.slabAt(this.slabIndex) !== this.slab",
       replace: "",
     },
     {
@@ -230,8 +230,8 @@ export const SERVER_WATCHES: readonly Mutant[] = [
     {
       id: "SW34",
       title: "a slow watcher misses the events that it has rejected",
-      find: "watcher.place = null;\n        watcher.next = this.given;",
-      replace: "watcher.place = null;\n        watcher.next = reading;",
+      find: "watcher.owner = null;\n        watcher.next = this.given;",
+      replace: "watcher.owner = null;\n        watcher.next = reading;",
       caughtBy: { file: "store/watch/hub" },
     },
     {

@@ -45,7 +45,7 @@ export function Charts({ state, selected }: { readonly state: ClusterState; read
   const now = Math.floor(state.nowMs / 1000);
   const first = Math.min(...members.flatMap(({ id }) => [...(history.value.get(id)?.keys() ?? [])]));
   const seconds = Math.min(HISTORY_SECONDS, Math.max(MIN_SECONDS, now - first + 1));
-  const times = Array.from({ length: seconds }, (_, place) => now - seconds + 1 + place);
+  const times = Array.from({ length: seconds }, (_, index) => now - seconds + 1 + index);
   return (
     <Panel title="Recent activity" class="history" aside={<span class="muted">{share}</span>}>
       <div class="charts">
@@ -100,12 +100,12 @@ function Chart({ metric, members, times }: ChartProps) {
       <figcaption>
         <h3>{metric.title}</h3>
         <ul class="legend">
-          {members.map(({ id, name, label }, place) => (
+          {members.map(({ id, name, label }, index) => (
             <li key={id} title={name}>
               <svg width="18" height="8" aria-hidden="true">
-                <path d="M0 4h18" stroke={colors[place]} stroke-width="2" stroke-dasharray={DASHES[place]?.join(" ")} />
+                <path d="M0 4h18" stroke={colors[index]} stroke-width="2" stroke-dasharray={DASHES[index]?.join(" ")} />
               </svg>
-              <span class="muted">{label}</span> {metric.format(shown(lines[place]))}
+              <span class="muted">{label}</span> {metric.format(shown(lines[index]))}
             </li>
           ))}
         </ul>
@@ -161,10 +161,10 @@ function optionsOf(
     series: [
       {},
       ...colors.map(
-        (stroke, place): uPlot.Series => ({
+        (stroke, index): uPlot.Series => ({
           stroke,
           width: 1.5,
-          dash: (DASHES[place] ?? []).map((length) => length * devicePixelRatio),
+          dash: (DASHES[index] ?? []).map((length) => length * devicePixelRatio),
           // A value between two gaps would otherwise be invisible.
           points: { show: false, size: 4, fill: stroke, filter: (plot, series) => isolated(plot.data[series] ?? []) },
         }),

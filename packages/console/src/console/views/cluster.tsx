@@ -8,7 +8,7 @@ import type { ClusterState, MemberState } from "../api.js";
 import { hasSlowDisk, LAG_ENTRIES, MEMORY_SHARE, QUOTA_SHARE } from "../diagnosis.js";
 import { formatBytes, formatCount, formatDuration, formatNames, NONE, sentence } from "../format.js";
 import { clusterViewOf, labelOf, mostRelevant, nodeOf, shortName } from "../nodes.js";
-import { canAct, place, setParameters } from "../state.js";
+import { canAct, route, setParameters } from "../state.js";
 import { askToAdd, askToBackUp, askToControl, askToRemove, askToTransfer } from "./actions.js";
 import { Charts } from "./charts.js";
 import { type Column, Table } from "./table.js";
@@ -20,7 +20,7 @@ const select = (name: string): void => setParameters({ member: name });
 export function ClusterPage({ state }: { readonly state: ClusterState }) {
   const { members, servedBy } = state;
   const named = (name: string | null): MemberState | undefined => members.find((member) => member.name === name);
-  const selected = named(place.value.parameters.get("member")) ?? named(servedBy);
+  const selected = named(route.value.parameters.get("member")) ?? named(servedBy);
   const inRing = mostRelevant(state, selected?.name ?? null, RING_NODES);
   const buttons = state.actions && (
     <div class="row">

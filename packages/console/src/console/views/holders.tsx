@@ -3,7 +3,7 @@ import { Badge, Button, Empty, Panel } from "../../ui/components.js";
 import { act, type ContenderRow, type LeaseRow, type Listing, type LockRow, query } from "../api.js";
 import { formatCount, formatDuration, NONE, plural, visible } from "../format.js";
 import { usePolled } from "../poll.js";
-import { linkTo, place } from "../state.js";
+import { linkTo, route } from "../state.js";
 import { ask } from "./confirm.js";
 import { type Column, emptyText, extent, LoadError, Pending, Search, Table } from "./table.js";
 
@@ -15,7 +15,7 @@ const KINDS: Readonly<Record<LockRow["kind"], string>> = {
 };
 
 export function HoldersPage({ nowMs, actions }: { readonly nowMs: number; readonly actions: boolean }) {
-  const filter = place.value.parameters.get("filter") ?? "";
+  const filter = route.value.parameters.get("filter") ?? "";
   const { data, error } = usePolled("holders", filter, () => query("holders", { filter }));
   const section = <Row,>(title: string, listing: Listing<Row> | undefined, table: TableOf<Row>, empty: string) => (
     <Panel title={title} aside={listing && <span class="muted">{extent(listing)}</span>} flush>

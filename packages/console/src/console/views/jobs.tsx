@@ -3,7 +3,7 @@ import { Badge, Button, Empty, Panel, type Tone } from "../../ui/components.js";
 import { act, type GapRow, type HistoryRow, type JobRow, query, type RunRow } from "../api.js";
 import { capitalized, formatCount, formatDuration, formatRelative, NONE, visible } from "../format.js";
 import { usePolled } from "../poll.js";
-import { linkTo, place } from "../state.js";
+import { linkTo, route } from "../state.js";
 import { ask } from "./confirm.js";
 import { type Column, emptyText, extent, LoadError, Pending, Search, Table } from "./table.js";
 
@@ -23,12 +23,12 @@ interface Props {
 }
 
 export function JobsPage(props: Props) {
-  const name = place.value.parameters.get("job");
+  const name = route.value.parameters.get("job");
   return <div class="holders">{name === null ? <JobList {...props} /> : <JobHistory {...props} name={name} />}</div>;
 }
 
 function JobList({ nowMs }: Props) {
-  const filter = place.value.parameters.get("filter") ?? "";
+  const filter = route.value.parameters.get("filter") ?? "";
   const { data, error } = usePolled("jobs", filter, () => query("jobs", { filter }));
   const nameColumn: Column<JobRow> = {
     title: "Name",

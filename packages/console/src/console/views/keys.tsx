@@ -4,7 +4,7 @@ import { Button, Empty, Fields, Panel } from "../../ui/components.js";
 import { type KeyHistory, type KeyPage, type KeyRow, type KeyVersion, query } from "../api.js";
 import { editable, formatBytes, formatCount, formatData, formatValue, NONE, plural, toBase64 } from "../format.js";
 import { usePolled } from "../poll.js";
-import { canAct, place, setParameters, viewer } from "../state.js";
+import { canAct, route, setParameters, viewer } from "../state.js";
 import { askToCreate, askToDelete, askToEdit } from "./actions.js";
 import { type Column, LoadError, Pending, Search, Table } from "./table.js";
 
@@ -35,16 +35,16 @@ async function loadPage(
 
 /** Ignores a parameter that was damaged by editing the URL. */
 function base64Parameter(name: string): string | null {
-  const text = place.value.parameters.get(name) ?? "";
+  const text = route.value.parameters.get(name) ?? "";
   return /^[A-Za-z\d+/]+={0,2}$/.test(text) && text.length % 4 === 0 ? text : null;
 }
 
 export function KeysPage({ actions }: { readonly actions: boolean }) {
-  const prefix = place.value.parameters.get("prefix") ?? "";
+  const prefix = route.value.parameters.get("prefix") ?? "";
   const from = base64Parameter("from");
   const selected = base64Parameter("key");
   const asksForOwn = prefix.startsWith(OWN_PREFIX);
-  const hidesOwn = !asksForOwn && !place.value.parameters.has("own");
+  const hidesOwn = !asksForOwn && !route.value.parameters.has("own");
   const { data, error } = usePolled<CountedPage>("keys", `${hidesOwn} ${from} ${prefix}`, (previous) =>
     loadPage(prefix, from, hidesOwn, previous),
   );

@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Empty, Notice } from "../../ui/components.js";
 import type { Listing } from "../api.js";
 import { formatCount, sentence } from "../format.js";
-import { failure, place, setParameters, viewer } from "../state.js";
+import { failure, route, setParameters, viewer } from "../state.js";
 
 export interface Column<Row> {
   readonly title: string;
@@ -102,7 +102,7 @@ export function Search({ label, parameter, resets }: SearchProps) {
       autocomplete="off"
       autocapitalize="off"
       spellcheck={false}
-      value={typed ?? place.value.parameters.get(parameter) ?? ""}
+      value={typed ?? route.value.parameters.get(parameter) ?? ""}
       onInput={(event) => setTyped(event.currentTarget.value)}
     />
   );

@@ -63,7 +63,7 @@ export class Sandbox {
     this.present = new Set(NAMES.slice(0, setup.nodes));
     this.cluster = new Cluster<Register>({
       plan: planFor(setup),
-      nameOf: (place) => NAMES.charAt(place),
+      nameOf: (index) => NAMES.charAt(index),
       scheduler: this.scheduler,
       network: this.wires.network,
       applyOrder: new ApplyOrderChecker(() => new Register(), null, complain),

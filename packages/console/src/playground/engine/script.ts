@@ -72,12 +72,12 @@ export class Stage {
   /** The terms of a node's entries, such as "1 1 2". */
   terms(name: string): string {
     const core = this.core(name);
-    return Array.from({ length: core.lastLogIndex }, (_, place) => core.termAt(place + 1)).join(" ");
+    return Array.from({ length: core.lastLogIndex }, (_, position) => core.termAt(position + 1)).join(" ");
   }
 
   /** The first node that emitted a matching event, among the events from `since` on. */
   who(matches: (event: NodeEvent) => boolean, since = 0): string | undefined {
-    return this.seen.find(({ event }, place) => place >= since && matches(event))?.name;
+    return this.seen.find(({ event }, index) => index >= since && matches(event))?.name;
   }
 
   act(kind: ActionKind, target = ""): void {

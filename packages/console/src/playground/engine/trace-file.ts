@@ -65,13 +65,13 @@ function checkTrace(text: string): Trace {
   }
   if (records.length > MAX_TRACE_RECORDS) throw tooLong();
   const reference = new Reference();
-  for (const [place, record] of records.entries()) {
+  for (const [index, record] of records.entries()) {
     const violation = reference.accept(record);
     if (violation !== null)
       return {
-        records: records.slice(0, place + 1),
+        records: records.slice(0, index + 1),
         violation,
-        note: `The reference model of Raft rejects record ${place + 1}.`,
+        note: `The reference model of Raft rejects record ${index + 1}.`,
       };
   }
   const finding = jsonIn(/\S.*/.exec(text)?.[0] ?? "")?.["finding"];

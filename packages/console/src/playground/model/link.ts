@@ -77,12 +77,12 @@ function parseActions(text: string): TimedAction[] {
   const parts = text === "" ? [] : text.split("_");
   if (parts.length > MAX_ACTIONS) throw new InputError(`It has ${parts.length} actions, and the limit is ${MAX_ACTIONS}.`);
   let previous = 0;
-  return parts.map((part, place) => {
+  return parts.map((part, index) => {
     const [time = "", kind = "", ...target] = part.split(".");
     const action = parseAction(kind, target.join("."));
     if (action === null)
-      throw new InputError(`Action ${place + 1} is ${quoted(part)}, which is invalid. The link may have been cut off.`);
-    previous = parseWhole(`time of action ${place + 1}`, time, previous, MAX_RUN_MICROS);
+      throw new InputError(`Action ${index + 1} is ${quoted(part)}, which is invalid. The link may have been cut off.`);
+    previous = parseWhole(`time of action ${index + 1}`, time, previous, MAX_RUN_MICROS);
     return { ...action, at: previous };
   });
 }

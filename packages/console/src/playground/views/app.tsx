@@ -99,9 +99,9 @@ function Toolbar() {
         onChange={({ currentTarget: { value } }) => (isScenarioId(value) ? load(scenarioLink(value)) : load(DEFAULT_LINK, true))}
       >
         <option value="free">Free play</option>
-        {SCENARIO_IDS.map((id, place) => (
+        {SCENARIO_IDS.map((id, index) => (
           <option key={id} value={id}>
-            {place + 1}. {SCENARIOS[id].title}
+            {index + 1}. {SCENARIOS[id].title}
           </option>
         ))}
         {mode === "trace" && <option value="trace">Trace</option>}

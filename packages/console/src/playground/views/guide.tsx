@@ -59,8 +59,8 @@ function ScenarioGuide({ id, link }: { readonly id: ScenarioId; readonly link: L
   const chapters = history.value?.chapters ?? [];
   const takeover = link.actions[0]?.at ?? Number.POSITIVE_INFINITY;
   const hasTakenOver = useComputed(() => frame.value?.at ?? 0).value >= takeover;
-  const place = chapterIndex.value;
-  const [previous, chapter, next] = [chapters[place - 1], chapters[place], chapters[place + 1]];
+  const index = chapterIndex.value;
+  const [previous, chapter, next] = [chapters[index - 1], chapters[index], chapters[index + 1]];
   const following = SCENARIO_IDS[SCENARIO_IDS.indexOf(id) + 1];
   const { title } = SCENARIOS[id];
   if (hasTakenOver || (next === undefined && chapter?.holds === undefined))
@@ -82,7 +82,7 @@ function ScenarioGuide({ id, link }: { readonly id: ScenarioId; readonly link: L
   };
   const lastLabel = following === undefined ? "Free play" : "Next scenario";
   return (
-    <Panel title={title} class="guide" aside={place >= 0 && <span class="muted">{`${place + 1} of ${chapters.length}`}</span>}>
+    <Panel title={title} class="guide" aside={index >= 0 && <span class="muted">{`${index + 1} of ${chapters.length}`}</span>}>
       <div class="stack">
         <div class="guide-buttons">
           <Button disabled={previous === undefined} onClick={() => seek(previous?.at ?? 0)}>

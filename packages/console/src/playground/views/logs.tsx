@@ -33,7 +33,7 @@ export function Logs() {
   // One spare column shows a nextIndex that is past the end of the log.
   const hidden = Math.max(0, Math.max(0, ...nodes.map(({ lastLogIndex }) => lastLogIndex)) + 1 - count);
   const back = Math.min(offset.value, hidden);
-  const indexes = Array.from({ length: count }, (_, place) => hidden - back + place + 1);
+  const indexes = Array.from({ length: count }, (_, column) => hidden - back + column + 1);
   const scroll = (by: number) => (): void => {
     offset.value = Math.max(0, back + by);
   };
@@ -105,10 +105,10 @@ function Row({ node, indexes }: { readonly node: NodeFrame; readonly indexes: re
         ))}
       </div>
       <dl class="log-indexes">
-        {INDEX_NAMES.map((label, place) => (
-          <div key={label} data-empty={values[place] === undefined}>
+        {INDEX_NAMES.map((label, position) => (
+          <div key={label} data-empty={values[position] === undefined}>
             <dt>{label}</dt>
-            <dd>{values[place] ?? "–"}</dd>
+            <dd>{values[position] ?? "–"}</dd>
           </div>
         ))}
       </dl>

@@ -2,11 +2,11 @@
 export function Prose({ text }: { readonly text: string }) {
   return (
     <>
-      {text.split(/‹([^‹›]*)›/).map((part, place) =>
-        place % 2 === 0 ? (
+      {text.split(/‹([^‹›]*)›/).map((part, index) =>
+        index % 2 === 0 ? (
           part
         ) : (
-          <span key={place} class="node-name">
+          <span key={index} class="node-name">
             {part}
           </span>
         ),

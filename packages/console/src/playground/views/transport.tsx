@@ -63,16 +63,16 @@ function Timeline() {
     <div class="timeline">
       <div class="timeline-track" aria-hidden="true">
         <span class="known" style={{ width: percent(horizon.value) }} />
-        {terms.map(({ at, term }, place) => (
+        {terms.map(({ at, term }, index) => (
           <span
             key={term}
             class="term"
-            style={{ ...termStyle(term), left: percent(at), width: percent((terms[place + 1]?.at ?? horizon.value) - at) }}
+            style={{ ...termStyle(term), left: percent(at), width: percent((terms[index + 1]?.at ?? horizon.value) - at) }}
           >
             <span>term {term}</span>
           </span>
         ))}
-        {marks.map(({ at, term }, place) => term === null && <span key={place} class="fault" style={{ left: percent(at) }} />)}
+        {marks.map(({ at, term }, index) => term === null && <span key={index} class="fault" style={{ left: percent(at) }} />)}
         {history.value?.chapters.map(({ at }) => (
           <span key={at} class="chapter" style={{ left: percent(at) }} />
         ))}

@@ -5,7 +5,7 @@ import type { JwtKeys } from "./settings.js";
 
 /** Enough for the longest user name, even if JSON escapes all of it. */
 const MAX_TOKEN_LENGTH = 12 * AuthLimits.nameBytes;
-/** The library ignores spaces in a signature. Each such variant of a valid token would take a place in the cache. */
+/** The library ignores spaces in a signature. Each such variant of a valid token would take a slot in the cache. */
 const TOKEN_SYNTAX = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 
 interface Verified {

@@ -49,10 +49,10 @@ export function authRoutes(backendNow: () => Backend, authority: Authority, pass
     handle: async (bytes, context) =>
       commit(backendNow(), await changeOf(decodeRequest<M["input"]>(input, bytes), context), context),
   });
-  const query = <T>(context: CallContext, look: (auth: AuthState) => T): Promise<T & { header: Header }> => {
+  const query = <T>(context: CallContext, select: (auth: AuthState) => T): Promise<T & { header: Header }> => {
     const backend = backendNow();
     return read(backend, context, false, ({ auth, currentRevision }) => ({
-      ...look(auth),
+      ...select(auth),
       header: headerAt(backend, currentRevision),
     }));
   };

@@ -68,7 +68,7 @@ export class Call {
   }
 
   /** The members, including all changes made before the call began. */
-  async look(): Promise<NodeStatus> {
+  async readStatus(): Promise<NodeStatus> {
     await this.backend.node.read(() => null, { timeoutMs: this.leftMs });
     return this.backend.status();
   }
@@ -77,7 +77,7 @@ export class Call {
 export async function add(call: Call, { peerURLs, isLearner }: MemberAddRequest): Promise<MemberStatus> {
   const address = addressOf(call, peerURLs);
   await attempts(async () => {
-    const node = await call.look();
+    const node = await call.readStatus();
     const { members, configuration } = node;
     if (members.some((member) => member.address === address)) throw urlTaken();
     if (call.backend.behavior.strictCheck?.allowsAdding(node) === false) throw call.unstable();
@@ -91,7 +91,7 @@ export async function add(call: Call, { peerURLs, isLearner }: MemberAddRequest)
 }
 
 export async function remove(call: Call, { ID: id }: MemberRemoveRequest): Promise<void> {
-  const node = await call.look();
+  const node = await call.readStatus();
   const { name } = memberOf(node, id);
   mayRemove(node, name);
   if (call.backend.behavior.strictCheck?.allowsRemoving(node, name) === false) throw call.unstable();
@@ -104,7 +104,7 @@ export async function remove(call: Call, { ID: id }: MemberRemoveRequest): Promi
 
 export async function update(call: Call, { ID: id, peerURLs }: MemberUpdateRequest): Promise<void> {
   const address = addressOf(call, peerURLs);
-  const node = await call.look();
+  const node = await call.readStatus();
   const member = memberOf(node, id);
   if (member.address === address) return;
   if (node.members.some((other) => other.address === address)) throw urlTaken();
@@ -117,7 +117,7 @@ export async function update(call: Call, { ID: id, peerURLs }: MemberUpdateReque
 }
 
 export async function promote(call: Call, { ID: id }: MemberPromoteRequest): Promise<void> {
-  const node = await call.look();
+  const node = await call.readStatus();
   const member = memberOf(node, id);
   if (!isPermanentLearner(node, member)) throw notLearner();
   if (isUnheard(member)) throw notInSync();

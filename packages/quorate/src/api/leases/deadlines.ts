@@ -74,8 +74,8 @@ export class Deadlines {
     this.#checkedAt = { monotonicMs: performance.now(), wallMs: Date.now() };
   }
 
-  /** Call it every `LOOK_EVERY_MS` while there are leases. */
-  look(table: LeaseTable): void {
+  /** Call it every `LEASE_POLL_MS` while there are leases. */
+  check(table: LeaseTable): void {
     if (this.#table !== null) this.#table = table;
     this.#detectPause();
     if (this.#isRecovering || this.#isExpiring) return;
@@ -169,8 +169,8 @@ export class Deadlines {
   /** The next batch of overdue leases, the earliest first. Forgets those at the front that have ended or were renewed. */
   #overdue(table: LeaseTable, nowMs = performance.now()): LeaseExpiry[] {
     const overdue: LeaseExpiry[] = [];
-    for (let place = this.#queue.length - 1; place >= 0 && overdue.length < MAX_BATCH_SIZE; place -= 1) {
-      const { id, deadlineMs, renewedAt } = this.#queue[place] as Queued;
+    for (let index = this.#queue.length - 1; index >= 0 && overdue.length < MAX_BATCH_SIZE; index -= 1) {
+      const { id, deadlineMs, renewedAt } = this.#queue[index] as Queued;
       if (deadlineMs - this.#offsetMs > nowMs) break;
       if (table.get(id)?.renewedAt === renewedAt) overdue.push({ id, renewedAt });
       else if (overdue.length === 0) this.#queue.pop();

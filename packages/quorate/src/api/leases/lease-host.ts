@@ -1,6 +1,6 @@
 /** This member's part in leases: it measures their time, expires them while it leads, and renews them for clients. */
 import type { RaftNode } from "@quorate/raft";
-import { FeatureVersion, type KvMachine, type Lease, type LeaseKeeper, LeaseTimer, LOOK_EVERY_MS } from "../../store/index.js";
+import { FeatureVersion, type KvMachine, LEASE_POLL_MS, type Lease, type LeaseKeeper, LeaseTimer } from "../../store/index.js";
 import type { FeatureGate } from "../feature-gate.js";
 import { Poll } from "../poll.js";
 import { Deadlines } from "./deadlines.js";
@@ -11,7 +11,7 @@ export class LeaseHost {
   readonly deadlines: Deadlines;
   readonly #leaseTimer: LeaseTimer;
   readonly #features: FeatureGate;
-  readonly #poll = new Poll(() => this.#leaseTimer.look(), LOOK_EVERY_MS);
+  readonly #poll = new Poll(() => this.#leaseTimer.poll(), LEASE_POLL_MS);
 
   constructor(node: RaftNode<KvMachine>, features: FeatureGate, warn: (message: string) => void = ignore) {
     this.#features = features;
@@ -20,12 +20,12 @@ export class LeaseHost {
     this.#leaseTimer = new LeaseTimer({
       nowMs: () => performance.now(),
       status: () => node.status(),
-      read: (look, done) =>
+      read: (select, done) =>
         void node
-          .read(({ leases }) => ({ leases, seen: look(leases) }), { consistency: "stale" })
+          .read(({ leases }) => ({ leases, seen: select(leases) }), { consistency: "stale" })
           .then(({ leases, seen }) => {
             done(seen);
-            this.deadlines.look(leases);
+            this.deadlines.check(leases);
             if (leases.size === 0 && this.keeper.isIdle) this.#poll.foundNothing();
           })
           .catch(ignore),
@@ -40,7 +40,7 @@ export class LeaseHost {
 
   start(): void {
     this.#poll.start();
-    this.#leaseTimer.look();
+    this.#leaseTimer.poll();
     this.deadlines.interrupt();
   }
 

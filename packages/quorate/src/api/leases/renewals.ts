@@ -49,8 +49,8 @@ export class Renewals {
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.splice(0, MAX_BATCH_SIZE);
       const renewed = await this.#send(batch.map(({ id }) => id)).catch((error: unknown) => ({ error }));
-      for (const [place, { settle }] of batch.entries())
-        settle("error" in renewed ? renewed : { revision: renewed.revision, ttl: renewed.ttls[place] ?? 0 });
+      for (const [index, { settle }] of batch.entries())
+        settle("error" in renewed ? renewed : { revision: renewed.revision, ttl: renewed.ttls[index] ?? 0 });
     }
     this.#isBusy = false;
   }

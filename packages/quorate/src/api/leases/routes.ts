@@ -93,8 +93,8 @@ async function list(backend: Backend, context: CallContext): Promise<Reply> {
   const ordered = function* (leases: Iterable<Lease>): Steps<readonly Lease[]> {
     const all = yield* collecting(leases);
     const left = new Map<Lease, number>();
-    for (const [place, lease] of all.entries()) {
-      if (place % STEP_KEYS === STEP_KEYS - 1) yield;
+    for (const [index, lease] of all.entries()) {
+      if (index % STEP_KEYS === STEP_KEYS - 1) yield;
       left.set(lease, backend.leases.leftMs(lease));
     }
     return yield* sorting(all, (one, other) => (left.get(one) ?? 0) - (left.get(other) ?? 0));

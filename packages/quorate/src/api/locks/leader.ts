@@ -61,7 +61,7 @@ export class Observer implements StreamListener {
   #watcher: ReturnType<WatchHub["add"]> | null = null;
   /** The revision of the last reported value. */
   #told = 0;
-  #isLooking = false;
+  #isRefreshing = false;
   #isChanged = false;
   #isFull = false;
 
@@ -77,19 +77,19 @@ export class Observer implements StreamListener {
     const { key, rangeEnd } = candidatesOf(this.#name);
     const keys = rangeOf(key, rangeEnd);
     const changed = (): true => {
-      this.#look();
+      this.#refresh();
       return true;
     };
     const listener = { events: changed, compacted: () => this.#lost(), tooLarge: () => this.#lost() };
     if (keys !== null) this.#watcher = this.#hub.add({ ...keys, puts: true, deletes: true, previous: false }, 0, listener);
-    this.#look();
+    this.#refresh();
   }
 
   halfClosed(): void {}
 
   drained(): void {
     this.#isFull = false;
-    if (this.#isChanged) this.#look();
+    if (this.#isChanged) this.#refresh();
   }
 
   ended(): void {
@@ -100,10 +100,10 @@ export class Observer implements StreamListener {
     this.#stream.fail(new GrpcError(GrpcCode.UNAVAILABLE, "quorate: the stream missed leader changes; call Observe again"));
   }
 
-  #look(): void {
+  #refresh(): void {
     this.#isChanged = true;
-    if (this.#isLooking || this.#isFull) return;
-    this.#isLooking = true;
+    if (this.#isRefreshing || this.#isFull) return;
+    this.#isRefreshing = true;
     this.#tell().catch((error: unknown) => this.#stream.fail(error));
   }
 
@@ -115,6 +115,6 @@ export class Observer implements StreamListener {
       this.#told = leader.modRevision;
       this.#isFull = !this.#stream.send(encode(LeaderResponseSchema, leaderResponse(header, leader)));
     }
-    this.#isLooking = false;
+    this.#isRefreshing = false;
   }
 }

@@ -15,9 +15,9 @@ import { type AutoCompaction, type CompactionSchedule, mistakeIn, scheduleOf } f
 import { freeCompacted } from "./free-compacted.js";
 import { LogPressure } from "./log-pressure.js";
 
-const LOOK_EVERY_MS = 100;
+const CHECK_INTERVAL_MS = 100;
 /** While nothing is written, only the compaction schedule needs checks. */
-const IDLE_LOOK_EVERY_MS = 2000;
+const IDLE_CHECK_INTERVAL_MS = 2000;
 /**
  * Fractions of the quota. Early compaction starts when the data exceeds SHORT_PART, keeps KEPT_PART of history, and is repeated
  * only after WRITTEN_PART more has been written.
@@ -65,9 +65,9 @@ export class DataQuota {
     if (mistake !== null) options.warn?.(mistake);
     this.#nowMs = nowMs;
     // A late sample and a late compaction both lengthen the retention.
-    const idleMs = autoCompaction?.mode === "periodic" ? autoCompaction.periodMs / 100 : IDLE_LOOK_EVERY_MS;
-    const look = (): void => void this.look().catch(ignore);
-    this.#poll = new Poll(look, LOOK_EVERY_MS, Math.min(Math.max(idleMs, LOOK_EVERY_MS), IDLE_LOOK_EVERY_MS));
+    const idleMs = autoCompaction?.mode === "periodic" ? autoCompaction.periodMs / 100 : IDLE_CHECK_INTERVAL_MS;
+    const check = (): void => void this.check().catch(ignore);
+    this.#poll = new Poll(check, CHECK_INTERVAL_MS, Math.min(Math.max(idleMs, CHECK_INTERVAL_MS), IDLE_CHECK_INTERVAL_MS));
     const limiter = new WarningLimiter(nowMs);
     this.#warn = (message) => {
       if (limiter.allow("early compaction")) options.warn?.(message);
@@ -117,13 +117,13 @@ export class DataQuota {
   }
 
   /** Called periodically: compacts, frees memory, and raises the alarm. */
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const { size, isFull, revision, isTidying } = await this.#now((machine) => {
       this.#machine = machine;
       return factsOf(machine);
     });
     // The log also grows by writes through other members.
-    if (revision !== this.#seenRevision || this.#pressure.isOutdated) this.#pressure.look();
+    if (revision !== this.#seenRevision || this.#pressure.isOutdated) this.#pressure.check();
     this.#seenRevision = revision;
     if (size <= this.quotaBytes && !this.#isShort(size) && !isTidying && !this.#pressure.isOutdated) this.#poll.foundNothing();
     if (this.#isShort(size)) void this.#makeRoom(KEPT_PART);

@@ -4,7 +4,7 @@
  */
 import { TOO_MANY_REQUESTS } from "../errors.js";
 
-const LOOK_EVERY_MS = 20;
+const CHECK_INTERVAL_MS = 20;
 
 export class LogPressure {
   readonly #maxBytes: number;
@@ -26,7 +26,7 @@ export class LogPressure {
     return this.#passedBytes > 0 || this.#seenBytes > this.#maxBytes / 2;
   }
 
-  look(): void {
+  check(): void {
     this.#seenBytes = this.#logBytes();
     this.#passedBytes = 0;
   }
@@ -52,9 +52,9 @@ export class LogPressure {
       while (this.#isTooMuch()) {
         if (this.#waitingBytes > this.#maxWaitingBytes || performance.now() > deadline) throw TOO_MANY_REQUESTS;
         await new Promise<void>((resolve) => {
-          setTimeout(resolve, LOOK_EVERY_MS);
+          setTimeout(resolve, CHECK_INTERVAL_MS);
         });
-        this.look();
+        this.check();
       }
       this.#passedBytes += bytes;
     } finally {

@@ -70,7 +70,7 @@ export class StreamWatcher implements WatchListener {
       return true;
     }
     const last = pieces.length - 1;
-    this.rest = pieces.map((piece, place) => [header, this.idField, ...(place === last ? [] : [FRAGMENT]), piece]);
+    this.rest = pieces.map((piece, index) => [header, this.idField, ...(index === last ? [] : [FRAGMENT]), piece]);
     this.sendRest();
     return true;
   }

@@ -112,9 +112,9 @@ function isUnset(value: unknown): boolean {
 }
 
 /** The entries that have a value. */
-function entriesOf(value: unknown, place: string): (readonly [string, unknown])[] {
+function entriesOf(value: unknown, location: string): (readonly [string, unknown])[] {
   if (isUnset(value)) return [];
-  if (!isMapping(value)) throw misconfigured(`${place} is not a mapping: write one option per line, such as "name: a"`);
+  if (!isMapping(value)) throw misconfigured(`${location} is not a mapping: write one option per line, such as "name: a"`);
   return [...value].filter(([, each]) => !isUnset(each)).map(([key, each]) => [String(key), each]);
 }
 

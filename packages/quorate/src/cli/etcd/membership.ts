@@ -67,8 +67,8 @@ async function askPeers(peers: readonly Member[], { options: { peerTls, peerAuto
   const [id, other] = new Set(results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : [])));
   if (id !== undefined && other === undefined) return id;
   const details = results.map(
-    (result, place) =>
-      `${peers[place]?.address}: ${result.status === "fulfilled" ? `cluster ${result.value}` : (result.reason as Error).message}`,
+    (result, index) =>
+      `${peers[index]?.address}: ${result.status === "fulfilled" ? `cluster ${result.value}` : (result.reason as Error).message}`,
   );
   const problem =
     id === undefined ? "no member in --initial-cluster responds" : "--initial-cluster lists members of several clusters";

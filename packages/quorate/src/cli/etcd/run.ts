@@ -111,9 +111,9 @@ async function announce(
   await server.ready;
   log.write("info", "ready to serve client requests");
   for (const { address, accepts, serves } of listeners) {
-    const place = typeof address === "string" ? address : `${address.host}:${address.port}`;
+    const location = typeof address === "string" ? address : `${address.host}:${address.port}`;
     const traffic = `serving client traffic ${accepts.plaintext ? "insecurely" : "securely"}`;
-    log.write("info", serves === "monitoring" ? "serving metrics" : traffic, { address: place });
+    log.write("info", serves === "monitoring" ? "serving metrics" : traffic, { address: location });
   }
   if (environment["NOTIFY_SOCKET"] === undefined) return;
   // Node.js cannot write to systemd's datagram socket itself.

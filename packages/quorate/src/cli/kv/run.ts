@@ -111,8 +111,8 @@ async function txn({ interactive }: Command<"txn">, json: boolean, send: Send, h
   );
   const { header, response } = decodeTxnResponse(answer);
   const asked = response.succeeded ? request.success : request.failure;
-  const shown = (place: number) => {
-    const op = asked[place];
+  const shown = (index: number) => {
+    const op = asked[index];
     return op?.kind === "range" ? shownOf(op.request, valuesOnly.has(op)) : "pairs";
   };
   return json ? jsonLine(header.revision, txnFields(response, shown)) : txnText(response, shown);

@@ -43,11 +43,11 @@ export function* deletedText({ deleted, prevKvs }: DeleteRangeResponse): Printed
 }
 
 /** `shown` says what to print for the get operation at each index. */
-export function* txnText({ succeeded, responses }: TxnResponse, shown: (place: number) => Shown): Printed {
+export function* txnText({ succeeded, responses }: TxnResponse, shown: (index: number) => Shown): Printed {
   yield succeeded ? "SUCCESS\n" : "FAILURE\n";
-  for (const [place, op] of responses.entries()) {
+  for (const [index, op] of responses.entries()) {
     yield "\n";
-    if (op.kind === "range") yield* rangeText(op.response, shown(place));
+    if (op.kind === "range") yield* rangeText(op.response, shown(index));
     else if (op.kind === "put") yield* putText(op.response);
     else if (op.kind === "deleteRange") yield* deletedText(op.response);
   }
@@ -88,7 +88,7 @@ function keyValueJson(keyValue: KeyValue, withValue: boolean): string {
 
 function* listJson(kvs: readonly KeyValue[], withValue: boolean): Printed {
   yield "[";
-  for (const [place, keyValue] of kvs.entries()) yield `${place === 0 ? "" : ","}${keyValueJson(keyValue, withValue)}`;
+  for (const [index, keyValue] of kvs.entries()) yield `${index === 0 ? "" : ","}${keyValueJson(keyValue, withValue)}`;
   yield "]";
 }
 
@@ -109,11 +109,11 @@ export function* deletedFields({ deleted, prevKvs }: DeleteRangeResponse): Print
   yield* listJson(prevKvs, true);
 }
 
-export function* txnFields({ succeeded, responses }: TxnResponse, shown: (place: number) => Shown): Printed {
+export function* txnFields({ succeeded, responses }: TxnResponse, shown: (index: number) => Shown): Printed {
   yield `"succeeded":${succeeded},"responses":[`;
-  for (const [place, op] of responses.entries()) {
-    yield place === 0 ? "{" : ",{";
-    yield* responseFields(op, shown(place));
+  for (const [index, op] of responses.entries()) {
+    yield index === 0 ? "{" : ",{";
+    yield* responseFields(op, shown(index));
     yield "}";
   }
   yield "]";

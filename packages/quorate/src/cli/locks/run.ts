@@ -36,12 +36,12 @@ async function evictHolder(
   { token, kind }: NonNullable<LocksSettings["evict"]>,
   json: boolean,
 ): Promise<string> {
-  const look = async (): Promise<LockStatus[]> =>
+  const readLocks = async (): Promise<LockStatus[]> =>
     withOwners(calls, (await locksNamed(calls, name, kind, REQUEST)).locks, REQUEST);
   // The holder is read first, because its record is deleted when it gives up its lease.
-  const holder = (await look()).flatMap(({ holders }) => holders).find((each) => each.token === token);
+  const holder = (await readLocks()).flatMap(({ holders }) => holders).find((each) => each.token === token);
   if (holder === undefined || !(await unlock(calls, name, token, { ...REQUEST, kind })))
-    throw new CommandFailure(printable(`nothing was changed: ${whyNotEvicted(name, token, await look())}`));
+    throw new CommandFailure(printable(`nothing was changed: ${whyNotEvicted(name, token, await readLocks())}`));
   if (json) return printableJson({ name, evicted: holder });
   const done = printable(`Evicted the holder of ${name} with ${described(holder)}.`);
   return holder.owner === null && !holder.key.startsWith(JOBS_PREFIX) ? `${done}\n${UNKNOWN_HOLDER}` : done;
@@ -62,10 +62,10 @@ function described({ token, owner }: Contender): string {
 function locksText(found: readonly LockStatus[]): string {
   if (found.length === 0) return "No locks are held.";
   const rows = found.flatMap(({ name, kind, holders, waiters }) =>
-    [...holders, ...waiters].map(({ token, lease, value, owner }, place) => [
+    [...holders, ...waiters].map(({ token, lease, value, owner }, index) => [
       printable(name),
       kind,
-      place < holders.length ? "holds" : "waits",
+      index < holders.length ? "holds" : "waits",
       String(token),
       lease,
       ...(owner === null ? ["-", "-", "-"] : [printable(owner.host), String(owner.pid), ageOf(owner.since)]),

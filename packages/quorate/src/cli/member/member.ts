@@ -21,7 +21,7 @@ export interface MemberHost {
   readonly nowMs: () => number;
 }
 
-const LOOK_TIMEOUT_MS = 3000;
+const STATUS_TIMEOUT_MS = 3000;
 const PAUSE_MS = 200;
 /** Error codes of transient rejections. */
 const TRANSIENT: ReadonlySet<string> = new Set(["termNotCommitted", "changePending", "transferring", "notLeader"]);
@@ -73,7 +73,7 @@ class ChangeRun {
     for (;;) {
       const left = this.#ends - this.#host.nowMs();
       if (left <= 0) throw this.#tooLate();
-      const found = await findMembers([...this.#endpoints], Math.min(left, LOOK_TIMEOUT_MS), this.#access);
+      const found = await findMembers([...this.#endpoints], Math.min(left, STATUS_TIMEOUT_MS), this.#access);
       if ("why" in found) {
         if (!this.#reached) throw noEndpoint(this.#settings, found.why);
         await this.#pause(`no node is reachable (${found.why})`);
@@ -145,7 +145,7 @@ class ChangeRun {
   }
 
   async #done(found: Found): Promise<ExitCode> {
-    const newest = await findMembers([...this.#endpoints], LOOK_TIMEOUT_MS, this.#access);
+    const newest = await findMembers([...this.#endpoints], STATUS_TIMEOUT_MS, this.#access);
     const view = "why" in newest ? found.view : newest.view;
     if (this.#wanted.kind === "cancel") {
       const neverCame = view.members.filter(({ name, started }) => !started && this.#staged.has(name)).map(({ name }) => name);

@@ -35,7 +35,7 @@ export async function findMembers(
 ): Promise<Found | Unanswered> {
   const reasons: string[] = [];
   for (const endpoint of endpoints) {
-    const view = await look(endpoint, timeoutMs, access);
+    const view = await fetchMembers(endpoint, timeoutMs, access);
     if (typeof view === "string") {
       reasons.push(`${endpoint}: ${view}`);
       continue;
@@ -48,7 +48,7 @@ export async function findMembers(
 
 async function leadersView(clientUrls: readonly string[], timeoutMs: number, access: MemberAccess): Promise<Found | null> {
   for (const endpoint of addressesIn(clientUrls)) {
-    const view = await look(endpoint, Math.min(timeoutMs, LEADER_TIMEOUT_MS), access);
+    const view = await fetchMembers(endpoint, Math.min(timeoutMs, LEADER_TIMEOUT_MS), access);
     // The address may now belong to a different node, so check that the leader itself responded.
     if (typeof view !== "string" && view.leader?.name === view.answeredBy) return { endpoint, view };
   }
@@ -61,7 +61,7 @@ export function addressesIn(clientUrls: readonly string[]): readonly string[] {
 }
 
 /** Returns the endpoint's view of the members, or a description of the failure. */
-async function look(endpoint: string, timeoutMs: number, access: MemberAccess): Promise<MembersView | string> {
+async function fetchMembers(endpoint: string, timeoutMs: number, access: MemberAccess): Promise<MembersView | string> {
   try {
     const { status, body } = await access.request(endpoint, MEMBERS_PATH, null, timeoutMs);
     const content = await text(body);

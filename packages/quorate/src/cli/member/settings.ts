@@ -28,12 +28,12 @@ export interface MemberSettings extends Connection {
   readonly json?: true;
 }
 
-const LOOK_TIMEOUT_MS = 3000;
+const STATUS_TIMEOUT_MS = 3000;
 const CHANGE_TIMEOUT_MS = 60_000;
 const MAX_TIMEOUT_MS = 86_400_000;
 
 export function memberSettings(args: MemberArgs, change: WantedMemberChange | null): MemberSettings {
-  const usual = change === null ? LOOK_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
+  const usual = change === null ? STATUS_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
   return {
     ...connectionOf(args),
     timeoutMs: args.timeoutMs === undefined ? usual : parseWhole("--timeout-ms", args.timeoutMs, 1, MAX_TIMEOUT_MS),

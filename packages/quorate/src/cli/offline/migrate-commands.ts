@@ -117,7 +117,7 @@ function membersOf({ name, cluster, initialCluster, initialAdvertisePeerUrls: ur
       ? list
           .split(",")
           .flatMap((part) => parseCluster(flag, part))
-          .filter((member, place, all) => all.findIndex((each) => each.name === member.name) === place)
+          .filter((member, index, all) => all.findIndex((each) => each.name === member.name) === index)
       : parseCluster(flag, list);
   for (const { address } of members) checkPeerAddress(flag, address);
   const own = members.find((member) => member.name === name);

@@ -45,13 +45,13 @@ import { isServer, type Source } from "./shared-options.js";
 type Command<Kind extends OfflineCommand["kind"]> = Extract<OfflineCommand, { readonly kind: Kind }>;
 
 export async function offlineCommand(command: OfflineCommand, host: OfflineHost): Promise<ExitCode> {
-  const isLooking = command.kind === "inspect" || command.kind === "verify";
+  const isReadOnly = command.kind === "inspect" || command.kind === "verify";
   try {
     return await perform(command, host);
   } catch (error) {
     if (!isExpected(error)) throw error;
     // `inspect` and `verify` use 1 for a torn write, so an unreadable directory must exit with 2.
-    throw new CommandFailure((name) => messageOf(error, name), isLooking ? 2 : 1, error);
+    throw new CommandFailure((name) => messageOf(error, name), isReadOnly ? 2 : 1, error);
   }
 }
 

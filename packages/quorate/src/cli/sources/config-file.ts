@@ -26,15 +26,15 @@ export async function fromConfigFile(settings: ReadonlyMap<string, Setting>, pat
   const names = [...settings.keys()].filter((name) => name !== "config");
   return contents.items.flatMap(({ key, value }) => {
     const name = isScalar(key) ? String(key.value) : "";
-    const place = at(isNode(key) ? key.range[0] : 0);
+    const location = at(isNode(key) ? key.range[0] : 0);
     const setting = names.includes(name) ? settings.get(name) : undefined;
     if (setting === undefined) {
       const meant = closest(name, names);
       const remedy =
         meant === undefined ? "the keys are the options in quorate serve --help, without --" : `did you mean ${meant}?`;
-      throw usage(`${place} has the unknown key ${shown(name.replace(/[:=\s].*/s, "…"))}: ${remedy}`);
+      throw usage(`${location} has the unknown key ${shown(name.replace(/[:=\s].*/s, "…"))}: ${remedy}`);
     }
-    const origin = `${name} in ${place}`;
+    const origin = `${name} in ${location}`;
     if (
       isScalar(value) &&
       value.type === "PLAIN" &&

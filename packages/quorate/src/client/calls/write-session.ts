@@ -120,8 +120,8 @@ export class WriteSession {
     try {
       const request = encodeSessionWrite({ session: this.id, lowestWaiting: this.#lowestWaiting, calls });
       const response = await this.#channel.unary(WRITE, request, { timeoutMs, signal: aborts?.all, isWrite: true });
-      resultsOf(response, calls.length).forEach((result, place) => {
-        const { resolve, reject } = calls[place] as Attempt;
+      resultsOf(response, calls.length).forEach((result, index) => {
+        const { resolve, reject } = calls[index] as Attempt;
         if (result instanceof Uint8Array) resolve(result);
         else reject(new (result.isRecorded ? RecordedRefusal : RefusedCall)(result.code, result.message));
       });

@@ -1,5 +1,5 @@
 /**
- * One caller's use of a pooled lease, and of the key `name/lease`: a place in a queue at first, and then a held lock.
+ * One caller's use of a pooled lease, and of the key `name/lease`: a position in a queue at first, then a held lock.
  *
  * The lease returns to the pool only with proof that the key is gone and cannot come back. In every other case it is no longer
  * renewed and is revoked, so a failed request never leaves a lock held by a lease that lives on.

@@ -23,7 +23,7 @@ import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
 import type { Lock, TryLockOptions } from "./lock.js";
 import { POLL_MS } from "./own-key.js";
-import { MIN_REQUEST_MS, type Opening, type Place, Queue, type QueueOptions } from "./queue.js";
+import { MIN_REQUEST_MS, type Opening, Queue, type QueueOptions, type QueuePosition } from "./queue.js";
 
 export async function acquireLock(context: LockContext, name: string, options: QueueOptions, opening?: Opening): Promise<Lock> {
   return await new LockQueue(context, name, options, opening).acquire();
@@ -51,7 +51,7 @@ class LockQueue extends Queue {
     return `lock "${this.name}"`;
   }
 
-  protected async enter(claim: Claim): Promise<Place> {
+  protected async enter(claim: Claim): Promise<QueuePosition> {
     if (this.#opening !== undefined || this.remainingMs() <= 0) {
       const entry = entryIfFree(this.nameBytes, this.candidate(claim), this.#opening?.request);
       const { header, responses, isRepeated } = await this.submit(claim, [entry]).catch((error: unknown) => {

@@ -48,7 +48,7 @@ export interface Opening {
 }
 
 /** What the response to an entry shows. */
-export interface Place extends Pick<Entered, "others"> {
+export interface QueuePosition extends Pick<Entered, "others"> {
   readonly header: ResponseHeader;
   /** The response already proves ownership. */
   readonly isAcquired: boolean;
@@ -87,7 +87,7 @@ export abstract class Queue {
   protected abstract get label(): string;
 
   /** Creates the claim's key. */
-  protected abstract enter(claim: Claim): Promise<Place>;
+  protected abstract enter(claim: Claim): Promise<QueuePosition>;
 
   /** Resolves with the header of the read that confirmed ownership, or with null if the claim's key was deleted. */
   protected abstract waitForTurn(claim: Claim, signal: AbortSignal): Promise<ResponseHeader | null>;
@@ -119,8 +119,8 @@ export abstract class Queue {
     const claim = new Claim(this.context, this.name, this.keyName(), lease);
     const enteredAt = calls.clock.monotonicMs();
     try {
-      const place = await this.enter(claim);
-      const proof = place.isAcquired ? place.header : await this.#wait(claim, place, enteredAt);
+      const position = await this.enter(claim);
+      const proof = position.isAcquired ? position.header : await this.#wait(claim, position, enteredAt);
       claim.check();
       this.#admission.check();
       if (proof !== null) {
@@ -146,7 +146,7 @@ export abstract class Queue {
     return null;
   }
 
-  async #wait(claim: Claim, { header, others }: Place, sentAt: number): Promise<WatchStart | null> {
+  async #wait(claim: Claim, { header, others }: QueuePosition, sentAt: number): Promise<WatchStart | null> {
     using either = this.#admission.link(claim.ended, this.#options.signal);
     const { clock } = this.context.calls;
     const since = clock.monotonicMs();

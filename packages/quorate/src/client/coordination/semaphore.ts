@@ -6,7 +6,7 @@ import { txn } from "../data/kv.js";
 import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
 import type { Lock, LockOptions } from "./lock.js";
-import { type Place, Queue } from "./queue.js";
+import { Queue, type QueuePosition } from "./queue.js";
 
 /** A waiter reads up to this many keys. */
 const MAX_PERMITS = 10_000;
@@ -30,7 +30,7 @@ class SemaphoreQueue extends Queue {
     return keyBytes(`${semaphorePrefix(this.name)}/${this.permits}`);
   }
 
-  protected async enter(claim: Claim): Promise<Place> {
+  protected async enter(claim: Claim): Promise<QueuePosition> {
     const { header, others, keysBefore } = await this.append(claim);
     return { header, others, isAcquired: keysBefore < this.permits };
   }

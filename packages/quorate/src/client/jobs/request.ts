@@ -104,9 +104,9 @@ async function offer(
 
 /** `runs` are newest first. A later request may have started a retry of this run, which then carries the ID of that request. */
 function latestAttemptOf({ id }: JobRequest, runs: readonly RunFields[]): RunFields | undefined {
-  let place = runs.findIndex(({ requestId }) => requestId === id);
-  while ((runs[place - 1]?.attempt ?? 1) > 1) place -= 1;
-  return runs[place];
+  let index = runs.findIndex(({ requestId }) => requestId === id);
+  while ((runs[index - 1]?.attempt ?? 1) > 1) index -= 1;
+  return runs[index];
 }
 
 /** Whether the last run is in progress, or will continue by itself. */

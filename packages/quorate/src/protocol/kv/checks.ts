@@ -193,16 +193,16 @@ class Ranges {
   }
 
   has(key: string): boolean {
-    const place = countUntil(this.starts, key, true) - 1;
-    const end = this.ends[place];
+    const index = countUntil(this.starts, key, true) - 1;
+    const end = this.ends[index];
     return end !== undefined && key < end;
   }
 
   /** Returns the union, modifying the larger of the two sets in place. */
   with(other: Ranges): Ranges {
     const [larger, smaller] = this.starts.length >= other.starts.length ? [this, other] : [other, this];
-    smaller.starts.forEach((start, place) => {
-      larger.add(start, smaller.ends[place] ?? start);
+    smaller.starts.forEach((start, index) => {
+      larger.add(start, smaller.ends[index] ?? start);
     });
     return larger;
   }

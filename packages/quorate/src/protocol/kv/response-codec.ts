@@ -221,7 +221,7 @@ function decodeResponseOp(bytes: Uint8Array, start: number, end: number, depth: 
     }
     reader.span();
     const { spanStart, spanEnd } = reader;
-    const place = revisions.push(0) - 1;
+    const index = revisions.push(0) - 1;
     let header: ResponseHeader;
     if (tag === 0x0a) {
       const decoded = decodeRangeResponse(bytes, spanStart, spanEnd);
@@ -240,7 +240,7 @@ function decodeResponseOp(bytes: Uint8Array, start: number, end: number, depth: 
       header = decoded.header;
       op = { kind: "txn", response: decoded.response };
     }
-    revisions[place] = header.revision;
+    revisions[index] = header.revision;
   }
   return op;
 }

@@ -62,9 +62,9 @@ export async function listJobs(
   if (names.length === 0) return { rows: [], total: 0 };
   const after = await loadAfter();
   const rows: JobRow[] = [];
-  for (const [place, name] of names.slice(0, maxRows).entries()) {
+  for (const [index, name] of names.slice(0, maxRows).entries()) {
     // A local read resolves without I/O, so many jobs would otherwise block the event loop.
-    if (place % JOBS_PER_TURN === JOBS_PER_TURN - 1) await setImmediate();
+    if (index % JOBS_PER_TURN === JOBS_PER_TURN - 1) await setImmediate();
     const job = await readJob(call, readable, name, false);
     if (job !== null) rows.push(jobRowOf(job, standingOf(job, Date.now(), after)));
   }

@@ -31,9 +31,9 @@ export async function readableRange(
 ): Promise<RangeResponse> {
   const kvs: KeyValue[] = [];
   let count = 0;
-  for (const [place, part] of readable.within(request).entries()) {
+  for (const [index, part] of readable.within(request).entries()) {
     // A local read resolves without I/O, so a user with many permissions would otherwise block the event loop.
-    if (place % RANGES_PER_TURN === RANGES_PER_TURN - 1) await setImmediate();
+    if (index % RANGES_PER_TURN === RANGES_PER_TURN - 1) await setImmediate();
     const limit = request.limit - kvs.length;
     const found = await range(call, { ...request, ...part, limit, countOnly: limit === 0 });
     kvs.push(...found.kvs);

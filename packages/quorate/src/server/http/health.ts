@@ -95,8 +95,8 @@ async function run(
   verbose: boolean,
 ): Promise<HttpResponse> {
   const reasons = await Promise.all(checks.map(([, check]) => failureOf(backendNow, check)));
-  const lines = checks.map(([name], place) => {
-    const reason = reasons[place] ?? null;
+  const lines = checks.map(([name], index) => {
+    const reason = reasons[index] ?? null;
     tally?.checked(type, name, reason === null);
     return reason === null ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`;
   });

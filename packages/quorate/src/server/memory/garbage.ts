@@ -2,7 +2,7 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-const LOOK_EVERY_MS = 25;
+const CHECK_INTERVAL_MS = 25;
 
 /** Null unless the process is ours. V8 flags are process-wide, so a server inside an application must not change them. */
 let setV8Flag: ((flag: string) => void) | null = null;
@@ -30,7 +30,7 @@ export function collectEarly(bytes: number): () => void {
     if (now < left + bytes) return;
     collect();
     left = getHeapStatistics().external_memory;
-  }, LOOK_EVERY_MS);
+  }, CHECK_INTERVAL_MS);
   timer.unref();
   return () => clearInterval(timer);
 }

@@ -158,8 +158,8 @@ function grantPermission(auth: AuthState, name: string, granted: Permission): Ve
     return commitRole(auth, { name, permissions: role.permissions.map((each) => (isSameRange(each, granted) ? granted : each)) });
   if (role.permissions.length >= AuthLimits.permissionsPerRole)
     return limitFault("permissions per role", AuthLimits.permissionsPerRole, "grant prefixes instead of single keys");
-  const place = role.permissions.findLastIndex((each) => compareBytes(each.key, key) <= 0) + 1;
-  return commitRole(auth, { name, permissions: role.permissions.toSpliced(place, 0, granted) });
+  const index = role.permissions.findLastIndex((each) => compareBytes(each.key, key) <= 0) + 1;
+  return commitRole(auth, { name, permissions: role.permissions.toSpliced(index, 0, granted) });
 }
 
 function revokePermission(auth: AuthState, name: string, revoked: Permission): Verdict {

@@ -64,7 +64,7 @@ export class BoltReader {
     this.source = source;
     const first = metaAt(source, 0);
     const sizes = first === null ? PAGE_SIZES : [first.pageSize];
-    const second = sizes.map((size) => metaAt(source, size)).find((meta, place) => meta?.pageSize === sizes[place]) ?? null;
+    const second = sizes.map((size) => metaAt(source, size)).find((meta, index) => meta?.pageSize === sizes[index]) ?? null;
     const meta = second !== null && (first === null || second.transaction > first.transaction) ? second : first;
     if (meta === null) throw withoutMeta(source);
     const bytes = meta.pages * meta.pageSize;
@@ -108,8 +108,8 @@ export class BoltReader {
     // The first key directly follows the elements. A count that is too low would otherwise drop subtrees unnoticed.
     if (count === 0 || view.getUint32(PAGE_HEADER_BYTES, true) !== count * ELEMENT_BYTES)
       throw corrupt(`page ${page} claims ${count} elements`);
-    for (let place = 0; place < count; place += 1)
-      yield* this.walk(Number(view.getBigUint64(PAGE_HEADER_BYTES + place * ELEMENT_BYTES + 8, true)), depth + 1);
+    for (let index = 0; index < count; index += 1)
+      yield* this.walk(Number(view.getBigUint64(PAGE_HEADER_BYTES + index * ELEMENT_BYTES + 8, true)), depth + 1);
   }
 
   private readNode(page: number): Uint8Array {
@@ -175,12 +175,12 @@ function* leafElements(node: Uint8Array, where: string, isRoot: boolean): Genera
   if (count === 0 && !isRoot) throw corrupt(`${where} is an empty leaf`);
   // bbolt packs keys and values without gaps. Requiring that detects a wrong count or length, and overlapping values.
   let start = PAGE_HEADER_BYTES + count * ELEMENT_BYTES;
-  for (let place = 0; place < count; place += 1) {
-    const at = PAGE_HEADER_BYTES + place * ELEMENT_BYTES;
+  for (let index = 0; index < count; index += 1) {
+    const at = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
     const keyEnd = start + view.getUint32(at + 8, true);
     const end = keyEnd + view.getUint32(at + 12, true);
     if (at + view.getUint32(at + 4, true) !== start || end > node.length)
-      throw corrupt(`element ${place} of ${where} has an impossible position or length`);
+      throw corrupt(`element ${index} of ${where} has an impossible position or length`);
     const isBucket = (view.getUint32(at, true) & BUCKET_FLAG) !== 0;
     yield { key: node.subarray(start, keyEnd), value: node.subarray(keyEnd, end), isBucket };
     start = end;

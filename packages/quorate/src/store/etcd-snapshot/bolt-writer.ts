@@ -93,7 +93,7 @@ class Layout {
     let entries: BoltEntry[] = [];
     let bytes = PAGE_HEADER_BYTES;
     const closeLeaf = (): TreeNode => {
-      const leaf = { kind: "leaf", entries, flags, ...this.place(bytes) } as const;
+      const leaf = { kind: "leaf", entries, flags, ...this.allocate(bytes) } as const;
       level.push({ key: entries[0]?.key ?? new Uint8Array(0), page: leaf.page });
       entries = [];
       bytes = PAGE_HEADER_BYTES;
@@ -118,14 +118,14 @@ class Layout {
     const parents: Child[] = [];
     let children: Child[] = [];
     let bytes = PAGE_HEADER_BYTES;
-    for (const [place, child] of level.entries()) {
+    for (const [index, child] of level.entries()) {
       children.push(child);
       bytes += ELEMENT_BYTES + child.key.length;
-      const next = level[place + 1];
+      const next = level[index + 1];
       // bbolt panics when it rebalances a node without siblings, so the last child never gets a branch of its own.
-      const canSplit = place < level.length - 2;
+      const canSplit = index < level.length - 2;
       if (next !== undefined && !(canSplit && isFull(children.length, bytes, ELEMENT_BYTES + next.key.length))) continue;
-      const branch = { kind: "branch", children, ...this.place(bytes) } as const;
+      const branch = { kind: "branch", children, ...this.allocate(bytes) } as const;
       parents.push({ key: children[0]?.key ?? child.key, page: branch.page });
       yield branch;
       children = [];
@@ -134,7 +134,7 @@ class Layout {
     return parents;
   }
 
-  private place(bytes: number): Placed {
+  private allocate(bytes: number): Placed {
     const placed = { page: this.nextPage, pages: Math.ceil(bytes / PAGE_BYTES) };
     this.nextPage += placed.pages;
     return placed;

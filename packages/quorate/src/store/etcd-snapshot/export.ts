@@ -33,20 +33,20 @@ export function exportingToEtcd(machine: KvMachine): Steps<BoltFile> {
 function* planning({ ids, numbers }: FrozenLeases, buckets: BoltBuckets): Steps<BoltFile> {
   // bbolt orders the IDs as unsigned integers. Comparing their 32-bit halves avoids allocating a BigInt for each comparison.
   const [high, low] = [new Uint32Array(ids.length), new Uint32Array(ids.length)];
-  const places: number[] = [];
+  const indexes: number[] = [];
   for (const id of ids) {
-    high[places.length] = Number(BigInt.asUintN(32, id >> 32n));
-    low[places.length] = Number(BigInt.asUintN(32, id));
-    if (places.push(places.length) % STEP_KEYS === 0) yield;
+    high[indexes.length] = Number(BigInt.asUintN(32, id >> 32n));
+    low[indexes.length] = Number(BigInt.asUintN(32, id));
+    if (indexes.push(indexes.length) % STEP_KEYS === 0) yield;
   }
   const sorted = yield* sorting(
-    places,
+    indexes,
     (one, other) => (high[one] as number) - (high[other] as number) || (low[one] as number) - (low[other] as number),
   );
   function* lease(): Generator<BoltEntry, void, undefined> {
-    for (const place of sorted) {
-      const id = ids[place] as bigint;
-      yield { key: encodeUint64(id), value: encodeLease({ id, ttl: numbers[place * 2] as number }) };
+    for (const index of sorted) {
+      const id = ids[index] as bigint;
+      yield { key: encodeUint64(id), value: encodeLease({ id, ttl: numbers[index * 2] as number }) };
     }
   }
   return yield* planningBoltFile({ ...buckets, lease });

@@ -50,7 +50,7 @@ export function encodeRevision(main: number, sub = 0, isTombstone = false): Uint
 
 /** A DataView would move each of these small arrays off the heap, which takes far longer than the rest of an export. */
 function putUint32(bytes: Uint8Array, at: number, value: number): void {
-  for (let place = 0; place < 4; place += 1) bytes[at + place] = value >>> (24 - 8 * place);
+  for (let offset = 0; offset < 4; offset += 1) bytes[at + offset] = value >>> (24 - 8 * offset);
 }
 
 export function decodeRevision(bytes: Uint8Array): Revision {

@@ -165,8 +165,8 @@ function* ending(store: MvccStore, id: bigint): Steps<void> {
   store.leases.end(id);
   store.counts.deletes += keys.length;
   const sorted = yield* sorting(keys, compareKeys);
-  for (const [place, key] of sorted.entries()) {
-    if (place > 0 && place % STEP_KEYS === 0) yield;
+  for (const [index, key] of sorted.entries()) {
+    if (index > 0 && index % STEP_KEYS === 0) yield;
     store.delete(key);
   }
   store.commit();

@@ -15,16 +15,16 @@ import type { LeaseCheckpoint, RenewalAge } from "./checkpoint.js";
 import type { LeaseExpiry } from "./commands.js";
 import type { Grant, Lease, LeaseTable } from "./table.js";
 
-/** Call `look` this often. */
-export const LOOK_EVERY_MS = 100;
-/** A longer gap between two calls of `look` means that the process was paused. */
+/** Call `check` this often. */
+export const LEASE_POLL_MS = 100;
+/** A longer gap between two calls of `check` means that the process was paused. */
 const LONGEST_GAP_MS = 500;
 /** A quorum that is silent for longer than this counts as an interruption. */
 const QUORUM_GAP_MS = 500;
 /** An expired lease that is still in the table is reported again after this time. */
 const AGAIN_MS = 2000;
 /** Every lease is checked at least this often, so that the keeper soon forgets leases that were revoked early. */
-const LOOK_AHEAD_MS = 30_000;
+const LOOKAHEAD_MS = 30_000;
 /** Beyond this number, the moments are thinned out. A lease then expires late by at most this fraction of its age. */
 const MAX_MOMENTS = 4096;
 const MOMENT_PRECISION = 1 / 128;
@@ -40,7 +40,7 @@ const CHECKPOINT_LEASES_PER_MS = 100;
 const CHECKPOINT_PRECISION = 1 / 16;
 
 /** What the member knows besides the table and the term. */
-export interface LookContext {
+export interface CheckContext {
   /** The newest checkpoint of this cluster. */
   readonly checkpoint: LeaseCheckpoint | null;
   /** Null on a member that does not lead. */
@@ -52,7 +52,7 @@ export interface LookContext {
   } | null;
 }
 
-const SOLE_LEADER: LookContext = { checkpoint: null, leader: { quorumHeardMs: 0, limit: Number.POSITIVE_INFINITY } };
+const SOLE_LEADER: CheckContext = { checkpoint: null, leader: { quorumHeardMs: 0, limit: Number.POSITIVE_INFINITY } };
 
 /** Entries up to `index` were applied no later than `at`, on the keeper's clock. */
 interface Moment {
@@ -66,7 +66,7 @@ export class LeaseKeeper {
   /** Milliseconds since the first check, without the time during which the process was paused. */
   private elapsed = 0;
   private pausedMs = 0;
-  private lookedAt: number | null = null;
+  private checkedAt: number | null = null;
   /** When the last interruption ended. */
   private since = 0;
   /** The last grant that was scheduled. */
@@ -86,10 +86,10 @@ export class LeaseKeeper {
    * `nowMs`: from a monotonic clock. `term`: the current leader's, or 0 if nobody accepts commands. Returns the leases that this
    * member should expire.
    */
-  look(nowMs: number, table: LeaseTable, term: number, { checkpoint, leader } = SOLE_LEADER): readonly LeaseExpiry[] {
-    if (this.lookedAt === null) this.pausedMs = nowMs;
-    const gap = nowMs - (this.lookedAt ?? nowMs);
-    this.lookedAt = nowMs;
+  check(nowMs: number, table: LeaseTable, term: number, { checkpoint, leader } = SOLE_LEADER): readonly LeaseExpiry[] {
+    if (this.checkedAt === null) this.pausedMs = nowMs;
+    const gap = nowMs - (this.checkedAt ?? nowMs);
+    this.checkedAt = nowMs;
     if (gap > LONGEST_GAP_MS) this.pausedMs += gap;
     this.elapsed = Math.floor(nowMs - this.pausedMs);
     const isInterrupted = term !== this.term || term === 0;
@@ -109,18 +109,18 @@ export class LeaseKeeper {
     return gap <= LONGEST_GAP_MS ? this.due(table, leader) : [];
   }
 
-  /** The ages that the leader should propose as a checkpoint. Empty if none is due. Call it right after `look`. */
+  /** The ages that the leader should propose as a checkpoint. Empty if none is due. Call it right after `check`. */
   checkpoint(table: LeaseTable, quorumHeardMs: number): readonly RenewalAge[] {
     if (table.size === 0 || this.elapsed - this.checkpointedAt < this.checkpointIntervalMs(table)) return [];
     this.checkpointedAt = this.elapsed;
     this.shortestTtl = Number.POSITIVE_INFINITY;
     const isUsed = new Uint8Array(this.moments.length);
     for (const { renewedAt, ttl } of table.all()) {
-      isUsed[this.placeOf(renewedAt)] = 1;
+      isUsed[this.positionOf(renewedAt)] = 1;
       this.shortestTtl = Math.min(this.shortestTtl, ttl);
     }
     const ages = this.moments
-      .filter((_, place) => isUsed[place] === 1)
+      .filter((_, position) => isUsed[position] === 1)
       .map(({ index, at }) => ({ index, ageMs: Math.floor(this.elapsed - quorumHeardMs - at) }));
     return thinned(ages.filter(({ ageMs }) => ageMs > 0));
   }
@@ -162,7 +162,7 @@ export class LeaseKeeper {
     return Math.max(Math.min(forNewLeader, forStableLeader), table.size / CHECKPOINT_LEASES_PER_MS);
   }
 
-  private due(table: LeaseTable, leader: LookContext["leader"]): LeaseExpiry[] {
+  private due(table: LeaseTable, leader: CheckContext["leader"]): LeaseExpiry[] {
     const expired: LeaseExpiry[] = [];
     for (const last = slotOf(this.elapsed); this.nextSlot <= last; this.nextSlot += 1) {
       const leases = this.slots.get(this.nextSlot) ?? [];
@@ -197,7 +197,7 @@ export class LeaseKeeper {
 
   private schedule(lease: Lease, inMs: number): void {
     this.shortestTtl = Math.min(this.shortestTtl, lease.ttl);
-    const slot = Math.max(this.nextSlot, slotOf(this.elapsed + Math.min(inMs, LOOK_AHEAD_MS))) + 1;
+    const slot = Math.max(this.nextSlot, slotOf(this.elapsed + Math.min(inMs, LOOKAHEAD_MS))) + 1;
     const leases = this.slots.get(slot);
     if (leases === undefined) this.slots.set(slot, [lease]);
     else leases.push(lease);
@@ -239,11 +239,11 @@ export class LeaseKeeper {
 
   /** A lease that was renewed after the last check starts now. */
   private beginOf(renewedAt: number): number {
-    return this.moments[this.placeOf(renewedAt)]?.at ?? this.elapsed;
+    return this.moments[this.positionOf(renewedAt)]?.at ?? this.elapsed;
   }
 
   /** The position of the first moment that covers this log index. */
-  private placeOf(index: number): number {
+  private positionOf(index: number): number {
     let low = 0;
     let high = this.moments.length;
     while (low < high) {
@@ -261,14 +261,14 @@ export class LeaseKeeper {
  */
 function thinned(ages: readonly RenewalAge[]): RenewalAge[] {
   const kept: RenewalAge[] = [];
-  for (const [place, age] of ages.entries()) {
+  for (const [position, age] of ages.entries()) {
     const older = kept.at(-1)?.ageMs ?? Number.POSITIVE_INFINITY;
-    const younger = ages[place + 1]?.ageMs;
-    if (younger === undefined || older - younger > Math.max(LOOK_EVERY_MS, younger * CHECKPOINT_PRECISION)) kept.push(age);
+    const younger = ages[position + 1]?.ageMs;
+    if (younger === undefined || older - younger > Math.max(LEASE_POLL_MS, younger * CHECKPOINT_PRECISION)) kept.push(age);
   }
   return kept;
 }
 
 function slotOf(ms: number): number {
-  return Math.floor(ms / LOOK_EVERY_MS);
+  return Math.floor(ms / LEASE_POLL_MS);
 }

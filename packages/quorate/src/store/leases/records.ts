@@ -26,13 +26,13 @@ export function freezeLeases(leases: LeaseTable): FrozenLeases {
   const ids = new BigInt64Array(leases.size);
   const numbers = new Float64Array(leases.size * 2);
   const deadlines = new DataView(new ArrayBuffer(leases.deadlineCount === 0 ? 0 : leases.size * DEADLINE_BYTES));
-  let place = 0;
+  let index = 0;
   for (const { id, ttl, renewedAt, deadlineMs } of leases.all()) {
-    ids[place] = id;
-    numbers[place * 2] = ttl;
-    numbers[place * 2 + 1] = renewedAt;
-    if (deadlineMs !== 0) deadlines.setFloat64(place * DEADLINE_BYTES, deadlineMs);
-    place += 1;
+    ids[index] = id;
+    numbers[index * 2] = ttl;
+    numbers[index * 2 + 1] = renewedAt;
+    if (deadlineMs !== 0) deadlines.setFloat64(index * DEADLINE_BYTES, deadlineMs);
+    index += 1;
   }
   return { ids, numbers, deadlines };
 }
@@ -57,13 +57,13 @@ export function decodeDeadlines(body: Uint8Array): DataView | null {
   return null;
 }
 
-export function leaseRecord({ ids, numbers }: FrozenLeases, place: number): Uint8Array {
+export function leaseRecord({ ids, numbers }: FrozenLeases, index: number): Uint8Array {
   const bytes = new Uint8Array(LEASE_BYTES);
   const view = new DataView(bytes.buffer);
   bytes[0] = LEASE_RECORD;
-  view.setBigInt64(1, ids[place] ?? 0n);
-  view.setBigUint64(9, BigInt(numbers[place * 2] ?? 0));
-  view.setBigUint64(17, BigInt(numbers[place * 2 + 1] ?? 0));
+  view.setBigInt64(1, ids[index] ?? 0n);
+  view.setBigUint64(9, BigInt(numbers[index * 2] ?? 0));
+  view.setBigUint64(17, BigInt(numbers[index * 2 + 1] ?? 0));
   return bytes;
 }
 

@@ -20,7 +20,7 @@ export interface LeaseMember {
   nowMs(): number;
   status(): Pick<NodeStatus, "role" | "currentTerm" | "leader" | "transferring" | "leaderHeardMs" | "clusterId">;
   /** Reads the leases as soon as no command is partly applied, and then calls `done`. Calls neither if the node can't be read. */
-  read<T>(look: (leases: LeaseTable) => T, done: (seen: T) => void): void;
+  read<T>(select: (leases: LeaseTable) => T, done: (seen: T) => void): void;
   /**
    * Proposes only as the leader of this term, because the next leader owes holders a grace period. `settled` is called whatever the
    * outcome.
@@ -49,8 +49,8 @@ export class LeaseTimer {
     this.member = member;
   }
 
-  /** Call it every `LOOK_EVERY_MS`. */
-  look(): void {
+  /** Call it every `LEASE_POLL_MS`. */
+  poll(): void {
     this.member.read(
       // The read waits while a long command is applied. Renewals applied in the meantime must not count as earlier.
       (leases) => this.check(leases),
@@ -70,7 +70,7 @@ export class LeaseTimer {
     const term = leader === null || transferring ? 0 : currentTerm;
     const leads = role === "leader" && term !== 0;
     const quorumHeardMs = leaderHeardMs ?? 0;
-    const expired = keeper.look(member.nowMs(), leases, term, {
+    const expired = keeper.check(member.nowMs(), leases, term, {
       checkpoint: leases.checkpoint?.clusterId === clusterId ? leases.checkpoint : null,
       leader: leads ? { quorumHeardMs, limit: MAX_EXPIRING - this.expiring } : null,
     });
@@ -94,7 +94,7 @@ export class LeaseTimer {
       if (!this.hasBacklog || this.expiring > MAX_EXPIRING / 2) return;
       // Refills the window as fast as the log commits, instead of waiting for the next regular check.
       this.hasBacklog = false;
-      this.look();
+      this.poll();
     });
   }
 }

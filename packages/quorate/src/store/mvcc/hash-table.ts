@@ -12,13 +12,13 @@ export class HashTable {
   private size = 0;
 
   get(hash: number): number | undefined {
-    const stored = this.pairs[this.placeOf(hash) + 1] as number;
+    const stored = this.pairs[this.positionOf(hash) + 1] as number;
     return stored === 0 ? undefined : stored - 1;
   }
 
   /** Returns false, and changes nothing, if the hash is already present. */
   add(hash: number, slot: number): boolean {
-    const at = this.placeOf(hash);
+    const at = this.positionOf(hash);
     if (this.pairs[at + 1] !== 0) return false;
     this.put(at, hash, slot + 1);
     this.size += 1;
@@ -30,7 +30,7 @@ export class HashTable {
   delete(hash: number): void {
     const { pairs } = this;
     const mask = pairs.length - 1;
-    let gap = this.placeOf(hash);
+    let gap = this.positionOf(hash);
     // A search stops at a free pair, so each later pair whose search passes the gap moves into it (Knuth, algorithm 6.4 R).
     for (let at = (gap + 2) & mask; pairs[at + 1] !== 0; at = (at + 2) & mask) {
       if (((at - this.homeOf(pairs[at] as number)) & mask) < ((at - gap) & mask)) continue;
@@ -49,7 +49,7 @@ export class HashTable {
   }
 
   /** The position of the hash, or of the free pair where it belongs. */
-  private placeOf(hash: number): number {
+  private positionOf(hash: number): number {
     const { pairs } = this;
     let at = this.homeOf(hash);
     while (pairs[at + 1] !== 0 && pairs[at] !== hash) at = (at + 2) & (pairs.length - 1);
@@ -67,7 +67,7 @@ export class HashTable {
     this.bits = bits;
     for (let at = 0; at < old.length; at += 2) {
       const hash = old[at] as number;
-      if (old[at + 1] !== 0) this.put(this.placeOf(hash), hash, old[at + 1] as number);
+      if (old[at + 1] !== 0) this.put(this.positionOf(hash), hash, old[at + 1] as number);
     }
   }
 }

@@ -52,22 +52,22 @@ export class KeyOrder {
     // Keys often come in ascending order, and the last leaf has no shared prefix, so its abbreviations may all be equal.
     const last = leaf.next === null ? slots.at(-1) : undefined;
     const isLargest = last !== undefined && this.keys.compareAt(last, key) < 0;
-    const place = isLargest ? slots.length : this.countBelow(leaf, key);
-    for (let at = slots.length; at > place; at -= 1) {
+    const position = isLargest ? slots.length : this.countBelow(leaf, key);
+    for (let at = slots.length; at > position; at -= 1) {
       slots[at] = slots[at - 1] as number;
       abbreviations[at] = abbreviations[at - 1] as number;
     }
-    slots[place] = slot;
-    abbreviations[place] = abbreviate(key, leaf.prefixLength);
+    slots[position] = slot;
+    abbreviations[position] = abbreviate(key, leaf.prefixLength);
     if (slots.length > LEAF_SLOTS) this.split(leaf);
   }
 
   delete(key: string, slot: number): void {
     const leaf = this.leafFor(key);
     const { slots, abbreviations, before, next } = leaf;
-    const place = slots.indexOf(slot);
-    slots.splice(place, 1);
-    abbreviations.splice(place, 1);
+    const position = slots.indexOf(slot);
+    slots.splice(position, 1);
+    abbreviations.splice(position, 1);
     if (before !== null && (slots.length === 0 || areSmall(before, leaf))) this.merge(before, leaf);
     else if (next !== null && areSmall(leaf, next)) this.merge(leaf, next);
   }

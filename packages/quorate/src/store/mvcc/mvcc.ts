@@ -89,7 +89,7 @@ export class MvccStore {
       if (slab === undefined || kept <= bytes) continue;
       const next = this.records.slabAt(position + 1);
       if (next === undefined) return this.currentRevision;
-      this.cursor.stand(next, 0);
+      this.cursor.moveTo(next, 0);
       return this.cursor.modRevision;
     }
     return 0;

@@ -35,9 +35,9 @@ function sizeSome(store: MvccStore, references: readonly number[], from: number,
   const cursor = new RecordCursor();
   const to = Math.min(from + STEP_KEYS, references.length);
   let bytes = 0;
-  for (let place = from; place < to; place += 1) {
+  for (let index = from; index < to; index += 1) {
     // A record that was compacted meanwhile is noticed when the response is written.
-    if (!store.records.find(references[place] as number, cursor)) return 0;
+    if (!store.records.find(references[index] as number, cursor)) return 0;
     let length = cursor.bodyLength;
     if (keysOnly) {
       const [start, end] = valueField(cursor);

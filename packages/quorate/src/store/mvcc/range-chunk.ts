@@ -30,8 +30,8 @@ export function readChunk(store: MvccStore, { key, rangeEnd, revision, limit, ke
   if (high === undefined || low > high) return { kvs, next: null };
   const { slots, length, next } = store.index.page(low, high, open, STEP_KEYS);
   let bytes = 0;
-  for (let place = 0; place < length; place += 1) {
-    const reference = store.at(store.index.newestAt(slots[place] as number), revision);
+  for (let position = 0; position < length; position += 1) {
+    const reference = store.at(store.index.newestAt(slots[position] as number), revision);
     if (reference === NO_RECORD) continue;
     const keyValue = store.keyValue(reference);
     if (bytes >= CHUNK_BYTES || kvs.length === limit) return { kvs, next: Uint8Array.from(keyValue.key) };

@@ -64,20 +64,20 @@ class TreeNode<Range extends KeyRange> {
   }
 
   find(key: string): Range {
-    return this.ranges[this.placeOf(key)] as Range;
+    return this.ranges[this.positionOf(key)] as Range;
   }
 
   add(range: Range): void {
-    const place = this.placeOf(range.low) + 1;
-    this.ranges.splice(place, 0, range);
-    if (range.low.startsWith(this.prefix)) this.abbreviations.splice(place, 0, abbreviate(range.low, this.prefix.length));
+    const position = this.positionOf(range.low) + 1;
+    this.ranges.splice(position, 0, range);
+    if (range.low.startsWith(this.prefix)) this.abbreviations.splice(position, 0, abbreviate(range.low, this.prefix.length));
     else this.abbreviateAnew();
   }
 
   delete(range: Range): void {
-    const place = this.placeOf(range.low);
-    this.ranges.splice(place, 1);
-    this.abbreviations.splice(place, 1);
+    const position = this.positionOf(range.low);
+    this.ranges.splice(position, 1);
+    this.abbreviations.splice(position, 1);
   }
 
   /** Moves the upper half to a new node. */
@@ -88,7 +88,7 @@ class TreeNode<Range extends KeyRange> {
   }
 
   /** The position of the last range that starts at or below the key. */
-  private placeOf(key: string): number {
+  private positionOf(key: string): number {
     const { ranges, abbreviations, prefix } = this;
     if (!key.startsWith(prefix)) return ranges.length - 1;
     const abbreviated = abbreviate(key, prefix.length);

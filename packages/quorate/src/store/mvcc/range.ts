@@ -153,8 +153,8 @@ function collectPage(
   fetch: number,
 ): number {
   let count = before;
-  for (let place = 0; place < length; place += 1) {
-    const reference = referenceAt(store, slots[place] as number, revision);
+  for (let position = 0; position < length; position += 1) {
+    const reference = referenceAt(store, slots[position] as number, revision);
     if (reference === NO_RECORD) continue;
     if (count < fetch) references[count] = reference;
     count += 1;
@@ -186,8 +186,8 @@ function* filtering(
     return minCreateRevision === 0 || createRevision >= minCreateRevision;
   };
   const passed: number[] = [];
-  for (const [place, reference] of references.entries()) {
-    if (place > 0 && place % STEP_KEYS === 0) {
+  for (const [index, reference] of references.entries()) {
+    if (index > 0 && index % STEP_KEYS === 0) {
       yield;
       if (store.compactedRevision > revision) return COMPACTED;
     }

@@ -7,7 +7,7 @@
  *     0  shape              u32   the length of the body (28 bits), two flags, and the form of the head (2 bits)
  *     4  modRevision        i32   the revision that wrote it
  *     8  supersededAt       f64   the revision that wrote the key's next record; 0: this is its newest
- *    16  sub                u32   its place among the records of its revision
+ *    16  sub                u32   its position among the records of its revision
  *    20  previous           i32   reference of the key's record before this one, or none
  *    24  jump               i32   reference of an older one, for logarithmic search (history.ts). Default: `previous`
  *    28  depth              u32   how many records the key's chain has up to this one. Default: 2, or 1 without `previous`
@@ -26,7 +26,7 @@
  * `isDead`. So compacting is a single assignment, a frozen view needs only the list of slabs as it was, and memory can be freed
  * later, one slab at a time (tidy.ts).
  *
- * A reference identifies a record permanently: the slab's number times 2^17 plus the place (offset / 8) where it was *first*
+ * A reference identifies a record permanently: the slab's number times 2^17 plus the position (offset / 8) where it was *first*
  * written. A tidied slab moves its records closer together and keeps their references in a sorted list. A reference that is
  * missing there belongs to a removed record.
  */
@@ -34,13 +34,13 @@
 import { STEP_KEYS } from "../steps.js";
 
 export const NO_RECORD = -1;
-/** The forms of a head. Each of the first three is one place of 8 bytes longer than the one before. */
+/** The forms of a head. Each of the first three is one 8-byte word longer than the one before. */
 const SHORT = 0;
 const LINKED = 1;
 const FULL = 2;
 const WIDE = 3;
-const SHORT_PLACES = 3;
-const WIDE_PLACES = 8;
+const SHORT_WORDS = 3;
+const WIDE_WORDS = 8;
 /** The parts of a record's shape. */
 const FORM_MASK = 3;
 const TOMBSTONE_FLAG = 4;
@@ -75,9 +75,9 @@ export interface Slab extends Bases {
   readonly words: Uint32Array;
   /** Bytes used. Only grows in the last slab. */
   used: number;
-  /** After tidying: the references of its records, ascending, and the current place of each (offset / 8). */
+  /** After tidying: the references of its records, ascending, and the current position of each (offset / 8). */
   readonly references: Float64Array | null;
-  readonly places: Uint32Array | null;
+  readonly positions: Uint32Array | null;
 }
 
 function createSlab(
@@ -86,7 +86,7 @@ function createSlab(
   baseRevision: number,
   buffer: ArrayBuffer,
   references: Float64Array | null,
-  places: Uint32Array | null,
+  positions: Uint32Array | null,
 ): Slab {
   return {
     firstId,
@@ -98,7 +98,7 @@ function createSlab(
     words: new Uint32Array(buffer),
     used: 0,
     references,
-    places,
+    positions,
   };
 }
 
@@ -109,12 +109,12 @@ export interface RecordView {
   readonly lastUsed: number;
 }
 
-function headPlaces(form: number): number {
-  return form === WIDE ? WIDE_PLACES : SHORT_PLACES + form;
+function headWords(form: number): number {
+  return form === WIDE ? WIDE_WORDS : SHORT_WORDS + form;
 }
 
 function recordBytes(form: number, bodyLength: number): number {
-  return headPlaces(form) * 8 + ((bodyLength + 7) & ~7);
+  return headWords(form) * 8 + ((bodyLength + 7) & ~7);
 }
 
 function fits(offset: number): boolean {
@@ -132,32 +132,32 @@ function formOf(head: Readonly<RecordHead>, { baseReference, baseRevision }: Bas
   return jump === previous && depth === (previous === NO_RECORD ? 1 : 2) ? SHORT : LINKED;
 }
 
-/** Adds a record to a slab that has space for it, and returns its place. The caller writes the body, unless it is borrowed. */
+/** Adds a record to a slab that has space for it, and returns its position. The caller writes the body, unless it is borrowed. */
 function addRecord(slab: Slab, head: Readonly<RecordHead>, form: number, bodyLength: number, borrows: boolean): number {
   const { doubles, words, baseReference, baseRevision } = slab;
-  const place = slab.used >>> 3;
-  const at = place * 2;
+  const position = slab.used >>> 3;
+  const at = position * 2;
   slab.used += recordBytes(form, borrows ? 0 : bodyLength);
   words[at] = (bodyLength << LENGTH_SHIFT) | (borrows ? BORROWS_FLAG : 0) | (head.version === 0 ? TOMBSTONE_FLAG : 0) | form;
   words[at + 4] = head.sub;
   if (form === WIDE) {
     words[at + 1] = head.depth;
-    doubles[place + 3] = head.modRevision;
-    doubles[place + 4] = head.previous;
-    doubles[place + 5] = head.jump;
-    doubles[place + 6] = head.createRevision;
-    doubles[place + 7] = head.version;
-    return place;
+    doubles[position + 3] = head.modRevision;
+    doubles[position + 4] = head.previous;
+    doubles[position + 5] = head.jump;
+    doubles[position + 6] = head.createRevision;
+    doubles[position + 7] = head.version;
+    return position;
   }
   words[at + 1] = head.modRevision - baseRevision;
   words[at + 5] = head.previous === NO_RECORD ? NO_OFFSET : head.previous - baseReference;
-  if (form === SHORT) return place;
+  if (form === SHORT) return position;
   words[at + 6] = head.jump === NO_RECORD ? NO_OFFSET : head.jump - baseReference;
   words[at + 7] = head.depth;
-  if (form === LINKED) return place;
+  if (form === LINKED) return position;
   words[at + 8] = head.createRevision - baseRevision;
   words[at + 9] = head.version;
-  return place;
+  return position;
 }
 
 /** Reads one record at a time. Cursors are reused because there are millions of records. */
@@ -168,11 +168,11 @@ export class RecordCursor {
   bytes = EMPTY_SLAB.bytes;
   /** The same buffer as words. Bodies are aligned to them. */
   words = EMPTY_SLAB.words;
-  /** The place of the record in the slab (offset / 8). */
-  private place = 0;
+  /** The position of the record in the slab (offset / 8). */
+  private position = 0;
 
-  stand(slab: Slab, place: number): void {
-    this.place = place;
+  moveTo(slab: Slab, position: number): void {
+    this.position = position;
     if (slab !== this.slab) this.enter(slab);
   }
 
@@ -185,11 +185,11 @@ export class RecordCursor {
 
   /** The head's field at this many bytes, as a u32. */
   private word(offset: number): number {
-    return this.words[this.place * 2 + (offset >>> 2)] as number;
+    return this.words[this.position * 2 + (offset >>> 2)] as number;
   }
   /** The head's field at this many bytes, as an f64. */
   private double(offset: number): number {
-    return this.doubles[this.place + (offset >>> 3)] as number;
+    return this.doubles[this.position + (offset >>> 3)] as number;
   }
   private revision(offset: number): number {
     return this.slab.baseRevision + (this.word(offset) | 0);
@@ -218,7 +218,7 @@ export class RecordCursor {
     return this.double(8);
   }
   set supersededAt(revision: number) {
-    this.doubles[this.place + 1] = revision;
+    this.doubles[this.position + 1] = revision;
   }
   get sub(): number {
     return this.word(16);
@@ -246,9 +246,9 @@ export class RecordCursor {
     return form === WIDE ? this.double(56) : this.word(36);
   }
   get bodyStart(): number {
-    // A slab with borrowed bodies has not been tidied, so the offset of a reference is a place.
-    const owner = this.borrows ? this.previous - this.slab.baseReference : this.place;
-    return (owner + headPlaces((this.words[owner * 2] as number) & FORM_MASK)) * 8;
+    // A slab with borrowed bodies has not been tidied, so the offset of a reference is a position.
+    const owner = this.borrows ? this.previous - this.slab.baseReference : this.position;
+    return (owner + headWords((this.words[owner * 2] as number) & FORM_MASK)) * 8;
   }
   /** The distance to the next record, in bytes. */
   get size(): number {
@@ -313,9 +313,9 @@ export class RecordLog {
     const id = Math.floor(reference / UNITS);
     const slab = this.byId[id];
     if (slab === undefined) return false;
-    const place = slab.references === null ? (reference - id * UNITS) | 0 : placeAfterTidying(slab, slab.references, reference);
-    if (place === -1) return false;
-    cursor.stand(slab, place);
+    const position = slab.references === null ? (reference - id * UNITS) | 0 : movedPosition(slab, slab.references, reference);
+    if (position === -1) return false;
+    cursor.moveTo(slab, position);
     return true;
   }
 
@@ -344,10 +344,10 @@ export class RecordLog {
   }
 
   private add(slab: Slab, head: RecordHead, form: number, bodyLength: number, borrows: boolean, cursor: RecordCursor): number {
-    const place = addRecord(slab, head, form, bodyLength, borrows);
-    this.usedBytes += slab.used - place * 8;
-    cursor.stand(slab, place);
-    return slab.baseReference + place;
+    const position = addRecord(slab, head, form, bodyLength, borrows);
+    this.usedBytes += slab.used - position * 8;
+    cursor.moveTo(slab, position);
+    return slab.baseReference + position;
   }
 
   freeze(): RecordView {
@@ -391,7 +391,7 @@ export class RecordLog {
       open.baseRevision,
       new ArrayBuffer(open.used),
       open.references,
-      open.places,
+      open.positions,
     );
     trimmed.bytes.set(open.bytes.subarray(0, open.used));
     trimmed.used = open.used;
@@ -405,13 +405,13 @@ function hasSpace(open: Slab, size: number): boolean {
 }
 
 /** -1: the record was removed. */
-function placeAfterTidying({ places }: Slab, references: Float64Array, reference: number): number {
+function movedPosition({ positions }: Slab, references: Float64Array, reference: number): number {
   let low = 0;
   let high = references.length - 1;
   while (low <= high) {
     const middle = (low + high) >>> 1;
     const found = references[middle] ?? 0;
-    if (found === reference) return places?.[middle] ?? 0;
+    if (found === reference) return positions?.[middle] ?? 0;
     if (found < reference) low = middle + 1;
     else high = middle - 1;
   }
@@ -424,7 +424,7 @@ function placeAfterTidying({ places }: Slab, references: Float64Array, reference
 export function walkSlab(slab: Slab, end: number, cursor: RecordCursor, visit: (reference: number) => void): void {
   let count = 0;
   for (let offset = 0; offset < end; count += 1) {
-    cursor.stand(slab, offset / 8);
+    cursor.moveTo(slab, offset / 8);
     const { size } = cursor;
     visit(slab.references?.[count] ?? slab.baseReference + offset / 8);
     offset += size;
@@ -443,7 +443,7 @@ export function* walking(
   for (const [position, slab] of slabs.entries()) {
     const end = position === slabs.length - 1 ? lastUsed : slab.used;
     for (let offset = 0; offset < end; ) {
-      cursor.stand(slab, offset / 8);
+      cursor.moveTo(slab, offset / 8);
       if (cursor.modRevision > revision) return;
       const { size } = cursor;
       offset += size;
@@ -478,20 +478,20 @@ export function gather(slabs: readonly Slab[], keep: (cursor: RecordCursor) => b
   }
   if (count === 0) return null;
   const references = new Float64Array(count);
-  const places = new Uint32Array(count);
-  const gathered = createSlab(first.firstId, last.lastId, first.baseRevision, new ArrayBuffer(bytes), references, places);
+  const positions = new Uint32Array(count);
+  const gathered = createSlab(first.firstId, last.lastId, first.baseRevision, new ArrayBuffer(bytes), references, positions);
   const copy = new RecordCursor();
   let next = 0;
   for (const slab of slabs) {
     walkSlab(slab, slab.used, cursor, (reference) => {
       if (!keep(cursor)) return;
       const { bodyStart, bodyLength } = cursor;
-      const place = addRecord(gathered, cursor, formOf(cursor, gathered), bodyLength, false);
-      copy.stand(gathered, place);
+      const position = addRecord(gathered, cursor, formOf(cursor, gathered), bodyLength, false);
+      copy.moveTo(gathered, position);
       copy.supersededAt = cursor.supersededAt;
       gathered.bytes.set(slab.bytes.subarray(bodyStart, bodyStart + bodyLength), copy.bodyStart);
       references[next] = reference;
-      places[next] = place;
+      positions[next] = position;
       next += 1;
     });
   }

@@ -14,7 +14,7 @@ export interface SlotKeys {
 export class Slots {
   private readonly blocks: Float64Array[] = [];
   private readonly free: number[] = [];
-  /** How many places were ever used. */
+  /** How many slots were ever used. */
   private used = 0;
 
   get(slot: number): number {

@@ -104,8 +104,8 @@ export function* deletingRange(store: MvccStore, request: DeleteRangeRequest, bu
 /** Returns how many keys existed, and adds their last versions to `previous`. A tombstone keeps its key's slot. */
 function deletePage(store: MvccStore, { slots, length }: IndexPage, previous: number[] | null, budget: Budget): number {
   let deleted = 0;
-  for (let place = 0; place < length; place += 1) {
-    const slot = slots[place] as number;
+  for (let position = 0; position < length; position += 1) {
+    const slot = slots[position] as number;
     const newest = store.index.newestAt(slot);
     if (isTombstoneEntry(newest)) continue;
     deleted += 1;
@@ -256,8 +256,8 @@ function* comparing(store: MvccStore, compare: Compare, revision: number): Steps
   if (found.references.length === 0)
     return compare.target !== CompareTarget.VALUE && holdsFor(compare.result, differenceFrom(compare, null, store, NO_RECORD));
   const cursor = new RecordCursor();
-  for (const [place, reference] of found.references.entries()) {
-    if (place > 0 && place % STEP_KEYS === 0) {
+  for (const [index, reference] of found.references.entries()) {
+    if (index > 0 && index % STEP_KEYS === 0) {
       yield;
       if (store.compactedRevision > revision) return COMPACTED;
     }

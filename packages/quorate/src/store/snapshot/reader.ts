@@ -27,7 +27,7 @@ import {
 
 /** Whether the first chunk of a snapshot was written by this store. */
 export function isStoreSnapshot(chunk: Uint8Array): boolean {
-  return MAGIC.every((letter, place) => chunk[CHUNK_HEAD_BYTES + place] === letter);
+  return MAGIC.every((letter, offset) => chunk[CHUNK_HEAD_BYTES + offset] === letter);
 }
 
 /** Restores into a new store, which must be discarded after an error. */
@@ -90,8 +90,8 @@ export class SnapshotReader {
 
   private readHead(): void {
     if (this.end - this.start < HEAD_BYTES) return;
-    for (const [place, letter] of MAGIC.entries()) {
-      if (this.buffer[this.start + place] !== letter) throw new SnapshotError("this is not a snapshot of a key-value store");
+    for (const [offset, letter] of MAGIC.entries()) {
+      if (this.buffer[this.start + offset] !== letter) throw new SnapshotError("this is not a snapshot of a key-value store");
     }
     let at = this.start + MAGIC.length;
     const format = this.view.getUint8(at);

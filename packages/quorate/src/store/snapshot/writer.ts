@@ -68,8 +68,8 @@ export function* snapshotChunks(state: FrozenState): Generator<Uint8Array, void,
     chunker.add(authRecord(record));
     if (chunker.hasFull) yield* chunker.full();
   }
-  for (let place = 0; place < state.leases.ids.length; place += 1) {
-    chunker.add(leaseRecord(state.leases, place));
+  for (let index = 0; index < state.leases.ids.length; index += 1) {
+    chunker.add(leaseRecord(state.leases, index));
     if (chunker.hasFull) yield* chunker.full();
   }
   const cursor = new RecordCursor();
@@ -80,7 +80,7 @@ export function* snapshotChunks(state: FrozenState): Generator<Uint8Array, void,
   for (const [position, slab] of slabs.entries()) {
     const end = position === slabs.length - 1 ? lastUsed : slab.used;
     for (let offset = 0; offset < end; ) {
-      cursor.stand(slab, offset / 8);
+      cursor.moveTo(slab, offset / 8);
       offset += cursor.size;
       if (cursor.isDead(state.compactedRevision)) continue;
       count += 1;
@@ -105,9 +105,9 @@ function encodeHead(state: FrozenState): Uint8Array {
   writer.uint64(state.currentRevision);
   writer.uint64(state.compactedRevision + 1);
   writer.uint32(state.cluster.attributes.length);
-  for (const [place, attributes] of state.cluster.attributes.entries()) {
+  for (const [index, attributes] of state.cluster.attributes.entries()) {
     const body = encodeAttributes(attributes);
-    const deadlines = place === 0 ? encodeDeadlines(state.leases) : new Uint8Array(0);
+    const deadlines = index === 0 ? encodeDeadlines(state.leases) : new Uint8Array(0);
     writer.uint32(body.length + deadlines.length);
     writer.raw(body);
     writer.raw(deadlines);

@@ -24,7 +24,7 @@ export class HistoryReader {
   readonly cursor = new RecordCursor();
   private readonly probe = new RecordCursor();
   private slab: Slab | null = null;
-  private place = 0;
+  private slabIndex = 0;
   private offset = 0;
   /** The next record is the first one at or after this revision. */
   private revision = 0;
@@ -40,17 +40,17 @@ export class HistoryReader {
   next(history: History): boolean {
     const { cursor } = this;
     const { records, currentRevision, compactedRevision } = history;
-    if (this.slab === null || records.slabAt(this.place) !== this.slab) this.find(records);
+    if (this.slab === null || records.slabAt(this.slabIndex) !== this.slab) this.find(records);
     for (;;) {
       const { slab, offset } = this;
       if (slab === null) return false;
       if (offset === slab.used) {
-        const following = records.slabAt(this.place + 1);
+        const following = records.slabAt(this.slabIndex + 1);
         if (following === undefined) return false;
-        this.enter(following, this.place + 1);
+        this.enter(following, this.slabIndex + 1);
         continue;
       }
-      cursor.stand(slab, offset / 8);
+      cursor.moveTo(slab, offset / 8);
       if (cursor.modRevision > currentRevision) return false;
       this.offset = offset + cursor.size;
       this.revision = cursor.modRevision;
@@ -66,9 +66,9 @@ export class HistoryReader {
     this.sub = this.cursor.sub;
   }
 
-  private enter(slab: Slab, place: number): void {
+  private enter(slab: Slab, slabIndex: number): void {
     this.slab = slab;
-    this.place = place;
+    this.slabIndex = slabIndex;
     this.offset = 0;
   }
 
@@ -91,7 +91,7 @@ export class HistoryReader {
   private isBefore(slab: Slab | undefined, offset: number): boolean {
     if (slab === undefined) return false;
     const { probe, revision } = this;
-    probe.stand(slab, offset / 8);
+    probe.moveTo(slab, offset / 8);
     return probe.modRevision < revision || (probe.modRevision === revision && probe.sub < this.sub);
   }
 }

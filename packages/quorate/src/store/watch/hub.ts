@@ -44,15 +44,15 @@ export class WatchHub implements HistoryObserver {
   }
 
   remove(watcher: Watcher): void {
-    const { place } = placed(watcher);
-    place?.delete(placed(watcher));
-    placed(watcher).place = null;
+    const { owner } = placed(watcher);
+    owner?.delete(placed(watcher));
+    placed(watcher).owner = null;
     placed(watcher).over = true;
   }
 
   /** Resumes delivery to a watcher whose listener had rejected events. */
   resume(watcher: Watcher): void {
-    if (placed(watcher).place === null && !placed(watcher).over) this.enter(placed(watcher));
+    if (placed(watcher).owner === null && !placed(watcher).over) this.enter(placed(watcher));
   }
 
   /** Whether the watcher has received everything up to the current revision, and has reached the revision that it asked for. */

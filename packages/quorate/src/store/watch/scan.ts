@@ -69,16 +69,16 @@ export class Scan {
   /** Whether a watcher of this scan has received everything up to `revision`. */
   hasGiven(watcher: PlacedWatcher, revision: number): boolean {
     return (
-      this.given > revision && (watcher.place === this.active || (watcher.place === this.waiting && watcher.next <= revision + 1))
+      this.given > revision && (watcher.owner === this.active || (watcher.owner === this.waiting && watcher.next <= revision + 1))
     );
   }
 
   /** Adds a watcher that is in no scan, starting at its `next`. */
   admit(watcher: PlacedWatcher): void {
     const atHand = watcher.next === this.given && this.given === this.joinableFrom && this.delivery === null;
-    const place = atHand ? this.active : watcher.next >= this.joinableFrom ? this.waiting : this.nextPass;
-    watcher.place = place;
-    place.add(watcher);
+    const owner = atHand ? this.active : watcher.next >= this.joinableFrom ? this.waiting : this.nextPass;
+    watcher.owner = owner;
+    owner.add(watcher);
   }
 
   /** Removes active watchers and sets their `next`, as many as one step may move. */
@@ -86,7 +86,7 @@ export class Scan {
     let left = this.limits.stepWork;
     for (const watcher of this.active.take()) {
       watcher.next = this.given;
-      watcher.place = null;
+      watcher.owner = null;
       yield watcher;
       left -= WATCHER_WORK;
       if (left <= 0) return;
@@ -173,7 +173,7 @@ export class Scan {
     if (this.touched.length === 0) this.given = Math.max(this.given, Math.min(this.reading, revision + 1));
     while (this.waiting.first <= revision) {
       for (const watcher of this.waiting.take()) {
-        watcher.place = this.active;
+        watcher.owner = this.active;
         this.active.add(watcher);
         this.left -= WATCHER_WORK;
         if (this.left <= 0) return this.waiting.first > revision;
@@ -225,7 +225,7 @@ export class Scan {
         this.left -= WATCHER_WORK;
         if (watcher.over || watcher.listener.events(batch)) continue;
         this.active.delete(watcher);
-        watcher.place = null;
+        watcher.owner = null;
         watcher.next = this.given;
       }
     }
@@ -252,7 +252,7 @@ export class Scan {
   private lose(from: WatcherIndex | WaitingList, isLost: () => boolean, compactedRevision: number): boolean {
     while (isLost()) {
       for (const watcher of from.take()) {
-        watcher.place = null;
+        watcher.owner = null;
         watcher.over = true;
         watcher.listener.compacted(compactedRevision);
         this.left -= WATCHER_WORK;
@@ -263,8 +263,8 @@ export class Scan {
   }
 
   private end(watcher: PlacedWatcher): void {
-    watcher.place?.delete(watcher);
-    watcher.place = null;
+    watcher.owner?.delete(watcher);
+    watcher.owner = null;
     watcher.over = true;
   }
 

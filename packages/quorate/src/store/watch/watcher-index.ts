@@ -50,12 +50,12 @@ export class WatcherIndex {
     if (!this.members.delete(watcher)) return;
     const { interest } = watcher;
     const groups = this.groupsOf(interest);
-    const place = groups?.findIndex((each) => isSameView(each.interest, interest)) ?? -1;
-    const group = groups?.[place];
+    const index = groups?.findIndex((each) => isSameView(each.interest, interest)) ?? -1;
+    const group = groups?.[index];
     if (groups === undefined || group === undefined) return;
     group.members.delete(watcher);
     if (group.members.size > 0) return;
-    groups.splice(place, 1);
+    groups.splice(index, 1);
     if (groups.length > 0) return;
     if (interest.high === null) this.keys.delete(interest.low);
     else this.ranges.delete(interest.low, interest.high);

@@ -52,7 +52,7 @@ export class PlacedWatcher implements Watcher {
   /** The first revision whose events it has not received. While a scan serves it, the scan keeps track. */
   next: number;
   /** The collection that contains it. Null: it has ended, or waits for `resume`. */
-  place: { delete(watcher: PlacedWatcher): void } | null = null;
+  owner: { delete(watcher: PlacedWatcher): void } | null = null;
   over = false;
 
   constructor(interest: Interest, startRevision: number, next: number, listener: WatchListener) {

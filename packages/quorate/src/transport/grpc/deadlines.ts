@@ -19,24 +19,24 @@ export class Deadlines {
 
   add(call: Expiring): void {
     this.#calls.add(call);
-    if (this.#timer === null) this.#timer = setTimeout(look, STEP_MS, this).unref();
+    if (this.#timer === null) this.#timer = setTimeout(check, STEP_MS, this).unref();
   }
 
   remove(call: Expiring): void {
     this.#calls.delete(call);
   }
 
-  look(): void {
+  check(): void {
     const now = performance.now();
     for (const call of this.#calls) {
       if (call.expiresAt > now) continue;
       this.#calls.delete(call);
       call.expired();
     }
-    this.#timer = this.#calls.size === 0 ? null : setTimeout(look, STEP_MS, this).unref();
+    this.#timer = this.#calls.size === 0 ? null : setTimeout(check, STEP_MS, this).unref();
   }
 }
 
-function look(deadlines: Deadlines): void {
-  deadlines.look();
+function check(deadlines: Deadlines): void {
+  deadlines.check();
 }

@@ -33,10 +33,10 @@ export class KeepAlive {
   }
 
   #wait(ms: number): NodeJS.Timeout {
-    return setTimeout(look, Math.max(1, Math.ceil(ms)), this).unref();
+    return setTimeout(check, Math.max(1, Math.ceil(ms)), this).unref();
   }
 
-  look(): void {
+  check(): void {
     // Timers run before sockets are read, so after a pause of this process, the response may have arrived but not been read yet.
     if (this.#isPingPending) setImmediate(decide, this);
     else this.decide();
@@ -65,8 +65,8 @@ export class KeepAlive {
   }
 }
 
-function look(keepAlive: KeepAlive): void {
-  keepAlive.look();
+function check(keepAlive: KeepAlive): void {
+  keepAlive.check();
 }
 
 function decide(keepAlive: KeepAlive): void {

@@ -68,8 +68,8 @@ export class KnownRequests<Made> {
   #next = 0;
 
   find(fields: readonly HeaderField[]): Made | undefined {
-    for (let place = 0; place < this.#fields.length; place++) {
-      if (isSame(this.#fields[place] as readonly HeaderField[], fields)) return this.#made[place];
+    for (let index = 0; index < this.#fields.length; index++) {
+      if (isSame(this.#fields[index] as readonly HeaderField[], fields)) return this.#made[index];
     }
     return undefined;
   }

@@ -15,9 +15,9 @@ const SETTING_BYTES = 6;
 
 export function encodeSettings(settings: readonly (readonly [setting: number, value: number])[]): Buffer {
   const payload = Buffer.alloc(settings.length * SETTING_BYTES);
-  for (const [place, [setting, value]] of settings.entries()) {
-    payload.writeUInt16BE(setting, place * SETTING_BYTES);
-    writeUint32(payload, place * SETTING_BYTES + 2, value);
+  for (const [index, [setting, value]] of settings.entries()) {
+    payload.writeUInt16BE(setting, index * SETTING_BYTES);
+    writeUint32(payload, index * SETTING_BYTES + 2, value);
   }
   return payload;
 }

@@ -2,7 +2,7 @@
 
 const NO_BYTES = new Uint8Array(0);
 /** How many consumed slots may be at the front of the queue before it is compacted. */
-const MAX_EMPTY_PLACES = 64;
+const MAX_EMPTY_SLOTS = 64;
 
 /** A queue of data to send, from which any number of bytes can be taken. Chunks are not copied, and are released once sent. */
 export class UnsentData {
@@ -16,7 +16,7 @@ export class UnsentData {
   }
 
   /** The number of slots that the queue occupies. */
-  get places(): number {
+  get slots(): number {
     return this.#pieces.length;
   }
 
@@ -36,7 +36,7 @@ export class UnsentData {
     }
     if (this.#first === this.#pieces.length) this.#pieces = [];
     // Without this, the queue of a stream that always has data would grow without end.
-    else if (this.#first >= MAX_EMPTY_PLACES && this.#first * 2 >= this.#pieces.length) this.#pieces.splice(0, this.#first);
+    else if (this.#first >= MAX_EMPTY_SLOTS && this.#first * 2 >= this.#pieces.length) this.#pieces.splice(0, this.#first);
     else return;
     this.#first = 0;
   }

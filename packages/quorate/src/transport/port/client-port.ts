@@ -162,13 +162,13 @@ export class ClientPort {
     return port;
   }
 
-  #listenAt(place: ListenOptions, entrance: Entrance): Promise<number> {
+  #listenAt(options: ListenOptions, entrance: Entrance): Promise<number> {
     const server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 }, (socket) =>
       this.#accept(socket, entrance),
     );
     return new Promise((resolve, reject) => {
       server.once("error", reject);
-      server.listen({ ...place, backlog: LISTEN_BACKLOG }, () => {
+      server.listen({ ...options, backlog: LISTEN_BACKLOG }, () => {
         server.off("error", reject);
         server.on("error", () => undefined);
         this.#servers.push(server);
@@ -176,7 +176,7 @@ export class ClientPort {
         if (address === null) reject(new Error("the client port has no address"));
         else if (typeof address === "string") resolve(0);
         else {
-          this.#warnOfLoopback(place.host ?? "::", address.address);
+          this.#warnOfLoopback(options.host ?? "::", address.address);
           resolve(address.port);
         }
       });

@@ -35,17 +35,17 @@ const TYPES: readonly string[] = ["invoke", "ok", "fail", "info"];
 /** @internal Throws a `HistoryError` that names the line. */
 export function parseJepsenEdn(text: string, options: JepsenOptions = {}): Operation[] {
   const events: HistoryEvent[] = [];
-  let place = 0;
+  let position = 0;
   let lastIndex = Number.NEGATIVE_INFINITY;
   for (const { value, line } of readEdnForms(withPlainLineEnds(text))) {
-    place += 1;
+    position += 1;
     const fields = asMap(value, line);
     const index = fields["index"];
     if (typeof index === "number") {
       if (index < lastIndex) throw new HistoryError(`:index is ${index} after ${lastIndex}: events must be in order`, line);
       lastIndex = index;
     }
-    const event = eventOf(fields, line, place);
+    const event = eventOf(fields, line, position);
     if (event !== null) events.push(event);
   }
   return pairEvents(splitKeys(events, options.keyed), options);
@@ -81,7 +81,7 @@ function asMap(value: unknown, line: number): Readonly<Record<string, unknown>> 
   throw new HistoryError("an event must be a map: {:process 0, :type :invoke, :f :read, :value nil}", line);
 }
 
-function eventOf(fields: Readonly<Record<string, unknown>>, line: number, place: number): HistoryEvent | null {
+function eventOf(fields: Readonly<Record<string, unknown>>, line: number, position: number): HistoryEvent | null {
   const { process: client, type, f, value = null, key } = fields;
   if (typeof client === "string") return null;
   if (!Number.isSafeInteger(client) || (client as number) < 0) {
@@ -92,7 +92,7 @@ function eventOf(fields: Readonly<Record<string, unknown>>, line: number, place:
     throw new HistoryError(`:type is ${quoted(type)}: it must be :invoke, :ok, :fail or :info`, line);
   if (f !== undefined && typeof f !== "string") throw new HistoryError(`:f is ${quoted(f)}: it must be a keyword`, line);
   const known = key === undefined ? undefined : asKey(key);
-  return { line, process: client as number, type: type as EventType, f, key: known, value, time: place };
+  return { line, process: client as number, type: type as EventType, f, key: known, value, time: position };
 }
 
 function asKey(value: unknown): Key {

@@ -6,8 +6,8 @@ export interface EventText {
   readonly content: string;
   /** The line where it begins. */
   readonly line: number;
-  /** Its place among the events, from 1. */
-  readonly place: number;
+  /** Its position among the events, from 1. */
+  readonly position: number;
 }
 
 /** Throws a `HistoryError` that names the line. */
@@ -35,7 +35,7 @@ function isJson(text: string): boolean {
 
 function* eachLine(text: string): Generator<EventText> {
   for (const [at, content] of text.split("\n").entries()) {
-    if (content.trim() !== "") yield { content, line: at + 1, place: at + 1 };
+    if (content.trim() !== "") yield { content, line: at + 1, position: at + 1 };
   }
 }
 
@@ -50,10 +50,10 @@ function* spreadEvents(text: string): Generator<EventText> {
   let begin = { at: 0, line: 1 };
   /** Where the last event ended. */
   let end = 0;
-  let place = 0;
+  let position = 0;
   const checkBetween = (at: number, isLast: boolean): void => {
     const between = text.slice(end, at).trim();
-    const expected = inArray && place > 0 && !isLast ? "," : "";
+    const expected = inArray && position > 0 && !isLast ? "," : "";
     if (between === expected) return;
     // Names the line on which the stray text starts, which may be well above the next event.
     const rest = text.slice(end, at).trimStart();
@@ -73,8 +73,8 @@ function* spreadEvents(text: string): Generator<EventText> {
       depth -= 1;
       if (depth === outer) {
         end = index + 1;
-        place += 1;
-        yield { content: text.slice(begin.at, end), line: begin.line, place };
+        position += 1;
+        yield { content: text.slice(begin.at, end), line: begin.line, position };
       } else if (depth < outer) {
         checkBetween(index, true);
         if (text.slice(index + 1).trim() !== "") throw new HistoryError("unexpected input after the end of the array", line);

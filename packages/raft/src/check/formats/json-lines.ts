@@ -32,14 +32,14 @@ export function parseJsonLines(text: string, options: PairingOptions = {}): Oper
 
 function* readEvents(text: string): Generator<HistoryEvent> {
   let timed: boolean | null = null;
-  for (const { content, line, place } of eventTexts(text)) {
+  for (const { content, line, position } of eventTexts(text)) {
     const event = readEvent(content, line);
     if (event === null) continue;
     timed ??= event.time !== undefined;
     if (timed !== (event.time !== undefined)) {
       throw new HistoryError("time must be present on every line or on none", event.line);
     }
-    yield { ...event, time: event.time ?? place };
+    yield { ...event, time: event.time ?? position };
   }
 }
 

@@ -44,7 +44,7 @@ interface Invocation {
   readonly input: unknown;
   readonly call: number;
   /** The position of its operation in the list, which is in the order of invocations. */
-  readonly place: number;
+  readonly index: number;
 }
 
 /** The operations in the order of their invocations. Throws a `HistoryError` that names the line. */
@@ -58,17 +58,17 @@ export function pairEvents(events: Iterable<HistoryEvent>, options: PairingOptio
     } else {
       const invocation = open.get(event.process);
       open.delete(event.process);
-      const { place, ...operation } = end(event, invocation, options);
-      if (event.type !== "fail" || operation.return !== null) operations[place] = operation;
+      const { index, ...operation } = end(event, invocation, options);
+      if (event.type !== "fail" || operation.return !== null) operations[index] = operation;
     }
   }
-  for (const [client, { f, key, input, call, place }] of open) {
-    operations[place] = { process: client, f, key, input, output: null, call, return: null };
+  for (const [client, { f, key, input, call, index }] of open) {
+    operations[index] = { process: client, f, key, input, output: null, call, return: null };
   }
   return operations.filter((operation) => operation !== null);
 }
 
-function begin(event: HistoryEvent, previous: Invocation | undefined, place: number): Invocation {
+function begin(event: HistoryEvent, previous: Invocation | undefined, index: number): Invocation {
   const { line, f, key = null, value: input, time: call } = event;
   if (previous !== undefined) {
     const remedy = "complete that operation first (with info, if its outcome is unknown), or use another process";
@@ -78,14 +78,14 @@ function begin(event: HistoryEvent, previous: Invocation | undefined, place: num
     );
   }
   if (f === undefined) throw new HistoryError("f is missing: set it to the name of the operation", line);
-  return { line, f, key, input, call, place };
+  return { line, f, key, input, call, index };
 }
 
 function end(
   event: HistoryEvent,
   invocation: Invocation | undefined,
   options: PairingOptions,
-): Operation & { readonly place: number } {
+): Operation & { readonly index: number } {
   const { line, type, f, key, value, time } = event;
   if (invocation === undefined) {
     throw new HistoryError(
@@ -102,7 +102,7 @@ function end(
   }
   if (time < invocation.call)
     throw new HistoryError(`time is earlier than that of the invocation on line ${invocation.line}`, line);
-  const { f: asked, key: object, input, call, place } = invocation;
+  const { f: asked, key: object, input, call, index } = invocation;
   const refusal = type === "fail" && asked === "cas" && options.failedCas === "refused";
   const known = type === "ok" || refusal;
   return {
@@ -113,7 +113,7 @@ function end(
     output: refusal ? false : known ? value : null,
     call,
     return: known ? time : null,
-    place,
+    index,
   };
 }
 

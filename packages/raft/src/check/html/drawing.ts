@@ -68,9 +68,9 @@ function drawBar(bar: Bar): string {
   const { operation, status, label, labelLeft, number } = bar;
   const top = barTop(bar);
   const open = operation.return === null;
-  const place = number === null ? STATUSES[status] : `number ${number} in the order`;
+  const position = number === null ? STATUSES[status] : `number ${number} in the order`;
   const key = operation.key === null ? "" : `key ${JSON.stringify(operation.key)}, `;
-  const hint = `process ${operation.process}: ${callText(operation)} (${key}${timesText(operation)}); ${place}`;
+  const hint = `process ${operation.process}: ${callText(operation)} (${key}${timesText(operation)}); ${position}`;
   return (
     `<g class="${status}${open ? " open" : ""}"><title>${escapeHtml(shorten(hint, LONGEST_HINT))}</title>` +
     `${shape(bar, top)}<text x="${x(labelLeft) + 8}" y="${top + 15}">${escapeHtml(label)}</text></g>`

@@ -112,7 +112,7 @@ function endOf(operation: Operation | undefined): number {
 
 /** The events of the shown operations in order of time, with their distance from the left. */
 class Columns {
-  readonly #places = new Map<string, number>();
+  readonly #columnIndexes = new Map<string, number>();
   readonly #lefts: number[] = [];
   readonly #points = new Map<Operation, number>();
   /** Open operations may have been called long ago, so the drawing begins with the first call of a finished one. */
@@ -131,10 +131,10 @@ class Columns {
     events.sort(([time, kind], [otherTime, otherKind]) => time - otherTime || kind - otherKind);
     for (const [time, kind] of events) {
       const name = `${time} ${kind}`;
-      if (!this.#places.has(name)) this.#places.set(name, this.#places.size);
+      if (!this.#columnIndexes.has(name)) this.#columnIndexes.set(name, this.#columnIndexes.size);
     }
     const { slots, last } = this.#pointSlots(shown);
-    const count = this.#places.size;
+    const count = this.#columnIndexes.size;
     const minimum = this.#returnsByColumn(shown);
     for (let column = 0, left = 0; column <= count; column += 1) {
       const needed = (minimum[column] ?? []).map((item) => (this.#lefts[this.#callColumn(item)] ?? 0) + widthOf(item));
@@ -153,7 +153,7 @@ class Columns {
   extent(item: Shown): Pick<Bar, "left" | "labelLeft" | "right" | "beganBefore" | "point"> {
     const { call, return: end } = item.operation;
     const left = this.#leftOf(this.#callColumn(item));
-    const right = end === null ? this.width : this.#leftOf(this.#place(end, 1));
+    const right = end === null ? this.width : this.#leftOf(this.#columnOf(end, 1));
     const beganBefore = call < this.#begin;
     const point = this.#points.get(item.operation) ?? null;
     // If a bar is wider than the viewport, keep its label near the point of interest.
@@ -176,20 +176,20 @@ class Columns {
   }
 
   #returnsByColumn(shown: readonly Shown[]): readonly Shown[][] {
-    const columns: Shown[][] = Array.from({ length: this.#places.size + 1 }, () => []);
+    const columns: Shown[][] = Array.from({ length: this.#columnIndexes.size + 1 }, () => []);
     for (const item of shown) {
       const { return: end } = item.operation;
-      columns[end === null ? this.#places.size : this.#place(end, 1)]?.push(item);
+      columns[end === null ? this.#columnIndexes.size : this.#columnOf(end, 1)]?.push(item);
     }
     return columns;
   }
 
   #callColumn({ operation }: Shown): number {
-    return this.#place(Math.max(operation.call, this.#begin), 0);
+    return this.#columnOf(Math.max(operation.call, this.#begin), 0);
   }
 
-  #place(time: number, kind: 0 | 1): number {
-    return this.#places.get(`${time} ${kind}`) ?? 0;
+  #columnOf(time: number, kind: 0 | 1): number {
+    return this.#columnIndexes.get(`${time} ${kind}`) ?? 0;
   }
 
   #leftOf(column: number): number {

@@ -19,10 +19,10 @@ import { type SeenAppend, simplifyAppends } from "./appends.js";
 import { type Model, type ModelOptions, type Simplified, unknownFunction } from "./model.js";
 import { type Footprint, simplifyByObservation, UNSEEN } from "./observation.js";
 import {
+  afterRead,
   blurWritten,
   closeUntold,
   compareAndSwap,
-  look,
   type OneValue,
   readFootprint,
   sameRequest,
@@ -57,7 +57,7 @@ export const keyValue: Model<KeyValueState> = keyValueModel();
 function step(state: KeyValueState, operation: Operation, initial: unknown): KeyValueState | null {
   switch (operation.f) {
     case "get":
-      return look(state, operation);
+      return afterRead(state, operation);
     case "put":
       return { value: operation.input };
     case "delete":

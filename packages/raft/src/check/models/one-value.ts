@@ -9,7 +9,7 @@ export interface OneValue {
 }
 
 /** The state after a read that found this value. An open read may have found any. */
-export function look<State extends OneValue>(state: State, operation: Operation): State | null {
+export function afterRead<State extends OneValue>(state: State, operation: Operation): State | null {
   return operation.return === null || sameContent(state.value, operation.output) ? state : null;
 }
 

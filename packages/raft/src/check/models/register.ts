@@ -14,10 +14,10 @@ import { canonicalText } from "../values.js";
 import { type Model, type ModelOptions, unknownFunction } from "./model.js";
 import { type Footprint, simplifyByObservation } from "./observation.js";
 import {
+  afterRead,
   blurWritten,
   closeUntold,
   compareAndSwap,
-  look,
   type OneValue,
   readFootprint,
   sameRequest,
@@ -67,7 +67,7 @@ function buildModel(name: string, functions: readonly string[], initial: unknown
 
 function step(state: RegisterState, operation: Operation): RegisterState | null {
   if (operation.f === "write") return { value: operation.input };
-  return operation.f === "read" ? look(state, operation) : compareAndSwap(state, operation);
+  return operation.f === "read" ? afterRead(state, operation) : compareAndSwap(state, operation);
 }
 
 function validate({ f, input, output, return: end }: Operation, name: string, functions: readonly string[]): string | null {

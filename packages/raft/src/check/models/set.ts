@@ -79,9 +79,9 @@ function foundBy(operation: Operation, elements: Elements): string | null {
 function bitsOf(numbers: ReadonlySet<number>): string {
   const codes: number[] = [];
   for (const number of numbers) {
-    const place = Math.floor(number / BITS);
-    while (codes.length <= place) codes.push(0);
-    codes[place] = (codes[place] ?? 0) | (1 << (number % BITS));
+    const index = Math.floor(number / BITS);
+    while (codes.length <= index) codes.push(0);
+    codes[index] = (codes[index] ?? 0) | (1 << (number % BITS));
   }
   return codes.map((code) => String.fromCharCode(code)).join("");
 }
@@ -93,10 +93,10 @@ function isSet(bits: string, number: number): boolean {
 
 /** Without zeros at the end, so that equal sets have equal texts. */
 function flip(bits: string, number: number): string {
-  const place = Math.floor(number / BITS);
-  const padded = bits.padEnd(place + 1, "\0");
-  const code = padded.charCodeAt(place) ^ (1 << (number % BITS));
-  const flipped = padded.slice(0, place) + String.fromCharCode(code) + padded.slice(place + 1);
+  const index = Math.floor(number / BITS);
+  const padded = bits.padEnd(index + 1, "\0");
+  const code = padded.charCodeAt(index) ^ (1 << (number % BITS));
+  const flipped = padded.slice(0, index) + String.fromCharCode(code) + padded.slice(index + 1);
   let length = flipped.length;
   while (length > 0 && flipped.charCodeAt(length - 1) === 0) length -= 1;
   return flipped.slice(0, length);

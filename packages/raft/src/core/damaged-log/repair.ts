@@ -255,10 +255,10 @@ export function handleEntryStatusResponse(state: RaftState, from: MemberId, mess
 /** Replaces the lost entry that has the same index and term. */
 function fill(repair: Repair, entry: Entry): boolean {
   const { remaining } = repair;
-  const place = remaining?.findIndex((item) => isLost(item) && item.index === entry.index && item.term === entry.term) ?? -1;
-  if (remaining === null || place === -1) return false;
+  const position = remaining?.findIndex((item) => isLost(item) && item.index === entry.index && item.term === entry.term) ?? -1;
+  if (remaining === null || position === -1) return false;
   if (entry.type === "configuration" && decodeConfiguration(entry.data) === null) return false;
-  remaining[place] = entry;
+  remaining[position] = entry;
   repair.answers.clear();
   return true;
 }

@@ -87,14 +87,14 @@ function read(reader: ByteReader): Configuration {
   const members: MemberRecord[] = [];
   const parts: number[] = [];
   const names = new Set<string>();
-  for (let place = 0; place < count; place += 1) {
+  for (let position = 0; position < count; position += 1) {
     const id = reader.text(MAX_ID_BYTES);
     const name = reader.text(MAX_NAME_BYTES);
     const address = reader.text(MAX_ADDRESS_BYTES);
     const part = reader.u8();
     const before = members.at(-1);
     if (id === "" || name === "" || !PARTS.has(part) || names.has(name) || (before !== undefined && before.id >= id)) {
-      throw new DecodeError(`has an invalid member at position ${place}`);
+      throw new DecodeError(`has an invalid member at position ${position}`);
     }
     names.add(name);
     members.push({ id, name, address });
@@ -102,7 +102,7 @@ function read(reader: ByteReader): Configuration {
   }
   reader.end();
   const having = (bit: number): readonly MemberId[] =>
-    members.filter((_, place) => ((parts[place] ?? 0) & bit) !== 0).map(({ id }) => id);
+    members.filter((_, position) => ((parts[position] ?? 0) & bit) !== 0).map(({ id }) => id);
   const [voters, votersOutgoing, learners] = [having(VOTER), having(OUTGOING), having(LEARNER)];
   const [promote, remove, demote] = [having(TO_PROMOTE), having(TO_REMOVE), having(TO_DEMOTE)];
   if (voters.length === 0) throw new DecodeError("has no voter");

@@ -39,8 +39,8 @@ export function startReadRound(state: RaftState): boolean {
   if (leadership === null) return false;
   let started = false;
   // Reads come in order, so those without a round are at the end.
-  for (let place = leadership.reads.length - 1; place >= 0; place -= 1) {
-    const read = leadership.reads[place];
+  for (let position = leadership.reads.length - 1; position >= 0; position -= 1) {
+    const read = leadership.reads[position];
     if (read === undefined || read.round !== null) break;
     if (read.readIndex === null) continue;
     read.round = state.readRound + 1;

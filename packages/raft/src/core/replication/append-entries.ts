@@ -153,8 +153,8 @@ export function handleAppendEntries(state: RaftState, from: MemberId, message: A
 /** Steps 3 and 4: truncate only at a real conflict, and append only missing entries. Returns true if the log changed. */
 function takeEntries(state: RaftState, message: AppendEntries): boolean {
   const { log } = state;
-  const place = message.entries.findIndex(({ index, term }) => index > log.start.index && !log.matches(index, term));
-  const first = message.entries[place];
+  const position = message.entries.findIndex(({ index, term }) => index > log.start.index && !log.matches(index, term));
+  const first = message.entries[position];
   if (first === undefined) return false;
   if (first.index <= log.lastIndex) {
     invariant(
@@ -164,7 +164,7 @@ function takeEntries(state: RaftState, message: AppendEntries): boolean {
     );
     truncateLog(state, first.index);
   }
-  extendLog(state, message.entries.slice(place));
+  extendLog(state, message.entries.slice(position));
   return true;
 }
 

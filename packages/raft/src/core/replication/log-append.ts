@@ -15,7 +15,7 @@ export function appendAsLeader(state: RaftState, type: EntryType, payloads: read
   invariant(state.role === "leader" && state.leadership !== null, "only a leader appends new entries", state.role);
   const first = state.log.lastIndex + 1;
   const term = state.currentTerm;
-  const entries = payloads.map((data, place): Entry => ({ index: first + place, term, type, data, checksum: undefined }));
+  const entries = payloads.map((data, offset): Entry => ({ index: first + offset, term, type, data, checksum: undefined }));
   for (const entry of entries) state.leadership.uncommittedBytes += entry.data.length;
   extendLog(state, entries);
   return first;

@@ -230,7 +230,7 @@ export class RaftLog {
   #forgetTo(index: Index): void {
     const count = index - this.#start.index;
     const packed = Math.min(count, this.#packed.length);
-    for (let place = 0; place < packed; place += 1) this.#bytes -= this.#packed.bytesAt(place);
+    for (let position = 0; position < packed; position += 1) this.#bytes -= this.#packed.bytesAt(position);
     this.#packed.drop(packed);
     this.#remove(0, count - packed);
     this.#firstWhole = Math.max(this.#firstWhole, index + 1);

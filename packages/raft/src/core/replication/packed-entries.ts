@@ -42,23 +42,23 @@ export class PackedEntries {
   }
 
   push({ term, type, data }: Entry): void {
-    const place = (this.#gone + this.#length) % CHUNK_ENTRIES;
-    if (place === 0) this.#chunks.push(newChunk());
+    const slot = (this.#gone + this.#length) % CHUNK_ENTRIES;
+    if (slot === 0) this.#chunks.push(newChunk());
     const chunk = this.#chunks.at(-1) as Chunk;
     const { buffer } = data;
-    if (place === 0 || chunk.buffers[chunk.buffers.length - 1] !== buffer) chunk.buffers.push(buffer);
-    chunk.bufferOf[place] = chunk.buffers.length - 1;
-    chunk.starts[place] = data.byteOffset;
-    chunk.lengths[place] = data.length;
-    chunk.terms[place] = term;
-    chunk.types[place] = TYPES.indexOf(type);
+    if (slot === 0 || chunk.buffers[chunk.buffers.length - 1] !== buffer) chunk.buffers.push(buffer);
+    chunk.bufferOf[slot] = chunk.buffers.length - 1;
+    chunk.starts[slot] = data.byteOffset;
+    chunk.lengths[slot] = data.length;
+    chunk.terms[slot] = term;
+    chunk.types[slot] = TYPES.indexOf(type);
     this.#length += 1;
   }
 
   /** Rebuilds an entry with the given index. Its data is a new view of the original bytes. */
-  at(place: number, index: Index): Entry {
-    const chunk = this.#chunkOf(place);
-    const at = (this.#gone + place) % CHUNK_ENTRIES;
+  at(position: number, index: Index): Entry {
+    const chunk = this.#chunkOf(position);
+    const at = (this.#gone + position) % CHUNK_ENTRIES;
     const buffer = chunk.buffers[chunk.bufferOf[at] ?? 0] as ArrayBufferLike;
     return {
       index,
@@ -69,16 +69,16 @@ export class PackedEntries {
     };
   }
 
-  termAt(place: number): Term {
-    return this.#chunkOf(place).terms[(this.#gone + place) % CHUNK_ENTRIES] as Term;
+  termAt(position: number): Term {
+    return this.#chunkOf(position).terms[(this.#gone + position) % CHUNK_ENTRIES] as Term;
   }
 
-  bytesAt(place: number): number {
-    return this.#chunkOf(place).lengths[(this.#gone + place) % CHUNK_ENTRIES] as number;
+  bytesAt(position: number): number {
+    return this.#chunkOf(position).lengths[(this.#gone + position) % CHUNK_ENTRIES] as number;
   }
 
-  #chunkOf(place: number): Chunk {
-    return this.#chunks[Math.floor((this.#gone + place) / CHUNK_ENTRIES)] as Chunk;
+  #chunkOf(position: number): Chunk {
+    return this.#chunks[Math.floor((this.#gone + position) / CHUNK_ENTRIES)] as Chunk;
   }
 
   /** Removes the oldest `count` entries. */

@@ -69,6 +69,6 @@ export class EventQueue {
 }
 
 function precedes(one: Lane, other: Lane): boolean {
-  const place = ({ first, failedAt }: Lane): number => Math.max(first?.ticket ?? 0, failedAt);
-  return one.running === other.running ? place(one) < place(other) : one.running < other.running;
+  const position = ({ first, failedAt }: Lane): number => Math.max(first?.ticket ?? 0, failedAt);
+  return one.running === other.running ? position(one) < position(other) : one.running < other.running;
 }

@@ -1,7 +1,7 @@
 /**
  * Applies changes to the arrays of a state.
  *
- * Removing the first element of a real array moves all the others. A long array of a versioned machine therefore keeps the places
+ * Removing the first element of a real array moves all the others. A long array of a versioned machine therefore keeps the slots
  * of removed elements, and its *head* says how many there are. Such an array is never frozen, and user code never sees it.
  */
 import type { Change } from "./change.js";

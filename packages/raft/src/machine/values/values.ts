@@ -99,8 +99,8 @@ export function arrayIndex(key: unknown): number {
   if (typeof key !== "string" || key === "" || (key.length > 1 && key.startsWith("0"))) return -1;
   // Converting the key to a number and back would double the cost of reading an element through a proxy.
   let index = 0;
-  for (let place = 0; place < key.length; place += 1) {
-    const digit = key.charCodeAt(place) - CODE_OF_ZERO;
+  for (let offset = 0; offset < key.length; offset += 1) {
+    const digit = key.charCodeAt(offset) - CODE_OF_ZERO;
     if (digit < 0 || digit > 9) return -1;
     index = 10 * index + digit;
   }

@@ -33,7 +33,7 @@ export interface CredentialsOptions {
 }
 
 const PURPOSES: Readonly<Record<FileOption, string>> = { certFile: "certificate", keyFile: "key", trustedCaFile: "CA" };
-const LOOK_EVERY_MS = 1000;
+const POLL_INTERVAL_MS = 1000;
 /** Warnings are repeated daily, because a certificate may expire weeks later, while logs are often kept only for days. */
 const REPEAT_AFTER_MS = 86_400_000;
 
@@ -44,7 +44,7 @@ export class TlsCredentials {
   #material: TlsMaterial;
   /** The content of the files in use. */
   #used: string;
-  #looking: Promise<string | null> | null = null;
+  #refreshing: Promise<string | null> | null = null;
   #brokenSince: number | null = null;
   /** The last warning and its time, to repeat it once a day. */
   #told: string | null = null;
@@ -89,10 +89,10 @@ export class TlsCredentials {
 
   /** Reloads the files if they have changed. Resolves with a warning for the operator, or null. */
   look(): Promise<string | null> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = null;
+    this.#refreshing ??= this.#refresh().finally(() => {
+      this.#refreshing = null;
     });
-    return this.#looking;
+    return this.#refreshing;
   }
 
   /** Checks the files every second until the returned function is called. */
@@ -101,11 +101,11 @@ export class TlsCredentials {
       void this.look().then((message) => {
         if (message !== null) warn(message);
       });
-    }, LOOK_EVERY_MS).unref();
+    }, POLL_INTERVAL_MS).unref();
     return () => clearInterval(timer);
   }
 
-  async #look(): Promise<string | null> {
+  async #refresh(): Promise<string | null> {
     const { field, host, isMember, patienceMs } = this.#options;
     try {
       const texts = await this.#read();

@@ -86,7 +86,7 @@ function isNear(name: string, option: string): boolean {
   const words = wordsOf(option);
   if (wordsOf(name).toSorted().join() === words.toSorted().join()) return true;
   // Never omit the first word: a name such as `timeoutMs` is too generic to be a misspelling.
-  const shorter = words.slice(1).map((_, left) => words.filter((_word, place) => place !== left + 1).join(""));
+  const shorter = words.slice(1).map((_, left) => words.filter((_word, index) => index !== left + 1).join(""));
   const wanted = name.toLowerCase();
   if (words.length > 2 && shorter.includes(wanted)) return true;
   const length = Math.min(name.length, option.length);
@@ -99,12 +99,12 @@ function wordsOf(name: string): readonly string[] {
 
 /** @internal The Levenshtein distance between two strings. */
 export function editDistance(one: string, other: string): number {
-  let row = Array.from({ length: other.length + 1 }, (_, place) => place);
+  let row = Array.from({ length: other.length + 1 }, (_, index) => index);
   for (const [line, letter] of Array.from(one).entries()) {
     const next = [line + 1];
-    for (const [place, each] of Array.from(other).entries()) {
-      const changed = (row[place] ?? 0) + (letter === each ? 0 : 1);
-      next.push(Math.min(changed, (row[place + 1] ?? 0) + 1, (next[place] ?? 0) + 1));
+    for (const [index, each] of Array.from(other).entries()) {
+      const changed = (row[index] ?? 0) + (letter === each ? 0 : 1);
+      next.push(Math.min(changed, (row[index + 1] ?? 0) + 1, (next[index] ?? 0) + 1));
     }
     row = next;
   }

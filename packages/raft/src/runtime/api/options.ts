@@ -165,7 +165,7 @@ export function checkCluster(cluster: readonly Founder[]): void {
   }
   for (const field of ["name", "address"] as const) {
     const values = cluster.map((each) => each[field]);
-    const repeated = values.find((value, place) => values.indexOf(value) < place);
+    const repeated = values.find((value, index) => values.indexOf(value) < index);
     if (repeated !== undefined) throw wrong(`: the ${field} "${repeated}" occurs twice: it must be unique`);
   }
 }

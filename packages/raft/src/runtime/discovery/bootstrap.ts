@@ -77,7 +77,7 @@ export class Proposer {
     const acceptances = yield* this.#askAll(addresses, ballot, { prepare: null, accept: { ballot, cluster } });
     // A replica that was replaced between the phases has the same address, but has promised nothing.
     const isSameQuorum =
-      acceptances?.length === promises.length && acceptances.every(({ from }, place) => from.name === promises[place]?.from.name);
+      acceptances?.length === promises.length && acceptances.every(({ from }, index) => from.name === promises[index]?.from.name);
     return isSameQuorum ? cluster : null;
   }
 

@@ -49,7 +49,7 @@ export class Member {
   #isAdmitted = false;
   #departure: { readonly deadline: Micros; isReleased: boolean } | null = null;
   /** The addresses that the node was last given, to detect changes. */
-  #places = "";
+  #seedAddresses = "";
 
   constructor(parts: MemberParts) {
     const { group, running, policy, info } = parts;
@@ -121,11 +121,11 @@ export class Member {
   /** Reacts to a new lookup result or report. */
   consider(): void {
     const { group, running } = this.#parts;
-    const places = this.#candidates.map(({ name, address }) => ({ name, address }));
-    const text = JSON.stringify(places);
-    if (text === this.#places) return;
-    this.#places = text;
-    group.hostProcess.places = places;
+    const addresses = this.#candidates.map(({ name, address }) => ({ name, address }));
+    const text = JSON.stringify(addresses);
+    if (text === this.#seedAddresses) return;
+    this.#seedAddresses = text;
+    group.hostProcess.places = addresses;
     running.notes.updatePeers();
   }
 

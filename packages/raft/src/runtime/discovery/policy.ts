@@ -209,8 +209,8 @@ function planAddress({ configuration, candidates }: ClusterView): MembershipChan
 function planStandbys(view: ClusterView, policy: MembershipPolicy): MembershipChange | null {
   const { configuration, candidates } = view;
   const { members, learners } = configuration;
-  const isNew = ({ name }: MemberRecord, place: number): boolean =>
-    !members.some((member) => member.name === name) && candidates.findIndex((other) => other.name === name) === place;
+  const isNew = ({ name }: MemberRecord, index: number): boolean =>
+    !members.some((member) => member.name === name) && candidates.findIndex((other) => other.name === name) === index;
   const joining = candidates.filter(isNew);
   const isFull = members.length + joining.length > MAX_MEMBERS;
   const remove = learners.filter(

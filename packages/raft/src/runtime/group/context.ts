@@ -44,7 +44,7 @@ export interface ProcessServices {
 export interface GroupPeers {
   readonly dialled: readonly PeerAddress[];
   readonly connected: readonly { readonly name: string; readonly member: MemberId; readonly boot: number }[];
-  setNeeded(group: number, members: readonly MemberRecord[], places?: readonly PeerAddress[]): void;
+  setNeeded(group: number, members: readonly MemberRecord[], extra?: readonly PeerAddress[]): void;
   connectedAs(name: string): MemberId | null;
   reaches(id: MemberId): boolean;
   helloOf(id: MemberId): PeerHello | null;

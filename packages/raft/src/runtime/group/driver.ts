@@ -428,8 +428,8 @@ export class Driver implements GroupLogHandler {
     let at = this.#coreDeadline ?? Number.MAX_SAFE_INTEGER;
     // Finding expired proposals requires a full scan, so scans are throttled. With many pending, some time out a few milliseconds
     // late.
-    const nextLook = Math.max(proposals.nextExpiry, now + Math.floor(proposals.count / SCANNED_PER_MICRO));
-    at = Math.min(at, nextLook, reads.nextExpiry, this.#parts.transfers.nextExpiry, this.#notices.deadline);
+    const nextCheck = Math.max(proposals.nextExpiry, now + Math.floor(proposals.count / SCANNED_PER_MICRO));
+    at = Math.min(at, nextCheck, reads.nextExpiry, this.#parts.transfers.nextExpiry, this.#notices.deadline);
     const executesAt = this.#parts.execution?.deadline(proposals.hasWaiting) ?? Number.MAX_SAFE_INTEGER;
     if (executesAt === 0) this.schedule();
     else at = Math.min(at, executesAt);

@@ -199,11 +199,11 @@ export class Reads {
     for (const read of all) this.settle(read, error());
   }
 
-  #each(look: (read: Read) => void): void {
-    for (const read of this.#unasked) look(read);
-    for (const read of this.#runnable) look(read);
-    for (const { reads } of this.#asked.values()) for (const read of reads) look(read);
-    for (const { reads } of this.#waiting) for (const read of reads) look(read);
+  #each(visit: (read: Read) => void): void {
+    for (const read of this.#unasked) visit(read);
+    for (const read of this.#runnable) visit(read);
+    for (const { reads } of this.#asked.values()) for (const read of reads) visit(read);
+    for (const { reads } of this.#waiting) for (const read of reads) visit(read);
   }
 
   /** Settles a read, unless it is already settled. A null `error` means that the state machine may be read now. */

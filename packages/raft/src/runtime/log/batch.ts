@@ -31,7 +31,7 @@ export interface GroupWrite {
 }
 
 /** A batch's position in the sequence of records. */
-export interface BatchPlace {
+export interface BatchSlot {
   readonly segment: number;
   readonly sequence: number;
   /** Everything up to this sequence was synced before the batch was written. */
@@ -109,7 +109,7 @@ export function readHardState(reader: ByteReader): HardState {
 export function readHardStates(reader: ByteReader): ReadonlyMap<number, HardState> {
   const count = reader.u16();
   const states = new Map<number, HardState>();
-  for (let place = 0; place < count; place += 1) states.set(reader.u32(), readHardState(reader));
+  for (let index = 0; index < count; index += 1) states.set(reader.u32(), readHardState(reader));
   return states;
 }
 
@@ -134,7 +134,7 @@ function endPosition(batchStart: number, at: number): number {
  * Encodes a batch into `bytes`, which must be zeroed and `batchBytes` long. `position` is its sector-aligned offset in the
  * segment.
  */
-export function encodeBatch(bytes: Uint8Array, position: number, place: BatchPlace, writes: readonly GroupWrite[]): WrittenBatch {
+export function encodeBatch(bytes: Uint8Array, position: number, slot: BatchSlot, writes: readonly GroupWrite[]): WrittenBatch {
   const states = new ByteWriter(64);
   writeHardStates(states, writes);
   const hardStates = states.finish();
@@ -145,7 +145,7 @@ export function encodeBatch(bytes: Uint8Array, position: number, place: BatchPla
   const length = end + recordBytes(endLength);
 
   const start = new ByteWriter(START_BYTES + hardStates.length);
-  start.u64(place.durableThrough);
+  start.u64(slot.durableThrough);
   start.u32(count);
   start.u32(length);
   start.raw(hardStates);
@@ -156,7 +156,7 @@ export function encodeBatch(bytes: Uint8Array, position: number, place: BatchPla
     hardStates,
   );
 
-  const records = new RecordWriter(bytes, place.segment, place.sequence, place.prevChecksum);
+  const records = new RecordWriter(bytes, slot.segment, slot.sequence, slot.prevChecksum);
   let at = records.write(0, RecordType.batchStart, 0, 0, 0, "noop", start.finish());
   for (const { group, batch } of writes) {
     if (batch.logStart !== null) {
@@ -251,7 +251,7 @@ export function readBatch(
     };
     if (header === null) return wrong("its header cannot be read");
     if (header.segment !== expected.segment) return wrong(`it belongs to segment ${header.segment}`);
-    if (header.sequence !== sequence || header.place !== sequence - expected.sequence)
+    if (header.sequence !== sequence || header.ordinal !== sequence - expected.sequence)
       return wrong(`it has sequence number ${header.sequence}, but ${sequence} was expected`);
     if (checksum !== null && header.prevChecksum !== checksum)
       return wrong("it does not chain to the previous record", header.payloadLength);
@@ -274,7 +274,7 @@ export function readBatch(
   if (!start.ok) return refuse(`its start record ${start.reason}`);
   const { durableThrough, count, length, hardStates } = start.value;
   const steps: BatchStep[] = [];
-  for (let place = 0; place < count; place += 1) {
+  for (let index = 0; index < count; index += 1) {
     const record = next([RecordType.entry, RecordType.logStart, RecordType.lost]);
     if (record === null) return refuse("");
     steps.push(stepOf(record.header, record.payload));
@@ -317,7 +317,7 @@ export function readEnd(payload: Uint8Array): {
   const count = reader.count(NAME_BYTES, payload.length);
   const hardStates = readHardStates(reader);
   const names: RecordName[] = [];
-  for (let place = 0; place < count; place += 1)
+  for (let position = 0; position < count; position += 1)
     names.push({ type: reader.u8(), group: reader.u32(), index: reader.u64(), term: reader.u64() });
   if (reader.u8() !== END) throw new DecodeError("has no end marker");
   reader.end();
@@ -342,8 +342,8 @@ function nameOf(step: BatchStep): RecordName {
 function checkNames(payload: Uint8Array, steps: readonly BatchStep[]): void {
   const { names } = readEnd(payload);
   if (names.length !== steps.length) throw new DecodeError("has a record count that does not match the batch");
-  for (const [place, name] of names.entries()) {
-    const step = steps[place];
+  for (const [index, name] of names.entries()) {
+    const step = steps[index];
     if (step === undefined || !isSameName(nameOf(step), name))
       throw new DecodeError("has a record list that does not match the batch");
   }

@@ -75,7 +75,7 @@ function* readCommit(disk: Disk): Task<readonly number[]> {
   });
   if (!decoded.ok) throw new LogDamage(COMMIT_PATH, `it records which segments were written together, but ${decoded.reason}`);
   const { first, count } = decoded.value;
-  return Array.from({ length: count }, (_, place) => first + place);
+  return Array.from({ length: count }, (_, index) => first + index);
 }
 
 /** Writes the commit file under a temporary name. The segments must already be synced under their pending names. */

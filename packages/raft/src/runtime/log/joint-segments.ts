@@ -94,8 +94,8 @@ export function recordedBounds({ hardState, start, last }: GroupBounds): GroupBo
 /** The header for a segment that continues the log. Its length does not depend on the segment's contents. */
 export function headerAt({ id, sequence, checksum, groups }: LogEnd, owner: Owner, size = 0, durableThrough = 0): Uint8Array {
   const recorded = new Map([...groups].map(([group, bounds]) => [group, recordedBounds(bounds)]));
-  const place = { id, size, firstSequence: sequence, prevChecksum: checksum };
-  return encodeSegmentHeader({ ...owner, ...place, durableThrough, groups: recorded });
+  const location = { id, size, firstSequence: sequence, prevChecksum: checksum };
+  return encodeSegmentHeader({ ...owner, ...location, durableThrough, groups: recorded });
 }
 
 /**
@@ -121,8 +121,8 @@ export function* writeSegment(
     if (sequence > from.sequence && position + needed > space) break;
     left.shift();
     const bytes = new Uint8Array(needed);
-    const place = { segment: id, sequence, durableThrough: sequence - 1, prevChecksum: checksum };
-    const written = encodeBatch(bytes, position, place, next);
+    const slot = { segment: id, sequence, durableThrough: sequence - 1, prevChecksum: checksum };
+    const written = encodeBatch(bytes, position, slot, next);
     const at = position;
     position = aligned(at + written.length, SECTOR_BYTES);
     yield* perform((done) => file.write(at, bytes.subarray(0, position - at), done));

@@ -187,8 +187,8 @@ export class LogReader {
       const header = this.#headerAt(at);
       // Inside the batch, command data may look like a later record. The only real record that can be misplaced there belongs to
       // the next batch.
-      if (header !== null && at < own.end && header.sequence - header.place !== own.nextSequence) continue;
-      if (header !== null && header.sequence - header.place > this.nextSequence) return "later batches have intact records";
+      if (header !== null && at < own.end && header.sequence - header.ordinal !== own.nextSequence) continue;
+      if (header !== null && header.sequence - header.ordinal > this.nextSequence) return "later batches have intact records";
     }
     return null;
   }

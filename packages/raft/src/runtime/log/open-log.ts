@@ -126,9 +126,9 @@ function* replaySegments({ disk, owner, manyGroups }: LogOptions, found: readonl
   const replay = new LogReplay(owner, missing, manyGroups);
   // The replay copies what it keeps, so the next segment can reuse the buffer, whose pages are already mapped.
   let space: Uint8Array = EMPTY_BYTES;
-  for (const [place, segment] of segments.entries()) {
+  for (const [index, segment] of segments.entries()) {
     const bytes = yield* readWhole(disk, segment.path, undefined, space);
-    replay.add(segment, bytes, segments[place + 1]?.header ?? null);
+    replay.add(segment, bytes, segments[index + 1]?.header ?? null);
     if (bytes.length > space.length) space = bytes;
   }
   return replay;

@@ -8,7 +8,7 @@
  *   0  magic u32              16  sequence u64       48  group u32
  *   4  headerCrc u32          24  segment id u64     52  prevChecksum u32
  *   8  type u8                32  index u64          56  payloadCrc u32
- *   9  entry type u8          40  term u64           60  place in the batch u32
+ *   9  entry type u8          40  term u64           60  ordinal in the batch u32
  *  10  mask, two bytes: its first byte, then its two bytes XORed together
  *  12  payload length u32
  *
@@ -44,8 +44,8 @@ export interface RecordHeader {
   readonly group: number;
   readonly prevChecksum: number;
   readonly payloadCrc: number;
-  /** The number of earlier records in the same batch, which therefore started at `sequence - place`. */
-  readonly place: number;
+  /** The number of earlier records in the same batch, which therefore started at `sequence - ordinal`. */
+  readonly ordinal: number;
   /** The header's own checksum, which the next record chains from. */
   readonly checksum: number;
   /** The XOR mask. Its low byte applies to even offsets, and its high byte to odd offsets. */
@@ -76,7 +76,7 @@ export class RecordWriter {
   readonly #view: DataView;
   readonly #segment: number;
   readonly #first: number;
-  #place = 0;
+  #ordinal = 0;
   /** Signed, because V8 would box half of the unsigned ones. */
   #checksum = 0;
 
@@ -90,7 +90,7 @@ export class RecordWriter {
   }
 
   get nextSequence(): number {
-    return this.#first + this.#place;
+    return this.#first + this.#ordinal;
   }
 
   /** The checksum of the last record, which the next record must chain from. */
@@ -122,17 +122,17 @@ export class RecordWriter {
     bytes[at + 10] = mask;
     bytes[at + 11] = mask ^ (mask >>> 8);
     view.setUint32(at + 12, payload.length, true);
-    setU64(view, at + 16, this.#first + this.#place);
+    setU64(view, at + 16, this.#first + this.#ordinal);
     setU64(view, at + 24, this.#segment);
     setU64(view, at + 32, index);
     setU64(view, at + 40, term);
     view.setUint32(at + 48, group, true);
     view.setUint32(at + 52, this.#checksum, true);
     view.setInt32(at + 56, (mask === 0 && checksum !== undefined ? checksum : crc32cOfView(view, start, end)) | 0, true);
-    view.setUint32(at + 60, this.#place, true);
+    view.setUint32(at + 60, this.#ordinal, true);
     this.#checksum = crc32cOfView(view, at + 8, start);
     view.setUint32(at + 4, this.#checksum, true);
-    this.#place += 1;
+    this.#ordinal += 1;
     return at + recordBytes(payload.length);
   }
 }
@@ -214,7 +214,7 @@ export function readHeader(bytes: Uint8Array, view: DataView, at: number): Recor
     group: view.getUint32(at + 48, true),
     prevChecksum: view.getUint32(at + 52, true),
     payloadCrc: view.getUint32(at + 56, true),
-    place: view.getUint32(at + 60, true),
+    ordinal: view.getUint32(at + 60, true),
     checksum,
   };
 }
@@ -270,7 +270,7 @@ export function isZero(bytes: Uint8Array, start: number, end: number): boolean {
   if (end - start >= SECTOR_BYTES) {
     for (; (bytes.byteOffset + at) % 4 !== 0; at += 1) if (bytes[at] !== 0) return false;
     const words = new Uint32Array(bytes.buffer, bytes.byteOffset + at, (end - at) >>> 2);
-    for (let place = 0; place < words.length; place += 1) if (words[place] !== 0) return false;
+    for (let index = 0; index < words.length; index += 1) if (words[index] !== 0) return false;
     at += words.length * 4;
   }
   for (; at < end; at += 1) if (bytes[at] !== 0) return false;

@@ -54,7 +54,7 @@ export function salvageBatch(bytes: Uint8Array, position: number, expected: Expe
   if (count === undefined) return { ...NOTHING_LEFT, ...stepsOf(records, null, null) };
   const length = start?.length ?? (last === null ? 0 : last.at - position + recordBytes(last.header.payloadLength));
   if (length <= 0 || position + length > bytes.length) return NOTHING_LEFT;
-  const checksum = last !== null && last.header.place === count + 1 ? last.header.checksum : null;
+  const checksum = last !== null && last.header.ordinal === count + 1 ? last.header.checksum : null;
   return {
     durableThrough: start?.durableThrough ?? 0,
     hardStates: start?.hardStates ?? end?.hardStates ?? null,
@@ -75,11 +75,11 @@ function findRecords(bytes: Uint8Array, position: number, { segment, sequence }:
   for (let at = position; at + 8 <= bytes.length; at += 8) {
     const header = readHeader(bytes, view, at);
     if (header === null || header.segment !== segment) continue;
-    const begins = header.sequence - header.place;
+    const begins = header.sequence - header.ordinal;
     if (begins > sequence) break;
-    if (begins !== sequence || found.has(header.place)) continue;
+    if (begins !== sequence || found.has(header.ordinal)) continue;
     const payload = readPayload(bytes, at, header);
-    found.set(header.place, { at, header, payload });
+    found.set(header.ordinal, { at, header, payload });
     // Skip the payload of an intact record, because it cannot contain real records.
     if (payload !== null) at += recordBytes(header.payloadLength) - 8;
   }
@@ -94,9 +94,9 @@ function stepsOf(
 ): Pick<Salvaged, "steps" | "isComplete"> {
   const steps: BatchStep[] = [];
   let isComplete = count !== null && (names === null || names.length === count);
-  for (let place = 1; place <= (count ?? Math.max(0, ...records.keys())); place += 1) {
-    const record = records.get(place);
-    const name = names?.[place - 1] ?? record?.header;
+  for (let ordinal = 1; ordinal <= (count ?? Math.max(0, ...records.keys())); ordinal += 1) {
+    const record = records.get(ordinal);
+    const name = names?.[ordinal - 1] ?? record?.header;
     const step = record === undefined || name === undefined || !isFollowed(records, record, name) ? null : stepIn(record);
     if (step !== null) steps.push(step);
     // The log may have been reset at an unknown position, so it is also unknown which entries remained.
@@ -114,7 +114,7 @@ function stepIn({ header, payload }: Found): BatchStep | null {
 
 /** Whether the record is the one that the batch lists, and the next record, if readable, chains from it. */
 function isFollowed(records: ReadonlyMap<number, Found>, { header }: Found, name: RecordName): boolean {
-  const next = records.get(header.place + 1);
+  const next = records.get(header.ordinal + 1);
   if (next !== undefined && next.header.prevChecksum !== header.checksum) return false;
   return isSameName(header, name);
 }

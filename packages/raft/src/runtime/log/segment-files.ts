@@ -14,7 +14,7 @@ const HEADER_READ_BYTES = 64 * 1024;
  * log.
  */
 export function newestRun(files: readonly SegmentFile[]): number {
-  const first = files.findLastIndex(({ id }, place) => place > 0 && id !== (files[place - 1]?.id ?? 0) + 1);
+  const first = files.findLastIndex(({ id }, index) => index > 0 && id !== (files[index - 1]?.id ?? 0) + 1);
   return Math.max(0, first);
 }
 

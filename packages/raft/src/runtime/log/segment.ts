@@ -94,7 +94,7 @@ export function decodeSegmentHeader(
     if (crc32c(bytes, PREFIX_BYTES, PREFIX_BYTES + length) !== crc) throw new DecodeError("has a damaged header");
     const reader = new ByteReader(bytes, PREFIX_BYTES, PREFIX_BYTES + length);
     const owner = readOwner(reader);
-    const place = {
+    const location = {
       id: reader.u64(),
       size: reader.u64(),
       firstSequence: reader.u64(),
@@ -113,6 +113,6 @@ export function decodeSegmentHeader(
       });
     }
     reader.end();
-    return { header: { ...owner, ...place, groups }, length: aligned(PREFIX_BYTES + length, BLOCK_BYTES) };
+    return { header: { ...owner, ...location, groups }, length: aligned(PREFIX_BYTES + length, BLOCK_BYTES) };
   });
 }

@@ -9,7 +9,7 @@ import type { PersistBatch } from "../../core/output.js";
 import type { HardState, Index, LogPosition, Micros } from "../../core/types.js";
 import { type Clock, type Disk, DiskError, type TimerHandle } from "../ports.js";
 import { OneByOne, perform, runTask, type Task } from "../task.js";
-import { type BatchPlace, batchBytes, encodeBatch, type GroupWrite } from "./batch.js";
+import { type BatchSlot, batchBytes, encodeBatch, type GroupWrite } from "./batch.js";
 import { FullSegments, type Segment } from "./full-segments.js";
 import type { GroupLog, GroupLogHandler } from "./group-log.js";
 import {
@@ -223,14 +223,14 @@ export class WriteAheadLog {
     if (this.#scratch.length < needed) this.#scratch = new Uint8Array(aligned(needed, SCRATCH_STEP_BYTES));
     const bytes = this.#scratch.subarray(0, needed);
     bytes.fill(0);
-    const written = encodeBatch(bytes, active.position, this.#placeIn(active.id), taken);
+    const written = encodeBatch(bytes, active.position, this.#slotIn(active.id), taken);
     this.#sequence = written.nextSequence;
     this.#checksum = written.checksum;
     for (const { group, batch } of taken) this.#note(group, batch, active.highest);
     this.#put(active, bytes.subarray(0, written.length), taken);
   }
 
-  #placeIn(segment: number): BatchPlace {
+  #slotIn(segment: number): BatchSlot {
     // At most one batch is in flight.
     return { segment, sequence: this.#sequence, durableThrough: this.#sequence - 1, prevChecksum: this.#checksum };
   }

@@ -111,7 +111,7 @@ export function* finishRecovery(disk: TreeDisk, previous: string, objection: () 
   if (!(yield* listFolder(disk, "")).includes(PREPARED)) return null;
   // After a kill, a step may be visible but not durable. It must be durable before a later step relies on it.
   for (const folder of [PREPARED, previous, ""]) yield* ifThere(perform((done) => disk.syncDirectory(folder, done)));
-  const step = decideAtStart(yield* look(disk, previous));
+  const step = decideAtStart(yield* inspect(disk, previous));
   if (step.kind === "stayBlocked") return null;
   if (step.kind === "discard") return yield* discard(disk, step.reason);
   if (step.kind === "begin") {
@@ -122,7 +122,7 @@ export function* finishRecovery(disk: TreeDisk, previous: string, objection: () 
   return "recovered";
 }
 
-function* look(disk: TreeDisk, previous: string): Task<FoundRecovery> {
+function* inspect(disk: TreeDisk, previous: string): Task<FoundRecovery> {
   const path = `${PREPARED}/${OLD_END}`;
   const readWaiting = function* (): Task<FoundRecovery["waiting"]> {
     const oldEnd = yield* ifThere(readWhole(disk, path));

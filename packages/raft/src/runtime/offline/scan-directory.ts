@@ -71,7 +71,7 @@ export interface ScannedDirectory {
 export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = () => false): Task<ScannedDirectory> {
   const findings: Finding[] = [];
   const damaged = (place: string, what: string): void => void findings.push({ degree: "damage", place, what });
-  const identity = yield* lookAtIdentity(disk, damaged);
+  const identity = yield* inspectIdentity(disk, damaged);
   const scanned = yield* scanLog(disk, identity, keeps);
   const { log, segments, owner, otherGroups } = scanned;
   findings.push(...scanned.findings);
@@ -123,7 +123,7 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
 /** Records a finding of damage. */
 type Damaged = (place: string, what: string) => void;
 
-function* lookAtIdentity(disk: Disk, damaged: Damaged): Task<Identity | null> {
+function* inspectIdentity(disk: Disk, damaged: Damaged): Task<Identity | null> {
   const bytes = yield* ifThere(readWhole(disk, "identity", 2 * BLOCK_BYTES));
   if (bytes === null) return null;
   const copiesDiffer =

@@ -62,8 +62,8 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
   const runStart = newestRun(headed);
   const reader = new LogReader();
   let isFirst = true;
-  for (const [place, { path, id, size, segment }] of headed.entries()) {
-    const stale = place < runStart;
+  for (const [position, { path, id, size, segment }] of headed.entries()) {
+    const stale = position < runStart;
     let batches = 0;
     let entries: FoundSegment["entries"] = null;
     if (stale) {
@@ -74,7 +74,7 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
     } else {
       for (const [number, bounds] of segment.header.groups) logOf(number).bounds(path, isFirst, bounds);
       isFirst = false;
-      const next = headed[place + 1];
+      const next = headed[position + 1];
       const bytes = yield* readWhole(disk, path);
       for (const reading of reader.read(segment, bytes, next?.segment?.header ?? null, next === undefined)) {
         if (reading.kind === "batch") {

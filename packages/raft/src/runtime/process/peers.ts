@@ -63,7 +63,7 @@ export class Peers {
   /** The needed members by ID and address, each with a count of the groups that need it. */
   readonly #wanted = new Map<string, { readonly member: MemberRecord; groups: number }>();
   /** Additional addresses to try, for groups that cannot find their members. */
-  readonly #places = new Map<number, readonly PeerAddress[]>();
+  readonly #extraAddresses = new Map<number, readonly PeerAddress[]>();
   /** The peers that are dialed back, by name, with the longest silent first. */
   readonly #callers = new Map<string, Caller>();
   /** The address that each connected peer has announced. */
@@ -91,13 +91,13 @@ export class Peers {
 
   // ---- Whom to dial ----
 
-  /** Sets the members that a group needs. `places` lists other addresses to try, and is empty while the group knows a leader. */
-  setNeeded(group: number, members: readonly MemberRecord[], places: readonly PeerAddress[] = []): void {
+  /** Sets the members that a group needs. `extra` lists other addresses to try, and is empty while the group knows a leader. */
+  setNeeded(group: number, members: readonly MemberRecord[], extra: readonly PeerAddress[] = []): void {
     for (const member of members) this.#count(member, 1);
     for (const member of this.#members.get(group) ?? []) this.#count(member, -1);
     this.#members.set(group, members);
-    if (places.length > 0) this.#places.set(group, places);
-    else this.#places.delete(group);
+    if (extra.length > 0) this.#extraAddresses.set(group, extra);
+    else this.#extraAddresses.delete(group);
     this.renewSoon();
   }
 
@@ -175,7 +175,7 @@ export class Peers {
     // Keep a connection to a member as long as it is the only one.
     for (const { name, main } of this.#links.values())
       if (main !== null && this.#isMember(main) && this.reachedAt(main) === name) addAddress(name);
-    for (const { name, address } of [...this.#places.values()].flat()) {
+    for (const { name, address } of [...this.#extraAddresses.values()].flat()) {
       if (name === ownName || address === ownAddress) continue;
       if (this.connectedAs(name) !== null || this.connectedAs(address) !== null) continue;
       // The process at that address may now be another member, or belong to another cluster. The handshake will show which.
@@ -250,7 +250,7 @@ export class Peers {
     this.#links.set(name, link);
     this.#index();
     // One of several connections to the same member is enough.
-    if (this.#places.size > 0) this.renewSoon();
+    if (this.#extraAddresses.size > 0) this.renewSoon();
     return member;
   }
 

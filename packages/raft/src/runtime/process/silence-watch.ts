@@ -27,7 +27,7 @@ export class SilenceWatch {
       const now = clock.now();
       const late = now - due;
       if (late > heartbeatMicros / 2) for (const heard of this.#heard.values()) heard.at = Math.min(now, heard.at + late);
-      this.#look(now);
+      this.#check(now);
       if (!this.#isEnded) this.begin();
     });
   }
@@ -49,7 +49,7 @@ export class SilenceWatch {
     heard.isSilent = false;
   }
 
-  #look(now: Micros): void {
+  #check(now: Micros): void {
     const { peers, options } = this.#process;
     const alive = encodeNote(0, { kind: "alive" });
     for (const { name } of peers.connected) peers.send(name, alive);

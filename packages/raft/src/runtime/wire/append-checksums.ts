@@ -50,13 +50,13 @@ export function checksumOfReceived(payload: Uint8Array): number | null {
   let checksum = 0;
   let end = 0;
   let start = HEADER_BYTES;
-  for (let place = 0; place < count; place += 1) {
+  for (let position = 0; position < count; position += 1) {
     start += ENTRY_HEADER_BYTES;
     if (start > payload.length) return null;
     const length = view.getUint32(start - 4, true);
     if (length > payload.length - start) return null;
     const own = crc32cOfView(view, start, start + length);
-    checksums[place] = own;
+    checksums[position] = own;
     checksum = joinedCrc32c(crc32cOfView(view, end, start, checksum), own, length);
     end = start + length;
     start = end;
@@ -70,9 +70,9 @@ export function checksumOfReceived(payload: Uint8Array): number | null {
 export function cacheChecksums(payload: Uint8Array, entries: readonly Entry[]): void {
   const checksums = received.get(payload);
   if (checksums === undefined) return;
-  let place = 0;
+  let position = 0;
   for (const entry of entries) {
-    entry.checksum = checksums[place];
-    place += 1;
+    entry.checksum = checksums[position];
+    position += 1;
   }
 }

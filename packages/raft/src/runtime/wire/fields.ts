@@ -61,10 +61,10 @@ export function oneOf<const T>(values: readonly T[]): Field<T> {
   return {
     write: (writer, value) => writer.u8(values.indexOf(value)),
     read(reader) {
-      const place = reader.u8();
-      if (place >= values.length)
-        throw new DecodeError(`contains the enum value ${place}, but the highest known value is ${values.length - 1}`);
-      return values[place] as T;
+      const ordinal = reader.u8();
+      if (ordinal >= values.length)
+        throw new DecodeError(`contains the enum value ${ordinal}, but the highest known value is ${values.length - 1}`);
+      return values[ordinal] as T;
     },
   };
 }

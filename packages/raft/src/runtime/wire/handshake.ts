@@ -66,7 +66,7 @@ export const founders: Field<Hello["founders"]> = {
   write: (writer, records) => initialMemberRecords.write(writer, records),
   read(reader) {
     const records = initialMemberRecords.read(reader);
-    if (records.some((record, place) => place > 0 && record.name <= (records[place - 1]?.name ?? "")))
+    if (records.some((record, index) => index > 0 && record.name <= (records[index - 1]?.name ?? "")))
       throw new DecodeError("lists the initial members out of order");
     return records;
   },
@@ -180,7 +180,7 @@ export class HandshakeReader {
     const taken = chunk.subarray(0, MAX_HANDSHAKE_BYTES - this.length);
     this.#bytes.set(taken, this.length);
     this.length += taken.length;
-    if (MAGIC.some((byte, place) => place < this.length && byte !== this.#bytes[place])) throw new DecodeError(this.#strangeness);
+    if (MAGIC.some((byte, index) => index < this.length && byte !== this.#bytes[index])) throw new DecodeError(this.#strangeness);
     if (this.length < HEADER_BYTES) return null;
     const bodyLength = this.#view.getUint16(10, true);
     if (bodyLength > MAX_BODY_BYTES)

@@ -118,10 +118,10 @@ const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
       const count = reader.count(ENTRY_HEADER_BYTES, MAX_ITEMS);
       if (prevLogIndex + count > Number.MAX_SAFE_INTEGER) throw new DecodeError("contains indexes above 2^53");
       const entries: Entry[] = [];
-      for (let place = 1; place <= count; place += 1) {
+      for (let offset = 1; offset <= count; offset += 1) {
         const entryTerm = reader.u64();
         const type = entryType.read(reader);
-        entries.push({ index: prevLogIndex + place, term: entryTerm, type, data: reader.blob(), checksum: undefined });
+        entries.push({ index: prevLogIndex + offset, term: entryTerm, type, data: reader.blob(), checksum: undefined });
       }
       return { type: "AppendEntries", term, prevLogIndex, prevLogTerm, entries, leaderCommit, leases };
     },
@@ -229,7 +229,7 @@ function proposeRequest(type: ProposedType): Field<MessageOf<"ProposeRequest">> 
       const requestId = reader.u64();
       const count = reader.count(4, MAX_ITEMS);
       const commands: Uint8Array[] = [];
-      for (let place = 0; place < count; place += 1) commands.push(reader.blob());
+      for (let index = 0; index < count; index += 1) commands.push(reader.blob());
       return { type: "ProposeRequest", term, requestId, entryType: type, commands };
     },
   };
@@ -266,7 +266,7 @@ function entryStatusResponse(): Field<MessageOf<"EntryStatusResponse">> {
 
 /** The first one has number 1. */
 const FIELDS = Object.values(MESSAGES) as readonly Field<Message>[];
-const NUMBERS = new Map(Object.keys(MESSAGES).map((type, place) => [type, place + 1]));
+const NUMBERS = new Map(Object.keys(MESSAGES).map((type, index) => [type, index + 1]));
 
 /** Whether this is a request to the leader, whose sender would get no response if the leader were gone. */
 export function isRequestToLeader({ type }: Message): boolean {

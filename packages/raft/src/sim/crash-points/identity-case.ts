@@ -28,9 +28,9 @@ function identityOf(boot: number): Identity {
     name: "founder",
     incarnation: 0xfedcba9876543210n,
     boot,
-    founders: Array.from({ length: boot % 5 }, (_, place) => ({
-      name: `founder-${"x".repeat((boot * 7) % 50)}${place}`,
-      incarnation: BigInt(boot) * 1_000_003n + BigInt(place),
+    founders: Array.from({ length: boot % 5 }, (_, index) => ({
+      name: `founder-${"x".repeat((boot * 7) % 50)}${index}`,
+      incarnation: BigInt(boot) * 1_000_003n + BigInt(index),
     })),
     joined: null,
   };

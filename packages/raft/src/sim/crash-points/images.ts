@@ -188,8 +188,8 @@ function tearsOf({ data, before }: LastWrite, wanted: number): readonly number[]
   while (last > 0 && data[last - 1] === before[last - 1]) last -= 1;
   for (let length = 1; length < last; length += 1) if (data[length - 1] !== before[length - 1]) lengths.push(length);
   if (lengths.length <= wanted) return lengths;
-  const spread = new Set(Array.from({ length: wanted }, (_, place) => Math.round((place * (lengths.length - 1)) / (wanted - 1))));
-  return lengths.filter((length, place) => spread.has(place) || crossesSector(lengths[place - 1] ?? 0, length));
+  const spread = new Set(Array.from({ length: wanted }, (_, index) => Math.round((index * (lengths.length - 1)) / (wanted - 1))));
+  return lengths.filter((length, index) => spread.has(index) || crossesSector(lengths[index - 1] ?? 0, length));
 }
 
 /** The previous cut was the last one before this sector. Writes of the log begin at a sector. */

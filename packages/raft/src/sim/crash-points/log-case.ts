@@ -110,9 +110,9 @@ function withRecovery(
   { states, low, high, released }: ExpectedLog,
   { group, next }: LogFound,
 ): Pick<ExpectedLog, "states" | "high"> {
-  const place = matching(group, states, low, high, released) ?? high;
-  const found = states[place] ?? EMPTY_LOG;
-  return { states: [...states.slice(0, place + 1), withBatch(found, next)], high: place + 1 };
+  const index = matching(group, states, low, high, released) ?? high;
+  const found = states[index] ?? EMPTY_LOG;
+  return { states: [...states.slice(0, index + 1), withBatch(found, next)], high: index + 1 };
 }
 
 function findError(group: RecoveredGroup, { states, low, high, released }: ExpectedLog): string | null {
@@ -225,9 +225,9 @@ class LogWorkload {
     const { failure, log, group } = opening;
     if (log === null) throw failure ?? new Error("the log does not open");
     const { states, low, high, released } = this.#expected;
-    const place = matching(group, states, low, high, released);
+    const index = matching(group, states, low, high, released);
     // A kill loses no writes, so this is a state that run.ts checks in detail.
-    const found = states[place ?? low] ?? EMPTY_LOG;
+    const found = states[index ?? low] ?? EMPTY_LOG;
     this.#expect({ states: [found], low: 0, high: 0 });
     this.#ticket = 0;
     const handler = {
@@ -317,7 +317,7 @@ class LogWorkload {
       entries,
     });
     const follow = (count: number, size: () => number, fill = random.between(0, 255)): readonly Entry[] =>
-      Array.from({ length: count }, (_, place) => entryOf(last.index + 1 + place, Math.max(1, currentTerm), size(), fill));
+      Array.from({ length: count }, (_, offset) => entryOf(last.index + 1 + offset, Math.max(1, currentTerm), size(), fill));
     const now = hardState(Math.max(1, currentTerm));
     switch (shape) {
       case "hard state":
@@ -389,7 +389,7 @@ class LogWorkload {
     const term = ownTerm ?? Math.max(before, replaced - 1);
     return batch(
       hardState,
-      Array.from({ length: this.#random.between(1, 3) }, (_, place) => entryOf(index + place, term, this.#random.below(90), 200)),
+      Array.from({ length: this.#random.between(1, 3) }, (_, i) => entryOf(index + i, term, this.#random.below(90), 200)),
     );
   }
 }

@@ -48,9 +48,9 @@ export function matching(
   high: number,
   released: Index,
 ): number | null {
-  for (let place = high; place >= low; place -= 1) {
-    const state = states[place];
-    if (state !== undefined && isSame(found, state, released)) return place;
+  for (let position = high; position >= low; position -= 1) {
+    const state = states[position];
+    if (state !== undefined && isSame(found, state, released)) return position;
   }
   return null;
 }
@@ -68,7 +68,7 @@ function isSame(found: RecoveredGroup, state: LogState, released: Index): boolea
   )
     return false;
   const there = state.entries.slice(start.index - state.start.index);
-  return entries.length === there.length && entries.every((entry, place) => isSameEntry(entry, there[place]));
+  return entries.length === there.length && entries.every((entry, position) => isSameEntry(entry, there[position]));
 }
 
 export function isSameEntry(one: Entry, other: Entry | undefined): boolean {

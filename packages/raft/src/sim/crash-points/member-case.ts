@@ -132,10 +132,10 @@ function findError(found: MemberFound, expected: ExpectedMember): string | null 
 function findInvention({ entries, operations }: MemberFound, history: ClusterHistory): string | null {
   const strange = entries.find((entry) => history.made.get(`${entry.index}:${entry.term}`) !== digestOf(entry));
   if (strange !== undefined) return `found entry ${strange.index} of term ${strange.term}, which no leader created`;
-  const place = operations.findIndex((operation, at) => history.order[at] !== operation);
-  return place === -1
+  const position = operations.findIndex((operation, at) => history.order[at] !== operation);
+  return position === -1
     ? null
-    : `operation ${operations[place]} is applied at position ${place}, where the cluster applied ${history.order[place]}`;
+    : `operation ${operations[position]} is applied at position ${position}, where the cluster applied ${history.order[position]}`;
 }
 
 function digestOf({ type, data }: Entry): string {
@@ -205,7 +205,7 @@ class ClusterHistory {
 
   /** Runs the cluster and notes the entries of every log after each step, because an entry may soon be replaced. */
   #run(done: () => boolean, limit: number): boolean {
-    const look = (): boolean => {
+    const check = (): boolean => {
       for (const [name, { host, failure }] of this.#nodes) {
         if (failure !== null) throw new Error(`${name} has failed: ${failure}`);
         const raft = host.running?.raft;
@@ -217,7 +217,7 @@ class ClusterHistory {
       }
       return done();
     };
-    return this.#scheduler.runUntil(look, limit);
+    return this.#scheduler.runUntil(check, limit);
   }
 
   #pass(limit: number): void {

@@ -131,13 +131,13 @@ function findError(found: NodeFound, expected: ExpectedNode): string | null {
 }
 
 function findWrongOperation({ operations, chain }: NodeFound, expected: ExpectedNode): string | null {
-  const place = new Map(operations.map((operation, at) => [operation, at]));
-  if (place.size !== operations.length) return "an operation is applied twice";
+  const positions = new Map(operations.map((operation, at) => [operation, at]));
+  if (positions.size !== operations.length) return "an operation is applied twice";
   const unknown = operations.find((operation) => operation < 1 || operation > expected.asked);
   if (unknown !== undefined) return `operation ${unknown} is applied, but no client requested it`;
   let before = -1;
   for (const operation of expected.acknowledged.slice(0, expected.acknowledgedCount)) {
-    const at = place.get(operation);
+    const at = positions.get(operation);
     if (at === undefined) return `operation ${operation} was acknowledged and is lost`;
     if (at < before) return `operation ${operation} is applied in a different order than it was acknowledged`;
     before = at;

@@ -95,7 +95,7 @@ function findError({ newest, damaged, loaded }: SnapshotFound, { complete, begun
     if (expected === undefined) return `found a snapshot at ${index} that was never started`;
     if (
       chunks.length !== expected.length ||
-      chunks.some((chunk, place) => !isSameBytes(chunk, expected[place] ?? new Uint8Array(0)))
+      chunks.some((chunk, position) => !isSameBytes(chunk, expected[position] ?? new Uint8Array(0)))
     )
       return `the snapshot at ${index} differs from what was written`;
   }
@@ -203,8 +203,8 @@ function record({ seed, operations, wrap = (disk) => disk }: SnapshotCaseOptions
     // A leader may send a snapshot that is already there.
     else if (random.chance(300)) running.push(receive(first, false));
     while (running.length > 0) {
-      const place = random.below(running.length);
-      if (running[place]?.next().done === true) running.splice(place, 1);
+      const position = random.below(running.length);
+      if (running[position]?.next().done === true) running.splice(position, 1);
     }
     if (random.chance(700)) {
       const newest = [...expected.complete].sort((a, b) => b - a).slice(0, 2);

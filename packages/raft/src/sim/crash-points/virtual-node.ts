@@ -39,8 +39,8 @@ export function addressOf(name: string): string {
   return `${name}:7000`;
 }
 
-export function startNode(place: NodeSetup): VirtualNode {
-  const { name, founders, join = false, scheduler, network, disk, random, watch, onEvent } = place;
+export function startNode(setup: NodeSetup): VirtualNode {
+  const { name, founders, join = false, scheduler, network, disk, random, watch, onEvent } = setup;
   const clock = new VirtualClock(scheduler);
   const attached = network.attach(addressOf(name), clock);
   // Small values, so that within a few dozen commands segments change, snapshots are taken and the log is compacted.
@@ -72,9 +72,9 @@ export function startNode(place: NodeSetup): VirtualNode {
 }
 
 /** Opens a node. Throws if that fails. */
-export function openNode(place: NodeSetup): VirtualNode {
-  const node = startNode(place);
-  place.scheduler.runUntil(() => node.opened !== null || node.failure !== null, 20 * SECOND);
+export function openNode(setup: NodeSetup): VirtualNode {
+  const node = startNode(setup);
+  setup.scheduler.runUntil(() => node.opened !== null || node.failure !== null, 20 * SECOND);
   if (node.failure !== null) throw new Error(`it has failed: ${node.failure}`);
   if (node.opened === null) throw new Error("it does not open within 20 s");
   if (node.opened.error !== null) throw node.opened.error;

@@ -247,9 +247,9 @@ class DeploymentRun {
     const pods = platform.shuffled(fleet.pods);
     platform.stop(pods, signal, random.pick([0, 20_000, 2 * SECOND]));
     const addresses = platform.shuffled(pods.map(({ address }) => address));
-    for (const [place, pod] of pods.entries())
+    for (const [index, pod] of pods.entries())
       if (addressing !== "the same")
-        pod.address = (addressing === "swapped" ? addresses[place] : undefined) ?? fleet.newAddress();
+        pod.address = (addressing === "swapped" ? addresses[index] : undefined) ?? fleet.newAddress();
     for (const pod of platform.shuffled(pods)) {
       platform.restart(pod);
       platform.wait(random.below(random.chance(200) ? 15 * SECOND : SECOND));

@@ -41,9 +41,9 @@ export function persist(cluster: Cluster, server: Server, record: PersistRecord)
       `${id} writes entries ${first}..${last}; its log ends at ${log.lastIndex}, and up to ${kept} is written`,
     );
   const ends: LogPosition[] = [];
-  for (const [place, entry] of entries.entries()) {
-    if (entry.index !== first + place || log.termAt(entry.index) !== entry.term)
-      refuse("batchIsState", `${id} writes entry ${show(entry)}, where its log has term ${log.termAt(first + place)}`);
+  for (const [offset, entry] of entries.entries()) {
+    if (entry.index !== first + offset || log.termAt(entry.index) !== entry.term)
+      refuse("batchIsState", `${id} writes entry ${show(entry)}, where its log has term ${log.termAt(first + offset)}`);
     cluster.knownEntries.see(entry);
     checkStamp(cluster, server, entry);
     // A rewritten log may start before the snapshot, but configurations are known only from the snapshot on.

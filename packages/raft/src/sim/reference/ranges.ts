@@ -7,16 +7,16 @@ export const createRanges = (): Ranges => [];
 
 export function addRange(ranges: Ranges, first: Index, last: Index): void {
   if (last < first) return;
-  let place = ranges.length;
-  while (place > 0 && (ranges[place - 1]?.last ?? 0) >= first - 1) place -= 1;
+  let position = ranges.length;
+  while (position > 0 && (ranges[position - 1]?.last ?? 0) >= first - 1) position -= 1;
   const joined = { first, last };
   let count = 0;
-  for (let next = ranges[place]; next !== undefined && next.first <= last + 1; next = ranges[place + count]) {
+  for (let next = ranges[position]; next !== undefined && next.first <= last + 1; next = ranges[position + count]) {
     joined.first = Math.min(joined.first, next.first);
     joined.last = Math.max(joined.last, next.last);
     count += 1;
   }
-  ranges.splice(place, count, joined);
+  ranges.splice(position, count, joined);
 }
 
 export function covers(ranges: Ranges, first: Index, last: Index): boolean {

@@ -31,16 +31,16 @@ export class TermLog {
 
   /** The last entry of each term in the log. */
   *ends(): Generator<LogPosition> {
-    for (const [place, { term }] of this.#runs.entries()) {
-      yield { index: (this.#runs[place + 1]?.first ?? this.lastIndex + 1) - 1, term };
+    for (const [position, { term }] of this.#runs.entries()) {
+      yield { index: (this.#runs[position + 1]?.first ?? this.lastIndex + 1) - 1, term };
     }
   }
 
   /** Null beyond the end, and below the start. */
   termAt(index: Index): Term | null {
     if (index > this.lastIndex || index < this.start.index) return null;
-    for (let place = this.#runs.length - 1; place >= 0; place -= 1) {
-      const run = this.#runs[place];
+    for (let position = this.#runs.length - 1; position >= 0; position -= 1) {
+      const run = this.#runs[position];
       if (run !== undefined && run.first <= index) return run.term;
     }
     return this.start.term;

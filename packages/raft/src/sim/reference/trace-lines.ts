@@ -33,11 +33,11 @@ export function printTrace(records: Iterable<TraceRecord>, finding?: string): st
 export function parseTrace(text: string): TraceRecord[] {
   const records: TraceRecord[] = [];
   let headed = false;
-  for (const [place, content] of text.split("\n").entries()) {
+  for (const [index, content] of text.split("\n").entries()) {
     if (content.trim() === "") continue;
-    const value = parseLine(content, place + 1);
-    if (headed) records.push(asRecord(value, place + 1));
-    else checkHeader(value, place + 1);
+    const value = parseLine(content, index + 1);
+    if (headed) records.push(asRecord(value, index + 1));
+    else checkHeader(value, index + 1);
     headed = true;
   }
   if (!headed) throw new TraceError(1, "there is no header");

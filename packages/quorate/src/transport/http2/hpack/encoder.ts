@@ -27,7 +27,7 @@ interface PreparedField {
   readonly tableBytes: number;
 }
 
-/** One object for each name and value, so that the table has one place for them whichever headers use them. */
+/** One object for each name and value, so that the table has one entry for them whichever headers use them. */
 const commonFields = new Map<string, PreparedField>();
 
 export class PreparedHeaders {
@@ -65,9 +65,9 @@ export class HeaderEncoder {
       this.#mustEmptyTable = false;
     }
     for (const field of headers.fields) {
-      const place = field.isCommon && this.#usesTable ? this.#kept.indexOf(field) : -1;
-      if (place !== -1) {
-        at = writeInteger(STATIC_TABLE.length + this.#kept.length - place, 0x7f, INDEXED, into, at);
+      const position = field.isCommon && this.#usesTable ? this.#kept.indexOf(field) : -1;
+      if (position !== -1) {
+        at = writeInteger(STATIC_TABLE.length + this.#kept.length - position, 0x7f, INDEXED, into, at);
       } else {
         const bytes = this.#keep(field) ? field.kept : field.literal;
         into.set(bytes, at);

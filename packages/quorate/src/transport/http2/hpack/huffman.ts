@@ -52,50 +52,50 @@ function buildSteps(): void {
   // A branch is the number of a node, or -1 - symbol.
   const branches: [number, number][] = [[0, 0]];
   for (const [symbol, { bits, length }] of HUFFMAN_CODES.entries()) {
-    let place = 0;
+    let state = 0;
     for (let left = length - 1; left >= 0; left--) {
-      const branch = branches[place] as [number, number];
+      const branch = branches[state] as [number, number];
       const bit = ((bits >>> left) & 1) as 0 | 1;
       if (left === 0) branch[bit] = -1 - symbol;
       else if (branch[bit] === 0) branch[bit] = branches.push([0, 0]) - 1;
-      place = branch[bit];
+      state = branch[bit];
     }
   }
-  for (let place = 0; place < branches.length; place++) {
-    for (let bits = 0; bits < 16; bits++) STEPS[place * 16 + bits] = stepFrom(branches, place, bits);
+  for (let state = 0; state < branches.length; state++) {
+    for (let bits = 0; bits < 16; bits++) STEPS[state * 16 + bits] = stepFrom(branches, state, bits);
   }
-  for (let place = 0, padding = 0; padding < 8; padding++) {
-    MAY_END[place] = 1;
-    place = (branches[place] as [number, number])[1];
+  for (let state = 0, padding = 0; padding < 8; padding++) {
+    MAY_END[state] = 1;
+    state = (branches[state] as [number, number])[1];
   }
 }
 
 function stepFrom(branches: readonly (readonly [number, number])[], from: number, bits: number): number {
-  let place = from;
+  let state = from;
   let found = 0;
   for (let left = 3; left >= 0; left--) {
-    place = (branches[place] as readonly [number, number])[((bits >>> left) & 1) as 0 | 1];
-    if (place >= 0) continue;
-    const symbol = -1 - place;
+    state = (branches[state] as readonly [number, number])[((bits >>> left) & 1) as 0 | 1];
+    if (state >= 0) continue;
+    const symbol = -1 - state;
     if (symbol === END_OF_TEXT) return IS_WRONG;
     found = HAS_SYMBOL | (symbol << 8);
-    place = 0;
+    state = 0;
   }
-  return found | place;
+  return found | state;
 }
 
 /** Decodes the text into `into`, which must have room for 8/5 of the code. Returns its length, or -1 if the code is invalid. */
 export function decodeHuffman(code: Uint8Array, start: number, end: number, into: Uint8Array): number {
-  let place = 0;
+  let state = 0;
   let length = 0;
   for (let at = start; at < end; at++) {
     const byte = code[at] as number;
-    const first = STEPS[place * 16 + (byte >>> 4)] as number;
+    const first = STEPS[state * 16 + (byte >>> 4)] as number;
     if ((first & HAS_SYMBOL) !== 0) into[length++] = first >>> 8;
     const second = STEPS[(first & 0xff) * 16 + (byte & 15)] as number;
     if ((second & HAS_SYMBOL) !== 0) into[length++] = second >>> 8;
     if (((first | second) & IS_WRONG) !== 0) return -1;
-    place = second & 0xff;
+    state = second & 0xff;
   }
-  return MAY_END[place] === 1 ? length : -1;
+  return MAY_END[state] === 1 ? length : -1;
 }

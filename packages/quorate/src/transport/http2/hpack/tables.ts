@@ -73,25 +73,25 @@ export const STATIC_TABLE: readonly HeaderField[] = STATIC_TEXTS.split("\n").map
 export const DEFAULT_TABLE_BYTES = 4096;
 
 /** Room for the number of entries that fit into 4,096 bytes, which is the most that this side allows. */
-const PLACES = 128;
+const RING_SLOTS = 128;
 
 /** The latest field has the lowest index. */
 export class DynamicTable {
-  readonly #ring: (HeaderField | undefined)[] = Array.from({ length: PLACES }, () => undefined);
+  readonly #ring: (HeaderField | undefined)[] = Array.from({ length: RING_SLOTS }, () => undefined);
   #newest = 0;
   #count = 0;
   #bytes = 0;
   #capacity = DEFAULT_TABLE_BYTES;
 
   get(index: number): HeaderField | undefined {
-    return index < this.#count ? this.#ring[(this.#newest - index) & (PLACES - 1)] : undefined;
+    return index < this.#count ? this.#ring[(this.#newest - index) & (RING_SLOTS - 1)] : undefined;
   }
 
   /** A field that is larger than the table empties it and is not added. */
   add(field: HeaderField): void {
     this.#shrink(this.#capacity - field.bytes);
     if (field.bytes > this.#capacity) return;
-    this.#newest = (this.#newest + 1) & (PLACES - 1);
+    this.#newest = (this.#newest + 1) & (RING_SLOTS - 1);
     this.#ring[this.#newest] = field;
     this.#count += 1;
     this.#bytes += field.bytes;
@@ -106,7 +106,7 @@ export class DynamicTable {
   #shrink(bytes: number): void {
     while (this.#count > 0 && this.#bytes > bytes) {
       this.#count -= 1;
-      const oldest = (this.#newest - this.#count) & (PLACES - 1);
+      const oldest = (this.#newest - this.#count) & (RING_SLOTS - 1);
       this.#bytes -= this.#ring[oldest]?.bytes ?? 0;
       this.#ring[oldest] = undefined;
     }

@@ -38,8 +38,8 @@ export class AppliedChecksums {
       // The state machine might modify the data. Drop the cached checksum, so that a frame sent to a follower later is still
       // valid.
       entry.checksum = null;
-      const place = (index - 1) & (BLOCK_ENTRIES - 1);
-      if (place === 0) this.#checksum[0] = 0;
+      const slot = (index - 1) & (BLOCK_ENTRIES - 1);
+      if (slot === 0) this.#checksum[0] = 0;
       else if (index !== this.#next) continue;
       this.#next = index + 1;
       this.#head.setUint32(0, term, true);
@@ -52,7 +52,7 @@ export class AppliedChecksums {
           ? crc32cOfView(view, data.byteOffset, data.byteOffset + data.length, head)
           : joinedCrc32c(head, known, data.length);
       this.#checksum[0] = checksum;
-      if (place !== BLOCK_ENTRIES - 1) continue;
+      if (slot !== BLOCK_ENTRIES - 1) continue;
       complete.push({ through: index, checksum: checksum >>> 0 });
       this.#blocks.set(index, checksum >>> 0);
       for (const oldest of this.#blocks.keys()) if (this.#blocks.size > REMEMBERED_BLOCKS) this.#blocks.delete(oldest);

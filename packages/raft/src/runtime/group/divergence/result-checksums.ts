@@ -45,10 +45,10 @@ export class ResultChecksums {
     const given = checksumsOf(results);
     let block: number[] | null = null;
     let start = 0;
-    for (let place = 0; place < commands.length; place += 1) {
-      const checksum = given === null ? ofResult(results[place]) : ofGiven(given[place]);
+    for (let position = 0; position < commands.length; position += 1) {
+      const checksum = given === null ? ofResult(results[position]) : ofGiven(given[position]);
       if (checksum === UNKNOWN) continue;
-      const { index } = commands[place] as CommittedEntry;
+      const { index } = commands[position] as CommittedEntry;
       if (block === null || index >= start + BLOCK_ENTRIES) {
         start = blockStart(index);
         block = this.#blocks.get(start) ?? this.#addBlock(start, logStart);
@@ -89,10 +89,10 @@ export class ResultChecksums {
     const start = blockStart(first);
     const block = this.#blocks.get(start);
     if (block === undefined) return null;
-    for (let place = 0; place < checksums.length; place += 1) {
-      const own = block[first - start + place] ?? UNKNOWN;
-      const other = checksums[place] as number;
-      if (own !== other && areComparable(own, other)) return first + place;
+    for (let position = 0; position < checksums.length; position += 1) {
+      const own = block[first - start + position] ?? UNKNOWN;
+      const other = checksums[position] as number;
+      if (own !== other && areComparable(own, other)) return first + position;
     }
     return null;
   }

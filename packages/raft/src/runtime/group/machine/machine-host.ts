@@ -238,12 +238,12 @@ function end({ batch, applied, commit }: Pick<Work, "batch" | "applied" | "commi
 }
 
 function tell({ entries, requests }: Batch, results: Results, applied: AppliedCallback): void {
-  let place = 0;
+  let position = 0;
   for (const entry of entries) {
     const request = requests?.get(entry.index);
     const ran = request === undefined ? entry.type === "command" : request.command !== null;
-    const result = ran ? results[place] : undefined;
-    if (ran) place += 1;
+    const result = ran ? results[position] : undefined;
+    if (ran) position += 1;
     applied(entry.index, entry.term, result, request?.finish(result));
   }
 }

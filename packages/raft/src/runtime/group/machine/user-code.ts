@@ -52,13 +52,13 @@ function wrongResults(results: unknown, count: number): string | null {
   const rule = "it must return an array with a result for each command, in order";
   if (!Array.isArray(results)) return `${named(results)}: ${rule}`;
   if (results.length !== count) return `${results.length} results for ${count} commands: ${rule}`;
-  for (let place = 0; place < count; place += 1) {
-    const result: unknown = results[place];
+  for (let index = 0; index < count; index += 1) {
+    const result: unknown = results[index];
     if (result instanceof Uint8Array || result === undefined || result === null) continue;
     const remedy = results.filter(isPromise).includes(result)
       ? NO_PROMISES
       : "a result must be a Uint8Array, or undefined for an empty result";
-    return `${named(result)} as the result of command ${place + 1} of ${count}: ${remedy}`;
+    return `${named(result)} as the result of command ${index + 1} of ${count}: ${remedy}`;
   }
   return null;
 }
@@ -84,11 +84,11 @@ function describeBatch(entries: readonly Entry[], commands: readonly CommittedEn
   const [first] = commands;
   const last = commands.at(-1);
   const type = entries.find(({ index }) => index === first?.index)?.type === "session" ? "a session's command" : "a command";
-  const place =
+  const location =
     first === last
       ? `It happened at index ${first?.index}, ${type} of ${first?.data.length} ${first?.data.length === 1 ? "byte" : "bytes"}`
       : `It happened in one of the ${commands.length} commands from index ${first?.index} to ${last?.index}`;
-  return `${place}. Every member fails at this point, because all apply the same log. No data is lost: fix the program, and restart every member`;
+  return `${location}. Every member fails at this point, because all apply the same log. No data is lost: fix the program, and restart every member`;
 }
 
 /** Describes an error, including the line that threw it. */

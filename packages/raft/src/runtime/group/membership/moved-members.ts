@@ -49,7 +49,7 @@ export class MovedMembers {
   }
 
   /** Candidate addresses for members that may have moved. */
-  get places(): readonly PeerAddress[] {
+  get addresses(): readonly PeerAddress[] {
     return [...this.#hints].map(([id, address]) => ({ name: memberName(id), address }));
   }
 

@@ -72,7 +72,7 @@ export class PeerNotes {
     const isStandby = (id: MemberId): boolean => isLearner(configuration, id) && !isVoter(configuration, id);
     const skipsStandbys = group.options.discovered !== undefined && isStandby(raft.id) && raft.role === "follower";
     const needed = skipsStandbys ? reachable.filter(({ id }) => id === raft.id || !isStandby(id)) : reachable;
-    group.hostProcess.peers.setNeeded(group.number, needed, isLost ? [...group.hostProcess.places, ...moved.places] : []);
+    group.hostProcess.peers.setNeeded(group.number, needed, isLost ? [...group.hostProcess.places, ...moved.addresses] : []);
   }
 
   /** A connection to another process has opened, or was already open when this group started. */

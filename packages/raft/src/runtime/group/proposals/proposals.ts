@@ -180,7 +180,7 @@ export class Proposals {
     return proposal === null ? this.#placed.first : proposal.next;
   }
 
-  #forgetPlace(proposal: Proposal): void {
+  #forgetPosition(proposal: Proposal): void {
     if (proposal === this.#lastPlaced) this.#lastPlaced = proposal.previous;
     this.#placed.remove(proposal);
   }
@@ -189,7 +189,7 @@ export class Proposals {
   applied(index: Index, term: Term, result: Uint8Array | undefined, reply?: SessionReply): void {
     if (term > this.#appliedTerm) this.#beginTerm(index, term);
     for (let proposal = this.#placedAt(index); proposal !== null; proposal = this.#placedAt(index)) {
-      this.#forgetPlace(proposal);
+      this.#forgetPosition(proposal);
       if (proposal.term === term) this.#settle(proposal, null, { result: result ?? EMPTY, index, term }, reply);
       else this.#settle(proposal, replaced(), null);
     }
@@ -203,7 +203,7 @@ export class Proposals {
     this.#appliedTerm = term;
     for (const proposal of [...this.#placed]) {
       if (proposal.index <= index || proposal.term >= term || proposal.state !== "placed") continue;
-      this.#forgetPlace(proposal);
+      this.#forgetPosition(proposal);
       this.#settle(proposal, replaced(), null);
     }
   }
@@ -218,7 +218,7 @@ export class Proposals {
   /** A snapshot has replaced the log up to `index`. Proposals in that range are decided, but this node cannot tell how. */
   skippedTo(index: Index): void {
     for (let proposal = this.#placed.first; proposal !== null && proposal.index <= index; proposal = this.#placed.first) {
-      this.#forgetPlace(proposal);
+      this.#forgetPosition(proposal);
       this.#settle(
         proposal,
         new RaftError(
@@ -279,7 +279,7 @@ export class Proposals {
         : unknownOutcome(code, `${why}; the command may still be executed${hint}`);
     if (proposal.state === "waiting") this.#waiting.remove(proposal);
     // Forget it now. A follower that is receiving a snapshot may apply nothing for an hour.
-    if (proposal.state === "placed") this.#forgetPlace(proposal);
+    if (proposal.state === "placed") this.#forgetPosition(proposal);
     this.#settle(proposal, error, null);
   }
 
@@ -289,13 +289,13 @@ export class Proposals {
     let earliest = NEVER;
     for (const { until } of this.#forwarded.values()) if (until < earliest) earliest = until;
     const expired: Proposal[] = [];
-    const look = (proposal: Proposal): void => {
+    const check = (proposal: Proposal): void => {
       if (proposal.state === "settled") return;
       const expiresAt = expiryOf(proposal);
       if (expiresAt <= now) expired.push(proposal);
       else if (expiresAt < earliest) earliest = expiresAt;
     };
-    this.#each(look);
+    this.#each(check);
     this.#nextExpiry = earliest;
     for (const proposal of expired) this.abandon(proposal, "timeout");
     // A request whose response was lost is forgotten once its last proposal is settled.
@@ -323,10 +323,10 @@ export class Proposals {
     }
   }
 
-  #each(look: (proposal: Proposal) => void): void {
-    for (const proposal of this.#waiting) look(proposal);
-    for (const { proposals } of this.#forwarded.values()) for (const proposal of proposals) look(proposal);
-    for (const proposal of this.#placed) look(proposal);
+  #each(visit: (proposal: Proposal) => void): void {
+    for (const proposal of this.#waiting) visit(proposal);
+    for (const { proposals } of this.#forwarded.values()) for (const proposal of proposals) visit(proposal);
+    for (const proposal of this.#placed) visit(proposal);
   }
 
   #settle(proposal: Proposal, error: RaftError | null, result: ProposeResult | null, reply?: SessionReply): void {

@@ -23,7 +23,7 @@ export function relayCommand(
   if (refusal !== null) return settleNow(settle, refusal);
   const { id, sequence, lowestWaiting } = position;
   const request = encodeSessionRequest({ kind: "command", session: id, sequence, lowestWaiting, command }, node.proposals.room);
-  const applied: SettleProposal = (error, _place, reply) => {
+  const applied: SettleProposal = (error, _position, reply) => {
     if (reply?.type === "result") settle(null, reply);
     // A client does not send numbers that it has given up, so the ID now belongs to another client, or this copy is late.
     else settle(error ?? errorOf(reply?.type === "forgotten" ? { type: "expired" } : (reply ?? null), id, false), null);

@@ -46,7 +46,7 @@ export function retryUntilKnown(
     const until = Math.min(expiresAt, clock.now() + patience);
     patience *= 2;
     let responded = false;
-    const heard: SettleProposal = (error, _place, reply) => {
+    const heard: SettleProposal = (error, _position, reply) => {
       responded = true;
       abandon = null;
       if (error !== null) failed(error);

@@ -88,7 +88,7 @@ export class SessionRestore {
 export function readSession(reader: ByteReader, table: SessionTable): void {
   const session: Session = { ...sessionHead.read(reader), executed: new Map(), keptBytes: 0 };
   const count = reader.count(EXECUTED_BYTES, session.maxRequests);
-  for (let place = 0; place < count; place += 1) {
+  for (let position = 0; position < count; position += 1) {
     const sequence = reader.u64();
     const at = { index: reader.u64(), term: reader.u64() };
     const result = reader.flag() ? reader.blob().slice() : null;

@@ -101,7 +101,7 @@ export class ChunkCutter {
     if (input.length > 0) this.#pending.push(input);
     this.#pendingBytes += input.length;
     while (this.#wanted !== null && (this.#wanted < 0 ? 1 : this.#wanted) <= this.#pendingBytes) {
-      const step = this.#reader.next(this.#wanted < 0 ? this.#look(-this.#wanted) : this.#take(this.#wanted));
+      const step = this.#reader.next(this.#wanted < 0 ? this.#takeUpTo(-this.#wanted) : this.#take(this.#wanted));
       this.#wanted = step.done === true ? null : step.value;
     }
     if (this.#wanted === null && this.#pendingBytes > 0) throw new DecodeError("has trailing bytes");
@@ -121,7 +121,7 @@ export class ChunkCutter {
   #take(length: number): Uint8Array {
     const bytes = new Uint8Array(length);
     for (let filled = 0; filled < length; ) {
-      const part = this.#look(length - filled);
+      const part = this.#takeUpTo(length - filled);
       if (part.length === 0) break;
       bytes.set(part, filled);
       filled += part.length;
@@ -129,7 +129,7 @@ export class ChunkCutter {
     return bytes;
   }
 
-  #look(most: number): Uint8Array {
+  #takeUpTo(most: number): Uint8Array {
     const input = this.#pending.shift() ?? EMPTY_BYTES;
     const part = input.subarray(0, most);
     if (part.length < input.length) this.#pending.unshift(input.subarray(part.length));

@@ -364,7 +364,7 @@ export class SnapshotStore {
           for (let input = from; input < to; input += 1) {
             const start = (input - from) * CHUNK_BYTES;
             const hash = hash128(bytes.subarray(start, start + CHUNK_BYTES));
-            isDamaged = hash.some((byte, place) => byte !== hashes[input * HASH_BYTES + place]);
+            isDamaged = hash.some((byte, index) => byte !== hashes[input * HASH_BYTES + index]);
             if (isDamaged) throw new Error(`${stored.path} is damaged`);
           }
           return bytes.subarray(offset - from * CHUNK_BYTES, end - from * CHUNK_BYTES);

@@ -51,7 +51,7 @@ export class Readiness {
   }
 
   get isReady(): boolean {
-    this.#look();
+    this.#check();
     const isOverdue = this.#group.clock.now() - this.#soundAt > GRACE_TIMEOUTS * this.#electionMicros;
     const isOutdated = (this.#group.executor?.refusal ?? null) !== null;
     return this.#group.isUp && !isOutdated && this.hasServed && !isOverdue && this.#group.stall === null;
@@ -87,7 +87,7 @@ export class Readiness {
       this.#dueIndex = Math.max(raft.commitIndex, notes.leaderCommit);
     }
     this.#warnOfStall();
-    this.#look();
+    this.#check();
     this.#read();
   }
 
@@ -99,7 +99,7 @@ export class Readiness {
     if (stall !== null && this.#stalledTicks === 2 && running?.driver.outOfSpace === null) this.#group.warning(stall);
   }
 
-  #look(): void {
+  #check(): void {
     this.#isInDoubt ||= this.#showsTrouble();
     if (!this.#isInDoubt) this.#soundAt = this.#group.clock.now();
   }
