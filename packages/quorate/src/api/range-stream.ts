@@ -129,8 +129,8 @@ export class RangeStream implements StreamListener {
 
   /** Resolves when the next chunk may be read. */
   async #send(kvs: RangeChunk["kvs"]): Promise<void> {
-    const hasRoom = kvs.length === 0 || this.#call.send(encodeChunk({ kvs, more: false, count: 0 }, null));
-    if (!hasRoom && !this.#isOver) {
+    const hasCapacity = kvs.length === 0 || this.#call.send(encodeChunk({ kvs, more: false, count: 0 }, null));
+    if (!hasCapacity && !this.#isOver) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });

@@ -14,7 +14,7 @@ const VERSION_2 = /^\/v2\//;
 
 export class UnsupportedApi {
   readonly #warn: (message: string) => void;
-  readonly #told = new Set<string>();
+  readonly #warned = new Set<string>();
 
   /** `warn` is called once for each part. */
   constructor(warn: (message: string) => void) {
@@ -43,8 +43,8 @@ export class UnsupportedApi {
 
   #refusal(part: string, path: string): string {
     const refusal = `quorate does not have this part of etcd's API: ${part}`;
-    if (!this.#told.has(part)) this.#warn(`a client asked for ${path}, and ${refusal}`);
-    this.#told.add(part);
+    if (!this.#warned.has(part)) this.#warn(`a client asked for ${path}, and ${refusal}`);
+    this.#warned.add(part);
     return refusal;
   }
 }

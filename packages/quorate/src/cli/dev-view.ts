@@ -81,9 +81,9 @@ export function renderView(state: ViewState, columns: number, maxLines = Number.
     COMMANDS_LINE,
     "",
   ].flatMap((line) => foldLine(line, columns, INDENT));
-  const said = state.recent.map((line) => foldLine(recentLine(line), columns, INDENT));
-  while (said.length > 0 && picture.length + said.flat().length > maxLines) said.shift();
-  return [...picture, ...said.flat()].slice(0, maxLines);
+  const recent = state.recent.map((line) => foldLine(recentLine(line), columns, INDENT));
+  while (recent.length > 0 && picture.length + recent.flat().length > maxLines) recent.shift();
+  return [...picture, ...recent.flat()].slice(0, maxLines);
 }
 
 /** `leader: a (term 2), clients: http://…` */

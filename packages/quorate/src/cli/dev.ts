@@ -56,7 +56,7 @@ class DevCluster {
   #quit: (reason: string) => void = () => {};
   #stopping = false;
   /** The processes and their phases, as last told to the nodes. */
-  #told = "";
+  #lastSent = "";
   /** Set if no node could be started. */
   failure: string | null = null;
 
@@ -72,7 +72,7 @@ class DevCluster {
     }));
     this.#supervisor = new Supervisor(children, {
       changed: () => this.#changed(),
-      said: (name, event) => this.#say({ source: "node", name, level: event.level, text: event.text }),
+      onEvent: (name, event) => this.#print({ source: "node", name, level: event.level, text: event.text }),
       asked: ({ action, name }) => this.#command(`${action} ${name}`),
     });
     this.#screen = open({ line: (line) => this.#command(line), quit: () => this.#quit("asked to") });
@@ -82,7 +82,7 @@ class DevCluster {
 
   async stop(reason: string): Promise<void> {
     this.#stopping = true;
-    this.#answer("quorate dev", `stops all nodes: ${reason}`);
+    this.#respond("quorate dev", `stops all nodes: ${reason}`);
     await this.#supervisor.stopAll();
     clearInterval(this.#timer);
     this.#show();
@@ -100,18 +100,18 @@ class DevCluster {
   }
 
   /** The consoles of the nodes show the state of all processes. */
-  #tellNodes(): void {
+  #notifyNodes(): void {
     const views = this.#supervisor.views();
     const current = views.map(({ pid, processState }) => `${pid} ${processState.phase}`).join();
-    if (current === this.#told) return;
-    this.#told = current;
+    if (current === this.#lastSent) return;
+    this.#lastSent = current;
     const processes = views.map(({ name, processState }) => ({ name, phase: processState.phase }));
-    for (const { name } of views) this.#supervisor.child(name).tell({ type: "quorate-dev-processes", processes });
+    for (const { name } of views) this.#supervisor.child(name).send({ type: "quorate-dev-processes", processes });
   }
 
   #changed(): void {
     this.#show();
-    this.#tellNodes();
+    this.#notifyNodes();
     if (!this.#stopping && this.#supervisor.allFailedToStart) {
       const reasons = this.#supervisor
         .views()
@@ -124,14 +124,14 @@ class DevCluster {
     }
   }
 
-  #answer(name: string, text: string, level: EventLevel = "info"): void {
-    this.#say({ source: "command", name, level, text });
+  #respond(name: string, text: string, level: EventLevel = "info"): void {
+    this.#print({ source: "command", name, level, text });
   }
 
-  #say(line: RecentLine): void {
+  #print(line: RecentLine): void {
     this.#recent.push(line);
     if (this.#recent.length > MAX_RECENT) this.#recent.shift();
-    this.#screen.say(line);
+    this.#screen.print(line);
     this.#show();
   }
 
@@ -147,10 +147,10 @@ class DevCluster {
         this.#quit("asked to");
         return;
       case "help":
-        for (const text of HELP) this.#answer("help", text);
+        for (const text of HELP) this.#respond("help", text);
         return;
       case "unknown":
-        this.#answer("quorate dev", command.message, "warning");
+        this.#respond("quorate dev", command.message, "warning");
         return;
       case "act":
         this.#act(command.action, command.name);
@@ -162,13 +162,13 @@ class DevCluster {
     const child = this.#supervisor.child(name);
     if (action === "restart") {
       void child.restart();
-      this.#answer(name, "is started again");
+      this.#respond(name, "is started again");
       return;
     }
     const done = { kill: () => child.kill(), stop: () => child.pause(), cont: () => child.resume() }[action]();
-    const told = { kill: ["is killed", "does not run"], stop: ["is frozen", "does not run"], cont: ["goes on", "is not frozen"] }[
+    const text = { kill: ["is killed", "does not run"], stop: ["is frozen", "does not run"], cont: ["goes on", "is not frozen"] }[
       action
     ];
-    this.#answer(name, (done ? told[0] : told[1]) ?? "", done ? "info" : "warning");
+    this.#respond(name, (done ? text[0] : text[1]) ?? "", done ? "info" : "warning");
   }
 }

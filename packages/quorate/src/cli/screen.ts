@@ -10,7 +10,7 @@ export interface Screen {
   /** Schedules a display of the state. Updates are rate-limited. */
   update(state: ViewState): void;
   /** Prints a line. On a terminal this does nothing, because the view already includes the state's `recent` lines. */
-  say(line: RecentLine): void;
+  print(line: RecentLine): void;
   close(): void;
 }
 
@@ -65,7 +65,7 @@ export class TerminalScreen implements Screen {
     }, DRAW_EVERY_MS);
   }
 
-  say(): void {}
+  print(): void {}
 
   close(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
@@ -123,7 +123,7 @@ export class LineScreen implements Screen {
   }
 
   /** Omits the nodes' informational lines, which would bury the important ones in piped output. */
-  say(line: RecentLine): void {
+  print(line: RecentLine): void {
     if (line.source === "command" || line.level !== "info") this.#write(recentLine(line));
   }
 

@@ -72,14 +72,14 @@ export async function serve(
 ): Promise<ExitCode> {
   let name = settings.name ?? hostname();
   const print = host.log ?? ((line: EventLine): void => host.print(formatEventLine(name, line, new Date())));
-  const tell = (line: EventLine): void => {
+  const report = (line: EventLine): void => {
     print(line);
     host.report({ type: "event", level: line.level, text: line.text });
   };
   refuseEtcdDirectory(settings.directory);
   const server = await open(settings, {
-    warn: (text) => tell({ level: "warning", text }),
-    discoveryLog: (level, text) => tell({ level: level === "warn" ? "warning" : level, text }),
+    warn: (text) => report({ level: "warning", text }),
+    discoveryLog: (level, text) => report({ level: level === "warn" ? "warning" : level, text }),
   });
   print({ level: "info", text: greeting(settings) });
   if (settings.console !== undefined)
@@ -101,7 +101,7 @@ export async function serve(
     }
     name = server.node.status().id;
   }
-  const warned = new RepeatedWarnings(tell);
+  const warned = new RepeatedWarnings(report);
   // Log the initial state and the warnings from before the event subscription.
   const { role, currentTerm, warnings, ...opened } = server.node.status();
   print({ level: "info", text: `is ${roleWord(role)}, term ${currentTerm}` });
@@ -120,7 +120,7 @@ export async function serve(
       standing = standingOf(server.node.status());
       // The "founded" event already says this.
       const change = event.type === "founded" ? null : standingLine(before, standing);
-      if (change !== null) tell(change);
+      if (change !== null) report(change);
     }
     if (SHOWS.has(event.type)) reporter?.poll();
   });

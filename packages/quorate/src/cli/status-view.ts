@@ -21,29 +21,29 @@ export interface Unreachable {
   readonly why: string;
 }
 
-export type Answer = EndpointStatus | Unreachable;
+export type StatusResponse = EndpointStatus | Unreachable;
 
 const HEADINGS = ["ENDPOINT", "NAME", "MEMBER ID", "VERSION", "DB SIZE", "LEADER", "TERM", "INDEX", "APPLIED"];
 const RIGHT_ALIGNED = new Set(["DB SIZE", "TERM", "INDEX", "APPLIED"]);
 
-export function isUnreachable(answer: Answer): answer is Unreachable {
-  return "why" in answer;
+export function isUnreachable(response: StatusResponse): response is Unreachable {
+  return "why" in response;
 }
 
-export function renderStatus(answers: readonly Answer[]): string[] {
-  const reached = answers.filter((answer): answer is EndpointStatus => !isUnreachable(answer));
+export function renderStatus(responses: readonly StatusResponse[]): string[] {
+  const reached = responses.filter((response): response is EndpointStatus => !isUnreachable(response));
   return [
     ...(reached.length === 0 ? [] : alignColumns(HEADINGS, reached.map(cellsOf), RIGHT_ALIGNED)),
     ...reached.flatMap(({ endpoint, errors }) => errors.map((error) => `${endpoint} says: ${error}`)),
-    ...answers.filter(isUnreachable).map(({ endpoint, why }) => `unreachable: ${endpoint}: ${why}`),
+    ...responses.filter(isUnreachable).map(({ endpoint, why }) => `unreachable: ${endpoint}: ${why}`),
   ];
 }
 
 /** Formats the statuses as one JSON object, with IDs in hexadecimal and sizes in bytes. */
-export function statusJson(answers: readonly Answer[]): string {
-  const endpoints = answers.map((answer) => {
-    if (isUnreachable(answer)) return { endpoint: answer.endpoint, reachable: false, error: answer.why };
-    const { endpoint, memberId, ...rest } = answer;
+export function statusJson(responses: readonly StatusResponse[]): string {
+  const endpoints = responses.map((response) => {
+    if (isUnreachable(response)) return { endpoint: response.endpoint, reachable: false, error: response.why };
+    const { endpoint, memberId, ...rest } = response;
     return { endpoint, reachable: true, memberId: memberId.toString(16), ...rest };
   });
   return printableJson({ endpoints });

@@ -6,7 +6,7 @@ import { describeCallFailure } from "./call-failure.js";
 import { openMember } from "./channels.js";
 import type { Connection } from "./connection.js";
 import type { ExitCode } from "./failure.js";
-import { type Answer, isUnreachable, renderStatus, statusJson } from "./status-view.js";
+import { isUnreachable, renderStatus, type StatusResponse, statusJson } from "./status-view.js";
 
 export interface StatusSettings extends Connection {
   /** The limit for each endpoint. */
@@ -16,12 +16,12 @@ export interface StatusSettings extends Connection {
 
 export async function status(settings: StatusSettings, print: (line: string) => void): Promise<ExitCode> {
   const { endpoints, json } = settings;
-  const answers = await Promise.all(endpoints.map((endpoint) => ask(endpoint, settings)));
-  for (const line of json ? [statusJson(answers)] : renderStatus(answers)) print(line);
-  return answers.some(isUnreachable) ? 1 : 0;
+  const responses = await Promise.all(endpoints.map((endpoint) => ask(endpoint, settings)));
+  for (const line of json ? [statusJson(responses)] : renderStatus(responses)) print(line);
+  return responses.some(isUnreachable) ? 1 : 0;
 }
 
-async function ask(endpoint: string, settings: StatusSettings): Promise<Answer> {
+async function ask(endpoint: string, settings: StatusSettings): Promise<StatusResponse> {
   try {
     using member = await openMember(settings, endpoint, settings.timeoutMs);
     const [reported, listed] = await Promise.all([

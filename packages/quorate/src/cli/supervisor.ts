@@ -19,7 +19,7 @@ export interface SupervisorEvents {
   /** Called when the view may have changed. */
   readonly changed: () => void;
   /** Called for each line that a node reports. */
-  readonly said: (name: string, event: EventReport) => void;
+  readonly onEvent: (name: string, event: EventReport) => void;
   /** Called when the console of a node asks for an action. */
   readonly asked?: (request: ProcessRequest) => void;
 }
@@ -114,7 +114,7 @@ export class SupervisedChild {
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.#lastWords = (this.#lastWords + text).slice(-MAX_LAST_WORDS);
     });
-    child.on("message", (message) => this.#hear(message));
+    child.on("message", (message) => this.#receive(message));
     this.#ended = new Promise((resolve) => {
       const over = (how: string): void => {
         // A failed start may be reported twice, and a new process may be running by the second report.
@@ -132,7 +132,7 @@ export class SupervisedChild {
   }
 
   /** Does nothing if the process is not running. */
-  tell(message: ProcessList): void {
+  send(message: ProcessList): void {
     if (this.#process?.connected === true) this.#process.send(message, () => {});
   }
 
@@ -184,7 +184,7 @@ export class SupervisedChild {
     clearTimeout(timer);
   }
 
-  #hear(message: unknown): void {
+  #receive(message: unknown): void {
     const report = parseReport(message);
     if (report?.type === "status") {
       this.#report = report;
@@ -192,7 +192,7 @@ export class SupervisedChild {
       this.everReported = true;
       this.#events.changed();
     } else if (report !== null) {
-      this.#events.said(this.#plan.name, report);
+      this.#events.onEvent(this.#plan.name, report);
     } else {
       const request = parseProcessRequest(message);
       if (request !== null) this.#events.asked?.(request);

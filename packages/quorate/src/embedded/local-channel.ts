@@ -63,11 +63,11 @@ export class LocalChannel implements Channel {
       const timer = setTimeout(expire, Math.min(timeoutMs + GRACE_MS, MAX_TIMER_MS));
       signal?.addEventListener("abort", abort, { once: true });
       const context = this.#contextOf(path, timeoutMs);
-      const answer = async (): Promise<Reply> => method.handle(request, context);
+      const respond = async (): Promise<Reply> => method.handle(request, context);
       const counts = countsOf(method);
       const startedAt = performance.now();
       counts.begin(request.length);
-      answer().then(
+      respond().then(
         (reply) => {
           counts.end(GrpcCode.OK, startedAt);
           give(() => resolve(joined(reply)));

@@ -282,12 +282,12 @@ export class WireWriter {
    * copied every time it grows. Must not be called inside a nested message.
    */
   cut(): Uint8Array {
-    const piece = this.finish();
+    const chunk = this.finish();
     this.limit -= this.at;
     this.bytes = new Uint8Array(Math.min(this.at, this.limit));
     this.view = null;
     this.at = 0;
-    return piece;
+    return chunk;
   }
 
   byte(value: number): void {

@@ -183,18 +183,18 @@ export class KvMachine implements StateMachine {
   }
 
   /** Whether memory is still to be freed after a compaction. */
-  get tidying(): boolean {
-    return this.store.tidying.busy;
+  get sweeping(): boolean {
+    return this.store.sweeper.busy;
   }
 
   /** Frees memory for a few tenths of a millisecond. `apply` does enough to keep up; an idle host may do more. */
-  tidy(): void {
-    this.store.tidying.step();
+  sweep(): void {
+    this.store.sweeper.step();
   }
 
-  /** Makes `tidy` also rewrite the mostly live slabs that it normally skips. */
-  tidyThoroughly(): void {
-    this.store.tidying.startThorough();
+  /** Makes `sweep` also rewrite the mostly live slabs that it normally skips. */
+  sweepThoroughly(): void {
+    this.store.sweeper.startThorough();
   }
 
   /**
@@ -264,7 +264,7 @@ export class KvMachine implements StateMachine {
       this.store.checkCommitted();
       revisions.push(this.store.currentRevision);
     }
-    yield* this.store.tidying.keepingUp();
+    yield* this.store.sweeper.keepUp();
     this.onAuthState?.(this.cluster.auth);
     this.observer?.changed(this.store);
     this.onChange?.();
@@ -456,7 +456,7 @@ export class KvMachine implements StateMachine {
     return budget.passed ? encodeFault(RESPONSE_TOO_LARGE) : yield* this.encodingResult(outcome);
   }
 
-  /** The `physical` flag is handled by the KV service, which delays its response until `tidying` is false. */
+  /** The `physical` flag is handled by the KV service, which delays its response until `sweeping` is false. */
   private applyCompact(command: Uint8Array): Uint8Array {
     const { revision } = decodeCompactionRequest(command, 1);
     if (revision <= this.store.compactedRevision) return encodeFault(COMPACTED);
@@ -468,8 +468,8 @@ export class KvMachine implements StateMachine {
   private checkMemory(): void {
     const { sizeInBytes } = this;
     if (sizeInBytes <= this.maxMemoryBytes) return;
-    const [taken, room] = [sizeInBytes, this.maxMemoryBytes].map((bytes) => `${Math.ceil(bytes / 1e6)} MB`);
-    throw new Error(`its data takes ${taken} of memory, but the limit is ${room}: give the process more memory and restart it`);
+    const [taken, limit] = [sizeInBytes, this.maxMemoryBytes].map((bytes) => `${Math.ceil(bytes / 1e6)} MB`);
+    throw new Error(`its data takes ${taken} of memory, but the limit is ${limit}: give the process more memory and restart it`);
   }
 
   private done(): Uint8Array {

@@ -54,9 +54,9 @@ const MAX_NODES = 15;
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   const { nodes = 1, electionTimeoutMs = 500, quotaBytes, ...unknown } = options;
-  const [stranger] = Object.keys(unknown);
-  if (stranger !== undefined)
-    throw new RangeError(`startCluster has no option ${stranger}: it takes nodes, electionTimeoutMs and quotaBytes`);
+  const [unknownName] = Object.keys(unknown);
+  if (unknownName !== undefined)
+    throw new RangeError(`startCluster has no option ${unknownName}: it takes nodes, electionTimeoutMs and quotaBytes`);
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > MAX_NODES)
     throw new RangeError(`nodes is ${String(nodes)}: it must be a whole number from 1 to ${MAX_NODES}`);
   const [ports, directory] = await Promise.all([freePorts(2 * nodes), makeTemporaryDirectory()]);

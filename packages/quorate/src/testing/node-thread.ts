@@ -16,14 +16,14 @@ import { testPorts } from "./test-ports.js";
 const { server: options, place: ownIndex, members, control: memory } = workerData as NodeThreadData;
 const control = new Control(memory, members.length);
 
-function tell(message: FromNode): void {
+function post(message: FromNode): void {
   parentPort?.postMessage(message);
 }
 
 parentPort?.on("message", (message) => {
   if (message === CLOSE_AND_BLOCK) closeAndBlock();
   if (message !== PAUSE) return;
-  tell({ type: "standsStill" });
+  post({ type: "standsStill" });
   control.blockWhilePaused(ownIndex);
 });
 
@@ -34,7 +34,7 @@ parentPort?.on("message", (message) => {
 function closeAndBlock(): void {
   const { _getActiveHandles: handles } = process as unknown as { readonly _getActiveHandles: () => readonly unknown[] };
   for (const handle of handles()) if (handle instanceof Socket) handle.destroy();
-  tell({ type: "standsStill" });
+  post({ type: "standsStill" });
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
 }
 
@@ -55,15 +55,15 @@ async function serve(): Promise<void> {
         isCutFrom: (peer) => isCut(peer, (at) => control.isCut(at, ownIndex)),
       }),
   });
-  const tellLeadership = (): void => {
+  const postLeadership = (): void => {
     const { currentTerm: term, leader } = server.node.status();
-    tell({ type: "leadership", term, leader: leader?.name ?? null });
+    post({ type: "leadership", term, leader: leader?.name ?? null });
   };
   const events = server.node.events(WITHOUT_COMMITS);
-  tell({ type: "listening", clientAddress: server.clientAddress });
-  tellLeadership();
-  void server.failed.then((reason) => tell({ type: "failed", reason }));
-  for await (const { type } of events) if (type === "leaderChanged" || type === "dropped") tellLeadership();
+  post({ type: "listening", clientAddress: server.clientAddress });
+  postLeadership();
+  void server.failed.then((reason) => post({ type: "failed", reason }));
+  for await (const { type } of events) if (type === "leaderChanged" || type === "dropped") postLeadership();
 }
 
-serve().catch((error: unknown) => tell({ type: "failed", reason: error instanceof Error ? error.message : String(error) }));
+serve().catch((error: unknown) => post({ type: "failed", reason: error instanceof Error ? error.message : String(error) }));

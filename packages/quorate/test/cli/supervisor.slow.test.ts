@@ -71,7 +71,7 @@ function supervise(behaviours: Readonly<Record<string, string>>, graceMs = 30_00
     clientAddress: "127.0.0.1:2379",
     arguments: [program, behaviour],
   }));
-  supervisor = new Supervisor(plans, { changed: () => {}, said: (name, event) => said.push([name, event]) }, graceMs);
+  supervisor = new Supervisor(plans, { changed: () => {}, onEvent: (name, event) => said.push([name, event]) }, graceMs);
   supervisor.startAll();
   return supervisor;
 }

@@ -46,7 +46,7 @@ describe("the hash of a history", () => {
     for (const revision of [4, 5, 7, 8]) {
       store.compact(revision);
       hashes.push(hashOf(store), hashOf(store, 9));
-      while (store.machine.tidying) store.machine.tidy();
+      while (store.machine.sweeping) store.machine.sweep();
       expect(hashOf(store)).toBe(hashes.at(-1));
     }
     store.delete({ key: "a", rangeEnd: "z" });
@@ -82,12 +82,12 @@ describe("the hash of a history", () => {
     store.compact(90);
     expect(hashOf(store, 90)).toBe(before);
     for (let revision = 91; revision < 100; revision += 1) store.compact(revision);
-    while (store.machine.tidying) store.machine.tidy();
+    while (store.machine.sweeping) store.machine.sweep();
     expect(hashOf(store, 90)).toBe(before);
     for (let count = 0; count < 10; count += 1) {
       store.put({ key: "k", value: "v" });
       store.compact(store.machine.currentRevision);
-      while (store.machine.tidying) store.machine.tidy();
+      while (store.machine.sweeping) store.machine.sweep();
     }
     expect(hashOf(store, 90)).toBe("etcdserver: mvcc: required revision has been compacted");
   });
@@ -105,7 +105,7 @@ describe("the hash of a history", () => {
       }
       for (let key = 0; key < 100; key += 1) store.put({ key: `k${key * 50}`, value: "newer" });
       store.compact(store.machine.currentRevision);
-      for (let left = 3; left > 0; left -= 1) store.machine.tidy();
+      for (let left = 3; left > 0; left -= 1) store.machine.sweep();
     }
     expect(count).toBeGreaterThanOrEqual(3);
   });

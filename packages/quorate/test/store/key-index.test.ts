@@ -21,7 +21,7 @@ function forget(store: MvccStore, keys: readonly string[]): void {
   // A compaction keeps the tombstones of its own revision.
   put(store, TICK);
   store.compact(store.currentRevision);
-  while (store.tidying.busy) store.tidying.step();
+  while (store.sweeper.busy) store.sweeper.step();
 }
 
 function storeWith(...keys: string[]): MvccStore {

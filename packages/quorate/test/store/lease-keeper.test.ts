@@ -7,7 +7,7 @@ class Watched {
   readonly keeper = new LeaseKeeper();
   store = new TestStore();
   term = 1;
-  quorumHeardMs = 0;
+  quorumContactMs = 0;
   now = 5e9 + 0.25;
 
   constructor() {
@@ -15,7 +15,7 @@ class Watched {
   }
 
   look(): string[] {
-    const leader = { quorumHeardMs: this.quorumHeardMs, limit: Number.POSITIVE_INFINITY };
+    const leader = { quorumContactMs: this.quorumContactMs, limit: Number.POSITIVE_INFINITY };
     return this.keeper
       .check(this.now, this.store.machine.leases, this.term, { checkpoint: null, leader })
       .map(({ id }) => String(id));
@@ -74,9 +74,9 @@ describe("a lease keeper", () => {
     const watched = new Watched();
     watched.store.grant(1n, 2);
     watched.run(1400);
-    for (watched.quorumHeardMs = 100; watched.quorumHeardMs <= 900; watched.quorumHeardMs += 100)
+    for (watched.quorumContactMs = 100; watched.quorumContactMs <= 900; watched.quorumContactMs += 100)
       expect(watched.run(100)).toEqual({});
-    watched.quorumHeardMs = 0;
+    watched.quorumContactMs = 0;
     expect(watched.run(1500)).toEqual({});
     expect(watched.run(1000)).toHaveProperty("1");
   });

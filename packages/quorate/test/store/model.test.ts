@@ -140,7 +140,7 @@ function play(steps: readonly Step[]): number {
       same(store.range(textual(request)), model.range(request));
     } else if (each.kind === "compact") same(store.compact(revisionOf(each.part)), model.compact(revisionOf(each.part)));
     else if (each.kind === "restore") store = store.restored();
-    else for (let left = each.steps; left > 0; left -= 1) store.machine.tidy();
+    else for (let left = each.steps; left > 0; left -= 1) store.machine.sweep();
   }
   for (let revision = 0; revision <= store.machine.currentRevision + 1; revision += 1) {
     const all = rangeRequest({ key: "\0", rangeEnd: OPEN, revision });

@@ -89,7 +89,7 @@ test("a tombstone keeps its key when compaction removes the record that it borro
   expect(store.records.usedBytes - before).toBe(24);
   write("in the next slab", 100_000);
   store.compact(3);
-  while (store.tidying.busy) store.tidying.step();
+  while (store.sweeper.busy) store.sweeper.step();
   const cursor = new RecordCursor();
   const left: unknown[] = [];
   for (const slab of store.records.freeze().slabs.slice(0, 1))

@@ -440,7 +440,7 @@ describe("compact", () => {
     store.delete({ key: "a" });
     store.put({ key: "b", value: "1" });
     store.compact(4);
-    while (store.machine.tidying) store.machine.tidy();
+    while (store.machine.sweeping) store.machine.sweep();
     expect(store.list({ key: "\0", rangeEnd: OPEN })).toBe("b=1@4");
     store.put({ key: "a", value: "2" });
     expect(answerOf(store.range({ key: "a" })).response.kvs[0]).toMatchObject({ version: 1, createRevision: 5 });

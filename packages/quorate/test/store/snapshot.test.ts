@@ -43,7 +43,7 @@ describe("a snapshot", () => {
 
   it("does not depend on whether compacted memory has been freed", () => {
     const [store, freeCompacted] = [filled(), filled()];
-    while (freeCompacted.machine.tidying) freeCompacted.machine.tidy();
+    while (freeCompacted.machine.sweeping) freeCompacted.machine.sweep();
     expect(freeCompacted.machine.sizeInUseInBytes).toBeLessThan(store.machine.sizeInUseInBytes);
     expect(join(freeCompacted.machine.snapshot())).toBe(join(store.machine.snapshot()));
   });
@@ -60,7 +60,7 @@ describe("a snapshot", () => {
       for (let at = 0; at < 200; at += 1) store.put({ key: `k${at % 60}`, value: `${round}`.repeat(300) });
       store.delete({ key: "k1", rangeEnd: "k4" });
       store.compact(store.machine.currentRevision - round);
-      while (store.machine.tidying) store.machine.tidy();
+      while (store.machine.sweeping) store.machine.sweep();
     }
     expect(join(taken)).toBe(before);
     expect(join(store.machine.snapshot())).not.toBe(before);

@@ -63,7 +63,7 @@ describe("a range read in steps", () => {
     expect([one.next().done, other.next().done]).toEqual([false, false]);
     meddle(store, 1);
     store.compact(store.machine.currentRevision);
-    while (store.machine.tidying) store.machine.tidy();
+    while (store.machine.sweeping) store.machine.sweep();
     expect(other.next()).toEqual({ done: true, value: COMPACTED });
     const expected = store.machine.rangeResponse(newest, origin);
     let step = one.next();

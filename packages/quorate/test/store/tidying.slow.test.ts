@@ -44,7 +44,7 @@ describe("a long history", () => {
 
   it("is searched in few steps after a compaction and further writes", () => {
     store.compact(30_000);
-    while (store.tidying.busy) store.tidying.step();
+    while (store.sweeper.busy) store.sweeper.step();
     for (let at = 0; at < 1000; at += 1) put(store, "k");
     const head = entryReference(store.index.newestAt(store.index.find("k")));
     let most = 0;
@@ -117,7 +117,7 @@ describe("memory", () => {
     expect(before).toBeGreaterThan(8000 * KIB);
     store.compact(store.machine.currentRevision);
     let steps = 0;
-    for (; store.machine.tidying; steps += 1) store.machine.tidy();
+    for (; store.machine.sweeping; steps += 1) store.machine.sweep();
     expect(steps).toBeGreaterThan(5);
     expect(store.machine.sizeInBytes).toBeLessThan(1200 * KIB);
     expect(store.machine.sizeInUseInBytes).toBeLessThanOrEqual(store.machine.sizeInBytes);
@@ -130,7 +130,7 @@ describe("memory", () => {
       for (let at = from; at < 6000; at += step) store.put({ key: `k${at}`, value: "x".repeat(KIB) });
     };
     const freeCompacted = (): number => {
-      while (store.machine.tidying) store.machine.tidy();
+      while (store.machine.sweeping) store.machine.sweep();
       return store.machine.sizeInBytes;
     };
     write(0, 1);
@@ -138,7 +138,7 @@ describe("memory", () => {
     write(0, 3);
     store.compact(store.machine.currentRevision);
     expect(freeCompacted()).toBeGreaterThan(alive * 1.25);
-    store.machine.tidyThoroughly();
+    store.machine.sweepThoroughly();
     expect(freeCompacted()).toBeLessThan(alive * 1.1);
     expect(store.list({ key: "k", rangeEnd: OPEN, limit: 2, keysOnly: true })).toBe("k0=@6002 k1=@3");
   });
@@ -150,7 +150,7 @@ describe("memory", () => {
       if (at % 500 === 0) put(store, `cold${at}`, "kept");
     }
     store.compact(store.currentRevision);
-    while (store.tidying.busy) store.tidying.step();
+    while (store.sweeper.busy) store.sweeper.step();
     expect(store.records.slabCount).toBeLessThanOrEqual(3);
     for (let at = 0; at < 12_000; at += 500) expect(store.keyValue(store.latest(`cold${at}`)).value).toEqual(bytes("kept"));
     // And again, over slabs that were tidied before.
@@ -161,7 +161,7 @@ describe("memory", () => {
     }
     put(store, "last");
     store.compact(store.currentRevision);
-    while (store.tidying.busy) store.tidying.step();
+    while (store.sweeper.busy) store.sweeper.step();
     expect(store.records.slabCount).toBeLessThanOrEqual(3);
     const cold = Array.from({ length: 24 }, (_, at) => at * 500);
     const kept = cold.filter((at) => store.latest(`cold${at}`) !== NO_RECORD);
@@ -179,11 +179,11 @@ describe("memory", () => {
     put(store, "k0");
     expect(store.tombstones).toBe(499);
     store.compact(1002);
-    while (store.tidying.busy) store.tidying.step();
+    while (store.sweeper.busy) store.sweeper.step();
     // A tombstone exactly at the compacted revision stays.
     expect([store.index.size, store.tombstones]).toEqual([1000, 499]);
     store.compact(1003);
-    while (store.tidying.busy) store.tidying.step();
+    while (store.sweeper.busy) store.sweeper.step();
     expect([store.index.size, store.tombstones]).toEqual([501, 0]);
   });
 
@@ -208,7 +208,7 @@ describe("memory", () => {
     };
     for (let compacted = 1500; compacted <= store.currentRevision; compacted += 173) {
       store.compact(compacted);
-      while (store.tidying.busy) store.tidying.step();
+      while (store.sweeper.busy) store.sweeper.step();
       for (let revision = compacted; revision <= Math.min(compacted + 20, store.currentRevision); revision += 1) {
         // The first put wrote revision 2.
         for (let back = 0; back < 5; back += 1) check(revision - 2 - back, revision);
@@ -225,12 +225,12 @@ describe("memory", () => {
     store.commit();
     put(store, "b");
     store.compact(store.currentRevision);
-    while (store.tidying.busy) store.tidying.step();
+    while (store.sweeper.busy) store.sweeper.step();
     expect(store.index.find("a")).toBe(NO_SLOT);
     put(store, "a");
     put(store, "b");
     store.compact(store.currentRevision);
-    while (store.tidying.busy) store.tidying.step();
+    while (store.sweeper.busy) store.sweeper.step();
     expect(store.latest("a")).not.toBe(NO_RECORD);
     expect(store.tombstones).toBe(0);
   });

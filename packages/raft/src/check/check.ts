@@ -160,7 +160,7 @@ function wrongTimes({ call, return: end }: Operation): string | null {
 
 /** The running group that uses the most memory. One always exists, because the caller is itself running. */
 function largest<State>(groups: readonly Group<State>[]): Group<State> {
-  return groups.reduce((most, group) => (group.search.bytes > most.search.bytes ? group : most));
+  return groups.reduce((max, group) => (group.search.bytes > max.search.bytes ? group : max));
 }
 
 function conclude<State>(

@@ -198,10 +198,10 @@ export class ByteReader {
     return text;
   }
 
-  /** Reads a count of items that each take at least `leastBytes`. Throws if that many cannot fit in the remaining input. */
-  count(leastBytes: number, most: number): number {
+  /** Reads a count of items that each take at least `minBytes`. Throws if that many cannot fit in the remaining input. */
+  count(minBytes: number, max: number): number {
     const count = this.u32();
-    if (count > most || count * leastBytes > this.remaining)
+    if (count > max || count * minBytes > this.remaining)
       throw new DecodeError(`declares ${count} items, more than its length allows`);
     return count;
   }

@@ -3,9 +3,9 @@
  * collects with `take()` after a series of inputs. The same inputs always produce identical outputs. Only `advance` fires timers.
  */
 
-import { compareLogs, considerLed, type RepairStatus, remindOfForgotten, repairStatus } from "./damaged-log/repair.js";
+import { compareLogs, finishIfCaughtUp, notifyOfRollback, type RepairStatus, repairStatus } from "./damaged-log/repair.js";
 import { countOwnVote, mayCampaign, onElectionTimeout } from "./election/campaign.js";
-import { excuseSilence, quorumHeardAt } from "./election/check-quorum.js";
+import { discountPause, quorumContactAt } from "./election/check-quorum.js";
 import { peerRefused, peerRestarted, voterReachable } from "./election/leader-gone.js";
 import { becomeFollower } from "./election/role.js";
 import { isTransferring, type TransferRefusal, transferLeadership } from "./election/transfer.js";
@@ -59,7 +59,7 @@ export class Raft {
 
   /** Reports that this process was paused or delayed for `micros`. Call it before `advance`. */
   reportPause(now: Micros, micros: Micros): void {
-    this.#enter(now, (state) => excuseSilence(state, micros));
+    this.#enter(now, (state) => discountPause(state, micros));
   }
 
   /** @deprecated Use `reportPause`. */
@@ -149,7 +149,7 @@ export class Raft {
       persistence.completedTicket = ticket;
       if (state.log.completed(ticket)) emit(state, { type: "entriesDurable", durableIndex: state.log.durableIndex });
       releaseHeld(state);
-      considerLed(state);
+      finishIfCaughtUp(state);
       countOwnVote(state);
       advanceCommit(state);
     });
@@ -241,7 +241,7 @@ export class Raft {
       const progress = state.leadership?.progress.get(id);
       if (progress === undefined) return;
       resetIdle(state);
-      remindOfForgotten(state, progress);
+      notifyOfRollback(state, progress);
       progress.probeSentAt = null;
       reconnectTransfer(state, progress);
       state.mustReplicate = true;
@@ -416,7 +416,7 @@ export class Raft {
   /** When this server last heard from the leader, or null if no leader is known. On the leader, when a quorum last responded. */
   get leaderHeardAt(): Micros | null {
     const { leaderId, leaderHeardAt } = this.#state;
-    return quorumHeardAt(this.#state) ?? (leaderId === null ? null : leaderHeardAt);
+    return quorumContactAt(this.#state) ?? (leaderId === null ? null : leaderHeardAt);
   }
   /** When the election timer expires, or null on a leader, which has none. */
   get electionDeadline(): Micros | null {

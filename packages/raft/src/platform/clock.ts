@@ -3,7 +3,7 @@ import type { Clock, TimerHandle } from "../runtime/ports.js";
 import { alert, runWithin } from "./termination.js";
 
 /** Node's timers are limited to 2^31 - 1 milliseconds, so a longer timer is rearmed at this interval. */
-const LONGEST_MS = 2_000_000_000;
+const MAX_TIMER_MS = 2_000_000_000;
 
 interface RealTimer extends TimerHandle {
   timer: ReturnType<typeof setTimeout>;
@@ -14,7 +14,7 @@ export function createClock(): Clock {
   return {
     now,
     setTimer(at, callback) {
-      const wait = (): number => Math.min(LONGEST_MS, Math.max(0, Math.ceil((at - now()) / 1000)));
+      const wait = (): number => Math.min(MAX_TIMER_MS, Math.max(0, Math.ceil((at - now()) / 1000)));
       // Node's timers can fire a fraction of a millisecond early, which the Clock interface does not allow.
       const fire = (): void => {
         if (now() >= at) callback();

@@ -268,7 +268,7 @@ export function createDisk(directory: string): Disk {
       );
     },
     makeDirectory(path, callback) {
-      const make = (done: Done): void => makeDurably(at(path), done);
+      const make = (done: Done): void => createDurably(at(path), done);
       withDescriptor(() => !isRefused(callback), make, ended("mkdir", at(path), callback));
     },
     rename(from, to, callback) {
@@ -284,7 +284,7 @@ export function createDisk(directory: string): Disk {
       withDescriptor(() => !isRefused(callback), sync, ended("fsync", at(path), callback));
     },
     lock(callback) {
-      makeDurably(location, (error) => {
+      createDurably(location, (error) => {
         if (error?.code === "ENOENT")
           return callback(
             new DiskError("ENOENT", "mkdir", location, "a directory cannot be created there; choose another directory"),
@@ -332,7 +332,7 @@ function syncFolder(path: string, done: (error: SystemError | null) => void): vo
 }
 
 /** Creates a directory and any missing parents, and syncs the parent of each so that the new names are durable. */
-function makeDurably(path: string, done: (error: SystemError | null) => void, parentIsThere = false): void {
+function createDurably(path: string, done: (error: SystemError | null) => void, parentIsThere = false): void {
   fileCalls.run("mkdir", [path, { mode: 0o700 }], (error) => {
     if (error === null) return syncFolder(dirname(path), done);
     if (error.code === "EEXIST") {
@@ -347,6 +347,6 @@ function makeDurably(path: string, done: (error: SystemError | null) => void, pa
     }
     // Some file systems, such as /proc, return ENOENT although the parent exists. Retrying would loop forever.
     if (error.code !== "ENOENT" || parentIsThere || dirname(path) === path) return done(error);
-    makeDurably(dirname(path), (parentError) => (parentError === null ? makeDurably(path, done, true) : done(parentError)));
+    createDurably(dirname(path), (parentError) => (parentError === null ? createDurably(path, done, true) : done(parentError)));
   });
 }

@@ -53,7 +53,7 @@ const TICK_MS = 50;
 /** Waits are counted in ticks, with a poll for I/O between any two, so that a blocked event loop does not look like a full pool. */
 const LATE_TICKS = 2;
 /** The worker exits once the pool has responded promptly for this many ticks. */
-const CALM_TICKS = 200;
+const IDLE_TICKS = 200;
 /** A worker that could not start, or has exited, is replaced this many ticks after its own start at the earliest. */
 const RESTART_TICKS = 20;
 const POOL_THREADS = Math.max(1, Number.parseInt(process.env["UV_THREADPOOL_SIZE"] ?? "4", 10) || 1);
@@ -235,7 +235,7 @@ class FileCalls {
     if (probes.some(isLate) && queued.length - probes.length < POOL_THREADS) {
       this.#fullAt = this.#ticks;
       if (canBypassPool()) this.#ensureWorker();
-    } else if (this.#ticks - this.#fullAt > CALM_TICKS && queued.length === probes.length && this.#worker?.isIdle === true) {
+    } else if (this.#ticks - this.#fullAt > IDLE_TICKS && queued.length === probes.length && this.#worker?.isIdle === true) {
       this.#worker.stop();
       this.#worker = null;
     }

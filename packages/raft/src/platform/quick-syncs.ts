@@ -10,7 +10,7 @@ const QUICK_MS = 2;
  * After a slow sync, all syncs use the thread pool for this long. On a busy machine, a thread that has used up its CPU share is
  * descheduled after each sync, whereas the mostly idle pool threads resume immediately.
  */
-const REST_MS = 10_000;
+const COOLDOWN_MS = 10_000;
 
 export class QuickSyncs {
   /** The time from which syncs may block. It is infinite until a fast sync has been observed. */
@@ -22,7 +22,7 @@ export class QuickSyncs {
 
   /** Records the duration of a sync on any thread. */
   took(milliseconds: number, now: number): void {
-    if (milliseconds >= QUICK_MS) this.#from = now + REST_MS;
+    if (milliseconds >= QUICK_MS) this.#from = now + COOLDOWN_MS;
     else if (this.#from === Number.POSITIVE_INFINITY) this.#from = now;
   }
 }

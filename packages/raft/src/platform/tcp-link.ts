@@ -41,7 +41,7 @@ export class TcpLink {
   #dialledAt = 0;
   #openedAt = 0;
   /** Whether this attempt uses plaintext because the previous one failed to negotiate TLS. Only possible if TLS is optional. */
-  #goesPlain = false;
+  #usesPlaintext = false;
   /** The number of attempts since the last stable connection. */
   #tries = 0;
   /** The payloads that are waiting for `flush`, and their size including frame headers. */
@@ -82,7 +82,7 @@ export class TcpLink {
       if (!isCurrent()) return;
       allow(handshakeTimeoutMs, "complete the handshake");
       const { tls } = this.#context;
-      if (tls === null || this.#goesPlain) this.#begin(socket);
+      if (tls === null || this.#usesPlaintext) this.#begin(socket);
       else this.#secure(socket, target.host, tls);
     });
     socket.on("error", (error) => {
@@ -126,7 +126,7 @@ export class TcpLink {
       const isWithout = !isSecure && (reason === NO_TLS || reason === HANDSHAKE_CUT);
       if (isSecure || (isWithout && tls.isOptional)) this.#end(reason);
       else this.#fault(reason);
-      this.#goesPlain = !isSecure && tls.isOptional;
+      this.#usesPlaintext = !isSecure && tls.isOptional;
     };
     inner.on("error", (error: Error) => ended(tls.errorText(error) ?? (isSecure ? connectionErrorText(error) : HANDSHAKE_CUT)));
     inner.on("close", () => ended(isSecure ? "it closed the connection" : HANDSHAKE_CUT));
@@ -137,14 +137,14 @@ export class TcpLink {
     const reader = new HandshakeReader();
     socket.on("data", (input) => {
       if (this.#socket !== socket) return;
-      const fault = this.#receipts === null ? this.#heard(reader, input) : this.#receipts.take(input);
+      const fault = this.#receipts === null ? this.#readResponse(reader, input) : this.#receipts.take(input);
       if (fault !== null) this.#fault(fault);
     });
     socket.write(encodeOpening(this.#channel, this.#context.hello()));
   }
 
   /** Returns the peer's hello, or null if the handshake continues. Throws a DecodeError if the peer refuses this node. */
-  #helloIn(envelope: Envelope, reader: HandshakeReader): PeerHello | null {
+  #parseHello(envelope: Envelope, reader: HandshakeReader): PeerHello | null {
     if (isRepeatRequest(envelope)) {
       reader.reset();
       this.#socket?.write(encodeOpening(this.#channel, this.#context.hello(), envelope.versions));
@@ -158,13 +158,13 @@ export class TcpLink {
   }
 
   /** Reads the handshake response. Returns an error message, or null if there is no error. */
-  #heard(reader: HandshakeReader, input: Uint8Array): string | null {
+  #readResponse(reader: HandshakeReader, input: Uint8Array): string | null {
     this.#context.noteRead();
     if (this.#state === "open") return "it sent unexpected data on a one-way connection";
     const response = decoding(() => {
       const envelope = reader.push(input);
       if (envelope?.isFollowed === true) throw new DecodeError("it sent unexpected data after its handshake response");
-      return envelope === null ? null : this.#helloIn(envelope, reader);
+      return envelope === null ? null : this.#parseHello(envelope, reader);
     });
     if (!response.ok) return response.reason;
     const hello = response.value;
@@ -270,7 +270,7 @@ export class TcpLink {
 
   #end(reason: string, refused = false): void {
     if (this.#state !== "dialling" && this.#state !== "open") return;
-    this.#goesPlain = false;
+    this.#usesPlaintext = false;
     const { minRetryMs, maxRetryMs } = this.#context.settings;
     const lasted = this.#state === "open" && performance.now() - this.#openedAt >= maxRetryMs;
     if (lasted) this.#tries = 0;

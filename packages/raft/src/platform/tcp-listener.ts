@@ -171,21 +171,21 @@ export class TcpListener {
     this.#pending.add(connection);
     const { handshakeTimeoutMs } = this.#context.settings;
     connection.timer = setTimeout(
-      () => this.#turnAway(connection, `it did not complete the handshake within ${handshakeTimeoutMs} ms`),
+      () => this.#dropNonPeer(connection, `it did not complete the handshake within ${handshakeTimeoutMs} ms`),
       handshakeTimeoutMs,
     );
-    if (this.#context.tls === null) this.#hear(connection, socket, null);
+    if (this.#context.tls === null) this.#read(connection, socket, null);
     else this.#secure(connection, socket, this.#context.tls);
     // Errors are handled by the close event that follows them.
     socket.on("error", () => undefined);
     socket.on("close", () => {
       if (connection.state === "handshake" && connection.reader.length > 0)
-        this.#turnAway(connection, "it disconnected during the handshake");
+        this.#dropNonPeer(connection, "it disconnected during the handshake");
       this.#drop(connection);
     });
   }
 
-  #hear(connection: Connection, socket: Socket, objection: string | null): void {
+  #read(connection: Connection, socket: Socket, objection: string | null): void {
     connection.socket = socket;
     connection.objection = objection;
     if (isClosed(connection)) return void socket.destroy();
@@ -199,9 +199,9 @@ export class TcpListener {
    */
   #secure(connection: Connection, socket: Socket, tls: PeerSecurity): void {
     tls.acceptor.accept(socket, {
-      secured: (inner, objection) => this.#hear(connection, inner, objection && `the caller is not trusted: ${objection}`),
-      plain: () => this.#hear(connection, socket, tls.isOptional ? null : tls.plaintextObjection),
-      failed: (reason) => this.#turnAway(connection, reason),
+      secured: (inner, objection) => this.#read(connection, inner, objection && `the caller is not trusted: ${objection}`),
+      plain: () => this.#read(connection, socket, tls.isOptional ? null : tls.plaintextObjection),
+      failed: (reason) => this.#dropNonPeer(connection, reason),
     });
   }
 
@@ -209,22 +209,22 @@ export class TcpListener {
     if (connection.state === "closed") return;
     this.#context.noteRead();
     if (connection.greeted !== null) this.#deliver(connection, connection.greeted, chunk);
-    else if (connection.state === "handshake") this.#shakeHands(connection, chunk);
+    else if (connection.state === "handshake") this.#handshake(connection, chunk);
   }
 
-  #shakeHands(connection: Connection, chunk: Uint8Array): void {
+  #handshake(connection: Connection, chunk: Uint8Array): void {
     const { reader, socket, objection } = connection;
     // The rejection is not valid TLS, which tells the caller that this node does not use TLS.
     if (reader.length === 0 && chunk[0] === TLS_FIRST_BYTE) return this.#refuse(connection, SPEAKS_TLS);
     const read = decoding(() => reader.push(chunk));
-    if (!read.ok) return this.#turnAway(connection, read.reason);
+    if (!read.ok) return this.#dropNonPeer(connection, read.reason);
     const envelope = read.value;
     if (envelope === null) return;
     if (isProbe(envelope)) return this.#serveProbe(connection, envelope.body);
     if (objection === null && this.#context.handler.acceptsPeers?.() === false) return this.#drop(connection);
     const opening = decoding(() => decodeOpening(envelope));
     if (!opening.ok) return this.#refuse(connection, opening.reason);
-    if (envelope.isFollowed) return this.#turnAway(connection, "it sent data before the handshake was complete");
+    if (envelope.isFollowed) return this.#dropNonPeer(connection, "it sent data before the handshake was complete");
     const { hello, channel } = opening.value;
     const { handler, settings } = this.#context;
     const repeat = objection === null ? encodeRepeat(hello) : null;
@@ -233,10 +233,10 @@ export class TcpListener {
       return void socket.write(repeat);
     }
     if (objection === null && !this.#passesVetting(connection, hello)) return;
-    const reason = objection ?? handler.greet(hello, "accepted") ?? this.#reasonAgainst(hello, channel);
+    const reason = objection ?? handler.greet(hello, "accepted") ?? this.#rejectionReason(hello, channel);
     if (isClosed(connection)) return;
     if (reason !== null) return this.#refuse(connection, reason, hello.name);
-    this.#welcome(connection, {
+    this.#admit(connection, {
       channel,
       hello,
       decoder: new FrameDecoder(settings.maxFrameBytes),
@@ -260,7 +260,7 @@ export class TcpListener {
   #serveProbe(connection: Connection, request: Uint8Array): void {
     const { handler } = this.#context;
     if (connection.objection !== null) return this.#refuse(connection, connection.objection);
-    if (request.length === 0) return this.#tellClusterId(connection);
+    if (request.length === 0) return this.#sendClusterId(connection);
     if (request.length === IDENTIFY.length) return this.#identify(connection);
     if (handler.probed === undefined) return this.#refuse(connection, USES_DISCOVERY);
     // The handshake timer stays set, and closes the connection if the caller does not.
@@ -277,7 +277,7 @@ export class TcpListener {
     connection.socket.end(encodeIdentity(this.#context.hello()));
   }
 
-  #tellClusterId(connection: Connection): void {
+  #sendClusterId(connection: Connection): void {
     const clusterId = this.#context.handler.clusterIdForJoining?.() ?? null;
     if (clusterId === null)
       return this.#refuse(connection, "this cluster uses leader leases or discovery, so a new member needs the same options");
@@ -286,7 +286,7 @@ export class TcpListener {
   }
 
   /** Returns a transport-level reason to reject a peer that the node has accepted, or null. */
-  #reasonAgainst(hello: PeerHello, channel: Channel): string | null {
+  #rejectionReason(hello: PeerHello, channel: Channel): string | null {
     const before = this.#greeted.get(key(channel, hello.name));
     const earlier = before?.greeted?.hello;
     if (earlier !== undefined) {
@@ -307,7 +307,7 @@ export class TcpListener {
     return null;
   }
 
-  #welcome(connection: Connection, greeted: Greeted): void {
+  #admit(connection: Connection, greeted: Greeted): void {
     const peerKey = key(greeted.channel, greeted.hello.name);
     const before = this.#greeted.get(peerKey);
     if (before !== undefined) this.#drop(before);
@@ -325,7 +325,7 @@ export class TcpListener {
     if (chunk.length === chunk.buffer.byteLength) freeBuffer(chunk);
     for (const payload of payloads) {
       if (isClosed(connection)) return;
-      if (receipts === null) this.#context.heard(hello.name);
+      if (receipts === null) this.#context.noteActivity(hello.name);
       this.#context.handler.received(hello, channel, payload);
     }
     if (decoder.failure === null || isClosed(connection)) return;
@@ -339,7 +339,7 @@ export class TcpListener {
   // ---- Closing ----
 
   /** Closes a connection that is not from a node, without responding. Warns at most once a minute per address. */
-  #turnAway(connection: Connection, reason: string): void {
+  #dropNonPeer(connection: Connection, reason: string): void {
     if (connection.state === "handshake")
       this.#context.warn(`stranger ${connection.remote}`, `a connection from ${connection.remote} was closed: ${reason}`);
     this.#drop(connection);

@@ -65,7 +65,7 @@ export interface TcpContext {
   /** Called when a peer has connected to this node, before any of its messages is delivered. */
   accepted(hello: PeerHello): void;
   /** Records that a payload arrived from a peer that sends no receipts. */
-  heard(name: string): void;
+  noteActivity(name: string): void;
   /** Whether this node dials a peer with this name. */
   isPeer(name: string): boolean;
 }

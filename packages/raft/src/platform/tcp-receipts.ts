@@ -115,11 +115,11 @@ export class ReceiptWatch {
       this.#waitingSince += late;
       this.#longestLate = Math.max(this.#longestLate, late);
       // Timers fire before sockets are polled, so after a process pause receipts may have arrived without being read yet.
-      setImmediate(() => this.#judge());
+      setImmediate(() => this.#checkTimeout());
     }, milliseconds);
   }
 
-  #judge(): void {
+  #checkTimeout(): void {
     if (this.#isStopped) return;
     this.#timer = undefined;
     if (this.#written === this.#confirmed) return;

@@ -32,7 +32,7 @@ const UNSET_SECRET =
 /** A peer counts as silent only after this many unanswered flushes. */
 const SILENT_FLUSHES = 8;
 /** A gap between flushes that exceeds this fraction of `silenceTimeoutMs` counts as idle time, and resets the count. */
-const IDLE_PART = 1 / 4;
+const IDLE_FRACTION = 1 / 4;
 /** While a peer is slow to read, at most this many buffers wait to be freed. Others are left to the garbage collector. */
 const MAX_UNFREED = 8;
 
@@ -100,10 +100,10 @@ export class TcpTransport implements Transport {
       },
       dialling: (address) => this.#listener?.expect(address),
       accepted: (hello) => this.#accepted(hello),
-      heard: (name) => {
-        for (const peer of this.#peersCalled(name)) peer.flushesWithoutResponse = 0;
+      noteActivity: (name) => {
+        for (const peer of this.#peersNamed(name)) peer.flushesWithoutResponse = 0;
       },
-      isPeer: (name) => this.#peersCalled(name).length > 0,
+      isPeer: (name) => this.#peersNamed(name).length > 0,
     };
     if (this.#tls !== null) this.#stopWatchingTls = this.#tls.watch((message) => context.warn(message, message));
     if (this.#tls?.isOptional === true) context.warn("optional TLS", OPTIONAL_TLS);
@@ -150,7 +150,7 @@ export class TcpTransport implements Transport {
   }
 
   /** Returns the peers with this name, including peers that were dialed by address and reported this name. */
-  #peersCalled(name: string): readonly Peer[] {
+  #peersNamed(name: string): readonly Peer[] {
     return [...this.#peers.values()].filter(
       ({ address, main, bulk }) => address.name === name || main.hello?.name === name || bulk.hello?.name === name,
     );
@@ -160,7 +160,7 @@ export class TcpTransport implements Transport {
    * Handles an inbound connection, which shows that the peer is up. If the peer has restarted, the outbound connections are dead.
    */
   #accepted(hello: PeerHello): void {
-    for (const link of this.#peersCalled(hello.name).flatMap(({ main, bulk }) => [main, bulk])) {
+    for (const link of this.#peersNamed(hello.name).flatMap(({ main, bulk }) => [main, bulk])) {
       const known = link.hello;
       const isNewLife =
         known !== null &&
@@ -231,7 +231,7 @@ export class TcpTransport implements Transport {
     if (hello !== null && hello.version >= RECEIPTS_SINCE_VERSION) return;
     const { silenceTimeoutMs } = this.#settings;
     const now = performance.now();
-    if (now - peer.lastFlushAt > silenceTimeoutMs * IDLE_PART) peer.flushesWithoutResponse = 0;
+    if (now - peer.lastFlushAt > silenceTimeoutMs * IDLE_FRACTION) peer.flushesWithoutResponse = 0;
     peer.lastFlushAt = now;
     if (peer.flushesWithoutResponse === 0) peer.awaitedSince = now;
     peer.flushesWithoutResponse += 1;

@@ -10,7 +10,7 @@ const MIN_MICROS = 1000;
 
 export class Pace {
   readonly #clock: Clock;
-  readonly #restFactor: number;
+  readonly #pauseFactor: number;
   readonly #isUrgent: () => boolean;
   #begun: Micros;
   /** The time worked since the last pause. */
@@ -18,10 +18,10 @@ export class Pace {
   /** Ends the current pause early. Null if there is no pause. */
   #wake: (() => void) | null = null;
 
-  /** Pauses last `restFactor` times as long as the work before them. */
-  constructor(clock: Clock, restFactor: number, isUrgent: () => boolean) {
+  /** Pauses last `pauseFactor` times as long as the work before them. */
+  constructor(clock: Clock, pauseFactor: number, isUrgent: () => boolean) {
     this.#clock = clock;
-    this.#restFactor = restFactor;
+    this.#pauseFactor = pauseFactor;
     this.#isUrgent = isUrgent;
     this.#begun = clock.now();
   }
@@ -37,16 +37,16 @@ export class Pace {
     this.#worked += now - this.#begun;
     this.#begun = now;
     if (this.#worked < MIN_MICROS || this.#isUrgent()) return next();
-    const goOn = (): void => {
+    const resume = (): void => {
       this.#wake = null;
       this.#worked = 0;
       this.begin();
       next();
     };
-    const timer = this.#clock.setTimer(now + this.#restFactor * this.#worked, goOn);
+    const timer = this.#clock.setTimer(now + this.#pauseFactor * this.#worked, resume);
     this.#wake = () => {
       this.#clock.clearTimer(timer);
-      goOn();
+      resume();
     };
   }
 

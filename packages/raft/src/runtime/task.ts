@@ -96,10 +96,10 @@ export class OneByOne {
 }
 
 /**
- * Runs tasks with at most `most` in flight, and returns their results in order. The first error is thrown once the other tasks
+ * Runs tasks with at most `max` in flight, and returns their results in order. The first error is thrown once the other tasks
  * have finished.
  */
-export function* together<T>(bodies: readonly (() => Task<T>)[], most = 16): Task<readonly T[]> {
+export function* together<T>(bodies: readonly (() => Task<T>)[], max = 16): Task<readonly T[]> {
   const results: T[] = [];
   const left = bodies.entries();
   let failure: Error | null = null;
@@ -110,7 +110,7 @@ export function* together<T>(bodies: readonly (() => Task<T>)[], most = 16): Tas
     }
   };
   yield* perform((done) => {
-    let running = Math.max(1, Math.min(most, bodies.length));
+    let running = Math.max(1, Math.min(max, bodies.length));
     const ended = (error: Error | null): void => {
       failure ??= error;
       running -= 1;

@@ -25,7 +25,7 @@ interface Leading {
   readonly raft: Raft;
   readonly term: number;
   /** When the leader last heard from each member, by name. Never before `since`. */
-  readonly heard: Map<string, Micros>;
+  readonly contacts: Map<string, Micros>;
   since: Micros;
   steppedAt: Micros;
 }
@@ -42,7 +42,7 @@ export function watchCheckQuorum({ coverage, complain, now, electionMicros }: Ch
     }
     const known = leading.get(name);
     if (known?.raft === raft && known.term === raft.currentTerm) return known;
-    const begun = { raft, term: raft.currentTerm, heard: new Map<string, Micros>(), since: now(), steppedAt: now() };
+    const begun = { raft, term: raft.currentTerm, contacts: new Map<string, Micros>(), since: now(), steppedAt: now() };
     leading.set(name, begun);
     return begun;
   }
@@ -50,19 +50,19 @@ export function watchCheckQuorum({ coverage, complain, now, electionMicros }: Ch
   return {
     started: (name, raft) => void cores.set(name, raft),
     stopped: (name) => void cores.delete(name),
-    received: (to, from) => void leading.get(to)?.heard.set(from, now()),
+    received: (to, from) => void leading.get(to)?.contacts.set(from, now()),
     stepped(name) {
       const leader = leadingOf(name);
       if (leader === null) return;
-      const { raft, heard } = leader;
+      const { raft, contacts } = leader;
       const timeout = electionMicros(name);
       // After a pause, a process reads what has arrived before it looks at its timers. A quiescent group exchanges no messages.
       if (now() - leader.steppedAt > timeout / 2 || raft.quiescent) leader.since = now();
       leader.steppedAt = now();
-      const heardAt = (id: string): Micros =>
-        id === raft.id ? now() : Math.max(leader.since, heard.get(nameAt(memberName(id))) ?? 0);
-      const silentFor = now() - quorumValue(raft.configuration, heardAt);
-      if (silentFor > timeout && raft.configuration.learners.some((id) => now() - heardAt(id) < timeout))
+      const contactAt = (id: string): Micros =>
+        id === raft.id ? now() : Math.max(leader.since, contacts.get(nameAt(memberName(id))) ?? 0);
+      const silentFor = now() - quorumValue(raft.configuration, contactAt);
+      if (silentFor > timeout && raft.configuration.learners.some((id) => now() - contactAt(id) < timeout))
         coverage.note("onlyLearnersAnswer");
       if (silentFor > PATIENCE * timeout)
         complain(

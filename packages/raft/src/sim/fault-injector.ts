@@ -409,9 +409,9 @@ export class FaultInjector<Machine extends StateMachine> {
       `${names(left)} | ${names(right)}: ${oneWay ? "nothing passes from left to right" : "partitioned"} for ${Math.round(lasts / 1000)} ms`,
     );
     if (oneWay) coverage.note("oneWayCut");
-    const most = Math.max(left.length, right.length);
+    const max = Math.max(left.length, right.length);
     const majority = Math.floor(cluster.members.length / 2) + 1;
-    if (most < majority) coverage.note("majorityCut");
+    if (max < majority) coverage.note("majorityCut");
     const heals = left.flatMap((one) =>
       right.flatMap((other) => {
         const there = network.cut(one.address, other.address);

@@ -159,15 +159,15 @@ export class Operator<Machine extends StateMachine> {
     const absent = members.filter((member) => this.#isStandby(member) && !listed.has(member.name));
     const voters = configuration.voters.map(nameOf);
     const learners = configuration.learners.map(nameOf);
-    const some = <T>(from: readonly T[], most: number): T[] => {
+    const some = <T>(from: readonly T[], max: number): T[] => {
       const left = [...from];
       const chosen: T[] = [];
-      const count = random.between(1, most);
+      const count = random.between(1, max);
       while (chosen.length < count && left.length > 0) chosen.push(...left.splice(random.below(left.length), 1));
       return chosen;
     };
-    const added = (most: number): NewMember[] =>
-      some(absent, most).map(({ name, address, instance, memberId }) => {
+    const added = (max: number): NewMember[] =>
+      some(absent, max).map(({ name, address, instance, memberId }) => {
         if (!random.chance(700)) return { address };
         // A careful operator specifies the node's exact incarnation.
         const isKnown = instance?.opened === true && memberId !== null && !this.#options.cluster.everMembers.has(memberId);

@@ -59,7 +59,7 @@ interface Asked extends SessionWrite {
   /** True if an earlier attempt may have been executed. */
   inDoubt: boolean;
   /** The first answer. Later answers must be the same. */
-  answer: { readonly index: Index; readonly digest: number } | null;
+  response: { readonly index: Index; readonly digest: number } | null;
 }
 
 type Handle<Machine extends StateMachine> = ClientSession<CheckedMachine<Machine>>;
@@ -101,7 +101,7 @@ export class SessionClient<Machine extends StateMachine> {
   write(writes: readonly SessionWrite[], over: () => void): void {
     this.#busy = true;
     this.#resting = false;
-    const commands = writes.map((write): Asked => ({ ...write, settled: false, inDoubt: false, answer: null }));
+    const commands = writes.map((write): Asked => ({ ...write, settled: false, inDoubt: false, response: null }));
     this.#round({
       commands,
       from: null,
@@ -213,12 +213,12 @@ export class SessionClient<Machine extends StateMachine> {
     const { complain } = this.#options;
     this.#usedAt = Math.max(this.#usedAt, askedAt);
     const response = { index: result.index, digest: crc32c(result.result) };
-    const before = asked.answer;
+    const before = asked.response;
     if (before !== null && (before.index !== response.index || before.digest !== response.digest))
       complain(
         `a command of session ${this.#id} returned one result at index ${before.index} and a different one at ${response.index}`,
       );
-    asked.answer = response;
+    asked.response = response;
     if (asked.settled) return;
     asked.settled = true;
     asked.done(result);

@@ -6,7 +6,7 @@
  */
 import type { Micros } from "../core/types.js";
 import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
-import { checkFactory, makeMachine } from "../runtime/api/machine-factory.js";
+import { checkFactory, createMachine } from "../runtime/api/machine-factory.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
 import type { Observer } from "./cluster.js";
 import type { Situation } from "./coverage.js";
@@ -86,8 +86,8 @@ export function simulate<Machine extends StateMachine, State>(options: Simulatio
   checkOptionNames("simulate", options, OPTION_NAMES, "{ workload }");
   const { workload, seeds = 100, firstSeed = 1 } = options;
   checkWorkload(workload);
-  checkWhole("seeds", seeds, 1);
-  checkWhole("firstSeed", firstSeed, 0);
+  checkInteger("seeds", seeds, 1);
+  checkInteger("firstSeed", firstSeed, 0);
   const coverage = {} as Record<Situation, number>;
   for (const name of Object.keys(SITUATIONS) as Situation[]) coverage[name] = 0;
   const total = { runs: 0, events: 0, simulatedMicros: 0 };
@@ -175,11 +175,11 @@ function checkWorkload(workload: Definitions & { readonly operation: unknown }):
     throw invalid(`deploys is ${shown(deploys)}: it must be a list of definitions, such as [seatsV2]`);
   for (const definition of definitionsOf(workload)) {
     checkFactory(definition);
-    makeMachine(definition);
+    createMachine(definition);
   }
 }
 
-function checkWhole(name: string, value: number, lowest: number): void {
+function checkInteger(name: string, value: number, lowest: number): void {
   if (!Number.isSafeInteger(value) || value < lowest)
     throw new RangeError(`${name} is ${value}: it must be a whole number of at least ${lowest}`);
 }

@@ -16,7 +16,7 @@ interface NodeMemory {
   /** It is sending a snapshot. */
   sending: boolean;
   /** True if the node is campaigning because of a leadership transfer. */
-  toldToCampaign: boolean;
+  isTransferTarget: boolean;
   configurationIndex: Index;
   /** The configuration is joint, or waits for new voters. */
   unfinished: boolean;
@@ -57,7 +57,7 @@ export function watchSituations<Machine extends StateMachine>(options: Situation
         commitIndex: 0,
         votedInSilence: false,
         sending: false,
-        toldToCampaign: false,
+        isTransferTarget: false,
         configurationIndex: 0,
         unfinished: false,
       };
@@ -124,8 +124,8 @@ export function watchSituations<Machine extends StateMachine>(options: Situation
 
   function campaignAfterTimeoutNow(name: string, event: Extract<NodeEvent, { type: "roleChanged" }>): void {
     const memory = memoryOf(name);
-    if (memory.toldToCampaign) coverage.note(event.role === "leader" ? "transferWon" : "transferLost");
-    memory.toldToCampaign = event.role === "candidate" && event.previous === "follower";
+    if (memory.isTransferTarget) coverage.note(event.role === "leader" ? "transferWon" : "transferLost");
+    memory.isTransferTarget = event.role === "candidate" && event.previous === "follower";
   }
 
   function logEvent(name: string, memory: NodeMemory, event: NodeEvent, raft: Raft | null): void {

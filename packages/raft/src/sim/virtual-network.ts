@@ -182,10 +182,10 @@ export class VirtualNetwork<Note = never> {
    * running and can dial out. Returns a function that undoes this.
    */
   refuse(from: string, to: string): () => void {
-    const mend = hold(this.#refusals, pairOf(from, to), () => undefined);
+    const heal = hold(this.#refusals, pairOf(from, to), () => undefined);
     for (const connection of [...(this.#on(from)?.dialled.values() ?? [])])
       if (hostOf(connection.to.address) === hostOf(to)) this.#break(connection, "the connection was reset");
-    return mend;
+    return heal;
   }
 
   /** Delays everything that one address sends to the other, in order. */
@@ -258,9 +258,9 @@ export class VirtualNetwork<Note = never> {
     this.#later(to, this.#delay(), () => {
       const refusal = to.objectionTo(hello, null);
       // As over TCP: a node that refuses does not send a hello, and one that is closing can't.
-      const answer = refusal === null ? to.hello() : undefined;
+      const response = refusal === null ? to.hello() : undefined;
       if (refusal === null && to.alive) to.accepted.add(connection);
-      this.#later(from, this.#delay(), () => this.#responded(connection, key, refusal, answer, again));
+      this.#later(from, this.#delay(), () => this.#responded(connection, key, refusal, response, again));
     });
     // A peer that dies meanwhile never answers.
     this.#later(from, 10 * REDIAL_MICROS, () => {
@@ -370,18 +370,18 @@ export class VirtualNetwork<Note = never> {
     const { lossPerMille, duplicatePerMille, reorderPerMille } = this.#weather;
     if (parcel.note !== null && lossPerMille + duplicatePerMille + reorderPerMille > 0) {
       const { random } = this.#options;
-      const tell = (what: NetworkIncident): void => this.onIncident?.(what, connection.from.address, connection.to.address);
+      const report = (what: NetworkIncident): void => this.onIncident?.(what, connection.from.address, connection.to.address);
       const later = (): void =>
         this.#later(connection.to, this.#delay() * random.between(1, 20), () => {
           if (!this.#isGone(connection)) this.#deliver(connection, parcel);
         });
-      if (random.chance(lossPerMille)) return tell("lost");
+      if (random.chance(lossPerMille)) return report("lost");
       if (random.chance(duplicatePerMille)) {
-        tell("duplicated");
+        report("duplicated");
         later();
       }
       if (random.chance(reorderPerMille)) {
-        tell("reordered");
+        report("reordered");
         return later();
       }
     }

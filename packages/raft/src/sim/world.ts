@@ -49,8 +49,8 @@ import { codesOf, factoryOf, planOf } from "./workload-plan.js";
 
 const SECOND = 1_000_000;
 /** Once the faults end, the cluster must recover within this many election timeouts plus PATIENCE_MICROS. */
-const PATIENCE_TIMEOUTS = 40;
-const PATIENCE_MICROS = 5 * SECOND;
+const GRACE_TIMEOUTS = 40;
+const GRACE_MICROS = 5 * SECOND;
 const PROBE_MICROS = 10_000;
 /** In parts per million: the fastest clock that session clients allow for. */
 const FASTEST_CLOCK = 50_000;
@@ -422,7 +422,7 @@ export class World<Machine extends StateMachine, State> {
 
   #waitFor(what: string | (() => string), isDone: () => boolean, moreMicros: Micros = 0): void {
     const slowestMicros = Math.max(...this.#cluster.members.map(({ place }) => 1000 * electionTimeoutMs(this.#plan, place)));
-    const patience = PATIENCE_MICROS + PATIENCE_TIMEOUTS * slowestMicros + moreMicros;
+    const grace = GRACE_MICROS + GRACE_TIMEOUTS * slowestMicros + moreMicros;
     let done = false;
     let grown = false;
     const probe = (): void => {
@@ -435,13 +435,13 @@ export class World<Machine extends StateMachine, State> {
     do {
       // A node that came back restarts the deadline.
       grown = false;
-      this.#scheduler.runUntil(() => done || grown || this.#complaint !== null, patience);
+      this.#scheduler.runUntil(() => done || grown || this.#complaint !== null, grace);
       this.#throwComplaint();
     } while (grown && !done);
     if (done) return;
     const states = this.#cluster.members.map((member) => `${member.name}: ${describeMember(member)}`);
     this.#fail(
-      `this did not happen within ${patience / SECOND} s: ${typeof what === "string" ? what : what()}\n${states.join("\n")}`,
+      `this did not happen within ${grace / SECOND} s: ${typeof what === "string" ? what : what()}\n${states.join("\n")}`,
     );
   }
 
@@ -474,8 +474,8 @@ export class World<Machine extends StateMachine, State> {
     const { members, committedConfiguration } = this.#cluster;
     // A removed node may never learn of its removal if all the members that it knew are gone too. Clients eventually stop using
     // such a node.
-    const answering = this.#faultsEnded && committedConfiguration !== null ? membersOf(committedConfiguration, members) : members;
-    for (const member of this.#healed?.core ?? answering) {
+    const required = this.#faultsEnded && committedConfiguration !== null ? membersOf(committedConfiguration, members) : members;
+    for (const member of this.#healed?.core ?? required) {
       const { name, instance, outOfService } = member;
       if (instance === null || !instance.opened || instance.failed || outOfService !== null) continue;
       if (instance.host.state === "joining" || instance.host.state === "removed") continue;

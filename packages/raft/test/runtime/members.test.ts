@@ -30,19 +30,19 @@ describe("bootstrap", () => {
 
   test("the first incarnation of a name is recorded, and any other is rejected permanently", () => {
     const founding = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, []);
-    expect(founding.heard("b", 2n)).toBe("record");
+    expect(founding.handleHello("b", 2n)).toBe("record");
     founding.recorded("b", 2n);
-    expect(founding.heard("b", 2n)).toBe("nothing");
-    expect(founding.heard("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
-    expect(founding.heard("stranger", 5n)).toBe("nothing");
+    expect(founding.handleHello("b", 2n)).toBe("nothing");
+    expect(founding.handleHello("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
+    expect(founding.handleHello("stranger", 5n)).toBe("nothing");
     const restarted = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, founding.records);
-    expect(restarted.heard("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
+    expect(restarted.handleHello("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
   });
 
   test("an initial member that lost its disk is rejected by the others, and each reports it once", () => {
     const [old, other] = [new StaticBootstrap(FOUNDERS, { name: "b", incarnation: 2n }, records), { name: "a", incarnation: 9n }];
-    expect(old.heard("a", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
-    expect(old.heard("a", 9n)).toBe("nothing");
+    expect(old.handleHello("a", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
+    expect(old.handleHello("a", 9n)).toBe("nothing");
     const wiped = new StaticBootstrap(FOUNDERS, other, []);
     expect(wiped.noticed("b", { records: records.slice(1), founded: false })).toBeNull();
     expect(wiped.noticed("b", { records, founded: true })).toMatch(/^b has recorded this node with another data directory/);

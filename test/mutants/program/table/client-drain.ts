@@ -54,8 +54,8 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
     {
       id: "CD03",
       title: "a function that was asked to stop counts as complete",
-      find: "(!isTold || isMarkedFinished)",
-      replace: "(!isTold || isMarkedFinished || isTold)",
+      find: "(!isStopped || isMarkedFinished)",
+      replace: "(!isStopped || isMarkedFinished || isStopped)",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/once.ts", "client/once", [

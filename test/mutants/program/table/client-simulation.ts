@@ -51,13 +51,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM09",
       title: "a nested lock without a function does not tell its caller",
-      find: 'if (this.#phase === "held") this.#tellCaller(reason);',
+      find: 'if (this.#phase === "held") this.#notifyCaller(reason);',
       replace: "",
     },
     {
       id: "CM10",
       title: "a nested function that is interrupted does not tell its caller",
-      find: 'if (end.is === "interrupted") this.#tellCaller(end.reason);',
+      find: 'if (end.is === "interrupted") this.#notifyCaller(end.reason);',
       replace: "",
     },
     {
@@ -87,13 +87,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM15",
       title: "every error after a stop counts as an interruption",
-      find: "isTold && isCausedBy(settled.error, stops)",
-      replace: "isTold || isCausedBy(undefined, stops)",
+      find: "isStopped && isCausedBy(settled.error, stops)",
+      replace: "isStopped || isCausedBy(undefined, stops)",
     },
     {
       id: "CM16",
       title: "an AbortError counts as an interruption without a stop",
-      find: "!(isTold && isCausedBy(settled.error, stops))",
+      find: "!(isStopped && isCausedBy(settled.error, stops))",
       replace: "!isCausedBy(settled.error, stops)",
     },
     {

@@ -80,7 +80,7 @@ export const DISCOVERY: readonly Mutant[] = [
     {
       id: "DS27",
       title: "a copy's shutdown demotes its original",
-      find: "if (from.isLeaving && isInPlace) {",
+      find: "if (from.isLeaving && isListed) {",
       replace: "if (from.isLeaving) {",
       caughtBy: { file: "runtime/discovery/copies" },
     },
@@ -203,8 +203,8 @@ export const DISCOVERY: readonly Mutant[] = [
     {
       id: "DS28",
       title: "a second process is accepted at a member's address while the first is connected",
-      find: "if (isInPlace && !peers.reaches(id) && !isKnownCopy)",
-      replace: "if (isInPlace && !isKnownCopy)",
+      find: "if (isListed && !peers.reaches(id) && !isKnownCopy)",
+      replace: "if (isListed && !isKnownCopy)",
     },
     {
       id: "DS29",
@@ -255,7 +255,7 @@ export const DISCOVERY: readonly Mutant[] = [
       id: "DS34",
       title: "the peers of a self-managing cluster accept any caller",
       find: "vetting.addressCheck = addressCheck;",
-      replace: "vetting.addressCheck = { objectionToMove: () => null, objectionToStranger: () => null };",
+      replace: "vetting.addressCheck = { objectionToMove: () => null, objectionToNonMember: () => null };",
     },
   ]),
 ];

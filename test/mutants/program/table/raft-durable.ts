@@ -6,8 +6,8 @@ export const DURABLE: readonly Mutant[] = [
     {
       id: "DM01",
       title: "callers hear of their commands before the transaction is in force",
-      find: "      tell(batch, this.#applyAtOnce(batch), (...outcome) => outcomes.push(outcome));",
-      replace: "      tell(batch, this.#applyAtOnce(batch), applied);",
+      find: "      reportResults(batch, this.#applyAtOnce(batch), (...outcome) => outcomes.push(outcome));",
+      replace: "      reportResults(batch, this.#applyAtOnce(batch), applied);",
     },
     {
       id: "DM02",

@@ -160,16 +160,16 @@ export const ELECTION: readonly Mutant[] = [
     {
       id: "EL44",
       title: "the votes of learners are counted",
-      find: '  if (quorumValue(configuration, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";',
-      replace: `  const counted = { ...configuration, voters: [...configuration.voters, ...configuration.learners] };
-  if (quorumValue(counted, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";`,
+      find: '  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
+      replace:
+        '  const counted = { ...configuration, voters: [...configuration.voters, ...configuration.learners] };\n  if (quorumValue(counted, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
     },
     {
       id: "EL45",
       title: "an election in a joint configuration is won with one of the two majorities",
-      find: '  if (quorumValue(configuration, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";',
-      replace: `  const sets = [configuration.voters, configuration.votersOutgoing].map((voters) => ({ ...configuration, voters, votersOutgoing: [] }));
-  if (sets.some((set) => quorumValue(set, (id) => (answers.get(id) === true ? 1 : 0)) === 1)) return "won";`,
+      find: '  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
+      replace:
+        '  const sets = [configuration.voters, configuration.votersOutgoing].map((voters) => ({ ...configuration, voters, votersOutgoing: [] }));\n  if (sets.some((set) => quorumValue(set, (id) => (votes.get(id) === true ? 1 : 0)) === 1)) return "won";',
     },
   ]),
 ];

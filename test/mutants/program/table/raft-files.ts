@@ -13,7 +13,7 @@ export const FILES: readonly Mutant[] = [
     {
       id: "FI02",
       title: "a snapshot's name is not synced",
-      find: "yield* giveName(disk, draft.path, path);",
+      find: "yield* renameDurably(disk, draft.path, path);",
       replace: "yield* perform((moved) => disk.rename(draft.path, path, moved));",
       caughtBy: { file: "sim/seeds" },
     },

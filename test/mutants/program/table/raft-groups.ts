@@ -42,9 +42,9 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR12",
       title: "a group that is made anew gets the number, and the log, of the one before it",
-      find: '    this.#byName.set(made.name, made);\n    return answer("made", index);',
-      replace: `    this.#byName.set(made.name, { ...made, group: this.#byName.size + 1 });
-    return answer("made", this.#byName.size);`,
+      find: '    this.#byName.set(made.name, made);\n    return encodeOutcome("made", index);',
+      replace:
+        '    this.#byName.set(made.name, { ...made, group: this.#byName.size + 1 });\n    return encodeOutcome("made", this.#byName.size);',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/log-groups", [
@@ -117,8 +117,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR46",
       title: "what the log has of a group that is damaged beyond repair goes with old segments",
-      find: "if (givenUp.size > 0) yield* log.putAside(",
-      replace: "if (givenUp.size < 0) yield* log.putAside(",
+      find: "if (givenUp.size > 0) yield* log.quarantine(",
+      replace: "if (givenUp.size < 0) yield* log.quarantine(",
     },
     {
       id: "GR47",

@@ -20,7 +20,7 @@ export const LEADERSHIP: readonly Mutant[] = [
     {
       id: "LE01",
       title: "a lease runs from when the answers came, not from when the round was sent",
-      find: "progress.leaseFrom = answered.sentAt;",
+      find: "progress.leaseFrom = acked.sentAt;",
       replace: "progress.leaseFrom = state.now;",
     },
     {
@@ -132,8 +132,8 @@ export const LEADERSHIP: readonly Mutant[] = [
     {
       id: "LE10",
       title: "the clock is not looked at again when the state was",
-      find: "answer === null || node.running?.driver.leaseHolds() === true",
-      replace: "answer === null || node.running !== null",
+      find: "result === null || node.running?.driver.leaseHolds() === true",
+      replace: "result === null || node.running !== null",
     },
   ]),
   ...bugsIn("packages/raft/src/core/replication/heartbeat.ts", "core/lease", [

@@ -39,7 +39,7 @@ export const LOG: readonly Mutant[] = [
     {
       id: "WL06",
       title: "a new segment's name is not synced",
-      find: "      yield* giveName(this.#disk, SPARE_PATH, written.segment.path);",
+      find: "      yield* renameDurably(this.#disk, SPARE_PATH, written.segment.path);",
       replace: `      const { path } = written.segment;
       yield* perform((done) => this.#disk.rename(SPARE_PATH, path, done));`,
       caughtBy: { file: "sim/seeds" },

@@ -45,9 +45,9 @@ export const MEMBERS: readonly Mutant[] = [
     {
       id: "MB05",
       title: "a majority of old and new voters taken together elects",
-      find: '  if (quorumValue(configuration, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";',
-      replace: `  const voters = [...new Set([...configuration.voters, ...configuration.votersOutgoing])];
-  if (quorumValue({ ...configuration, voters, votersOutgoing: [] }, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";`,
+      find: '  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
+      replace:
+        '  const voters = [...new Set([...configuration.voters, ...configuration.votersOutgoing])];\n  if (quorumValue({ ...configuration, voters, votersOutgoing: [] }, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
       caughtBy: { file: "core/votes" },
     },
   ]),

@@ -31,10 +31,8 @@ export const NODE: readonly Mutant[] = [
       id: "ND05",
       title: "a command whose outcome is unknown is proposed again",
       find: "  leaderLost(leadership: string, until: Micros): void {\n",
-      replace: `  leaderLost(leadership: string, until: Micros): void {
-    for (const { proposals } of this.#forwarded.values()) this.putBack(proposals.filter((each) => each.state !== "settled"));
-    this.#forwarded.clear();
-`,
+      replace:
+        '  leaderLost(leadership: string, until: Micros): void {\n    for (const { proposals } of this.#forwarded.values()) this.putBack(proposals.filter((each) => each.state !== "settled"));\n    this.#forwarded.clear();\n',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/proposals/proposal-dispatcher.ts", "runtime/group/sessions/client-session", [
@@ -43,8 +41,8 @@ export const NODE: readonly Mutant[] = [
       title: "a command is reported as done when the leader has appended it",
       find: "      proposals.placed(batch, outcome.firstIndex, outcome.term);\n",
       replace: `      proposals.placed(batch, outcome.firstIndex, outcome.term);
-      for (let place = 0; place < batch.length; place += 1)
-        proposals.applied(outcome.firstIndex + place, outcome.term, undefined);
+      for (let offset = 0; offset < batch.length; offset += 1)
+        proposals.applied(outcome.firstIndex + offset, outcome.term, undefined);
 `,
     },
   ]),

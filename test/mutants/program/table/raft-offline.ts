@@ -42,8 +42,8 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF09",
       title: "the directory that was recovered can be started as well",
-      find: "makeFresh(target, clock, member, state, mark)",
-      replace: "makeFresh(target, clock, member, state, mark.length > 9 ? mark : null)",
+      find: "createFresh(target, clock, member, state, mark)",
+      replace: "createFresh(target, clock, member, state, mark.length > 9 ? mark : null)",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/snapshots/backup-file.ts", "runtime/offline/recover", [
@@ -82,7 +82,7 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF12",
       title: "a backup is made of a directory whose beginning is lost",
-      find: "  checkWhole(found, committed, options);\n",
+      find: "  checkComplete(found, committed, options);\n",
       replace: "",
     },
   ]),
@@ -90,7 +90,7 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF13",
       title: "entries that a lost write may have replaced are taken as they stand",
-      find: "if (index > this.#sureUpTo) this.#unsure.add(index);",
+      find: "if (index > this.#certainUpTo) this.#unsure.add(index);",
       replace: "if (index < 0) this.#unsure.add(index);",
     },
   ]),

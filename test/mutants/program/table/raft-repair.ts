@@ -28,8 +28,8 @@ export const REPAIR: readonly Mutant[] = [
     {
       id: "CR04",
       title: "haveFaulty counts as dontHave",
-      find: 'return answer?.status === "dontHave" && answer.term > aboveTerm ? 0 : 1;',
-      replace: "return answer !== undefined && answer.term > aboveTerm ? 0 : 1;",
+      find: 'return response?.status === "dontHave" && response.term > aboveTerm ? 0 : 1;',
+      replace: "return response !== undefined && response.term > aboveTerm ? 0 : 1;",
     },
     {
       id: "CR05",
@@ -46,8 +46,8 @@ export const REPAIR: readonly Mutant[] = [
     {
       id: "CR07",
       title: "who has lost an entry counts itself among those that do not have it: a minority discards",
-      find: "    const answer = repair.answers.get(id);\n",
-      replace: "    if (id === state.id) return 0;\n    const answer = repair.answers.get(id);\n",
+      find: "    const response = repair.answers.get(id);\n",
+      replace: "    if (id === state.id) return 0;\n    const response = repair.answers.get(id);\n",
     },
     {
       id: "CR08",
@@ -168,7 +168,7 @@ export const REPAIR: readonly Mutant[] = [
     {
       id: "CR28",
       title: "a member whose disk went back votes before it has caught up",
-      find: "    wentBack(state, from, message.leaderCommit);\n",
+      find: "    handleDiskRollback(state, from, message.leaderCommit);\n",
       replace: "",
     },
     {

@@ -26,7 +26,7 @@ export const SESSIONS: readonly Mutant[] = [
     {
       id: "SE08",
       title: "a session that is not known is opened again",
-      find: 'if (session === undefined) return answered({ type: "expired" });',
+      find: 'if (session === undefined) return replyStep({ type: "expired" });',
       replace: `if (session === undefined)
       return this.#open(request.session, { expireAfter: 60_000_000, maxSessions: 1000, maxRequests: 64, maxResultBytes: 65_536 });`,
     },
@@ -86,8 +86,8 @@ export const SESSIONS: readonly Mutant[] = [
       id: "SE31",
       title: "a command that arrives after a later one of its session is taken for done",
       find: "    const now: Executed = { index, term, result: null };",
-      replace: `    if ([...executed.keys()].some((later) => later > sequence)) return answered({ type: "resultNotKept", index });
-    const now: Executed = { index, term, result: null };`,
+      replace:
+        '    if ([...executed.keys()].some((later) => later > sequence)) return replyStep({ type: "resultNotKept", index });\n    const now: Executed = { index, term, result: null };',
       caughtBy: { file: "runtime/group/sessions/out-of-order" },
     },
   ]),

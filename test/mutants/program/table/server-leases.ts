@@ -52,7 +52,7 @@ export const SERVER_LEASES: readonly Mutant[] = [
     {
       id: "SX09",
       title: "a checkpoint includes time without a quorum",
-      find: "this.elapsed - quorumHeardMs - at",
+      find: "this.elapsed - quorumContactMs - at",
       replace: "this.elapsed - at",
       caughtBy: { file: "store/lease-timer" },
     },

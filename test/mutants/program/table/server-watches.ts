@@ -85,8 +85,8 @@ export const SERVER_WATCHES: readonly Mutant[] = [
     {
       id: "SW12",
       title: "a revision is fragmented for a client that did not allow it",
-      find: "!this.fragments || pieces.length === 1",
-      replace: "pieces.length === 1",
+      find: "!this.fragments || chunks.length === 1",
+      replace: "chunks.length === 1",
       caughtBy: { file: "server/watch/watch-service", test: "on a fake clock" },
     },
     {

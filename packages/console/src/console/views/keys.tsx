@@ -50,7 +50,7 @@ export function KeysPage({ actions }: { readonly actions: boolean }) {
   );
   /** Where each page that was reached with "Next" came from. Reading backward would have to visit all earlier keys. */
   const before = useRef(new Map<string, string | null>()).current;
-  const goOn = (next: string): void => {
+  const show = (next: string): void => {
     before.set(next, from);
     setParameters({ from: next });
   };
@@ -87,7 +87,7 @@ export function KeysPage({ actions }: { readonly actions: boolean }) {
           >
             Previous
           </Button>
-          <Button disabled={data === null ? error !== null : data.next === null} onClick={() => data?.next && goOn(data.next)}>
+          <Button disabled={data === null ? error !== null : data.next === null} onClick={() => data?.next && show(data.next)}>
             Next
           </Button>
         </nav>

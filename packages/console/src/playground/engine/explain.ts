@@ -29,7 +29,7 @@ export interface Witness extends LogEnd {
 
 type EventOf<Type extends NodeEvent["type"]> = Extract<NodeEvent, { readonly type: Type }>;
 
-const said = (rule: RuleId, title: string, why: string): Explanation => ({ title, why, rule });
+const major = (rule: RuleId, title: string, why: string): Explanation => ({ title, why, rule });
 const minor = (rule: RuleId, title: string, why: string): Explanation => ({ title, why, rule, minor: true });
 
 /** Returns null for an event that would teach nothing. */
@@ -41,7 +41,7 @@ function explainElection(event: NodeEvent, node: Witness): Explanation | null {
   const { name } = node;
   switch (event.type) {
     case "electionTimeout":
-      return said("electionTimeout", `‹${name}›'s election timer expired`, `‹${name}› did not hear from a leader in time.`);
+      return major("electionTimeout", `‹${name}›'s election timer expired`, `‹${name}› did not hear from a leader in time.`);
     case "roleChanged":
       return explainRole(event, node);
     case "termChanged":
@@ -56,7 +56,7 @@ function explainElection(event: NodeEvent, node: Witness): Explanation | null {
       const candidate = nameOf(event.candidate);
       if (candidate === name) return null;
       const why = `‹${name}› had not voted in term ${event.term}, and ‹${candidate}›'s log is at least as up to date as its own.`;
-      return said("oneVote", `‹${name}› voted for ‹${candidate}›`, why);
+      return major("oneVote", `‹${name}› voted for ‹${candidate}›`, why);
     }
     case "voteRefused":
       return explainRefusal(event, node);
@@ -78,7 +78,7 @@ function explainElection(event: NodeEvent, node: Witness): Explanation | null {
     case "leaderRestarted": {
       const leader = nameOf(event.leader);
       const sign = event.type === "leaderRefused" ? "refused a connection" : "reconnected as a new process";
-      return said(
+      return major(
         "leaderGone",
         `‹${name}› suspects that ‹${leader}› is gone`,
         `‹${leader}› ${sign}, so ‹${name}› shortens its election timer.`,
@@ -86,7 +86,7 @@ function explainElection(event: NodeEvent, node: Witness): Explanation | null {
     }
     case "transferStarted": {
       const target = nameOf(event.target);
-      return said(
+      return major(
         "transfer",
         `‹${name}› is transferring leadership to ‹${target}›`,
         `‹${name}› accepts no commands until the transfer ends.`,
@@ -110,7 +110,7 @@ function explainRole({ role, previous, term, reason }: EventOf<"roleChanged">, n
   const { name } = node;
   const support = mentionsOf([name, ...node.supportersIn(role === "leader" ? "vote" : "pre-vote", term)]);
   if (role === "preCandidate")
-    return said(
+    return major(
       "preVote",
       `‹${name}› started a pre-vote`,
       `‹${name}› asks whether the others would vote for it in term ${term + 1}. It stays in term ${term} for now.`,
@@ -119,19 +119,19 @@ function explainRole({ role, previous, term, reason }: EventOf<"roleChanged">, n
     const title = `‹${name}› became a candidate in term ${term}`;
     return previous === "preCandidate"
       ? {
-          ...said("campaign", title, `A majority (${support}) would vote for ‹${name}›, so it starts a real election.`),
+          ...major("campaign", title, `A majority (${support}) would vote for ‹${name}›, so it starts a real election.`),
           tone: "warn",
         }
-      : { ...said("transfer", title, `The leader sent TimeoutNow, so ‹${name}› skips the pre-vote.`), tone: "warn" };
+      : { ...major("transfer", title, `The leader sent TimeoutNow, so ‹${name}› skips the pre-vote.`), tone: "warn" };
   }
   if (role === "leader")
     return {
-      ...said("majority", `‹${name}› became leader of term ${term}`, `A majority (${support}) voted for ‹${name}›.`),
+      ...major("majority", `‹${name}› became leader of term ${term}`, `A majority (${support}) voted for ‹${name}›.`),
       tone: "good",
     };
   const [rule, why] = FOLLOWER_REASONS.get(reason) ?? ["stepDown", sentence(reason)];
-  if (previous === "leader") return { ...said(rule, `‹${name}› stepped down`, why), tone: "warn" };
-  return said(rule, `‹${name}› became a follower again`, why);
+  if (previous === "leader") return { ...major(rule, `‹${name}› stepped down`, why), tone: "warn" };
+  return major(rule, `‹${name}› became a follower again`, why);
 }
 
 /** By the reason that the core gives. An unknown reason is shown as it is. */
@@ -151,7 +151,7 @@ function explainRefusal({ candidate: id, term, reason, preVote }: EventOf<"voteR
   const { name } = node;
   const candidate = nameOf(id);
   const denied = (rule: RuleId, brief: string, why: string): Explanation => ({
-    ...said(rule, `‹${name}› denied ‹${candidate}›'s ${preVote ? "pre-vote" : "vote"}: ${brief}`, why),
+    ...major(rule, `‹${name}› denied ‹${candidate}›'s ${preVote ? "pre-vote" : "vote"}: ${brief}`, why),
     tone: "warn",
   });
   switch (reason) {
@@ -199,12 +199,12 @@ function explainReplication(event: NodeEvent, node: Witness): Explanation | null
       const title = `‹${name}› appended ${entriesText(event.first, event.last)}`;
       if (!leads) return minor("logMatching", title, `‹${name}›'s log matches the leader's up to index ${event.first - 1}.`);
       return node.entryTypeAt(event.first) === "noop"
-        ? said(
+        ? major(
             "noop",
             `‹${name}› appended a no-op at index ${event.first}`,
             `‹${name}› needs an entry of its own term to commit anything.`,
           )
-        : said(
+        : major(
             "leaderAppends",
             title,
             `‹${name}› is the leader of term ${event.term}. Nothing is committed until a majority has stored it.`,
@@ -213,7 +213,7 @@ function explainReplication(event: NodeEvent, node: Witness): Explanation | null
     case "appendRefused": {
       const why = `The leader expects ‹${name}› to have its entry ${event.prevLogIndex}, which is missing or has another term. ‹${name}› suggests going back to index ${event.hintIndex}.`;
       return {
-        ...said("logMatching", `‹${name}› rejected AppendEntries: no match at index ${event.prevLogIndex}`, why),
+        ...major("logMatching", `‹${name}› rejected AppendEntries: no match at index ${event.prevLogIndex}`, why),
         tone: "warn",
       };
     }
@@ -228,7 +228,7 @@ function explainReplication(event: NodeEvent, node: Witness): Explanation | null
     }
     case "logTruncated": {
       const why = `‹${name}›'s entry ${event.from} has a different term than the leader's, so it was never committed.`;
-      return { ...said("truncate", `‹${name}› deleted ${entriesText(event.from, event.previousLast)}`, why), tone: "warn" };
+      return { ...major("truncate", `‹${name}› deleted ${entriesText(event.from, event.previousLast)}`, why), tone: "warn" };
     }
     case "entriesDurable":
       return minor(
@@ -247,13 +247,13 @@ function explainReplication(event: NodeEvent, node: Witness): Explanation | null
       const holders = node.holdersOf(index);
       const majority = holders.length === 0 ? "A majority" : `A majority (${mentionsOf(holders)})`;
       const why = `${majority} has stored entry ${index}, which is from the current term, ${event.term}.`;
-      return { ...said("commit", `‹${name}› committed up to index ${index}`, why), tone: "good" };
+      return { ...major("commit", `‹${name}› committed up to index ${index}`, why), tone: "good" };
     }
     case "readConfirmed": {
       const why = event.lease
         ? "The leader's lease is still valid."
         : "A majority responded to heartbeats that the leader sent after the read arrived.";
-      return said("readIndex", `‹${name}› may read at index ${event.readIndex}`, why);
+      return major("readIndex", `‹${name}› may read at index ${event.readIndex}`, why);
     }
     default:
       return null;
@@ -264,32 +264,32 @@ function explainMaintenance(event: NodeEvent, { name, role }: Witness): Explanat
   switch (event.type) {
     case "configurationChanged": {
       const { voters, votersOutgoing, learners, index } = event;
-      const say = role === "leader" ? said : minor;
+      const describe = role === "leader" ? major : minor;
       if (votersOutgoing.length > 0)
-        return say(
+        return describe(
           "joint",
           `‹${name}› entered a joint configuration`,
           `Entry ${index} requires a majority of ${mentionsOf(votersOutgoing)}, and a majority of ${mentionsOf(voters)}.`,
         );
       const why = `As of entry ${index}, the voters are ${mentionsOf(voters)}.${learners.length > 0 ? ` Learners: ${mentionsOf(learners)}.` : ""}`;
-      return say("configuration", `‹${name}› switched to a new configuration`, why);
+      return describe("configuration", `‹${name}› switched to a new configuration`, why);
     }
     case "catchUpRound":
       return event.done
-        ? said(
+        ? major(
             "catchUp",
             `‹${nameOf(event.peer)}› has caught up`,
             `It has stored the log up to index ${event.target}, so it can become a voter.`,
           )
         : null;
     case "memberRemoved":
-      return said(
+      return major(
         "removed",
         `‹${name}› left the cluster`,
         `The configuration at index ${event.index} is committed, and does not include ‹${name}›.`,
       );
     case "snapshotTaken":
-      return said(
+      return major(
         "snapshot",
         `‹${name}› took a snapshot at index ${event.lastIncludedIndex}`,
         "The snapshot holds the result of applying every entry up to that index.",
@@ -301,25 +301,25 @@ function explainMaintenance(event: NodeEvent, { name, role }: Witness): Explanat
         "A durable snapshot covers these entries.",
       );
     case "snapshotSending":
-      return said(
+      return major(
         "installSnapshot",
         `‹${name}› is sending its snapshot to ‹${nameOf(event.peer)}›`,
         `‹${name}› no longer has the entries that ‹${nameOf(event.peer)}› needs.`,
       );
     case "snapshotInstalled":
-      return said(
+      return major(
         "installSnapshot",
         `‹${name}› installed a snapshot at index ${event.lastIncludedIndex}`,
         "The leader's snapshot replaced its state machine.",
       );
     case "entriesRestored":
-      return said(
+      return major(
         "repair",
         `‹${name}› restored ${entriesText(event.first, event.last)}`,
         "A peer supplied a copy of what the disk had lost.",
       );
     case "recovered":
-      return said(
+      return major(
         "repair",
         `‹${name}› repaired its log`,
         `Its log is intact up to index ${event.lastIndex}, so it may vote again.`,
@@ -332,7 +332,7 @@ function explainMaintenance(event: NodeEvent, { name, role }: Witness): Explanat
 export function explainRestart(node: Witness): Explanation {
   const vote = node.votedFor === null ? "no vote" : `its vote for ‹${nameOf(node.votedFor)}›`;
   const why = `Its disk holds term ${node.currentTerm}, ${vote}, and a log up to index ${node.lastLogIndex}.`;
-  return said("restart", `‹${node.name}› started as a follower`, why);
+  return major("restart", `‹${node.name}› started as a follower`, why);
 }
 
 export function explainViolation(violation: string): Explanation {

@@ -80,7 +80,7 @@ export const RULES = {
   follow: rule(
     "Raft §5.2",
     "core/election/role.ts",
-    "heardLeader",
+    "noteLeaderContact",
     "A node recognizes the leader of its current term, and restarts its election timer whenever it hears from that leader.",
   ),
   stepDown: rule(
@@ -98,7 +98,7 @@ export const RULES = {
   leaderGone: rule(
     EXTENSION,
     "core/election/leader-gone.ts",
-    "expectNoMore",
+    "campaignEarly",
     "If the leader's process seems to have exited, followers start a pre-vote without waiting for the full timeout.",
   ),
   transfer: rule(

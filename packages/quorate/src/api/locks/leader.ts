@@ -60,7 +60,7 @@ export class Observer implements StreamListener {
   #name: Uint8Array | null = null;
   #watcher: ReturnType<WatchHub["add"]> | null = null;
   /** The revision of the last reported value. */
-  #told = 0;
+  #sentRevision = 0;
   #isRefreshing = false;
   #isChanged = false;
   #isFull = false;
@@ -104,15 +104,15 @@ export class Observer implements StreamListener {
     this.#isChanged = true;
     if (this.#isRefreshing || this.#isFull) return;
     this.#isRefreshing = true;
-    this.#tell().catch((error: unknown) => this.#stream.fail(error));
+    this.#send().catch((error: unknown) => this.#stream.fail(error));
   }
 
-  async #tell(): Promise<void> {
+  async #send(): Promise<void> {
     while (this.#isChanged && !this.#isFull) {
       this.#isChanged = false;
       const [header, leader] = await leaderOf(this.#call, this.#name ?? new Uint8Array(0), true);
-      if (leader === null || leader.modRevision === this.#told) continue;
-      this.#told = leader.modRevision;
+      if (leader === null || leader.modRevision === this.#sentRevision) continue;
+      this.#sentRevision = leader.modRevision;
       this.#isFull = !this.#stream.send(encode(LeaderResponseSchema, leaderResponse(header, leader)));
     }
     this.#isRefreshing = false;

@@ -97,8 +97,8 @@ export class CandidateQueue {
 
   async #wait({ name, lease, value }: CandidacyRequest, signal: AbortSignal): Promise<Won> {
     const key = candidateKey(name, lease);
-    const answer = await txn(this.#call, candidacyAnew(key, value, lease));
-    const { token: revision, isNew } = candidacyOf(answer);
+    const response = await txn(this.#call, candidacyAnew(key, value, lease));
+    const { token: revision, isNew } = candidacyOf(response);
     const candidate = { name, key, revision, lease };
     try {
       return { ...candidate, header: await this.#untilTurn(candidate, signal) };

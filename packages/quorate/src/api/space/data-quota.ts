@@ -51,7 +51,7 @@ export class DataQuota {
   #machine: KvMachine | null = null;
   /** The size after the last compaction for space. */
   #leftBytes = 0;
-  #making: Promise<void> | null = null;
+  #freeing: Promise<void> | null = null;
   #raising: Promise<void> | null = null;
 
   constructor(node: RaftNode<KvMachine>, memberId: bigint, options: SpaceOptions, nowMs = (): number => performance.now()) {
@@ -109,26 +109,26 @@ export class DataQuota {
     if (facts === undefined) return;
     const { size, isFull } = facts;
     if (isFull) throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, NO_SPACE.message);
-    if (this.#isShort(size)) void this.#makeRoom(KEPT_PART);
+    if (this.#isShort(size)) void this.#freeSpace(KEPT_PART);
     if (size + bytes <= this.quotaBytes) return;
-    if (await this.#hasRoomFor(bytes)) return;
+    if (await this.#hasSpaceFor(bytes)) return;
     await this.#raise();
     throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, NO_SPACE.message);
   }
 
   /** Called periodically: compacts, frees memory, and raises the alarm. */
   async check(): Promise<void> {
-    const { size, isFull, revision, isTidying } = await this.#now((machine) => {
+    const { size, isFull, revision, isSweeping } = await this.#now((machine) => {
       this.#machine = machine;
       return factsOf(machine);
     });
     // The log also grows by writes through other members.
     if (revision !== this.#seenRevision || this.#pressure.isOutdated) this.#pressure.check();
     this.#seenRevision = revision;
-    if (size <= this.quotaBytes && !this.#isShort(size) && !isTidying && !this.#pressure.isOutdated) this.#poll.foundNothing();
-    if (this.#isShort(size)) void this.#makeRoom(KEPT_PART);
-    else if (isTidying && this.#making === null) await freeCompacted(this.#node);
-    if (size > this.quotaBytes && !isFull && !(await this.#hasRoomFor(0))) await this.#raise();
+    if (size <= this.quotaBytes && !this.#isShort(size) && !isSweeping && !this.#pressure.isOutdated) this.#poll.foundNothing();
+    if (this.#isShort(size)) void this.#freeSpace(KEPT_PART);
+    else if (isSweeping && this.#freeing === null) await freeCompacted(this.#node);
+    if (size > this.quotaBytes && !isFull && !(await this.#hasSpaceFor(0))) await this.#raise();
     const due = this.#schedule?.due(this.#nowMs(), revision) ?? null;
     if (due === null || this.#node.status().role !== "leader") return;
     await this.#compact(due);
@@ -141,13 +141,13 @@ export class DataQuota {
   }
 
   /** Frees as much as possible, and then checks whether `bytes` fit. */
-  async #hasRoomFor(bytes: number): Promise<boolean> {
-    await this.#making;
+  async #hasSpaceFor(bytes: number): Promise<boolean> {
+    await this.#freeing;
     await freeCompacted(this.#node);
     const before = await this.#now(factsOf);
     if (before.size + bytes <= this.quotaBytes) return true;
     if (before.size === this.#leftBytes) return false;
-    await this.#makeRoom(0);
+    await this.#freeSpace(0);
     return (await this.#now(factsOf)).size + bytes <= this.quotaBytes;
   }
 
@@ -155,19 +155,19 @@ export class DataQuota {
    * Compacts all history except the newest, which may take `keptPart` of the quota. Only one compaction runs at a time. Never
    * rejects.
    */
-  #makeRoom(keptPart: number): Promise<void> {
-    this.#making ??= (async () => {
+  #freeSpace(keptPart: number): Promise<void> {
+    this.#freeing ??= (async () => {
       const revision = await this.#now((machine) => machine.revisionBefore(this.quotaBytes * keptPart));
       if (this.#schedule !== null) await this.#compactForSpace(revision, this.#schedule);
-      if (keptPart === 0) await this.#now((machine) => machine.tidyThoroughly());
+      if (keptPart === 0) await this.#now((machine) => machine.sweepThoroughly());
       await freeCompacted(this.#node);
       this.#leftBytes = (await this.#now(factsOf)).size;
     })()
       .catch(ignore)
       .finally(() => {
-        this.#making = null;
+        this.#freeing = null;
       });
-    return this.#making;
+    return this.#freeing;
   }
 
   /** Warns if history within the configured retention is dropped, because watches and reads that rely on it will fail. */
@@ -211,7 +211,7 @@ interface Facts {
   readonly size: number;
   readonly revision: number;
   readonly compacted: number;
-  readonly isTidying: boolean;
+  readonly isSweeping: boolean;
   readonly isFull: boolean;
 }
 
@@ -220,7 +220,7 @@ function factsOf(machine: KvMachine): Facts {
     size: machine.sizeInBytes,
     revision: machine.currentRevision,
     compacted: machine.compactedRevision,
-    isTidying: machine.tidying,
+    isSweeping: machine.sweeping,
     isFull: machine.alarms.some(({ type }) => type === "NOSPACE"),
   };
 }

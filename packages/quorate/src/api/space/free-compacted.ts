@@ -6,8 +6,8 @@ export async function freeCompacted(node: RaftNode<KvMachine>): Promise<void> {
   for (;;) {
     const busy = await node.read(
       (machine) => {
-        machine.tidy();
-        return machine.tidying;
+        machine.sweep();
+        return machine.sweeping;
       },
       { consistency: "stale" },
     );

@@ -59,18 +59,18 @@ export class StreamWatcher implements WatchListener {
     return this.service.hub.isCurrent(this.watcher);
   }
 
-  events({ revision, pieces }: EventBatch): boolean {
+  events({ revision, chunks }: EventBatch): boolean {
     const { stream } = this;
     // These events may follow a revocation in the log. `cancelIfRevoked` is about to be called then.
     if (stream.isFull || this.permit.denial() !== null) return false;
     const header = this.service.header(revision);
     this.quiet = false;
-    if (!this.fragments || pieces.length === 1) {
-      stream.send([header, this.idField, ...pieces]);
+    if (!this.fragments || chunks.length === 1) {
+      stream.send([header, this.idField, ...chunks]);
       return true;
     }
-    const last = pieces.length - 1;
-    this.rest = pieces.map((piece, index) => [header, this.idField, ...(index === last ? [] : [FRAGMENT]), piece]);
+    const last = chunks.length - 1;
+    this.rest = chunks.map((chunk, index) => [header, this.idField, ...(index === last ? [] : [FRAGMENT]), chunk]);
     this.sendRest();
     return true;
   }
@@ -120,7 +120,7 @@ export class StreamWatcher implements WatchListener {
     return this.isAsked;
   }
 
-  tellProgress(): void {
+  sendProgress(): void {
     this.isAsked = false;
     this.stream.respond(this.id, this.service.hub.currentRevision);
   }

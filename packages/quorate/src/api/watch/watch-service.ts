@@ -79,7 +79,7 @@ export class WatchService {
     return bytes;
   }
 
-  /** Calls `tellProgress` of the stream soon, and again after each change until it returns true. */
+  /** Calls `sendProgress` of the stream soon, and again after each change until it returns true. */
   ask(stream: WatchStream): void {
     this.asking.add(stream);
     this.wake();
@@ -98,7 +98,7 @@ export class WatchService {
   private work(): void {
     this.awake = false;
     const more = this.hub.step();
-    for (const stream of this.asking) if (stream.tellProgress()) this.asking.delete(stream);
+    for (const stream of this.asking) if (stream.sendProgress()) this.asking.delete(stream);
     if (more) this.wake();
   }
 }

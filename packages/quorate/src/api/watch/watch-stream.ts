@@ -99,7 +99,7 @@ export class WatchStream implements StreamListener {
   /**
    * Sends the pending progress notifications, once all earlier events are sent. Returns false if it must be called again later.
    */
-  tellProgress(): boolean {
+  sendProgress(): boolean {
     if (this.isFull) return false;
     let late = false;
     for (const each of this.watchers.values()) {
@@ -109,7 +109,7 @@ export class WatchStream implements StreamListener {
         this.asked = false;
         each.isAsked = false;
       } else if (!each.isCurrent) late = true;
-      else if (each.isAsked) each.tellProgress();
+      else if (each.isAsked) each.sendProgress();
     }
     if (late) return false;
     if (this.asked && this.watchers.size > 0) this.respond(NO_WATCHER, this.service.hub.currentRevision);
@@ -197,6 +197,6 @@ export class WatchStream implements StreamListener {
 function lengthOf(message: Reply): number {
   if (message instanceof Uint8Array) return message.length;
   let length = 0;
-  for (const piece of message) length += piece.length;
+  for (const chunk of message) length += chunk.length;
   return length;
 }

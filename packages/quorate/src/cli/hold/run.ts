@@ -35,7 +35,7 @@ export async function hold(settings: HoldSettings, { warn, isTerminal, hasTermin
   const store = Store.over(await openChannel(settings, LOST), text);
   const command = new HeldCommand(settings, warn, meaningOfHangup(hasTerminal));
   const options = { ttlMs, signal: command.stopped, value: `${hostname()} ${process.pid}` };
-  const waitingTimer = isTerminal ? setTimeout(() => command.tellWaiting(), SILENT_MS) : undefined;
+  const waitingTimer = isTerminal ? setTimeout(() => command.reportWaiting(), SILENT_MS) : undefined;
   try {
     // A lock waits out an outage, because the cluster may come back. If even the first request fails, though, the endpoints are
     // probably wrong.
@@ -96,7 +96,7 @@ class HeldCommand {
     return this.#stopped.signal;
   }
 
-  tellWaiting(): void {
+  reportWaiting(): void {
     if (this.#held === null) this.#warn(`waiting for the lock ${this.#settings.name}`);
   }
 

@@ -98,18 +98,18 @@ async function put({ request, value }: Command<"put">, json: boolean, send: Send
 }
 
 async function del({ request }: Command<"deleteRange">, json: boolean, send: Send): Promise<Printed> {
-  const answer = await send("write", (member) => member.call(KV.method.deleteRange, encodeDeleteRangeRequest(request)));
-  const { header, response } = decodeDeleteRangeResponse(answer);
+  const result = await send("write", (member) => member.call(KV.method.deleteRange, encodeDeleteRangeRequest(request)));
+  const { header, response } = decodeDeleteRangeResponse(result);
   return json ? jsonLine(header.revision, deletedFields(response)) : deletedText(response);
 }
 
 async function txn({ interactive }: Command<"txn">, json: boolean, send: Send, host: KvHost): Promise<Printed> {
   const prompt = host.isTerminal || interactive ? host.prompt : () => {};
   const { request, valuesOnly } = await parseTxn(await readTxnText(host.standardInput, prompt));
-  const answer = await send(isReadOnly(request) ? "read" : "write", (member) =>
+  const result = await send(isReadOnly(request) ? "read" : "write", (member) =>
     member.call(KV.method.txn, encodeTxnRequest(request)),
   );
-  const { header, response } = decodeTxnResponse(answer);
+  const { header, response } = decodeTxnResponse(result);
   const asked = response.succeeded ? request.success : request.failure;
   const shown = (index: number) => {
     const op = asked[index];
@@ -136,16 +136,16 @@ async function alarm({ action }: Command<"alarm">, json: boolean, send: Send): P
 }
 
 async function writeAll(printed: Printed, { write }: KvHost): Promise<void> {
-  let pieces: Uint8Array[] = [];
+  let chunks: Uint8Array[] = [];
   let bytes = 0;
-  for (const piece of printed) {
-    const chunk = typeof piece === "string" ? Buffer.from(piece) : piece;
-    pieces.push(chunk);
+  for (const part of printed) {
+    const chunk = typeof part === "string" ? Buffer.from(part) : part;
+    chunks.push(chunk);
     bytes += chunk.length;
     if (bytes < CHUNK_BYTES) continue;
-    await write(Buffer.concat(pieces));
-    pieces = [];
+    await write(Buffer.concat(chunks));
+    chunks = [];
     bytes = 0;
   }
-  await write(Buffer.concat(pieces));
+  await write(Buffer.concat(chunks));
 }

@@ -129,10 +129,10 @@ export function splitWords(line: string): string[] {
   const words: string[] = [];
   let end = 0;
   for (const match of line.matchAll(WORD)) {
-    const piece = match[1] ?? "";
-    const text = piece.startsWith("'") ? piece.slice(1, -1) : unquoted(piece);
+    const word = match[1] ?? "";
+    const text = word.startsWith("'") ? word.slice(1, -1) : unquoted(word);
     // Parts without a space between them are one word.
-    if (match[0] === piece && words.length > 0) words.push((words.pop() ?? "") + text);
+    if (match[0] === word && words.length > 0) words.push((words.pop() ?? "") + text);
     else words.push(text);
     end = match.index + match[0].length;
   }

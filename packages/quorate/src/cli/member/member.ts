@@ -186,9 +186,8 @@ class ChangeRun {
 function refusalSentence(wanted: WantedMemberChange, code: string, message: string, { members }: MembersView): string {
   if (code === "unknownMember" && ("names" in wanted || wanted.kind === "replace")) {
     const named = wanted.kind === "replace" ? wanted.remove : wanted.names;
-    const strangers = named.filter((name) => !members.some((member) => member.name === name));
-    const who =
-      strangers.length > 1 ? `${strangers.join(", ")} are not members` : `${strangers[0] ?? oneOf(named)} is not a member`;
+    const unknown = named.filter((name) => !members.some((member) => member.name === name));
+    const who = unknown.length > 1 ? `${unknown.join(", ")} are not members` : `${unknown[0] ?? oneOf(named)} is not a member`;
     return `${who}: run quorate member list to see the members`;
   }
   if (code === "nothingToDo" && wanted.kind === "cancel")

@@ -95,10 +95,10 @@ export async function askForChange(
     const { status, body } = await access.request(endpoint, CHANGE_PATH, JSON.stringify({ change, timeoutMs }), limitMs);
     if (status !== 200) return { refused: (await text(body)).trim() };
     for await (const line of lines(body)) {
-      const said = parseChangeLine(line);
-      if (said === null) return { broken: "sent a malformed response", arrived: true };
-      if (!("progress" in said)) return said;
-      onProgress(said.progress);
+      const parsed = parseChangeLine(line);
+      if (parsed === null) return { broken: "sent a malformed response", arrived: true };
+      if (!("progress" in parsed)) return parsed;
+      onProgress(parsed.progress);
     }
     return { broken: "the response was truncated", arrived: true };
   } catch (error) {

@@ -114,7 +114,7 @@ export async function writeEtcdSnapshot(path: string, chunks: AsyncIterable<Chun
     } finally {
       await file.close();
     }
-    await giveName(temporary, path);
+    await publish(temporary, path);
     return bytes;
   } catch (error) {
     if (error instanceof EtcdSnapshotError)
@@ -127,7 +127,7 @@ export async function writeEtcdSnapshot(path: string, chunks: AsyncIterable<Chun
 }
 
 /** Unlike a rename, a link fails if the name was taken in the meantime. Some file systems have no links. */
-async function giveName(temporary: string, path: string): Promise<void> {
+async function publish(temporary: string, path: string): Promise<void> {
   try {
     await link(temporary, path);
   } catch {

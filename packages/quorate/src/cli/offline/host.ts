@@ -21,7 +21,7 @@ export interface OfflineHost {
 }
 
 /** Prints `lines`, or `facts` with `--json`. */
-export function tell(
+export function report(
   { print }: OfflineHost,
   { json }: { readonly json?: boolean },
   lines: readonly string[],

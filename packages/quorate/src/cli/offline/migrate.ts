@@ -11,7 +11,7 @@ import { CommandFailure, type ExitCode } from "../failure.js";
 import { blobsOf, type Download, download } from "./download.js";
 import { readEtcdSnapshot, refuseExisting, refuseUnlessEtcdSnapshot, temporaryName, writeEtcdSnapshot } from "./etcd-file.js";
 import { kindOf, refuseUnlessBackup } from "./file-kind.js";
-import { type OfflineHost, tell } from "./host.js";
+import { type OfflineHost, report } from "./host.js";
 import { holdsCustomMachine, notTheStore } from "./machine-kind.js";
 import type { ExportCommand, ImportCommand } from "./migrate-commands.js";
 import { intoNewDirectory } from "./new-directory.js";
@@ -55,7 +55,7 @@ export async function importSnapshot(given: ImportCommand, host: OfflineHost): P
     ...nextSteps(command),
   ];
   const revisionBump = bump?.revisions ?? null;
-  tell(host, command, lines, {
+  report(host, command, lines, {
     file,
     ...contents,
     directory,
@@ -122,7 +122,7 @@ export async function exportSnapshot(command: ExportCommand, host: OfflineHost):
     `${file}: an etcd snapshot of ${bytes} bytes${contents === null ? "" : `: ${contentsText(contents)}`}`,
     "restore it for each member of the etcd cluster with etcdutl snapshot restore (etcd 3.4: etcdctl snapshot restore)",
   ];
-  tell(host, command, lines, { file, bytes, ...contents, leftOut });
+  report(host, command, lines, { file, bytes, ...contents, leftOut });
   return 0;
 }
 

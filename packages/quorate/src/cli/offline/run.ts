@@ -32,7 +32,7 @@ import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./com
 import { blobsOf, download } from "./download.js";
 import { backupFacts, clusterFacts, type MadeCluster, verifyFacts } from "./facts.js";
 import { refuseUnlessBackup } from "./file-kind.js";
-import { type OfflineHost, tell } from "./host.js";
+import { type OfflineHost, report } from "./host.js";
 import { refuseIfLed } from "./leader-check.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
 import { holdsCustomMachine, notTheStore } from "./machine-kind.js";
@@ -99,7 +99,7 @@ async function inspect({ directory, range, json }: Command<"inspect">, { print }
 
 async function verify(command: Command<"verify">, host: OfflineHost): Promise<ExitCode> {
   const found = someNodes(await inspectDirectory(command.directory));
-  tell(host, command, verifyLines(found), verifyFacts(found));
+  report(host, command, verifyLines(found), verifyFacts(found));
   return exitCodeOf(found);
 }
 
@@ -142,7 +142,7 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
   // The new file has been synced, read back and verified by now.
   const deleted = keep === undefined ? undefined : await deleteOlder(file, backup.head, keep);
   for (const each of deleted ?? []) lines.push(`deleted: ${each}`);
-  tell(host, command, lines, { ...backupFacts(file, backup), leftOut, deleted });
+  report(host, command, lines, { ...backupFacts(file, backup), leftOut, deleted });
   return 0;
 }
 
@@ -182,7 +182,7 @@ function temporaryFolder(): string {
 async function check(command: Command<"check">, host: OfflineHost): Promise<ExitCode> {
   refuseUnlessBackup(command.file);
   const backup = await withProgress(host, (progress) => checkBackup(command.file, progress));
-  tell(host, command, [summaryLine(command.file, backup)], backupFacts(command.file, backup));
+  report(host, command, [summaryLine(command.file, backup)], backupFacts(command.file, backup));
   return 0;
 }
 
@@ -224,7 +224,7 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
     ...nextSteps(cluster, directory, isCustom),
   ];
   const backup = backupFacts(file, made.backup);
-  tell(host, command, lines, { ...clusterFacts(directory, cluster, made), backup, revisionBump: bump?.revisions ?? null });
+  report(host, command, lines, { ...clusterFacts(directory, cluster, made), backup, revisionBump: bump?.revisions ?? null });
   return 0;
 }
 
@@ -258,7 +258,7 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
       ? `${directory}: unchanged, but marked so that no node starts there (file do-not-start)`
       : `${directory}: could not be marked (${made.unmarked}): make sure that no node starts there again`;
   const lines = [madeLine(into, made), ...(bump?.lines ?? []), marked, ...nextSteps(cluster, into, isCustom)];
-  tell(host, command, lines, {
+  report(host, command, lines, {
     ...clusterFacts(into, cluster, made),
     plan,
     unmarked: made.unmarked,
@@ -281,10 +281,10 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
   }));
   if (!json) for (const line of planLines(plan, directory)) host.print(line);
   const bump = bumpOf(command, await holdsCustomMachine(directory), host);
-  const doubt = await refuseIfLed(command, member);
-  if (doubt !== null)
+  const failure = await refuseIfLed(command, member);
+  if (failure !== null)
     host.warn(
-      `could not check whether the cluster has a leader, because ${doubt}. Make sure that the quorum is lost: a recovery splits a working cluster`,
+      `could not check whether the cluster has a leader, because ${failure}. Make sure that the quorum is lost: a recovery splits a working cluster`,
     );
   if (!command.yes && !(await agreed(json ? null : host.ask))) {
     host.print("nothing was done");
@@ -299,7 +299,7 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
     "  1. restart this replica on the same directory; in a pod, run kill 1, and do not delete the pod",
     "  2. once it is ready, empty the directories of the other survivors; empty replicas join it and copy its data",
   ];
-  tell(host, command, lines, {
+  report(host, command, lines, {
     ...clusterFacts(directory, request, made),
     plan: made.plan,
     revisionBump: bump?.revisions ?? null,

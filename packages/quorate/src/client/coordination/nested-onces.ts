@@ -50,7 +50,7 @@ export class NestedOnces {
   }
 
   /** A function that is running inherits every stop that arrives, even one that is forgiven before it ends. */
-  tell(stop: Stop): void {
+  notify(stop: Stop): void {
     this.#stops = [...this.stops, stop];
     for (const { inherited } of this.#running) inherited.push(stop);
   }

@@ -48,9 +48,9 @@ export type End<Result> =
 
 /** The rule. `stops` are the reasons with which the function was told to stop, in order. */
 export function endOf<Result>(settled: Settled<Result>, stops: readonly unknown[], isMarkedFinished: boolean): End<Result> {
-  const isTold = stops.length > 0;
-  if ("result" in settled && (!isTold || isMarkedFinished)) return { is: "finished", ...settled };
-  if ("error" in settled && !(isTold && isCausedBy(settled.error, stops))) return { is: "failed", ...settled };
+  const isStopped = stops.length > 0;
+  if ("result" in settled && (!isStopped || isMarkedFinished)) return { is: "finished", ...settled };
+  if ("error" in settled && !(isStopped && isCausedBy(settled.error, stops))) return { is: "failed", ...settled };
   return { is: "interrupted", reason: stops[0], ...settled };
 }
 
@@ -176,10 +176,10 @@ export class Work {
     const isNew = !this.#stops.has(reason);
     this.#stops.add(reason);
     // A lock without a function has no result to report, so its caller is the one who may stop early.
-    if (this.#phase === "held") this.#tellCaller(reason);
+    if (this.#phase === "held") this.#notifyCaller(reason);
     if (this.#phase !== "running" || !isNew) return;
     const isClose = this.#calls.drain.isOver() && hasCode(reason, "closed");
-    this.#onces.tell({ reason, label: this.label, holder, refusesOnce: isClose });
+    this.#onces.notify({ reason, label: this.label, holder, refusesOnce: isClose });
   }
 
   /** Tells the innermost running function that `close` has ended one of its calls, once its `once` functions allow that. */
@@ -197,7 +197,7 @@ export class Work {
   }
 
   /** Only the stops that come from the store count, from any depth of nesting. A release by the holder is not one. */
-  #tellCaller(reason: unknown): void {
+  #notifyCaller(reason: unknown): void {
     if (hasCode(reason, "closed")) this.tellOfClose(reason);
     else if (hasCode(reason, "lost") && !this.claim.isRelease(reason)) this.running?.tell(reason, this.claim);
   }
@@ -205,7 +205,7 @@ export class Work {
   /** Returns the result of a function that has finished, and otherwise throws what its caller should get. */
   resultOf<Result>(end: End<Result>): Result {
     if (end.is === "finished") return end.result;
-    if (end.is === "interrupted") this.#tellCaller(end.reason);
+    if (end.is === "interrupted") this.#notifyCaller(end.reason);
     if ("error" in end) throw end.error;
     // The reason of a user's signal can be any value, but the caller needs an outcome.
     throw end.reason instanceof StoreError ? withOutcome(end.reason, "executed") : abortedBy(end.reason, "executed");

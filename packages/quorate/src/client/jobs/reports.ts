@@ -1,5 +1,5 @@
 /** Tells the application about every run that did not succeed, and about ticks that could not run. */
-import { doubtsAbout } from "../../cron/index.js";
+import { scheduleWarnings } from "../../cron/index.js";
 import { JOBS_PREFIX, type JobRecord } from "../../protocol/index.js";
 import { messageOf, withNeededPrefix } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
@@ -86,8 +86,8 @@ export class JobReports {
   }
 
   doubtSchedule(ticks: Ticks, now: number): void {
-    for (const doubt of doubtsAbout(ticks, (time) => ticks.after(time), now))
-      this.#log.warn(`job "${this.#name}" may run at the wrong time, because ${doubt}`, { job: this.#name });
+    for (const warning of scheduleWarnings(ticks, (time) => ticks.after(time), now))
+      this.#log.warn(`job "${this.#name}" may run at the wrong time, because ${warning}`, { job: this.#name });
   }
 
   scheduledTwice(hasSamePattern: boolean): void {

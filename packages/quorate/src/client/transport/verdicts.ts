@@ -34,17 +34,17 @@ function status(...codes: readonly number[]): Match {
 }
 
 /** etcd's clients distinguish errors by their messages, so the messages are part of its API. */
-function says(pattern: RegExp): Match {
+function like(pattern: RegExp): Match {
   return (error) => error instanceof RefusedCall && pattern.test(error.message.replace(/^etcdserver: /, ""));
 }
 
 /** Quorate's own texts come only from protocol/status-texts.ts. */
-function saysExactly(text: string): Match {
+function messageIs(text: string): Match {
   return (error) => error instanceof RefusedCall && error.message.replace(/^etcdserver: /, "") === text;
 }
 
 const isOverReceiveLimit: Match = (error) => error instanceof RefusedCall && ours.RECEIVE_LIMIT.test(error.message);
-export const isSessionEnded = saysExactly(ours.SESSION_ENDED);
+export const isSessionEnded = messageIs(ours.SESSION_ENDED);
 export const isUnimplemented = status(CallCode.UNIMPLEMENTED);
 
 /** Codes with which a server rejects a request as a whole. gRPC libraries never produce them for a request in flight. */
@@ -73,12 +73,12 @@ const TABLE: readonly (readonly [Match, StoreErrorCode | Denial, Outcome, "trans
   [noStatus, "unavailable", "unknown", "transient"],
 
   // The server rejected the request before it entered the log.
-  [says(/^(no leader|raft proposal dropped)$/), "unavailable", "not-executed", "transient"],
-  [saysExactly(ours.MEMBER_STARTING_TEXT), "unavailable", "not-executed", "transient"],
-  [says(/^rpc not supported for learner$/i), "unavailable", "not-executed", "transient"],
-  [says(/^too many requests$/), "overloaded", "not-executed", "transient"],
+  [like(/^(no leader|raft proposal dropped)$/), "unavailable", "not-executed", "transient"],
+  [messageIs(ours.MEMBER_STARTING_TEXT), "unavailable", "not-executed", "transient"],
+  [like(/^rpc not supported for learner$/i), "unavailable", "not-executed", "transient"],
+  [like(/^too many requests$/), "overloaded", "not-executed", "transient"],
   [isOverReceiveLimit, "overloaded", "not-executed", "transient"],
-  [says(/^request is too large$|^grpc: received message .*larger than max/), "tooLarge", "not-executed", "final"],
+  [like(/^request is too large$|^grpc: received message .*larger than max/), "tooLarge", "not-executed", "final"],
 
   [isTokenOutdated, "unauthenticated", "not-executed", "transient"],
   [needsNewToken, "unauthenticated", "not-executed", "final"],
@@ -86,22 +86,22 @@ const TABLE: readonly (readonly [Match, StoreErrorCode | Denial, Outcome, "trans
 
   [isSessionEnded, "unavailable", "not-executed", "transient"],
   // The lost result may have been a rejection or a failed comparison.
-  [saysExactly(ours.RESULT_NOT_KEPT), "tooLarge", "unknown", "final"],
+  [messageIs(ours.RESULT_NOT_KEPT), "tooLarge", "unknown", "final"],
 
   // The state machine rejected the request.
-  [says(/^mvcc: required revision has been compacted$/), "compacted", "not-executed", "final"],
-  [says(/^requested lease not found$/), "lost", "not-executed", "final"],
-  [saysExactly(ours.TOO_MANY_LEASES_TEXT), "refused", "not-executed", "final"],
+  [like(/^mvcc: required revision has been compacted$/), "compacted", "not-executed", "final"],
+  [like(/^requested lease not found$/), "lost", "not-executed", "final"],
+  [messageIs(ours.TOO_MANY_LEASES_TEXT), "refused", "not-executed", "final"],
   [status(...REJECTED), "refused", "not-executed", "final"],
 
   // etcd applies the write that crosses its quota, and then reports this error for it (quotaApplierV3).
-  [says(/^mvcc: database space exceeded$/), "noSpace", "unknown", "final"],
-  [saysExactly(ours.RESPONSE_TOO_LARGE_TEXT), "tooLarge", "executed", "final"],
-  [says(/trying to send message larger than max/), "tooLarge", "unknown", "final"],
+  [like(/^mvcc: database space exceeded$/), "noSpace", "unknown", "final"],
+  [messageIs(ours.RESPONSE_TOO_LARGE_TEXT), "tooLarge", "executed", "final"],
+  [like(/trying to send message larger than max/), "tooLarge", "unknown", "final"],
 
   // The server timed out or is shutting down, or a gRPC proxy lost its connection to the server.
   [status(CallCode.UNAVAILABLE, CallCode.DEADLINE_EXCEEDED, CallCode.CANCELLED), "unavailable", "unknown", "transient"],
-  [says(/^context (deadline exceeded|canceled)$|RST_STREAM|without sending trailers/), "unavailable", "unknown", "transient"],
+  [like(/^context (deadline exceeded|canceled)$|RST_STREAM|without sending trailers/), "unavailable", "unknown", "transient"],
 ];
 
 export function verdictOf(error: CallError): Verdict {

@@ -98,7 +98,7 @@ function stateOf(member: Observed, reports: readonly MemberReport[], ofLeader: M
   const silences = [reportAgeMs, ...links.map(({ silentMs }) => silentMs)].filter((ms) => ms !== null);
   const lastContactMs = silences.length === 0 ? null : Math.min(...silences);
   // Followers do not talk to each other, so silence means nothing unless the leader reports it.
-  const isHeard = lastContactMs !== null && lastContactMs < SILENT_MS;
-  const up = links.some(({ connected }) => connected) && (isHeard || ofLeader === undefined);
+  const isInContact = lastContactMs !== null && lastContactMs < SILENT_MS;
+  const up = links.some(({ connected }) => connected) && (isInContact || ofLeader === undefined);
   return { ...known, up, details: null, noDetails: report, lag, lastContactMs, disconnectedFrom: [] };
 }

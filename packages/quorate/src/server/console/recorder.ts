@@ -34,7 +34,7 @@ export class Recorder {
   readonly #history = new SampleHistory();
   readonly #traffic: ReadonlyMap<string, PeerTraffic>;
   /** When each peer's count of received bytes was last seen to change. This costs a message nothing, unlike reading the clock. */
-  readonly #heard = new WeakMap<PeerTraffic, { readonly bytes: number; readonly at: number }>();
+  readonly #lastActivity = new WeakMap<PeerTraffic, { readonly bytes: number; readonly at: number }>();
   #syncs = { count: 0, totalMs: 0 };
   #lastSyncMs: number | null = null;
   #previous: { readonly at: number; readonly lastApplied: number } | null = null;
@@ -103,9 +103,9 @@ export class Recorder {
 
   #silentMs(traffic: PeerTraffic | undefined): number | null {
     if (traffic === undefined || traffic.bytesReceived === 0) return null;
-    const heard = this.#heard.get(traffic);
-    if (heard?.bytes === traffic.bytesReceived) return Math.round(performance.now() - heard.at);
-    this.#heard.set(traffic, { bytes: traffic.bytesReceived, at: performance.now() });
+    const last = this.#lastActivity.get(traffic);
+    if (last?.bytes === traffic.bytesReceived) return Math.round(performance.now() - last.at);
+    this.#lastActivity.set(traffic, { bytes: traffic.bytesReceived, at: performance.now() });
     return 0;
   }
 

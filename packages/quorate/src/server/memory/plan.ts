@@ -67,8 +67,8 @@ function dataLimit(): number {
 }
 
 export function planMemory(available: number, heapLimit = getHeapStatistics().heap_size_limit): MemoryPlan {
-  const room = Math.max(available - PROGRAM_BYTES, available / 4);
-  const share = (part: number, most: number): number => Math.floor(Math.min(room / part, most));
+  const usable = Math.max(available - PROGRAM_BYTES, available / 4);
+  const share = (part: number, max: number): number => Math.floor(Math.min(usable / part, max));
   return {
     maxDataBytes: share(4 / 3, Number.POSITIVE_INFINITY),
     // With small keys, about half of the data is the index and the leases, which are in the JavaScript heap.
@@ -81,8 +81,8 @@ export function planMemory(available: number, heapLimit = getHeapStatistics().he
     segmentBytes: share(32, 64 * MEBIBYTE),
     maxPendingBytes: share(16, 64 * MEBIBYTE),
     maxLogBytes: share(3, Number.POSITIVE_INFINITY),
-    collectAfterBytes: room < SMALL_BYTES ? share(16, 64 * MEBIBYTE) : null,
-    heapGrowthBytes: room < SMALL_BYTES ? null : 64 * MEBIBYTE,
+    collectAfterBytes: usable < SMALL_BYTES ? share(16, 64 * MEBIBYTE) : null,
+    heapGrowthBytes: usable < SMALL_BYTES ? null : 64 * MEBIBYTE,
     maxUnfinishedBytes: share(8, 256 * MEBIBYTE),
     maxUnreadBytes: share(4, 1024 * MEBIBYTE),
     maxConnections: Math.max(MIN_CONNECTIONS, share(4 * CONNECTION_BYTES, MAX_CONNECTIONS)),

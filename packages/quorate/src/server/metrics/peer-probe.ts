@@ -8,7 +8,7 @@ import { parseAddress } from "@quorate/raft/internal";
 const TIMEOUT_MS = 5000;
 
 export class PeerProbe {
-  readonly #underway = new Set<string>();
+  readonly #inFlight = new Set<string>();
   readonly #measured: (name: string, seconds: number) => void;
 
   constructor(measured: (name: string, seconds: number) => void) {
@@ -18,8 +18,8 @@ export class PeerProbe {
   /** `address`: host:port. One probe per member at a time. */
   probe(name: string, address: string): void {
     const target = parseAddress(address);
-    if (target === null || this.#underway.has(name)) return;
-    this.#underway.add(name);
+    if (target === null || this.#inFlight.has(name)) return;
+    this.#inFlight.add(name);
     const socket = connect({ ...target, noDelay: true, timeout: TIMEOUT_MS });
     let askedAt = 0;
     socket.once("connect", () => {
@@ -30,7 +30,7 @@ export class PeerProbe {
     // A member that can't be reached has no round trip. Other metrics count that.
     socket.on("error", () => undefined);
     socket.once("timeout", () => socket.destroy());
-    socket.once("close", () => this.#underway.delete(name));
+    socket.once("close", () => this.#inFlight.delete(name));
     socket.unref();
     socket.resume();
   }

@@ -45,13 +45,13 @@ export function guardOf(
   { host, refusedForMs = REFUSED_FOR_MS }: GuardOptions = {},
 ): Guard {
   const limiter = new WarningLimiter(() => performance.now());
-  const say = (socket: Socket, what: string): void => {
+  const log = (socket: Socket, what: string): void => {
     const caller = (socket.remoteAddress ?? "an unknown address").replace(/^::ffff:/, "");
     if (limiter.allow(`${caller} ${what}`)) warn(`a client at ${caller} ${what}`);
   };
   return tls === undefined
-    ? withoutTls(say)
-    : withTls({ credentials: readCredentials(tls, host), tls, routes, say, warn, refusedForMs });
+    ? withoutTls(log)
+    : withTls({ credentials: readCredentials(tls, host), tls, routes, log, warn, refusedForMs });
 }
 
 /** A rejected caller must not hold a connection slot indefinitely. */
@@ -60,9 +60,9 @@ function endAfter(milliseconds: number, socket: Socket): void {
   socket.once("close", () => clearTimeout(timer));
 }
 
-type Say = (socket: Socket, what: string) => void;
+type Log = (socket: Socket, what: string) => void;
 
-function withoutTls(say: Say): Guard {
+function withoutTls(log: Log): Guard {
   return {
     forAddress({ tls }) {
       if (tls)
@@ -77,7 +77,7 @@ function withoutTls(say: Say): Guard {
     accept: (socket, speak) => speak(socket, null),
     refuses(socket, first) {
       if (first[0] !== TLS_FIRST_BYTE) return false;
-      say(socket, HAS_NO_TLS);
+      log(socket, HAS_NO_TLS);
       // A client that wants TLS reports this as "not TLS".
       socket.end("HTTP/1.0 400 Bad Request\r\n\r\nthis port does not speak TLS\n");
       socket.resume();
@@ -91,12 +91,12 @@ interface Parts {
   readonly credentials: TlsCredentials;
   readonly tls: ClientTlsOptions;
   readonly routes: Routes;
-  readonly say: Say;
+  readonly log: Log;
   readonly warn: (message: string) => void;
   readonly refusedForMs: number;
 }
 
-function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): Guard {
+function withTls({ credentials, tls, routes, log, warn, refusedForMs }: Parts): Guard {
   const acceptorOf = (...protocols: readonly Protocol[]): TlsAcceptor =>
     new TlsAcceptor({ credentials, asksForCertificate: tls.trustedCaFile !== undefined, protocols });
   const acceptors = { h2: acceptorOf("h2", "http/1.1"), "http/1.1": acceptorOf("http/1.1", "h2") };
@@ -110,25 +110,25 @@ function withTls({ credentials, tls, routes, say, warn, refusedForMs }: Parts): 
       acceptors[preferred].accept(socket, {
         secured(inner, objection) {
           if (objection === null) return speak(inner, null);
-          say(socket, `is refused: ${objection}`);
+          log(socket, `is refused: ${objection}`);
           endAfter(refusedForMs, socket);
           const why = objection === NO_CERTIFICATE ? HOW_TO_SHOW : `this client was rejected because ${objection}`;
           failConnection(inner, `${NEEDS_CERTIFICATE}: ${why}`);
         },
         plain() {
           if (acceptsPlaintext) return speak(socket, null);
-          say(socket, "is refused: it does not use TLS");
+          log(socket, "is refused: it does not use TLS");
           endAfter(refusedForMs, socket);
           speak(socket, plain);
         },
-        failed: (reason) => say(socket, `was not served: ${reason}`),
+        failed: (reason) => log(socket, `was not served: ${reason}`),
       });
     },
     refuses: () => false,
   });
   return {
     ...guardFor(tls.optional === true),
-    forAddress: (accepts) => (accepts.tls ? guardFor(accepts.plaintext) : withoutTls(say)),
+    forAddress: (accepts) => (accepts.tls ? guardFor(accepts.plaintext) : withoutTls(log)),
     stop: credentials.watch(warn),
   };
 }

@@ -46,13 +46,13 @@ export interface CheckContext {
   /** Null on a member that does not lead. */
   readonly leader: {
     /** How long ago a quorum was last heard. */
-    readonly quorumHeardMs: number;
+    readonly quorumContactMs: number;
     /** The most leases to return. The others are returned by the next call. */
     readonly limit: number;
   } | null;
 }
 
-const SOLE_LEADER: CheckContext = { checkpoint: null, leader: { quorumHeardMs: 0, limit: Number.POSITIVE_INFINITY } };
+const SOLE_LEADER: CheckContext = { checkpoint: null, leader: { quorumContactMs: 0, limit: Number.POSITIVE_INFINITY } };
 
 /** Entries up to `index` were applied no later than `at`, on the keeper's clock. */
 interface Moment {
@@ -100,17 +100,17 @@ export class LeaseKeeper {
       this.moments = [];
     }
     // Holders could not renew either, so they get the grace period even if the quorum returns before the leader steps down.
-    if (leader !== null && leader.quorumHeardMs > QUORUM_GAP_MS) this.since = this.elapsed;
+    if (leader !== null && leader.quorumContactMs > QUORUM_GAP_MS) this.since = this.elapsed;
     this.noteMoment(table.newestRenewal);
     const isNew = checkpoint !== this.merged;
     const gainedMs = checkpoint !== null && (isNew || isInterrupted) ? this.merge(checkpoint) : 0;
     this.merged = checkpoint;
-    this.takeUp(table, isNew && gainedMs > RESCHEDULE_AFTER_MS);
+    this.scheduleLeases(table, isNew && gainedMs > RESCHEDULE_AFTER_MS);
     return gap <= LONGEST_GAP_MS ? this.due(table, leader) : [];
   }
 
   /** The ages that the leader should propose as a checkpoint. Empty if none is due. Call it right after `check`. */
-  checkpoint(table: LeaseTable, quorumHeardMs: number): readonly RenewalAge[] {
+  checkpoint(table: LeaseTable, quorumContactMs: number): readonly RenewalAge[] {
     if (table.size === 0 || this.elapsed - this.checkpointedAt < this.checkpointIntervalMs(table)) return [];
     this.checkpointedAt = this.elapsed;
     this.shortestTtl = Number.POSITIVE_INFINITY;
@@ -121,7 +121,7 @@ export class LeaseKeeper {
     }
     const ages = this.moments
       .filter((_, position) => isUsed[position] === 1)
-      .map(({ index, at }) => ({ index, ageMs: Math.floor(this.elapsed - quorumHeardMs - at) }));
+      .map(({ index, at }) => ({ index, ageMs: Math.floor(this.elapsed - quorumContactMs - at) }));
     return thinned(ages.filter(({ ageMs }) => ageMs > 0));
   }
 
@@ -170,7 +170,7 @@ export class LeaseKeeper {
         if (expired.length === leader?.limit) return expired;
         leases.pop();
         if (table.get(lease.id) !== lease) continue;
-        if (leader === null || this.deadlineOf(lease) > this.elapsed - leader.quorumHeardMs) {
+        if (leader === null || this.deadlineOf(lease) > this.elapsed - leader.quorumContactMs) {
           this.schedule(lease, this.leftMs(lease));
           continue;
         }
@@ -183,7 +183,7 @@ export class LeaseKeeper {
   }
 
   /** Schedules new leases; or all of them, on request or if a snapshot has replaced the table. */
-  private takeUp(table: LeaseTable, isOutdated: boolean): void {
+  private scheduleLeases(table: LeaseTable, isOutdated: boolean): void {
     if (isOutdated || table !== this.table) {
       this.table = table;
       this.slots.clear();

@@ -69,14 +69,14 @@ export class LeaseTimer {
     // 0 while nobody accepts commands. Clients can't renew their leases then, so that time must not count.
     const term = leader === null || transferring ? 0 : currentTerm;
     const leads = role === "leader" && term !== 0;
-    const quorumHeardMs = leaderHeardMs ?? 0;
+    const quorumContactMs = leaderHeardMs ?? 0;
     const expired = keeper.check(member.nowMs(), leases, term, {
       checkpoint: leases.checkpoint?.clusterId === clusterId ? leases.checkpoint : null,
-      leader: leads ? { quorumHeardMs, limit: MAX_EXPIRING - this.expiring } : null,
+      leader: leads ? { quorumContactMs, limit: MAX_EXPIRING - this.expiring } : null,
     });
     this.expiring += expired.length;
     this.hasBacklog = this.expiring === MAX_EXPIRING;
-    const ages = leads && !this.isCheckpointing ? keeper.checkpoint(leases, quorumHeardMs) : [];
+    const ages = leads && !this.isCheckpointing ? keeper.checkpoint(leases, quorumContactMs) : [];
     if (ages.length === 0) return { term, expired, checkpoint: null };
     this.isCheckpointing = true;
     return { term, expired, checkpoint: { clusterId, ages } };

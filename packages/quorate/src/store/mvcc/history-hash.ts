@@ -59,7 +59,7 @@ export class CompactionHashes {
     this.pending ??= { revision, steps: hashing(records.freeze(), compactedRevision, revision, true) };
   }
 
-  /** Hashes about one slab, which keeps pace with a step of tidying. */
+  /** Hashes about one slab, which keeps pace with a step of sweeping. */
   step(): void {
     const step = this.pending?.steps.next();
     if (step?.done !== true) return;

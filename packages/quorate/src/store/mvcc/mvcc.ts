@@ -10,7 +10,7 @@
  * (protocol/kv/checks.ts, txn.ts).
  *
  * Growth: each version needs its bytes, about 30 more for encoding and 24 to 40 for numbers, until it is compacted *and* its slab was
- * tidied (tidy.ts). Each key needs about 75 bytes more in the index, until its tombstone is removed. Nothing is deleted
+ * swept (sweeper.ts). Each key needs about 75 bytes more in the index, until its tombstone is removed. Nothing is deleted
  * automatically: the server compares `sizeInBytes` with a quota and compacts (api/space). The services limit the size of
  * requests.
  */
@@ -27,14 +27,14 @@ import { CompactionHashes } from "./history-hash.js";
 import { KeyIndex, NO_SLOT } from "./key-index.js";
 import { keyFieldLength, keyOf, leaseOf } from "./record-fields.js";
 import { NO_RECORD, RecordCursor, type RecordHead, RecordLog } from "./records.js";
-import { Tidying } from "./tidy.js";
+import { Sweeper } from "./sweeper.js";
 
 export class MvccStore {
   readonly records = new RecordLog();
   readonly index = new KeyIndex(this.records);
   readonly leases = new LeaseTable();
   readonly compactionHashes = new CompactionHashes();
-  readonly tidying: Tidying;
+  readonly sweeper: Sweeper;
   /** The revision of the last command that wrote. */
   currentRevision = 1;
   /** -1 before the first compaction, as in etcd, where 0 can be compacted once. */
@@ -62,7 +62,7 @@ export class MvccStore {
 
   constructor(counts = new OperationCounts()) {
     this.counts = counts;
-    this.tidying = new Tidying(this.records, this.index, this.compactionHashes, () => {
+    this.sweeper = new Sweeper(this.records, this.index, this.compactionHashes, () => {
       this.tombstones -= 1;
     });
   }
@@ -189,7 +189,7 @@ export class MvccStore {
       invariant(false, "compacted < compaction <= current", `${this.compactedRevision}, ${revision}, ${this.currentRevision}`);
     this.compactionHashes.start(this.records, this.compactedRevision, revision);
     this.compactedRevision = revision;
-    this.tidying.start(revision);
+    this.sweeper.start(revision);
   }
 
   /** Moves the cursor to an existing record. */

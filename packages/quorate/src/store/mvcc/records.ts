@@ -24,10 +24,10 @@
  *
  * A record never changes, except that `supersededAt` is set once. This determines whether compaction has removed it: see
  * `isDead`. So compacting is a single assignment, a frozen view needs only the list of slabs as it was, and memory can be freed
- * later, one slab at a time (tidy.ts).
+ * later, one slab at a time (sweeper.ts).
  *
  * A reference identifies a record permanently: the slab's number times 2^17 plus the position (offset / 8) where it was *first*
- * written. A tidied slab moves its records closer together and keeps their references in a sorted list. A reference that is
+ * written. A swept slab moves its records closer together and keeps their references in a sorted list. A reference that is
  * missing there belongs to a removed record.
  */
 
@@ -75,7 +75,7 @@ export interface Slab extends Bases {
   readonly words: Uint32Array;
   /** Bytes used. Only grows in the last slab. */
   used: number;
-  /** After tidying: the references of its records, ascending, and the current position of each (offset / 8). */
+  /** After sweeping: the references of its records, ascending, and the current position of each (offset / 8). */
   readonly references: Float64Array | null;
   readonly positions: Uint32Array | null;
 }
@@ -246,7 +246,7 @@ export class RecordCursor {
     return form === WIDE ? this.double(56) : this.word(36);
   }
   get bodyStart(): number {
-    // A slab with borrowed bodies has not been tidied, so the offset of a reference is a position.
+    // A slab with borrowed bodies has not been swept, so the offset of a reference is a position.
     const owner = this.borrows ? this.previous - this.slab.baseReference : this.position;
     return (owner + headWords((this.words[owner * 2] as number) & FORM_MASK)) * 8;
   }

@@ -3,7 +3,7 @@
  *
  * `freeze` synchronously captures the list of slabs, the end of the last slab, the two revisions, the leases and the cluster
  * state. The records in these slabs never change in a way that is visible at the frozen compacted revision (mvcc/records.ts), so
- * the chunks can be produced one at a time while the store continues to write, compact and tidy. Two stores with the same content
+ * the chunks can be produced one by one while the store continues to write, compact and sweep. Two stores with the same content
  * produce the same bytes.
  *
  *     chunk     CRC-32C of the rest (4 bytes), sequence number from 0 (4), then up to 256 KiB of the stream

@@ -9,11 +9,11 @@ import type { RecordCursor } from "../mvcc/records.js";
 import type { History } from "./history.js";
 
 /** Events are cut into chunks of about this size, each of which can be a response of its own that every client accepts. */
-const PIECE_BYTES = 1 << 20;
+const CHUNK_BYTES = 1 << 20;
 
 /** The events of one batch, for watchers with the same interest. */
 export class EventWriter {
-  private readonly pieces: Uint8Array[] = [];
+  private readonly chunks: Uint8Array[] = [];
   private writer: WireWriter | null = null;
   /** The size of all chunks. */
   bytes = 0;
@@ -44,15 +44,15 @@ export class EventWriter {
     if (previous !== null)
       writer.alwaysBytesField(3, previous.bytes, previous.bodyStart, previous.bodyStart + previous.bodyLength);
     this.bytes += writer.length - before;
-    if (writer.length < PIECE_BYTES) return;
-    this.pieces.push(writer.finish());
+    if (writer.length < CHUNK_BYTES) return;
+    this.chunks.push(writer.finish());
     this.writer = null;
   }
 
   finish(): readonly Uint8Array[] {
-    if (this.writer !== null) this.pieces.push(this.writer.finish());
+    if (this.writer !== null) this.chunks.push(this.writer.finish());
     this.writer = null;
-    return this.pieces;
+    return this.chunks;
   }
 }
 

@@ -1,4 +1,4 @@
-/** Reads the store's records in the order of writing, while the store continues to write, compact and tidy. */
+/** Reads the store's records in the order of writing, while the store continues to write, compact and sweep. */
 import { RecordCursor, type RecordLog, type Slab } from "../mvcc/records.js";
 
 /** What a watch reads from the store. */
@@ -16,7 +16,7 @@ export interface HistoryObserver {
 }
 
 /**
- * A position in the history that moves forward. It remembers its slab. If tidying has replaced that, it finds the next record by
+ * A position in the history that moves forward. It remembers its slab. If sweeping has replaced that, it finds the next record by
  * revision.
  */
 export class HistoryReader {
@@ -55,7 +55,7 @@ export class HistoryReader {
       this.offset = offset + cursor.size;
       this.revision = cursor.modRevision;
       this.sub = cursor.sub + 1;
-      // The visible events must not depend on the progress of tidying.
+      // The visible events must not depend on the progress of sweeping.
       if (!cursor.isDead(compactedRevision)) return true;
     }
   }

@@ -218,7 +218,7 @@ export class Scan {
     this.events = 0;
     this.bytes = 0;
     for (const group of touched) {
-      const batch = { revision: reading - 1, pieces: group.events?.finish() ?? [] };
+      const batch = { revision: reading - 1, chunks: group.events?.finish() ?? [] };
       group.events = null;
       for (const watcher of group.members) {
         if (this.left <= 0) yield;

@@ -27,7 +27,7 @@ export interface EventBatch {
   /** With this batch, all events up to this revision have been delivered. */
   readonly revision: number;
   /** The `events` of a WatchResponse. Each chunk has complete events, and is about a mebibyte or one event. */
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
 }
 
 export interface WatchListener {

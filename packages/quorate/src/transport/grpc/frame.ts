@@ -16,7 +16,7 @@ export type Reply = Uint8Array | readonly Uint8Array[];
 export function bytesOf(reply: Reply): number {
   if (reply instanceof Uint8Array) return reply.length;
   let bytes = 0;
-  for (const piece of reply) bytes += piece.length;
+  for (const chunk of reply) bytes += chunk.length;
   return bytes;
 }
 

@@ -24,8 +24,8 @@ export class UnreadResponses {
   /** Tracks a response that could not be sent at once. A single response may exceed the limit. */
   add(call: Waiting, reply: Reply): void {
     let bytes = 0;
-    for (const piece of reply instanceof Uint8Array ? [reply] : reply) {
-      bytes += piece.length > SHARED_BYTES ? piece.buffer.byteLength : piece.length;
+    for (const chunk of reply instanceof Uint8Array ? [reply] : reply) {
+      bytes += chunk.length > SHARED_BYTES ? chunk.buffer.byteLength : chunk.length;
     }
     this.#bytes += bytes;
     for (const oldest of this.#waiting.keys()) {

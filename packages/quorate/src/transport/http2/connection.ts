@@ -115,7 +115,7 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
   leave(): void {
     if (this.#isLeaving || this.#isOver) return;
     this.#isLeaving = true;
-    this.#sayGoodbye(ErrorCode.NO_ERROR, "");
+    this.#sendGoaway(ErrorCode.NO_ERROR, "");
     if (this.#streams.size === 0) this.#end();
   }
 
@@ -453,11 +453,11 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
   #fail(error: unknown): void {
     const known = error instanceof ConnectionError ? error : null;
     const code = error instanceof HeaderBlockError ? ErrorCode.COMPRESSION_ERROR : (known?.code ?? ErrorCode.INTERNAL_ERROR);
-    this.#sayGoodbye(code, code === ErrorCode.INTERNAL_ERROR ? "" : (error as Error).message);
+    this.#sendGoaway(code, code === ErrorCode.INTERNAL_ERROR ? "" : (error as Error).message);
     this.#end();
   }
 
-  #sayGoodbye(code: number, reason: string): void {
+  #sendGoaway(code: number, reason: string): void {
     const payload = Buffer.alloc(8 + Buffer.byteLength(reason));
     payload.writeUInt32BE(this.#lastStreamId, 0);
     payload.writeUInt32BE(code, 4);

@@ -65,9 +65,9 @@ export class Sender {
     if (body instanceof Uint8Array) {
       buffer.set(body, at);
     } else {
-      for (const piece of body) {
-        buffer.set(piece, at);
-        at += piece.length;
+      for (const chunk of body) {
+        buffer.set(chunk, at);
+        at += chunk.length;
       }
       at -= bodyBytes;
     }

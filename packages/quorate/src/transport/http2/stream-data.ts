@@ -6,37 +6,37 @@ const MAX_EMPTY_SLOTS = 64;
 
 /** A queue of data to send, from which any number of bytes can be taken. Chunks are not copied, and are released once sent. */
 export class UnsentData {
-  #pieces: Uint8Array[] = [];
+  #chunks: Uint8Array[] = [];
   /** The first chunk that is not completely sent, and how many of its bytes are. */
   #first = 0;
   #sentOfFirst = 0;
 
-  add(piece: Uint8Array): void {
-    this.#pieces.push(piece);
+  add(chunk: Uint8Array): void {
+    this.#chunks.push(chunk);
   }
 
   /** The number of slots that the queue occupies. */
   get slots(): number {
-    return this.#pieces.length;
+    return this.#chunks.length;
   }
 
   /** Writes the next `length` bytes, which must exist. */
   take(into: Buffer, start: number, length: number): void {
     const end = start + length;
     for (let at = start; at < end; ) {
-      const piece = this.#pieces[this.#first] as Uint8Array;
-      const bytes = Math.min(piece.length - this.#sentOfFirst, end - at);
-      into.set(bytes === piece.length ? piece : piece.subarray(this.#sentOfFirst, this.#sentOfFirst + bytes), at);
+      const chunk = this.#chunks[this.#first] as Uint8Array;
+      const bytes = Math.min(chunk.length - this.#sentOfFirst, end - at);
+      into.set(bytes === chunk.length ? chunk : chunk.subarray(this.#sentOfFirst, this.#sentOfFirst + bytes), at);
       at += bytes;
       this.#sentOfFirst += bytes;
-      if (this.#sentOfFirst < piece.length) break;
-      this.#pieces[this.#first] = NO_BYTES;
+      if (this.#sentOfFirst < chunk.length) break;
+      this.#chunks[this.#first] = NO_BYTES;
       this.#first += 1;
       this.#sentOfFirst = 0;
     }
-    if (this.#first === this.#pieces.length) this.#pieces = [];
+    if (this.#first === this.#chunks.length) this.#chunks = [];
     // Without this, the queue of a stream that always has data would grow without end.
-    else if (this.#first >= MAX_EMPTY_SLOTS && this.#first * 2 >= this.#pieces.length) this.#pieces.splice(0, this.#first);
+    else if (this.#first >= MAX_EMPTY_SLOTS && this.#first * 2 >= this.#chunks.length) this.#chunks.splice(0, this.#first);
     else return;
     this.#first = 0;
   }
@@ -55,16 +55,16 @@ export class HeldData {
   #usedBytes = 0;
   bytes = 0;
 
-  add(piece: Uint8Array): void {
-    for (let at = 0; at < piece.length; ) {
+  add(chunk: Uint8Array): void {
+    for (let at = 0; at < chunk.length; ) {
       const last = this.#blocks.at(-1);
       if (last === undefined || this.#usedBytes === last.length) {
-        const wanted = Math.max(piece.length - at, this.bytes, MIN_BLOCK_BYTES);
+        const wanted = Math.max(chunk.length - at, this.bytes, MIN_BLOCK_BYTES);
         this.#blocks.push(new Uint8Array(Math.min(wanted, MAX_BLOCK_BYTES)));
         this.#usedBytes = 0;
         continue;
       }
-      const part = piece.subarray(at, at + last.length - this.#usedBytes);
+      const part = chunk.subarray(at, at + last.length - this.#usedBytes);
       last.set(part, this.#usedBytes);
       this.#usedBytes += part.length;
       this.bytes += part.length;

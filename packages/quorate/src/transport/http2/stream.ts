@@ -92,7 +92,7 @@ export class Stream {
     this.#unsent ??= new UnsentData();
     this.#unsent.add(new Uint8Array(prefix));
     if (body instanceof Uint8Array) this.#unsent.add(body);
-    else for (const piece of body) this.#unsent.add(piece);
+    else for (const chunk of body) this.#unsent.add(chunk);
     this.waitingBytes += prefix.length + bodyBytes;
     this.connection.sender.add(this);
     if (this.waitingBytes <= ENOUGH_WAITING_BYTES) return true;
@@ -125,7 +125,7 @@ export class Stream {
       this.connection.consumed(this, bytes.length);
       this.listener?.data(bytes);
     }
-    if (this.#mustTellCompleted && !this.#isPaused) this.#tellCompleted();
+    if (this.#mustTellCompleted && !this.#isPaused) this.#notifyCompleted();
   }
 
   /** For the sender: writes the next waiting bytes. */
@@ -166,10 +166,10 @@ export class Stream {
   completed(): void {
     this.isRequestComplete = true;
     if (this.#isPaused) this.#mustTellCompleted = true;
-    else this.#tellCompleted();
+    else this.#notifyCompleted();
   }
 
-  #tellCompleted(): void {
+  #notifyCompleted(): void {
     this.#mustTellCompleted = false;
     this.listener?.halfClosed();
   }

@@ -50,7 +50,7 @@ export class History implements HistoryObserver {
     const incomplete = (): void => this.#world.require(false, `the events after revision ${this.revision} cannot be read`);
     hub.changed(store);
     hub.add(ALL_KEYS, this.revision + 1, {
-      events: ({ pieces }) => this.#add(pieces),
+      events: ({ chunks }) => this.#add(chunks),
       compacted: incomplete,
       tooLarge: incomplete,
     });

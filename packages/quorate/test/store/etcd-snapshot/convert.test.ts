@@ -141,7 +141,7 @@ test("an export has the state at its start, whatever is written and compacted me
     store.revoke(7n);
     store.put({ key: `k${store.machine.currentRevision % 20}`, value: "newer" });
     store.compact(store.machine.currentRevision);
-    while (store.machine.tidying) store.machine.tidy();
+    while (store.machine.sweeping) store.machine.sweep();
   };
   const steps = exportingToEtcd(store.machine);
   disturb();

@@ -57,7 +57,7 @@ describe("a watcher", () => {
     world.store.put({ key: "a", value: "2" });
     world.store.delete({ key: "a" });
     world.store.compact(4);
-    while (world.store.machine.tidying) world.store.machine.tidy();
+    while (world.store.machine.sweeping) world.store.machine.sweep();
     const below = world.watch("a", "", 3);
     const at = world.watch("a", "", 4, { previous: true });
     world.settle();

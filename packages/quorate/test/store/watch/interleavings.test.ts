@@ -115,7 +115,7 @@ test("a scan continues in the middle of a revision after compaction has moved it
   world.store.put({ key: "a" });
   world.hub.step();
   world.store.compact(5);
-  while (world.store.machine.tidying) world.store.machine.tidy();
+  while (world.store.machine.sweeping) world.store.machine.sweep();
   world.settle();
   expect(watch.seen).toEqual(["PUT a=@5", "PUT b=@5", "PUT c=@5", "PUT a=@7"]);
 });
@@ -131,7 +131,7 @@ test("a scan skips nothing after compaction has removed an earlier slab", () => 
   world.store.put({ key: "a" });
   world.hub.step();
   world.store.compact(4);
-  while (world.store.machine.tidying) world.store.machine.tidy();
+  while (world.store.machine.sweeping) world.store.machine.sweep();
   world.settle();
   expect(watch.seen).toEqual(["PUT a=@4", "PUT b=@4", "PUT c=@4", "PUT a=@6"]);
 });

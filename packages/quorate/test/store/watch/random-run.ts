@@ -95,7 +95,7 @@ export class Run {
         watch.over = true;
       }
     } else if (given.act === "step") hub.step();
-    else if (given.act === "tidy") while (store.machine.tidying) store.machine.tidy();
+    else if (given.act === "tidy") while (store.machine.sweeping) store.machine.sweep();
     else if (given.act === "restore") this.world.store = store.restored();
   }
 

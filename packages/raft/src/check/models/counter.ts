@@ -40,9 +40,9 @@ export function counterModel(options: ModelOptions = {}): Model<CounterState> {
 export const counter: Model<CounterState> = counterModel();
 
 function step(state: CounterState, operation: Operation): CounterState | null {
-  const told = responseOf(operation);
+  const response = responseOf(operation);
   const count = operation.f === "read" ? state.count : state.count + amountOf(operation);
-  if (told !== null && told !== count) return null;
+  if (response !== null && response !== count) return null;
   return operation.f === "read" ? state : { count };
 }
 
@@ -69,8 +69,8 @@ function isCount(value: unknown): value is number {
 
 /** An open operation matters only if it changes the count and somebody read the count. */
 function simplify(operations: readonly Operation[]): readonly Simplified[] {
-  const told = operations.some((operation) => responseOf(operation) !== null);
-  const matters = (operation: Operation): boolean => told && operation.f !== "read" && amountOf(operation) !== 0;
+  const response = operations.some((operation) => responseOf(operation) !== null);
+  const matters = (operation: Operation): boolean => response && operation.f !== "read" && amountOf(operation) !== 0;
   return operations
     .filter((operation) => operation.return !== null || matters(operation))
     .map((operation) => ({ operation, original: operation }));

@@ -82,7 +82,7 @@ function step(state: MultiRegisterState, operation: Operation, begun: Beginning)
       after ??= new Map(state);
       if (sameContent(value, begun(name))) after.delete(name);
       else after.set(name, value);
-    } else if (isTold(operation)) {
+    } else if (hasResponse(operation)) {
       const now = after ?? state;
       if (!sameContent(now.has(name) ? now.get(name) : begun(name), value)) return null;
     }
@@ -96,20 +96,20 @@ function textOf(state: MultiRegisterState): string {
   return fields.length === 0 ? "nothing written" : fields.sort().join(", ");
 }
 
-function isTold({ output, return: end }: Operation): boolean {
+function hasResponse({ output, return: end }: Operation): boolean {
   return end !== null && output !== null;
 }
 
 /** The micro-operations, with the values that were read, if known. */
 function partsOf(operation: Operation): readonly MicroOperation[] {
-  return (isTold(operation) ? operation.output : operation.input) as readonly MicroOperation[];
+  return (hasResponse(operation) ? operation.output : operation.input) as readonly MicroOperation[];
 }
 
 function validate(operation: Operation): string | null {
   const { f, input, output } = operation;
   if (!FUNCTIONS.includes(f)) return unknownFunction(f, "multi-register", FUNCTIONS);
   const wrong = wrongParts("input", input);
-  if (wrong !== null || !isTold(operation)) return wrong;
+  if (wrong !== null || !hasResponse(operation)) return wrong;
   return wrongParts("output", output) ?? otherParts(input as readonly MicroOperation[], output as readonly MicroOperation[]);
 }
 
@@ -145,7 +145,7 @@ function footprint(operation: Operation): Footprint {
     const name = canonicalText(key);
     const found = held(key, value);
     if (WRITES.includes(f)) left.set(name, found);
-    else if (isTold(operation)) (left.has(name) ? asks : observes).push(found);
+    else if (hasResponse(operation)) (left.has(name) ? asks : observes).push(found);
   }
   return { observes, writes: [...left.values()], asks, blind: false };
 }

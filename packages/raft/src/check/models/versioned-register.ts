@@ -48,10 +48,10 @@ export const versionedRegister: Model<VersionedState> = {
 
 function step(state: VersionedState, operation: Operation): VersionedState | null {
   if (operation.f === "read") return operation.return === null ? state : found(state, operation.output as Versioned | null);
-  const told = operation.return === null ? null : (operation.output as number | null);
-  if (operation.f === "write") return written(state, operation.input as string, told);
+  const response = operation.return === null ? null : (operation.output as number | null);
+  if (operation.f === "write") return written(state, operation.input as string, response);
   const { expected, value } = operation.input as VersionedSwap;
-  return mayHaveRevision(state, expected) ? written({ ...state, revision: expected }, value, told) : null;
+  return mayHaveRevision(state, expected) ? written({ ...state, revision: expected }, value, response) : null;
 }
 
 function found(state: VersionedState, output: Versioned | null): VersionedState | null {

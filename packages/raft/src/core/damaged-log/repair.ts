@@ -75,7 +75,7 @@ function firstLost({ remaining }: Repair): LostEntry | null {
  * Handles a disk rollback: the leader knows of acknowledged entries that this log lacks, although the disk shows no corruption.
  * Votes may have been forgotten too, so recovery can end only by matching the leader's log.
  */
-export function wentBack(state: RaftState, leader: MemberId, acknowledged: Index): void {
+export function handleDiskRollback(state: RaftState, leader: MemberId, acknowledged: Index): void {
   if (state.repair !== null) return;
   emit(state, { type: "diskWentBack", leader, acknowledged, lastIndex: state.log.lastIndex });
   // These request IDs cannot collide with those assigned at startup, which begin above 2^32.
@@ -95,10 +95,10 @@ export function onRepairTimeout(state: RaftState, repair: Repair): void {
   if (lost !== null && state.currentTerm <= repair.promisedTerm && isAbsent(state, repair, lost, 0))
     becomeFollower(state, state.currentTerm + 1, null, "a new term is needed to discard a lost entry");
   if (lost !== null) emit(state, { type: "recoveryWaits", ...positionOf(lost), answers: responsesOf(repair) });
-  askEverybody(state, repair);
+  askAllPeers(state, repair);
 }
 
-function askEverybody(state: RaftState, repair: Repair): void {
+function askAllPeers(state: RaftState, repair: Repair): void {
   const lost = firstLost(repair);
   const asked = new Set(replicationTargets(configurationOf(state)));
   if (lost !== null) for (const id of replicationTargets(configurationBelow(state, repair, lost.index))) asked.add(id);
@@ -134,7 +134,7 @@ export function handleEntryStatusRequest(state: RaftState, from: MemberId, messa
     if (message.durableIndex < progress.matchIndex) followerLost(state, progress, message.durableIndex);
   }
   const entry = entryOf(state, { index, term: entryTerm });
-  const status = entry !== null ? "have" : canTell(state, index) ? "dontHave" : "haveFaulty";
+  const status = entry !== null ? "have" : canRuleOut(state, index) ? "dontHave" : "haveFaulty";
   if (status === "dontHave" && state.leadership === null) {
     // A live leader may still replicate the entry, so its absence here proves nothing.
     const reason = leaderStickiness(state, from);
@@ -163,7 +163,7 @@ function entryOf({ log, repair }: RaftState, { index, term }: LogPosition): Entr
 }
 
 /** A server that may have had the entry, but has lost or compacted it, must not report that it does not have it. */
-function canTell({ log, repair }: RaftState, index: Index): boolean {
+function canRuleOut({ log, repair }: RaftState, index: Index): boolean {
   return repair === null && index > log.start.index;
 }
 
@@ -197,18 +197,18 @@ export function compareLogs(
     // If this leader has the follower's last entry, the logs match up to it (Log Matching). Otherwise nothing is known.
     const agreed = lastTerm === null || log.matches(durableIndex, lastTerm) ? durableIndex : 0;
     if (recovering) followerLost(state, progress, durableIndex, agreed);
-    else followerWentBack(state, progress, durableIndex, agreed);
+    else followerRolledBack(state, progress, durableIndex, agreed);
   }
   // A follower whose log reaches that index would mistake its own entries for the committed ones.
   if (progress.forgotten <= durableIndex) progress.forgotten = 0;
-  if (!recovering) remindOfForgotten(state, progress);
+  if (!recovering) notifyOfRollback(state, progress);
 }
 
 /**
  * Handles a follower whose disk was rolled back without its knowledge. It must not vote with that log, so heartbeats tell it
  * which committed entries it has forgotten (heartbeat.ts). Its acknowledgements of uncommitted entries simply stop counting.
  */
-function followerWentBack(state: RaftState, progress: Progress, durableIndex: Index, agreed: Index): void {
+function followerRolledBack(state: RaftState, progress: Progress, durableIndex: Index, agreed: Index): void {
   const { matchIndex } = progress;
   emit(state, { type: "durableRegressed", peer: progress.id, matchIndex, durableIndex });
   progress.forgotten = Math.max(progress.forgotten, Math.min(matchIndex, state.commitIndex));
@@ -217,7 +217,7 @@ function followerWentBack(state: RaftState, progress: Progress, durableIndex: In
 }
 
 /** Notifies the follower without waiting for the next heartbeat, because replication to it is paused until it responds. */
-export function remindOfForgotten(state: RaftState, { id, forgotten, matchIndex }: Progress): void {
+export function notifyOfRollback(state: RaftState, { id, forgotten, matchIndex }: Progress): void {
   if (matchIndex >= forgotten) return;
   const { currentTerm: term, readRound } = state;
   send(state, id, { type: "Heartbeat", term, leaderCommit: forgotten, readRound, leases: usesLeases(state) });
@@ -246,10 +246,10 @@ export function handleEntryStatusResponse(state: RaftState, from: MemberId, mess
     const { entry, status, term } = message;
     // A response from an earlier term proves nothing, because its sender may have received the entry since.
     if (status !== "have" && term === state.currentTerm) repair.answers.set(from, { status, term });
-    else if (entry !== null && fill(repair, entry)) goOn(state, repair);
+    else if (entry !== null && fill(repair, entry)) continueRepair(state, repair);
     considerDiscarding(state);
   }
-  considerLed(state);
+  finishIfCaughtUp(state);
 }
 
 /** Replaces the lost entry that has the same index and term. */
@@ -264,9 +264,9 @@ function fill(repair: Repair, entry: Entry): boolean {
 }
 
 /** Restores the log if every lost entry has been found. Otherwise requests the next one. */
-function goOn(state: RaftState, repair: Repair): void {
+function continueRepair(state: RaftState, repair: Repair): void {
   if (firstLost(repair) === null) restore(state, repair.remaining ?? [], "copied");
-  else askEverybody(state, repair);
+  else askAllPeers(state, repair);
 }
 
 /** True if so many voters report lacking the entry, in terms above `aboveTerm`, that no majority can have committed it. */
@@ -274,8 +274,8 @@ function isAbsent(state: RaftState, repair: Repair, lost: LostEntry, aboveTerm: 
   const configuration = configurationBelow(state, repair, lost.index);
   const { voters, votersOutgoing } = configuration;
   const mayHaveIt = (id: MemberId): number => {
-    const answer = repair.answers.get(id);
-    return answer?.status === "dontHave" && answer.term > aboveTerm ? 0 : 1;
+    const response = repair.answers.get(id);
+    return response?.status === "dontHave" && response.term > aboveTerm ? 0 : 1;
   };
   const isAbsentIn = (set: readonly MemberId[]): boolean =>
     quorumValue({ ...configuration, voters: set, votersOutgoing: [] }, mayHaveIt) === 0;
@@ -353,13 +353,13 @@ export function agreesWithLeader(state: RaftState, index: Index): void {
   const { repair, currentTerm } = state;
   if (repair === null) return;
   if (repair.agreed.term !== currentTerm || repair.agreed.index < index) repair.agreed = { index, term: currentTerm };
-  considerLed(state);
+  finishIfCaughtUp(state);
 }
 
 /**
  * When the leader responded, its log held every committed entry (Leader Completeness) and every entry acknowledged in its term.
  */
-export function considerLed(state: RaftState): void {
+export function finishIfCaughtUp(state: RaftState): void {
   const { repair, currentTerm, log } = state;
   const goal = repair?.goal ?? null;
   if (repair === null || goal === null || goal.term !== currentTerm || repair.agreed.term !== currentTerm) return;

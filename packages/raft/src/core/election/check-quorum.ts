@@ -8,7 +8,7 @@ import type { Micros } from "../types.js";
 import { becomeFollower } from "./role.js";
 
 /** When a quorum last responded to this leader. Null if this server is not the leader. */
-export function quorumHeardAt(state: RaftState): Micros | null {
+export function quorumContactAt(state: RaftState): Micros | null {
   const { leadership } = state;
   if (leadership === null) return null;
   return quorumValue(configurationOf(state), (id) =>
@@ -18,26 +18,26 @@ export function quorumHeardAt(state: RaftState): Micros | null {
 
 /** The latest time at which a quorum had responded to this leader, or was not expected to. */
 function quorumRespondedUntil(state: RaftState, { awakeSince, excusedUntil }: Leadership): Micros {
-  return Math.max(quorumHeardAt(state) ?? 0, awakeSince, excusedUntil);
+  return Math.max(quorumContactAt(state) ?? 0, awakeSince, excusedUntil);
 }
 
 export function checkQuorum(state: RaftState): void {
   const { leadership } = state;
   if (leadership === null) return;
-  const heard = quorumRespondedUntil(state, leadership);
-  if (state.now - heard >= state.options.electionTimeoutMicros) {
+  const contact = quorumRespondedUntil(state, leadership);
+  if (state.now - contact >= state.options.electionTimeoutMicros) {
     emit(state, { type: "quorumLost", term: state.currentTerm });
     becomeFollower(state, state.currentTerm, null, "lost contact with a quorum");
     return;
   }
-  leadership.quorumCheckAt = heard + state.options.electionTimeoutMicros;
+  leadership.quorumCheckAt = contact + state.options.electionTimeoutMicros;
 }
 
 /**
  * Discounts a pause of this process, during which it sent nothing and so could expect no responses. Otherwise a leader on a busy
  * machine would step down needlessly.
  */
-export function excuseSilence(state: RaftState, pause: Micros): void {
+export function discountPause(state: RaftState, pause: Micros): void {
   const { leadership } = state;
   if (leadership === null || leadership.quiescent) return;
   leadership.excusedUntil = Math.min(state.now, quorumRespondedUntil(state, leadership) + pause);

@@ -17,7 +17,7 @@ export function peerRefused(state: RaftState, id: MemberId): void {
   if (state.role !== "follower" || state.leaderId !== id) return;
   const held = boundByLease(state, state.id) !== null;
   emit(state, { type: "leaderRefused", leader: id, term: state.currentTerm, held });
-  expectNoMore(state, held ? campaignsFrom(state) : state.now);
+  campaignEarly(state, held ? campaignsFrom(state) : state.now);
 }
 
 /** This member's handshake shows that it has restarted. */
@@ -27,7 +27,7 @@ export function peerRestarted(state: RaftState, id: MemberId): void {
   if (state.role !== "follower" || state.leaderId !== id) return;
   emit(state, { type: "leaderRestarted", leader: id, term: state.currentTerm, hadPromise });
   // Leases promised to an earlier leader, or before this node's own restart, still hold.
-  expectNoMore(state, Math.max(state.now, campaignsFrom(state)));
+  campaignEarly(state, Math.max(state.now, campaignsFrom(state)));
 }
 
 /**
@@ -40,11 +40,11 @@ export function voterReachable(state: RaftState, id: MemberId): void {
   // Connections that open together trigger only one early campaign.
   if (leaderGone !== null && state.now < leaderGone.until) return;
   const earliest = Math.max(state.now, campaignsFrom(state));
-  expectNoMore(state, earliest);
+  campaignEarly(state, earliest);
 }
 
 /** Campaigns early, until a leader is heard or an election timeout has passed. After that, the hint is assumed to be wrong. */
-function expectNoMore(state: RaftState, from: Micros): void {
+function campaignEarly(state: RaftState, from: Micros): void {
   state.leaderHeardAt = null;
   state.leaderGone = { from, until: from + state.options.electionTimeoutMicros };
   // Learners cannot campaign, and a voter with priority 0 defers to the others.

@@ -98,7 +98,7 @@ export function noteLeaderOfTerm(state: RaftState, leader: MemberId): void {
 }
 
 /** The current leader was heard: AppendEntries, Heartbeat or InstallSnapshot of the current term. */
-export function heardLeader(state: RaftState, leader: MemberId): void {
+export function noteLeaderContact(state: RaftState, leader: MemberId): void {
   noteLeaderOfTerm(state, leader);
   if (state.role !== "follower") becomeFollower(state, state.currentTerm, leader, "heard from the leader of this term");
   else setLeader(state, leader);

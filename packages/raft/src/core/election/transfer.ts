@@ -69,7 +69,7 @@ export function transferLeadership(
   if (chosen === null) return { refusal: "noTarget" };
   leadership.transfer = { target: chosen, endsAt: state.now + state.options.electionTimeoutMicros, told: false, askedBy };
   emit(state, { type: "transferStarted", target: chosen, term: state.currentTerm });
-  tellTarget(state);
+  sendTimeoutNow(state);
   return { target: chosen };
 }
 
@@ -91,7 +91,7 @@ function bestTarget(state: RaftState, followers: ReadonlyMap<MemberId, Progress>
 }
 
 /** Sends TimeoutNow once the target has the leader's whole log on disk. Called whenever that may have become true. */
-export function tellTarget(state: RaftState): void {
+export function sendTimeoutNow(state: RaftState): void {
   const { leadership } = state;
   if (leadership?.transfer?.told !== false) return;
   const { transfer } = leadership;

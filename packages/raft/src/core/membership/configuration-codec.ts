@@ -43,9 +43,9 @@ const PARTS: ReadonlySet<number> = new Set([
 
 /** Whether a configuration can list this member. */
 export function isPossibleMember({ id, name, address }: MemberRecord): boolean {
-  const fits = (text: string, least: number, most: number): boolean => {
+  const fits = (text: string, min: number, max: number): boolean => {
     const length = encodeUtf8(text)?.length ?? -1;
-    return length >= least && length <= most;
+    return length >= min && length <= max;
   };
   return fits(id, 1, MAX_ID_BYTES) && fits(name, 1, MAX_NAME_BYTES) && fits(address, 0, MAX_ADDRESS_BYTES);
 }

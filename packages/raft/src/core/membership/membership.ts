@@ -156,10 +156,10 @@ function dropDeparted(state: RaftState): void {
     if (removalNotice === null) continue;
     if (removalNotice.toldAt === null && matchIndex >= removalNotice.index && sentCommit >= removalNotice.index)
       removalNotice.toldAt = state.now;
-    const told = removalNotice.toldAt !== null && lastContact > removalNotice.toldAt;
-    if (!told && state.now - removalNotice.since < REMOVAL_NOTICE_TIMEOUTS * options.electionTimeoutMicros) continue;
+    const notified = removalNotice.toldAt !== null && lastContact > removalNotice.toldAt;
+    if (!notified && state.now - removalNotice.since < REMOVAL_NOTICE_TIMEOUTS * options.electionTimeoutMicros) continue;
     leadership.progress = new Map([...leadership.progress].filter(([other]) => other !== id));
-    emit(state, { type: "farewellEnded", peer: id, told });
+    emit(state, { type: "farewellEnded", peer: id, told: notified });
   }
 }
 

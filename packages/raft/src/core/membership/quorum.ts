@@ -53,9 +53,9 @@ function majorityValue(voters: readonly MemberId[], valueAt: (id: MemberId) => n
 export type VoteOutcome = "won" | "lost" | "pending";
 
 /** @internal The state of an election, given the responses so far (true: granted). */
-export function voteOutcome(configuration: Configuration, answers: ReadonlyMap<MemberId, boolean>): VoteOutcome {
-  if (quorumValue(configuration, (id) => (answers.get(id) === true ? 1 : 0)) === 1) return "won";
-  return quorumValue(configuration, (id) => (answers.get(id) === false ? 0 : 1)) === 1 ? "pending" : "lost";
+export function voteOutcome(configuration: Configuration, votes: ReadonlyMap<MemberId, boolean>): VoteOutcome {
+  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";
+  return quorumValue(configuration, (id) => (votes.get(id) === false ? 0 : 1)) === 1 ? "pending" : "lost";
 }
 
 /** @internal Whether this member is a quorum by itself. Learners do not count. */

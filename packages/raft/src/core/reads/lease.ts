@@ -61,8 +61,8 @@ export function noteLeaseRound(state: RaftState): void {
 export function countLeaseResponse(state: RaftState, progress: Progress, round: number): void {
   const { leadership } = state;
   if (leadership === null || !usesLeases(state) || progress.matchIndex < leasesSince(state, progress.id)) return;
-  const answered = leadership.leaseRounds.findLast((each) => each.round <= round);
-  if (answered !== undefined && answered.sentAt > progress.leaseFrom) progress.leaseFrom = answered.sentAt;
+  const acked = leadership.leaseRounds.findLast((each) => each.round <= round);
+  if (acked !== undefined && acked.sentAt > progress.leaseFrom) progress.leaseFrom = acked.sentAt;
 }
 
 /**

@@ -22,12 +22,12 @@ export function addRead(state: RaftState, from: MemberId | null, id: number): "a
   if (leadership === null) return "notLeader";
   if (leadership.reads.length >= state.options.maxPendingReads) return "overloaded";
   leadership.reads.push({ from, id, readIndex: null, round: null });
-  nameReadIndexes(state);
+  assignReadIndexes(state);
   return "accepted";
 }
 
 /** A read gets its index once an entry of this term is committed; until then it waits. */
-export function nameReadIndexes(state: RaftState): void {
+export function assignReadIndexes(state: RaftState): void {
   const { leadership } = state;
   if (leadership === null || state.commitIndex < leadership.firstIndexOfTerm) return;
   for (const read of leadership.reads) read.readIndex ??= state.commitIndex;

@@ -4,8 +4,8 @@
  */
 
 import { agreesWithLeader, leaderReplaces, takeCopies } from "../damaged-log/repair.js";
-import { heardLeader } from "../election/role.js";
-import { endTransfer, tellTarget } from "../election/transfer.js";
+import { noteLeaderContact } from "../election/role.js";
+import { endTransfer, sendTimeoutNow } from "../election/transfer.js";
 import { invariant } from "../invariants.js";
 import { decodeConfiguration } from "../membership/configuration-codec.js";
 import type { AppendEntries, AppendEntriesResponse } from "../message.js";
@@ -112,7 +112,7 @@ function isWellFormed(message: AppendEntries): boolean {
 
 /** Steps 2 to 5 of AppendEntries in Raft Figure 2. handlers.ts has performed step 1, so the sender is the current leader. */
 export function handleAppendEntries(state: RaftState, from: MemberId, message: AppendEntries): void {
-  heardLeader(state, from);
+  noteLeaderContact(state, from);
   promiseLease(state, from, message.leases);
   if (!isWellFormed(message)) return ignore(state, from, message, "malformed");
   if (state.repair !== null) takeCopies(state, state.repair, from, message.entries);
@@ -201,7 +201,7 @@ function accepted(state: RaftState, progress: Progress, message: AppendEntriesRe
     enterProgress(state, progress, "replicate", progress.matchIndex + 1);
   }
   if (advanced) advanceCommit(state);
-  tellTarget(state);
+  sendTimeoutNow(state);
   // There is usually nothing to send, because another follower's acknowledgement already triggered it.
   if (progress.nextIndex <= state.log.lastIndex || progress.sentCommit < state.commitIndex) state.mustReplicate = true;
 }

@@ -5,7 +5,7 @@
  */
 import { invariant } from "../invariants.js";
 import { quorumValue } from "../membership/quorum.js";
-import { nameReadIndexes } from "../reads/read-index.js";
+import { assignReadIndexes } from "../reads/read-index.js";
 import { configurationOf, emit, type RaftState } from "../state.js";
 import type { Entry, Index } from "../types.js";
 
@@ -22,7 +22,7 @@ export function advanceCommit(state: RaftState): void {
     leadership.uncommittedBytes -= log.bytesAt(index);
   }
   setCommitIndex(state, candidate);
-  nameReadIndexes(state);
+  assignReadIndexes(state);
 }
 
 /** A follower learns of the commit index: min(leaderCommit, index of the last entry known to be the leader's). */

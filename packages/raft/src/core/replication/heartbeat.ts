@@ -3,8 +3,8 @@
  * queue behind replication.
  */
 
-import { askLeader, wentBack } from "../damaged-log/repair.js";
-import { heardLeader } from "../election/role.js";
+import { askLeader, handleDiskRollback } from "../damaged-log/repair.js";
+import { noteLeaderContact } from "../election/role.js";
 import type { Heartbeat, HeartbeatResponse } from "../message.js";
 import { send } from "../outbox.js";
 import { countLeaseResponse, noteLeaseRound, promiseLease, usesLeases } from "../reads/lease.js";
@@ -41,12 +41,12 @@ function nextHeartbeat({ now, options }: RaftState): Micros {
 
 /** Handles a heartbeat from the current leader. handlers.ts has checked the term. */
 export function handleHeartbeat(state: RaftState, from: MemberId, message: Heartbeat): void {
-  heardLeader(state, from);
+  noteLeaderContact(state, from);
   promiseLease(state, from, message.leases);
   if (message.leaderCommit > state.log.lastIndex) {
     ignore(state, from, message, "beyondLog");
     // This server once acknowledged more entries than it now has.
-    wentBack(state, from, message.leaderCommit);
+    handleDiskRollback(state, from, message.leaderCommit);
   } else if (state.log.lastTerm === state.currentTerm) {
     // A log that ends with an entry from this leader is a prefix of the leader's log (Log Matching). Any other log may have been
     // rolled back.

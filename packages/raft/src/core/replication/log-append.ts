@@ -102,10 +102,10 @@ export function proposeCommands(
   const { leadership, options } = state;
   if (state.role !== "leader" || leadership === null) return { refusal: "notLeader" };
   if (isTransferring(state)) return { refusal: "transferring" };
-  const most = options.maxEntryBytes + (type === "session" ? SESSION_HEADER_BYTES : 0);
+  const max = options.maxEntryBytes + (type === "session" ? SESSION_HEADER_BYTES : 0);
   let bytes = 0;
   for (const command of commands) {
-    if (command.length > most) return { refusal: "tooLarge" };
+    if (command.length > max) return { refusal: "tooLarge" };
     bytes += command.length;
   }
   if (state.commitIndex - state.lastApplied > options.maxApplyLag) return { refusal: "overloaded" };

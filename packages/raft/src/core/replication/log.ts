@@ -27,9 +27,9 @@ export class RaftLog {
   #start: LogPosition;
   /** The oldest entries, which have been applied. */
   #packed = new PackedEntries();
-  /** The unpacked entries, starting at `#firstWhole`. */
+  /** The unpacked entries, starting at `#firstUnpacked`. */
   #entries: Entry[];
-  #firstWhole: Index;
+  #firstUnpacked: Index;
   /** Runs of entries that are not durable yet. Tickets increase with the index. */
   #runs: TicketRun[] = [];
   #durableIndex: Index;
@@ -38,7 +38,7 @@ export class RaftLog {
   /** `entries` must follow `start` without a gap. They are taken as durable. */
   constructor(start: LogPosition, entries: readonly Entry[]) {
     this.#start = start;
-    this.#firstWhole = start.index + 1;
+    this.#firstUnpacked = start.index + 1;
     this.#entries = [];
     let previous = start;
     for (const entry of entries) {
@@ -65,7 +65,7 @@ export class RaftLog {
   }
 
   get lastIndex(): Index {
-    return this.#firstWhole + this.#entries.length - 1;
+    return this.#firstUnpacked + this.#entries.length - 1;
   }
 
   get lastTerm(): Term {
@@ -85,18 +85,18 @@ export class RaftLog {
   /** The term of the entry at `index`, or null if the index is beyond the log or has been compacted. */
   termAt(index: Index): Term | null {
     if (index === this.#start.index) return this.#start.term;
-    if (index >= this.#firstWhole) return this.#entries[index - this.#firstWhole]?.term ?? null;
+    if (index >= this.#firstUnpacked) return this.#entries[index - this.#firstUnpacked]?.term ?? null;
     return index > this.#start.index ? this.#packed.termAt(index - this.#start.index - 1) : null;
   }
 
   entryAt(index: Index): Entry | null {
-    if (index >= this.#firstWhole) return this.#entries[index - this.#firstWhole] ?? null;
+    if (index >= this.#firstUnpacked) return this.#entries[index - this.#firstUnpacked] ?? null;
     return index > this.#start.index ? this.#packed.at(index - this.#start.index - 1, index) : null;
   }
 
   /** The data size of the entry at `index`, or 0 if there is no such entry. */
   bytesAt(index: Index): number {
-    if (index >= this.#firstWhole) return this.#entries[index - this.#firstWhole]?.data.length ?? 0;
+    if (index >= this.#firstUnpacked) return this.#entries[index - this.#firstUnpacked]?.data.length ?? 0;
     return index > this.#start.index ? this.#packed.bytesAt(index - this.#start.index - 1) : 0;
   }
 
@@ -135,7 +135,7 @@ export class RaftLog {
       if (bytes > maxBytes && end > from) break;
       end += 1;
     }
-    if (from >= this.#firstWhole) return this.#entries.slice(from - this.#firstWhole, end - this.#firstWhole);
+    if (from >= this.#firstUnpacked) return this.#entries.slice(from - this.#firstUnpacked, end - this.#firstUnpacked);
     const entries: Entry[] = [];
     for (let index = from; index < end; index += 1) entries.push(this.entryAt(index) as Entry);
     return entries;
@@ -143,10 +143,10 @@ export class RaftLog {
 
   /** Packs the entries up to `index`, which have been applied and are retained only for lagging followers. */
   pack(index: Index): void {
-    const count = Math.min(index + 1, this.lastIndex) - this.#firstWhole;
+    const count = Math.min(index + 1, this.lastIndex) - this.#firstUnpacked;
     if (count < PACKED_TOGETHER) return;
     for (const entry of this.#entries.splice(0, count)) this.#packed.push(entry);
-    this.#firstWhole += count;
+    this.#firstUnpacked += count;
   }
 
   /** Adds entries after the last one; they become durable when batch `ticket` completes. */
@@ -170,7 +170,7 @@ export class RaftLog {
   truncateFrom(index: Index): void {
     invariant(index > this.#start.index, "compacted entries are never truncated", `from ${index}, start ${this.#start.index}`);
     const last = index - 1;
-    const first = this.#firstWhole;
+    const first = this.#firstUnpacked;
     invariant(index >= first, "applied entries are never truncated", `from ${index}, applied before ${first}`);
     this.#remove(Math.min(this.#entries.length, index - first), this.#entries.length);
     this.#durableIndex = Math.min(this.#durableIndex, last);
@@ -218,7 +218,7 @@ export class RaftLog {
       this.#durableIndex = Math.max(this.#durableIndex, position.index);
     } else {
       this.#packed = new PackedEntries();
-      this.#firstWhole = position.index + 1;
+      this.#firstUnpacked = position.index + 1;
       this.#entries = [];
       this.#bytes = 0;
       this.#runs = [];
@@ -233,7 +233,7 @@ export class RaftLog {
     for (let position = 0; position < packed; position += 1) this.#bytes -= this.#packed.bytesAt(position);
     this.#packed.drop(packed);
     this.#remove(0, count - packed);
-    this.#firstWhole = Math.max(this.#firstWhole, index + 1);
+    this.#firstUnpacked = Math.max(this.#firstUnpacked, index + 1);
   }
 
   #remove(from: number, to: number): void {

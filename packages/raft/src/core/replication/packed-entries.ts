@@ -34,7 +34,7 @@ function newChunk(): Chunk {
 export class PackedEntries {
   readonly #chunks: Chunk[] = [];
   /** The number of entries already removed from the first chunk. */
-  #gone = 0;
+  #removed = 0;
   #length = 0;
 
   get length(): number {
@@ -42,7 +42,7 @@ export class PackedEntries {
   }
 
   push({ term, type, data }: Entry): void {
-    const slot = (this.#gone + this.#length) % CHUNK_ENTRIES;
+    const slot = (this.#removed + this.#length) % CHUNK_ENTRIES;
     if (slot === 0) this.#chunks.push(newChunk());
     const chunk = this.#chunks.at(-1) as Chunk;
     const { buffer } = data;
@@ -58,7 +58,7 @@ export class PackedEntries {
   /** Rebuilds an entry with the given index. Its data is a new view of the original bytes. */
   at(position: number, index: Index): Entry {
     const chunk = this.#chunkOf(position);
-    const at = (this.#gone + position) % CHUNK_ENTRIES;
+    const at = (this.#removed + position) % CHUNK_ENTRIES;
     const buffer = chunk.buffers[chunk.bufferOf[at] ?? 0] as ArrayBufferLike;
     return {
       index,
@@ -70,23 +70,23 @@ export class PackedEntries {
   }
 
   termAt(position: number): Term {
-    return this.#chunkOf(position).terms[(this.#gone + position) % CHUNK_ENTRIES] as Term;
+    return this.#chunkOf(position).terms[(this.#removed + position) % CHUNK_ENTRIES] as Term;
   }
 
   bytesAt(position: number): number {
-    return this.#chunkOf(position).lengths[(this.#gone + position) % CHUNK_ENTRIES] as number;
+    return this.#chunkOf(position).lengths[(this.#removed + position) % CHUNK_ENTRIES] as number;
   }
 
   #chunkOf(position: number): Chunk {
-    return this.#chunks[Math.floor((this.#gone + position) / CHUNK_ENTRIES)] as Chunk;
+    return this.#chunks[Math.floor((this.#removed + position) / CHUNK_ENTRIES)] as Chunk;
   }
 
   /** Removes the oldest `count` entries. */
   drop(count: number): void {
     this.#length -= count;
-    this.#gone += count;
-    const chunks = this.#length === 0 ? this.#chunks.length : Math.floor(this.#gone / CHUNK_ENTRIES);
+    this.#removed += count;
+    const chunks = this.#length === 0 ? this.#chunks.length : Math.floor(this.#removed / CHUNK_ENTRIES);
     this.#chunks.splice(0, chunks);
-    this.#gone = this.#length === 0 ? 0 : this.#gone % CHUNK_ENTRIES;
+    this.#removed = this.#length === 0 ? 0 : this.#removed % CHUNK_ENTRIES;
   }
 }

@@ -7,7 +7,7 @@
  * next read needs a heartbeat round.
  */
 
-import { heardLeader, resetElectionTimer } from "../election/role.js";
+import { noteLeaderContact, resetElectionTimer } from "../election/role.js";
 import { isJoint, quorumValue } from "../membership/quorum.js";
 import type { Quiesce } from "../message.js";
 import { send } from "../outbox.js";
@@ -18,7 +18,7 @@ import type { MemberId, Micros } from "../types.js";
 /** The number of idle heartbeat rounds before a group quiesces. */
 const IDLE_ROUNDS = 10;
 /** The number of idle heartbeat intervals after which a quiescent follower campaigns. */
-const PATIENCE = 3;
+const TIMEOUT_INTERVALS = 3;
 
 /** True if every reachable member has the whole log, and no work is pending. */
 function isIdle(state: RaftState, leadership: Leadership): boolean {
@@ -35,7 +35,7 @@ function isIdle(state: RaftState, leadership: Leadership): boolean {
 /**
  * True if a quorum and every reachable member have responded recently, so that all of them should receive the Quiesce message.
  */
-function isHeard(state: RaftState, leadership: Leadership): boolean {
+function hasRecentContact(state: RaftState, leadership: Leadership): boolean {
   const since = state.now - 2 * state.options.heartbeatIntervalMicros;
   const contact = (id: MemberId): Micros => (id === state.id ? state.now : (leadership.progress.get(id)?.lastContact ?? 0));
   for (const { id, unreachable } of leadership.progress.values()) if (!unreachable && contact(id) < since) return false;
@@ -50,7 +50,7 @@ export function considerQuiescence(state: RaftState, leadership: Leadership): vo
   const goesOn = isIdle(state, leadership) && leadership.idleSince === state.log.lastIndex;
   leadership.idleRounds = goesOn ? leadership.idleRounds + 1 : 0;
   leadership.idleSince = state.log.lastIndex;
-  if (leadership.idleRounds < IDLE_ROUNDS || !isHeard(state, leadership)) return wake(state, leadership);
+  if (leadership.idleRounds < IDLE_ROUNDS || !hasRecentContact(state, leadership)) return wake(state, leadership);
   leadership.quiescent = true;
   state.heartbeatDeadline = state.now + idleHeartbeatMicros;
   leadership.quorumCheckAt = Number.MAX_SAFE_INTEGER;
@@ -85,12 +85,12 @@ export function mustResume(state: RaftState): boolean {
  * leader.
  */
 export function handleQuiesce(state: RaftState, from: MemberId, message: Quiesce): void {
-  heardLeader(state, from);
+  noteLeaderContact(state, from);
   const { log, options, repair, commitIndex } = state;
   if (options.idleHeartbeatMicros === 0 || repair !== null || commitIndex !== log.lastIndex) return;
   if (log.lastIndex !== message.lastLogIndex || log.lastTerm !== message.lastLogTerm) return;
   state.quiescent = true;
-  state.electionDeadline = state.now + Math.floor((PATIENCE + state.random() / 2 ** 32) * options.idleHeartbeatMicros);
+  state.electionDeadline = state.now + Math.floor((TIMEOUT_INTERVALS + state.random() / 2 ** 32) * options.idleHeartbeatMicros);
   emit(state, { type: "quiescent", term: state.currentTerm });
 }
 

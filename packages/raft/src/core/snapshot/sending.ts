@@ -15,7 +15,7 @@ import { emit, ignore, type Leadership, type RaftState } from "../state.js";
 import type { Index, MemberId, Micros } from "../types.js";
 
 /** An unacknowledged chunk is resent after one election timeout. The delay then doubles, up to this many election timeouts. */
-const MAX_PATIENCE = 4;
+const MAX_RESEND_TIMEOUTS = 4;
 /** Under a rate limit, chunks are sized so that at least this many fit into one second. */
 const CHUNKS_PER_SECOND = 10;
 
@@ -116,14 +116,14 @@ export function interruptTransfer({ snapshot: transfer }: Progress): void {
 
 /** Resumes the transfer immediately after a reconnect, at the follower's last known offset. */
 export function reconnectTransfer(state: RaftState, progress: Progress): void {
-  if (progress.snapshot?.waiting === "connection") takeUp(state, progress, progress.snapshot);
+  if (progress.snapshot?.waiting === "connection") resendOrRestart(state, progress, progress.snapshot);
 }
 
 /**
  * Switches to the latest snapshot only if the follower has received nothing yet. Always switching could keep a transfer from ever
  * finishing (ClickHouse/NuRaft #118).
  */
-function takeUp(state: RaftState, progress: Progress, transfer: SnapshotTransfer): void {
+function resendOrRestart(state: RaftState, progress: Progress, transfer: SnapshotTransfer): void {
   const hasNewer = state.snapshot.lastIncludedIndex > transfer.lastIncludedIndex;
   if (transfer.offset === 0 && hasNewer) startTransfer(state, progress);
   else requestChunk(state, transfer);
@@ -135,10 +135,10 @@ export function resumeTransfer(state: RaftState, progress: Progress): void {
   if (transfer === null) startTransfer(state, progress);
   else if (transfer.waiting === "refused") {
     if (state.now - transfer.since >= state.options.electionTimeoutMicros) startTransfer(state, progress);
-  } else if (transfer.waiting === "connection") takeUp(state, progress, transfer);
+  } else if (transfer.waiting === "connection") resendOrRestart(state, progress, transfer);
   else if (transfer.waiting !== "turn" && state.now - transfer.since >= transfer.patience) {
     // Back off, because on a slow link the chunk may only be late, and duplicates would slow the link further.
-    transfer.patience = Math.min(transfer.patience * 2, MAX_PATIENCE * state.options.electionTimeoutMicros);
+    transfer.patience = Math.min(transfer.patience * 2, MAX_RESEND_TIMEOUTS * state.options.electionTimeoutMicros);
     requestChunk(state, transfer);
   }
 }
@@ -164,7 +164,7 @@ export function handleInstallSnapshotResponse(state: RaftState, progress: Progre
   transfer.interruptedAt = null;
   transfer.offset = offset;
   // Offset 0 means that the follower lost its partial file.
-  takeUp(state, progress, transfer);
+  resendOrRestart(state, progress, transfer);
 }
 
 /** The follower's state is durable up to the snapshot's last index. This may have been true before the transfer began. */

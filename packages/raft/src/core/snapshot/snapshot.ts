@@ -5,7 +5,7 @@
  */
 
 import { agreesWithLeader, askLeader, leaderReplaces } from "../damaged-log/repair.js";
-import { heardLeader } from "../election/role.js";
+import { noteLeaderContact } from "../election/role.js";
 import { invariant } from "../invariants.js";
 import { type InstallSnapshot, type InstallSnapshotResponse, isSameContent } from "../message.js";
 import { send } from "../outbox.js";
@@ -60,7 +60,7 @@ function forgetConfigurations(state: RaftState): void {
 
 /** Handles a chunk from the current leader. Each chunk resets the election timer. */
 export function handleInstallSnapshot(state: RaftState, from: MemberId, message: InstallSnapshot): void {
-  heardLeader(state, from);
+  noteLeaderContact(state, from);
   askLeader(state, from);
   const { lastIncludedIndex, lastIncludedTerm } = message;
   if (lastIncludedTerm > message.term || lastIncludedIndex === 0) return ignore(state, from, message, "malformed");

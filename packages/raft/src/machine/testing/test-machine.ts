@@ -8,7 +8,7 @@ import type { MachineClient, MachineDefinition } from "../api/definition.js";
 import type { WatchedNode } from "../api/watch.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import type { VersionedMachine } from "../versioned/machine.js";
-import { checkWhole } from "../versioned/options.js";
+import { checkInteger } from "../versioned/options.js";
 import { pendingEvent, pendingTimer } from "../versioned/pending.js";
 import type { EventContext, EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
 import { atTime, withStandIn } from "./clock.js";
@@ -42,7 +42,7 @@ export function createTestMachine<State, Commands, Events>(
   if (!(now >= 0))
     throw invalid(`now is ${shown(options.now)}: it must be a Date, an ISO 8601 string or milliseconds, from 1970 onward`);
   const [usualBytes, , maxBytes] = NUMERIC_OPTIONS.maxEntryBytes;
-  const maxEntryBytes = checkWhole("maxEntryBytes", options.maxEntryBytes ?? usualBytes, 1024, maxBytes);
+  const maxEntryBytes = checkInteger("maxEntryBytes", options.maxEntryBytes ?? usualBytes, 1024, maxBytes);
   return new MemoryMachine(definition, { now, maxEntryBytes, snapshot: [], migrate: true });
 }
 
@@ -112,7 +112,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
   }
 
   advance(ms: number): void {
-    const until = this.#now + checkWhole("ms", ms, 0, MAX_TIME - this.#now);
+    const until = this.#now + checkInteger("ms", ms, 0, MAX_TIME - this.#now);
     do {
       this.#now = Math.min(until, this.#now + Math.max(0, this.#idleMs()));
       this.#settle();

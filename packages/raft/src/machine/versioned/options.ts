@@ -42,7 +42,7 @@ export function checkVersioning(
   const { timers = 1_000_000, events = 100_000 } = readMachineOptions("limits", limits);
   return {
     version,
-    allowed: checkWhole("holdAtVersion", options.holdAtVersion ?? version, 0, version),
+    allowed: checkInteger("holdAtVersion", options.holdAtVersion ?? version, 0, version),
     migrations: checkMigrations(migrations, version),
     limits: { timers, events },
     timeLimit,
@@ -79,6 +79,6 @@ function checkMigrations(given: unknown, version: number): ReadonlyMap<number, M
 }
 
 /** For a value whose range depends on another one. */
-export function checkWhole(name: string, value: unknown, lowest: number, highest: number): number {
+export function checkInteger(name: string, value: unknown, lowest: number, highest: number): number {
   return readOption(name, wholeFrom(lowest, highest), value) as number;
 }

@@ -10,13 +10,13 @@ interface Held<Line> {
   count: number;
 }
 
-/** Passes lines on to `tell`, and combines repeated warnings. */
+/** Passes lines on to `write`, and combines repeated warnings. */
 export class RepeatedWarnings<Line extends EventLine = EventLine> {
-  readonly #tell: (line: Line) => void;
+  readonly #write: (line: Line) => void;
   readonly #held = new Map<string, Held<Line>>();
 
-  constructor(tell: (line: Line) => void) {
-    this.#tell = tell;
+  constructor(write: (line: Line) => void) {
+    this.#write = write;
   }
 
   /**
@@ -24,12 +24,12 @@ export class RepeatedWarnings<Line extends EventLine = EventLine> {
    * never delayed.
    */
   say(line: Line): void {
-    if (line.level !== "warning") return this.#tell(line);
+    if (line.level !== "warning") return this.#write(line);
     const kind = line.text.replaceAll(/\d+/g, "#");
     const held = this.#held.get(kind);
     if (held === undefined) {
-      this.#tell(line);
-      const timer = setInterval(() => this.#tellHeld(kind), EVERY_MS).unref();
+      this.#write(line);
+      const timer = setInterval(() => this.#flushHeld(kind), EVERY_MS).unref();
       this.#held.set(kind, { timer, line: null, count: 0 });
       return;
     }
@@ -40,16 +40,16 @@ export class RepeatedWarnings<Line extends EventLine = EventLine> {
   /** Prints the suppressed warnings. */
   close(): void {
     for (const kind of [...this.#held.keys()]) {
-      this.#tellHeld(kind);
+      this.#flushHeld(kind);
       this.#forget(kind);
     }
   }
 
-  #tellHeld(kind: string): void {
+  #flushHeld(kind: string): void {
     const held = this.#held.get(kind);
     if (held === undefined || held.line === null) return this.#forget(kind);
     const { line, count } = held;
-    this.#tell(count === 1 ? line : { ...line, text: `${line.text} (${count} similar warnings since the last report)` });
+    this.#write(count === 1 ? line : { ...line, text: `${line.text} (${count} similar warnings since the last report)` });
     held.line = null;
     held.count = 0;
   }

@@ -47,8 +47,8 @@ export class TlsCredentials {
   #refreshing: Promise<string | null> | null = null;
   #brokenSince: number | null = null;
   /** The last warning and its time, to repeat it once a day. */
-  #told: string | null = null;
-  #toldAt = 0;
+  #lastWarning: string | null = null;
+  #warnedAt = 0;
 
   /** Reads the files. If one is invalid, throws a RaftError (`invalidArgument`) that names the file and the problem. */
   constructor(files: RestrictedTlsFiles, options: CredentialsOptions = {}) {
@@ -111,17 +111,17 @@ export class TlsCredentials {
       const texts = await this.#read();
       const held = JSON.stringify(texts);
       if (held !== this.#used) {
-        this.#material = this.#better(materialOf(field, this.#files, texts, isMember));
+        this.#material = this.#checkNoWorse(materialOf(field, this.#files, texts, isMember));
         this.#used = held;
       }
       this.#brokenSince = null;
       const remark = faultsOf(this.#material, host)[0] ?? expiringSoon(this.#material);
-      return this.#tell(remark === null ? null : this.#warningOf(this.#errorOf(remark)));
+      return this.#warn(remark === null ? null : this.#warningOf(this.#errorOf(remark)));
     } catch (error) {
       const now = performance.now();
       this.#brokenSince ??= now;
       if (now - this.#brokenSince < patienceMs) return null;
-      return this.#tell(`${this.#warningOf(error as Error)}; the previous certificates stay in use until the files are fixed`);
+      return this.#warn(`${this.#warningOf(error as Error)}; the previous certificates stay in use until the files are fixed`);
     }
   }
 
@@ -129,7 +129,7 @@ export class TlsCredentials {
    * Throws if the new files have a fault that the current ones do not, such as an expired certificate or another node's
    * certificate.
    */
-  #better(next: TlsMaterial): TlsMaterial {
+  #checkNoWorse(next: TlsMaterial): TlsMaterial {
     const before = faultsOf(this.#material, this.#options.host);
     const isNew = ({ kind }: Fault): boolean => !before.some((fault) => fault.kind === kind);
     const worse = faultsOf(next, this.#options.host).find(isNew);
@@ -172,11 +172,11 @@ export class TlsCredentials {
     return this.#errorOf({ option, clause: `which cannot be read: ${reasons[code] ?? message}` });
   }
 
-  #tell(message: string | null): string | null {
+  #warn(message: string | null): string | null {
     const now = performance.now();
-    if (message === this.#told && now - this.#toldAt < REPEAT_AFTER_MS) return null;
-    this.#told = message;
-    this.#toldAt = now;
+    if (message === this.#lastWarning && now - this.#warnedAt < REPEAT_AFTER_MS) return null;
+    this.#lastWarning = message;
+    this.#warnedAt = now;
     return message;
   }
 }

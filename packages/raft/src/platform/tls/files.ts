@@ -125,7 +125,7 @@ function whyUnfitForPeers(
   authorities: readonly X509Certificate[] | null,
 ): string | null {
   const objection = objectionToMember(own);
-  if (objection !== null || authorities === null || comesFrom(chain, authorities)) return objection;
+  if (objection !== null || authorities === null || chainsTo(chain, authorities)) return objection;
   return `is not signed by a CA in ${shown(files.trustedCaFile)}, so the other members would refuse it: put the issuing CA in that file, and add any intermediate certificates to ${shown(files.certFile)}`;
 }
 
@@ -142,7 +142,7 @@ function chainOf(certificates: readonly X509Certificate[], key: KeyObject): read
   }
 }
 
-function comesFrom(chain: readonly X509Certificate[], authorities: readonly X509Certificate[]): boolean {
+function chainsTo(chain: readonly X509Certificate[], authorities: readonly X509Certificate[]): boolean {
   return chain.some((each) =>
     authorities.some((authority) => authority.fingerprint256 === each.fingerprint256 || isIssuedBy(each, authority)),
   );

@@ -33,7 +33,7 @@ export class Handshakes {
     socket.once("data", (first) => {
       socket.pause();
       socket.unshift(first);
-      if (first[0] === TLS_FIRST_BYTE) this.#shakeHands(socket, accepted);
+      if (first[0] === TLS_FIRST_BYTE) this.#handshake(socket, accepted);
       else accepted.plain();
     });
   }
@@ -50,7 +50,7 @@ export class Handshakes {
     return [...this.#pending.keys()].find((each) => each.remotePort === remotePort && each.remoteAddress === remoteAddress);
   }
 
-  #shakeHands(socket: Socket, accepted: Accepted): void {
+  #handshake(socket: Socket, accepted: Accepted): void {
     // A socket caches its address on first use. After it has closed, the report of a failure could no longer obtain it.
     void socket.remoteAddress;
     this.#pending.set(socket, accepted);

@@ -16,9 +16,9 @@ export interface Fault extends Remark {
 
 const DAY_MS = 86_400_000;
 /** The final fraction of a certificate's lifetime, in which warnings start. Automatic renewal should have happened by then. */
-const LAST_PART = 1 / 10;
+const NOTICE_FRACTION = 1 / 10;
 /** Caps the warning period, because a tenth of a CA's lifetime can be a year or more. */
-const LONGEST_NOTICE_MS = 60 * DAY_MS;
+const MAX_NOTICE_MS = 60 * DAY_MS;
 const REPLACE = "replace the file and its key; they are reloaded without a restart";
 
 /** `host` is the host that others use to reach this side, or undefined if it is unknown or this side is only a client. */
@@ -58,7 +58,7 @@ function byEnd(certificates: readonly X509Certificate[]): readonly X509Certifica
 
 function isNearItsEnd({ validFrom, validTo }: X509Certificate): boolean {
   const [from, to] = [Date.parse(validFrom), Date.parse(validTo)];
-  return Date.now() >= to - Math.min((to - from) * LAST_PART, LONGEST_NOTICE_MS);
+  return Date.now() >= to - Math.min((to - from) * NOTICE_FRACTION, MAX_NOTICE_MS);
 }
 
 function dateOf(text: string): string {

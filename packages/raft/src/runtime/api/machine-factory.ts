@@ -28,7 +28,7 @@ function isClass(given: { readonly prototype?: unknown }): boolean {
 }
 
 /** Calls the factory and checks that the result is a state machine. */
-export function makeMachine<Machine>(make: () => Machine): Machine {
+export function createMachine<Machine>(make: () => Machine): Machine {
   let machine: Machine;
   try {
     machine = make();

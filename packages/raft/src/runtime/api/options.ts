@@ -179,16 +179,16 @@ export function checkNodeOptions(options: RaftNodeOptions, call = "openRaftNode"
   const initialMember = options.cluster.find(({ name }) => name === options.id);
   const join = options.join ?? initialMember === undefined;
   const initialMembers = options.cluster.map(({ name }) => name).join(", ");
-  const stranger: Wording = (name) => `not an initial member in ${name("cluster")} (${initialMembers})`;
+  const nonMember: Wording = (name) => `not an initial member in ${name("cluster")} (${initialMembers})`;
   if (initialMember === undefined && !join)
-    throw invalidOption("join", join, (name) => `is false, but ${name("id")} "${options.id}" is ${stranger(name)}`);
+    throw invalidOption("join", join, (name) => `is false, but ${name("id")} "${options.id}" is ${nonMember(name)}`);
   const address = options.address ?? initialMember?.address;
   if (address === undefined)
     throw invalidOption(
       "id",
       options.id,
       (name) =>
-        `is "${options.id}", which is ${stranger(name)}: a node that joins later needs ${name("address")}, so that its peers can reach it`,
+        `is "${options.id}", which is ${nonMember(name)}: a node that joins later needs ${name("address")}, so that its peers can reach it`,
     );
   checkAddress("address", address);
   const clusterToken = options.clusterToken ?? "";

@@ -28,13 +28,13 @@ export class DiscoveryAddressCheck implements AddressCheck {
 
   objectionToMove(id: MemberId, from: string, to: string): string | null {
     if (!this.lists(to)) return this.#unlisted(to);
-    const unvacated = this.#neighbors.unvacated(id, from, to);
+    const unvacated = this.#neighbors.occupiedAddress(id, from, to);
     if (unvacated === null) return null;
     this.#refresh();
     return `discovery still lists ${unvacated}, where the member may be running`;
   }
 
-  objectionToStranger(address: string): string | null {
+  objectionToNonMember(address: string): string | null {
     const { discovered, reports } = this.#neighbors;
     // A new leader may be missing from a stale result, but the listed replicas know it.
     const isLeader = this.#isFresh && discovered.some((listed) => reports.get(listed)?.leader === address);

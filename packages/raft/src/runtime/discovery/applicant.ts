@@ -57,7 +57,7 @@ export class Applicant {
   }
 
   /** Notes the report of a replica that has probed this one. */
-  heard(report: Report): void {
+  handleReport(report: Report): void {
     if (report.cluster !== null) this.#witness ??= report;
     this.#parts.neighbors.mention(report.address);
     // A replica that has just bootstrapped or become leader announces it this way.

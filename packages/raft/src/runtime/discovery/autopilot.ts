@@ -50,7 +50,7 @@ export class Autopilot {
   }
 
   /** Starts the next change, if one is due. The core refuses a change that is premature, and the next call tries again. */
-  steer(): void {
+  reconcile(): void {
     const { driver, policy, info } = this.#parts;
     const view = this.view();
     const change = view === null || !this.#isCommitted ? null : planMembership(view, policy);

@@ -84,19 +84,19 @@ export class Member {
   }
 
   /** Handles a probe from another replica. Returns the verdict on it if this node is its leader. */
-  heard(from: Report): Verdict | null {
+  handleReport(from: Report): Verdict | null {
     const { neighbors, clusterId, running } = this.#parts;
     const id = idOf(from);
-    const isInPlace = running.raft.configuration.members.some((member) => member.id === id && member.address === from.address);
-    if (from.cluster !== null && !isInPlace) {
+    const isListed = running.raft.configuration.members.some((member) => member.id === id && member.address === from.address);
+    if (from.cluster !== null && !isListed) {
       neighbors.mention(from.address);
       if (running.raft.role === "leader" && !this.#hasResponded(from)) neighbors.refresh(from.address, this.#electionMicros / 10);
     }
     if (from.cluster?.id !== clusterId) return null;
     // A copy that shuts down must not cost its original the vote.
-    if (from.isLeaving && isInPlace) {
+    if (from.isLeaving && isListed) {
       this.#autopilot.noteLeaving(id);
-      this.#autopilot.steer();
+      this.#autopilot.reconcile();
     }
     return this.#autopilot.verdictOn(id);
   }
@@ -113,7 +113,7 @@ export class Member {
     else if (this.isLeaving || !this.#isAdmitted) {
       // Only a verdict on a request that announced the departure can release this member.
       const { isLeaving } = this;
-      neighbors.refresh(leader, isLeaving ? 0 : this.#leaderProbeInterval, ({ verdict }) => this.#judged(verdict, isLeaving));
+      neighbors.refresh(leader, isLeaving ? 0 : this.#leaderProbeInterval, ({ verdict }) => this.#onVerdict(verdict, isLeaving));
     }
     this.#admitVoter();
   }
@@ -158,8 +158,8 @@ export class Member {
     const autopilot = this.#autopilot;
     const { id, configuration } = running.raft;
     if (this.isLeaving) autopilot.noteLeaving(id);
-    autopilot.steer();
-    this.#judged(autopilot.verdictOn(id), this.isLeaving);
+    autopilot.reconcile();
+    this.#onVerdict(autopilot.verdictOn(id), this.isLeaving);
     neighbors.lookUp(LEADER_LOOKUP_TIMEOUTS * this.#electionMicros);
     const { peers } = group.hostProcess;
     const accountedFor = (address: string): boolean =>
@@ -168,7 +168,7 @@ export class Member {
     neighbors.sweep(neighbors.addresses.filter((address) => !accountedFor(address)));
   }
 
-  #judged(verdict: Verdict | null, knewOfDeparture: boolean): void {
+  #onVerdict(verdict: Verdict | null, knewOfDeparture: boolean): void {
     if (verdict?.isReady === true && this.#readiness.hasServed) this.#isAdmitted = true;
     if (verdict?.mustStay === false && knewOfDeparture && this.#departure !== null) this.#departure.isReleased = true;
   }

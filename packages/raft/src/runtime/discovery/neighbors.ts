@@ -127,7 +127,7 @@ export class Neighbors {
    * Returns a discovered address at which a member may still be running although it claims to have moved, or null if there is
    * none. Silence proves nothing, because the member may be partitioned.
    */
-  unvacated(id: MemberId, from: string, to: string): string | null {
+  occupiedAddress(id: MemberId, from: string, to: string): string | null {
     const { discovered } = this;
     // If discovery lists replicas under other names than they announce, any listed address can be the old one.
     const suspects = discovered.includes(from) ? [from] : discovered.includes(to) ? [] : discovered;

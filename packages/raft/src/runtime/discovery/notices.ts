@@ -4,7 +4,7 @@ import type { Clock } from "../ports.js";
 import type { Alarm } from "./member.js";
 
 /** In election timeouts: how long a condition must last before it is logged, and how soon it is logged again. */
-const PATIENCE_TIMEOUTS = 5;
+const GRACE_TIMEOUTS = 5;
 const REPEAT_TIMEOUTS = 60;
 
 type Level = "warn" | "error";
@@ -30,7 +30,7 @@ export class Notices {
     const current = [...alarms, ...(reason === null ? [] : [{ type: "waiting" as const, message: `not ready: ${reason}` }])];
     for (const type of this.#conditions.keys()) if (!current.some((each) => each.type === type)) this.#conditions.delete(type);
     const now = this.#clock.now();
-    const patience = PATIENCE_TIMEOUTS * this.#electionMicros;
+    const patience = GRACE_TIMEOUTS * this.#electionMicros;
     for (const { type, message } of current) {
       const condition = this.#conditions.get(type) ?? { since: now, logged: null };
       this.#conditions.set(type, condition);

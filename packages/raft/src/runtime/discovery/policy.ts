@@ -56,7 +56,7 @@ const UNKNOWN: MemberHealth = { healthyMs: null, silentMs: 0, leavingMs: null };
 const NO_MEMBERS = { kind: "members", add: [], addLearners: [], promote: [], demote: [], remove: [] } as const;
 
 /** A departing voter waits this many stabilization periods for a standby that is healthy, but not yet stable. */
-const SUBSTITUTE_PATIENCE = 1.5;
+const STANDBY_WAIT_PERIODS = 1.5;
 
 /**
  * Returns the next membership change, or null if none is due.
@@ -117,7 +117,7 @@ function planVoters(view: ClusterView, policy: MembershipPolicy): MembersChange 
 
   const isSubstituteNear = promote.length < vacancies && without(learners, promote).some((id) => isHealthy(view, id));
   const mayWait = (id: MemberId): boolean =>
-    isSubstituteNear && (healthOf(view, id).leavingMs ?? 0) < SUBSTITUTE_PATIENCE * policy.stabilizationMs;
+    isSubstituteNear && (healthOf(view, id).leavingMs ?? 0) < STANDBY_WAIT_PERIODS * policy.stabilizationMs;
   const unreplaced = without(leaving, replaced).filter((id) => !mayWait(id));
   const demote = without(voters, shrunk(view, policy, swapped, unreplaced));
   return promote.length + demote.length === 0 ? null : { ...NO_MEMBERS, promote, demote };

@@ -47,7 +47,7 @@ export class Relocation {
     if (lookupFailure !== null) return `discovery failed: ${lookupFailure}`;
     if ([previous, ...discovered].some((address) => neighbors.outcomeAt(address) === null))
       return `checking that this replica has moved from ${previous}, and is not a copy`;
-    const unvacated = neighbors.unvacated(idOf(own), previous, own.address);
+    const unvacated = neighbors.occupiedAddress(idOf(own), previous, own.address);
     if (unvacated === null) return null;
     return `discovery still lists ${unvacated} (${neighbors.failureAt(unvacated)}), where the original of this data directory may be running. If the replica has moved, remove that address from discovery`;
   }

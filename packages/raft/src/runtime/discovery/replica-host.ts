@@ -317,8 +317,8 @@ export class ReplicaHost<Machine extends StateMachine> {
     const reply = (extra: Partial<ProbeResponse>): void =>
       respond(responseCodec.encode({ from: this.#report, acceptor: null, verdict: null, ...extra }));
     if (request.from.settings !== this.#settings.fingerprint || request.from.details?.isRelocating === true) return reply({});
-    if (this.#member !== null && this.node?.isUp === true) return reply({ verdict: this.#member.heard(request.from) });
-    this.#applicant?.heard(request.from);
+    if (this.#member !== null && this.node?.isUp === true) return reply({ verdict: this.#member.handleReport(request.from) });
+    this.#applicant?.handleReport(request.from);
     if ((request.prepare ?? request.accept) === null || this.#applicant?.isAcceptor !== true) return reply({});
     this.#update(
       (state) => (state.cluster === null ? { acceptor: afterStep(state.acceptor, request) } : {}),

@@ -212,7 +212,7 @@ export function promised<T>(
     if (signal.aborted) onAbort();
     else signal.addEventListener("abort", onAbort);
   });
-  return refusal === null ? promise : Promise.reject(madeHere(refusal));
+  return refusal === null ? promise : Promise.reject(withCurrentStack(refusal));
 }
 
 /**
@@ -223,13 +223,13 @@ export function promised<T>(
 async function rejectedLater(error: RaftError): Promise<never> {
   await Promise.resolve();
   await Promise.resolve();
-  throw madeHere(error);
+  throw withCurrentStack(error);
 }
 
 /**
  * Copies an error to capture the current stack. Several callers can fail with the same error, and each needs its own stack trace.
  */
-function madeHere(error: RaftError): RaftError {
+function withCurrentStack(error: RaftError): RaftError {
   return new RaftError(error.code, error.message, error);
 }
 

@@ -93,13 +93,10 @@ export function createGroupHost<Machine extends StateMachine>(
   const { stateMachine, idleHeartbeatMs = 60_000, maxGroups = 2000, ...rest } = options;
   // This factory is never called, because the state machine of group 0 is the group registry.
   const node = checkNodeOptions({ ...rest, stateMachine: () => stateMachine("", 0) }, "openRaftHost");
-  const least = 10 * node.electionTimeoutMs;
-  if (
-    !Number.isSafeInteger(idleHeartbeatMs) ||
-    (idleHeartbeatMs !== 0 && (idleHeartbeatMs < least || idleHeartbeatMs > 3_600_000))
-  )
+  const min = 10 * node.electionTimeoutMs;
+  if (!Number.isSafeInteger(idleHeartbeatMs) || (idleHeartbeatMs !== 0 && (idleHeartbeatMs < min || idleHeartbeatMs > 3_600_000)))
     throw invalid(
-      `idleHeartbeatMs is ${idleHeartbeatMs}: it must be 0, or a whole number from ${least} (ten election timeouts) to 3600000`,
+      `idleHeartbeatMs is ${idleHeartbeatMs}: it must be 0, or a whole number from ${min} (ten election timeouts) to 3600000`,
     );
   if (!Number.isSafeInteger(maxGroups) || maxGroups < 1 || maxGroups > 10_000)
     throw invalid(`maxGroups is ${maxGroups}: it must be a whole number from 1 to 10000 (default 2000)`);

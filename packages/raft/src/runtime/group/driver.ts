@@ -87,7 +87,7 @@ export class Driver implements GroupLogHandler {
   /** Set while the log is waiting for disk space; see onError. */
   #outOfSpace: string | null = null;
   /** True if the leader changed or was confirmed in this turn, so that requests waiting for a leader can proceed. */
-  #leaderNews = false;
+  #leaderUpdated = false;
   /** Committed entries not yet passed to the state machine. The core limits them with `maxUnappliedEntries`. */
   #backlog: readonly Entry[] = [];
   /** The batch that the machine applies in steps. */
@@ -291,8 +291,8 @@ export class Driver implements GroupLogHandler {
         break;
       }
     }
-    if (this.#leaderNews) {
-      this.#leaderNews = false;
+    if (this.#leaderUpdated) {
+      this.#leaderUpdated = false;
       this.#dispatcher.unblock();
       if (this.#parts.proposals.hasWaiting || this.#parts.reads.hasUnasked) this.schedule();
     }
@@ -308,9 +308,9 @@ export class Driver implements GroupLogHandler {
       }
       if (event.type === "leaderChanged") {
         this.#parts.proposals.leaderLost(this.leadership, this.#clock.now() + this.#parts.electionMicros / 2);
-        this.#leaderNews = true;
+        this.#leaderUpdated = true;
       }
-      if (event.type === "transferEnded") this.#leaderNews = true;
+      if (event.type === "transferEnded") this.#leaderUpdated = true;
       if (event.type === "snapshotDropped") this.#snapshots?.takeover.dropPartial();
       this.#parts.transfers.happened(event);
     }
@@ -327,7 +327,7 @@ export class Driver implements GroupLogHandler {
     }
     for (const response of output.changeResponses) this.#parts.changeResponded(response);
     for (const { from, request } of output.proposeRequests) this.#execute(from, request);
-    for (const response of output.proposeResponses) this.#dispatcher.answered(response);
+    for (const response of output.proposeResponses) this.#dispatcher.handleResponse(response);
     for (const read of output.readsReady) this.#parts.reads.confirmed(read.id, read.index);
     for (const id of output.readsFailed) this.#parts.reads.failed(id);
     // Check on every turn, because an installed snapshot advances the applied index without applying any entries.

@@ -13,7 +13,7 @@ import { type LeaderHint, RaftError } from "../api/errors.js";
 import { EventStream } from "../api/event-stream.js";
 import { type Executor, executorOf } from "../api/executor.js";
 import { asOpeningError } from "../api/given-options.js";
-import { checkEntryLimit, makeMachine } from "../api/machine-factory.js";
+import { checkEntryLimit, createMachine } from "../api/machine-factory.js";
 import type { NodeEvent, NodeStatus } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -136,7 +136,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.name = name ?? null;
     this.founding = founding;
     this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
-    this.newMachine = () => checkEntryLimit(makeMachine(newMachine), hostProcess.options.maxEntryBytes);
+    this.newMachine = () => checkEntryLimit(createMachine(newMachine), hostProcess.options.maxEntryBytes);
     this.newRaft = newRaft ?? ((start) => new Raft(start));
     this.loader = new StateLoader(this);
   }
@@ -317,13 +317,13 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.publish({ type: "warning", message });
   }
 
-  #toldRecovery: string | null = null;
+  #reportedRecovery: string | null = null;
 
   /** Emits a warning when the recovery status has changed. */
-  #tellRecovery(): void {
+  #reportRecovery(): void {
     const recovering = this.#started === null ? null : recoveringIn(this.#started.raft);
-    if (recovering === null || recovering === this.#toldRecovery) return;
-    this.#toldRecovery = recovering;
+    if (recovering === null || recovering === this.#reportedRecovery) return;
+    this.#reportedRecovery = recovering;
     this.warning(recovering);
   }
 
@@ -332,7 +332,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     if (event.type === "warning" && this.leader() === null)
       this.#obstacles = [...this.#obstacles.filter((each) => each !== event.message), event.message].slice(-MAX_OBSTACLES);
     if (event.type === "leaderChanged" && event.leader !== null) this.#obstacles = [];
-    if (event.type === "recoveryWaits") this.#tellRecovery();
+    if (event.type === "recoveryWaits") this.#reportRecovery();
     if (event.type === "configurationCommitted") started?.notes.notifyNonMembers();
     if (REACHES_OTHERS.has(event.type)) started?.notes.updatePeers();
     this.counts.add(event);

@@ -161,7 +161,7 @@ export function submitRead<Machine extends StateMachine>(
 }
 
 /** The result of a query. */
-export interface Answer<T> {
+export interface QueryResult<T> {
   readonly value: T;
 }
 
@@ -176,7 +176,7 @@ export function submitQuery<Machine extends StateMachine, T>(
   consistency: Consistency,
   timeoutMs: number | undefined,
   query: Query<Machine, T>,
-  settle: Settle<Answer<T>>,
+  settle: Settle<QueryResult<T>>,
   timeLimit?: ReadOptions["timeLimit"],
 ): (() => void) | null {
   let giveUp: (() => void) | null = null;
@@ -190,9 +190,9 @@ export function submitQuery<Machine extends StateMachine, T>(
   }
   const begun = node.clock.now();
   let isOver = false;
-  const checkLease: Settle<Answer<T>> = (error, answer) => {
+  const checkLease: Settle<QueryResult<T>> = (error, result) => {
     isOver = true;
-    if (answer === null || node.running?.driver.leaseHolds() === true) return settle(error, answer);
+    if (result === null || node.running?.driver.leaseHolds() === true) return settle(error, result);
     const leftMs = (timeoutMs ?? DEFAULT_TIMEOUT_MS) - (node.clock.now() - begun) / 1000;
     usually("linearizable", Math.max(1, leftMs));
   };
@@ -206,13 +206,13 @@ function readAndQuery<Machine extends StateMachine, T>(
   consistency: Exclude<Consistency, "lease">,
   timeoutMs: number | undefined,
   query: Query<Machine, T>,
-  settle: Settle<Answer<T>>,
+  settle: Settle<QueryResult<T>>,
   timeLimit: ReadOptions["timeLimit"],
 ): (() => void) | null {
-  let answer: Answer<T> | null = null;
+  let result: QueryResult<T> | null = null;
   const finish: Settle<Machine> = (error, machine) => {
     const refusal = error ?? outdated(node);
-    settle(refusal, machine === null || refusal !== null ? null : (answer ?? { value: query(machine) }));
+    settle(refusal, machine === null || refusal !== null ? null : (result ?? { value: query(machine) }));
   };
   const limit = timeLimit === undefined ? null : sliceLimitOf(timeLimit, node.running?.raft, node.options);
   if (timeLimit === undefined || limit === null || limit.ms === Number.POSITIVE_INFINITY)
@@ -221,7 +221,7 @@ function readAndQuery<Machine extends StateMachine, T>(
     limit,
     name: () => timeLimit.name(),
     run(stopwatch) {
-      if (node.running !== null && outdated(node) === null) answer = { value: query(node.running.host.machine, stopwatch) };
+      if (node.running !== null && outdated(node) === null) result = { value: query(node.running.host.machine, stopwatch) };
     },
   });
 }

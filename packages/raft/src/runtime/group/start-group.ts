@@ -115,7 +115,7 @@ export function startGroup<Machine extends StateMachine>(
     transfers,
     send: (to, message) => {
       notes.tellApplied(to, message);
-      versions?.tell(to);
+      versions?.announceTo(to);
       return sender.send(to, message);
     },
     flush: () => sender.flush(),

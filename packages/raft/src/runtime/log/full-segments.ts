@@ -50,7 +50,7 @@ export class FullSegments {
   }
 
   /** Renames the oldest segments, which are no longer read, so that they are preserved instead of removed. */
-  *putAside(count: number): Task<void> {
+  *quarantine(count: number): Task<void> {
     for (const { path } of this.#segments.splice(0, count))
       yield* perform((done) => this.#disk.rename(path, `${path}.aside`, done));
     yield* perform((done) => this.#disk.syncDirectory(LOG_FOLDER, done));

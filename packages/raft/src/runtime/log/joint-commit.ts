@@ -19,7 +19,7 @@ import { encodeChecked, PREFIX_BYTES } from "./checked-fields.js";
 import { FORMAT_VERSION } from "./owner-block.js";
 import { listFolder, readWhole } from "./read.js";
 import { LogDamage } from "./recovery.js";
-import { giveName, writeSynced } from "./replace-file.js";
+import { renameDurably, writeSynced } from "./replace-file.js";
 import { LOG_FOLDER, SEGMENT_MAGIC, segmentId, segmentPath } from "./segment.js";
 
 const COMMIT_ID = Number.MAX_SAFE_INTEGER;
@@ -91,7 +91,7 @@ export function* prepareCommit(disk: Disk, first: number, count: number): Task<v
 
 /** The commit point, after which the segments are part of the log. */
 export function* commitSegments(disk: Disk): Task<void> {
-  yield* giveName(disk, pendingPath(COMMIT_ID), COMMIT_PATH);
+  yield* renameDurably(disk, pendingPath(COMMIT_ID), COMMIT_PATH);
 }
 
 /** Renames committed segments, and removes the commit file. It is safe to repeat after a crash at any point. */

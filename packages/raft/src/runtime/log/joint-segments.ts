@@ -9,7 +9,7 @@ import type { Segment } from "./full-segments.js";
 import { commitSegments, nameSegments, pendingPath, prepareCommit } from "./joint-commit.js";
 import type { Owner } from "./owner-block.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
-import { createAnew } from "./replace-file.js";
+import { createEmpty } from "./replace-file.js";
 import { EMPTY_BOUNDS, encodeSegmentHeader, type GroupBounds, LOG_FOLDER, segmentPath } from "./segment.js";
 
 /** The state at the end of the log, which the next segment's header records. Everything before it is durable. */
@@ -157,7 +157,7 @@ export function* writeJointly(
     while (left.length > 0) {
       if (open !== null) yield* closeAnyway(open);
       open = null;
-      open = yield* createAnew(disk, pendingPath(end.id));
+      open = yield* createEmpty(disk, pendingPath(end.id));
       const next: WrittenSegment = yield* writeSegment(open, owner, end, left, segmentBytes, false);
       written.push(next);
       end = next.end;

@@ -91,7 +91,7 @@ export class LogReader {
     this.#next = next;
     this.#isLast = isLast;
     this.#end = next?.firstSequence ?? Number.MAX_SAFE_INTEGER;
-    this.#goOn(headerLength, header.firstSequence, header.prevChecksum);
+    this.#advance(headerLength, header.firstSequence, header.prevChecksum);
     // A segment is renamed only after it has been fully synced.
     this.durableThrough = Math.max(this.durableThrough, header.durableThrough);
     return this.#readings(segment);
@@ -112,11 +112,11 @@ export class LogReader {
     const at = this.#position;
     const follows = this.#expected;
     const reading = readBatch(this.#bytes, at, follows, this.#space);
-    if (!reading.ok) return this.#judge(path, reading.bad);
+    if (!reading.ok) return this.#classify(path, reading.bad);
     const { batch } = reading;
     if (batch.nextSequence > this.#end) return contradiction(path, `a batch at byte ${at} extends into the next segment`);
     this.durableThrough = Math.max(this.durableThrough, batch.durableThrough);
-    this.#goOn(aligned(at + batch.length, SECTOR_BYTES), batch.nextSequence, batch.checksum);
+    this.#advance(aligned(at + batch.length, SECTOR_BYTES), batch.nextSequence, batch.checksum);
     return { kind: "batch", at, batch, follows };
   }
 
@@ -124,7 +124,7 @@ export class LogReader {
     return { segment: this.#id, sequence: this.nextSequence, prevChecksum: this.checksum };
   }
 
-  #goOn(position: number, sequence: number, checksum: number | null): void {
+  #advance(position: number, sequence: number, checksum: number | null): void {
     this.#position = position;
     this.nextSequence = sequence;
     this.checksum = checksum;
@@ -151,7 +151,7 @@ export class LogReader {
   }
 
   /** Classifies a position that does not hold the expected batch. Returns null if it is simply the end of the log. */
-  #judge(path: string, bad: BadRecord): Reading | null {
+  #classify(path: string, bad: BadRecord): Reading | null {
     const bytes = this.#bytes;
     const at = this.#position;
     const mayEndHere = this.#next === null && (!this.#isLast || this.nextSequence > this.durableThrough);
@@ -160,7 +160,7 @@ export class LogReader {
       return null;
     }
     const place = `${path} at byte ${bad.at}`;
-    const sign = this.#signOfSync();
+    const sign = this.#syncEvidence();
     if (sign === null && looksUnwritten(bytes, bad)) {
       this.#position = bytes.length;
       const why =
@@ -179,7 +179,7 @@ export class LogReader {
   }
 
   /** The evidence that the batch at this position was synced, or null if there is none. */
-  #signOfSync(): string | null {
+  #syncEvidence(): string | null {
     if (!this.#isLast) return "a later segment follows";
     if (this.nextSequence <= this.durableThrough) return "a later record marks it as durable";
     const own = this.#ownExtent();
@@ -217,7 +217,7 @@ export class LogReader {
     if (extent === null) return left;
     if (extent.nextSequence > this.#end) return NOTHING_LEFT;
     this.durableThrough = Math.max(this.durableThrough, left.durableThrough);
-    this.#goOn(aligned(at + extent.length, SECTOR_BYTES), extent.nextSequence, extent.checksum);
+    this.#advance(aligned(at + extent.length, SECTOR_BYTES), extent.nextSequence, extent.checksum);
     return left;
   }
 
@@ -229,10 +229,10 @@ export class LogReader {
       const { sequence } = header;
       if (sequence <= this.nextSequence || sequence >= this.#end) continue;
       if (!readBatch(this.#bytes, at, { segment: this.#id, sequence, prevChecksum: null }).ok) continue;
-      this.#goOn(at, sequence, null);
+      this.#advance(at, sequence, null);
       return true;
     }
-    this.#goOn(this.#bytes.length, this.#end, null);
+    this.#advance(this.#bytes.length, this.#end, null);
     return !this.#isLast;
   }
 

@@ -77,7 +77,7 @@ export function* openLog(options: OpenOptions): Task<OpenedLog> {
   const log = new WriteAheadLog(options, { ...begun, id: newest + (isAnew ? 2 : 1) }, segments);
   yield* log.begin(begun.contents, replay.groups);
   // This includes segments left by an earlier startup that crashed at this point.
-  if (givenUp.size > 0) yield* log.putAside(isAnew ? segments.length : stale.length);
+  if (givenUp.size > 0) yield* log.quarantine(isAnew ? segments.length : stale.length);
   return { log, groups, torn: replay.torn, damage };
 }
 

@@ -29,10 +29,10 @@ export function* readExactly(file: DiskFile, position: number, length: number, s
   return bytes;
 }
 
-/** The whole file, or its first `most` bytes. The result may be a view of `space`, if that is large enough. */
-export function* readWhole(disk: Disk, path: string, most = Number.MAX_SAFE_INTEGER, space?: Uint8Array): Task<Uint8Array> {
+/** The whole file, or its first `max` bytes. The result may be a view of `space`, if that is large enough. */
+export function* readWhole(disk: Disk, path: string, max = Number.MAX_SAFE_INTEGER, space?: Uint8Array): Task<Uint8Array> {
   return yield* withFile(disk, path, function* (file) {
-    const length = Math.min(yield* sizeOf(file), most);
+    const length = Math.min(yield* sizeOf(file), max);
     return yield* readExactly(file, 0, length, length <= (space?.length ?? 0) ? space : undefined);
   });
 }

@@ -25,7 +25,7 @@ export const RECORD_HEADER_BYTES = 64;
 export const SECTOR_BYTES = 512;
 export const BLOCK_BYTES = 4096;
 const MAGIC = 0x4c455251;
-const ROOM_BYTES = 65_536;
+const ARENA_BYTES = 65_536;
 
 export const RecordType = { batchStart: 1, entry: 2, logStart: 3, batchEnd: 4, lost: 5 } as const;
 
@@ -231,17 +231,17 @@ export class PayloadArena {
   copy(from: Uint8Array, start: number, end: number): Uint8Array {
     const length = end - start;
     // Avoid `slice`, which returns a view if `from` is a Buffer.
-    if (length > ROOM_BYTES / 4) return new Uint8Array(from.subarray(start, end));
+    if (length > ARENA_BYTES / 4) return new Uint8Array(from.subarray(start, end));
     const copy = this.allocate(length);
     copy.set(length === from.length ? from : from.subarray(start, end));
     return copy;
   }
 
   allocate(length: number): Uint8Array {
-    if (length > ROOM_BYTES / 4) return new Uint8Array(length);
+    if (length > ARENA_BYTES / 4) return new Uint8Array(length);
     if (this.#at + length > this.#size) {
-      this.#buffer = new ArrayBuffer(ROOM_BYTES);
-      this.#size = ROOM_BYTES;
+      this.#buffer = new ArrayBuffer(ARENA_BYTES);
+      this.#size = ARENA_BYTES;
       this.#at = 0;
     }
     this.#at += length;

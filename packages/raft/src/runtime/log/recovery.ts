@@ -96,7 +96,7 @@ export class LogReplay {
         this.#last = { sequence: follows.sequence, checksum: follows.prevChecksum ?? 0, groups, unsynced: [batch] };
         this.#take(batch, path, highest);
       } else if (reading.kind === "torn") this.torn = true;
-      else if (reading.kind === "damaged") this.#takeLeft(reading, path, highest);
+      else if (reading.kind === "damaged") this.#applySalvaged(reading, path, highest);
       else throw new LogDamage(reading.finding.place, reading.finding.what);
     }
   }
@@ -121,7 +121,7 @@ export class LogReplay {
           `it begins after entry ${bounds.last.index} of term ${bounds.last.term}, but the log before it ends with ${replayed.last.index} of term ${replayed.last.term}`,
         );
       }
-      this.#see(group, bounds.hardState);
+      this.#noteHardState(group, bounds.hardState);
       if (bounds.start.index > replayed.start.index) replayed.start = bounds.start;
     }
     this.#lost = false;
@@ -143,7 +143,7 @@ export class LogReplay {
     this.#unseen.delete(group);
   }
 
-  #see(group: number, hardState: HardState): void {
+  #noteHardState(group: number, hardState: HardState): void {
     this.#group(group).hardState = hardState;
     this.#unseen.delete(group);
   }
@@ -158,7 +158,7 @@ export class LogReplay {
   }
 
   /** Applies what was salvaged from an unreadable batch. */
-  #takeLeft({ finding: { place }, what, left, isFollowed }: Damaged, path: string, highest: Map<number, Index>): void {
+  #applySalvaged({ finding: { place }, what, left, isFollowed }: Damaged, path: string, highest: Map<number, Index>): void {
     const { hardStates, steps, isComplete } = left;
     if (!isFollowed)
       throw new LogDamage(place, `${what}; it may have held the latest vote, and no other copy of the vote is readable`);
@@ -186,7 +186,7 @@ export class LogReplay {
           path,
           `an entry has term ${replayed.last.term}, which is higher than the current term ${hardState.currentTerm}`,
         );
-      this.#see(group, hardState);
+      this.#noteHardState(group, hardState);
     }
   }
 

@@ -10,14 +10,14 @@ import { ifThere } from "./read.js";
 export function* replaceFile(disk: Disk, path: string, content: Uint8Array): Task<void> {
   const temporary = `${path}.tmp`;
   yield* writeSynced(disk, temporary, content);
-  yield* giveName(disk, temporary, path);
+  yield* renameDurably(disk, temporary, path);
 }
 
 /**
  * Writes and syncs a file. `content` is its bytes, or a function that writes them. The file's name may still be lost in a crash.
  */
 export function* writeSynced(disk: Disk, path: string, content: Uint8Array | ((file: DiskFile) => Task<void>)): Task<void> {
-  const file = yield* createAnew(disk, path);
+  const file = yield* createEmpty(disk, path);
   try {
     if (content instanceof Uint8Array) yield* perform((done) => file.write(0, content, done));
     else yield* content(file);
@@ -28,13 +28,13 @@ export function* writeSynced(disk: Disk, path: string, content: Uint8Array | ((f
 }
 
 /** Durably renames a file within one directory. */
-export function* giveName(disk: Disk, temporary: string, path: string): Task<void> {
+export function* renameDurably(disk: Disk, temporary: string, path: string): Task<void> {
   yield* perform((done) => disk.rename(temporary, path, done));
   yield* perform((done) => disk.syncDirectory(path.slice(0, Math.max(0, path.lastIndexOf("/"))), done));
 }
 
 /** Creates an empty file. An abandoned file may still have this name, because even removal can fail on a full disk. */
-export function* createAnew(disk: Disk, path: string): Task<DiskFile> {
+export function* createEmpty(disk: Disk, path: string): Task<DiskFile> {
   yield* remove(disk, path);
   return yield* call<DiskFile>((done) => disk.open(path, "create", done));
 }

@@ -9,7 +9,7 @@ import type { Clock, Disk, DiskFile } from "../ports.js";
 import { call, perform, type Task } from "../task.js";
 import { ifThere, sizeOf } from "./read.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
-import { createAnew, remove } from "./replace-file.js";
+import { createEmpty, remove } from "./replace-file.js";
 import { LOG_FOLDER } from "./segment.js";
 
 export const SPARE_PATH = `${LOG_FOLDER}/prepared.tmp`;
@@ -20,9 +20,9 @@ const SLICE_BYTES = 128 * 1024;
 const URGENT_SLICE_BYTES = 2 * 1024 * 1024;
 
 /** The spare should be ready when this fraction of the current segment has been written. */
-const READY_PART = 7 / 8;
+const READY_FRACTION = 7 / 8;
 /** Zero filling delays the log's syncs, so it gets a fifth of the disk's time unless it falls behind. */
-const REST_FACTOR = 4;
+const PAUSE_FACTOR = 4;
 
 interface Spare {
   readonly file: DiskFile;
@@ -48,7 +48,7 @@ export class SpareSegment {
 
   constructor(disk: Disk, clock: Clock) {
     this.#disk = disk;
-    this.#pace = new Pace(clock, REST_FACTOR, () => this.#bytesBehind >= URGENT_SLICE_BYTES);
+    this.#pace = new Pace(clock, PAUSE_FACTOR, () => this.#bytesBehind >= URGENT_SLICE_BYTES);
   }
 
   /** True if an obsolete segment is waiting to be recycled. */
@@ -69,8 +69,8 @@ export class SpareSegment {
   /** How many bytes the zero filling is behind schedule. */
   get #bytesBehind(): number {
     const { size, at, firstPart } = this.#filling;
-    if (this.#isUrgent || Math.max(this.#usedPart, firstPart) >= READY_PART) return URGENT_SLICE_BYTES;
-    return (size * (this.#usedPart - firstPart)) / (READY_PART - firstPart) - at;
+    if (this.#isUrgent || Math.max(this.#usedPart, firstPart) >= READY_FRACTION) return URGENT_SLICE_BYTES;
+    return (size * (this.#usedPart - firstPart)) / (READY_FRACTION - firstPart) - at;
   }
 
   /** Stops throttling, because the segment is needed now. */
@@ -128,7 +128,7 @@ export class SpareSegment {
 
   /** Writes and syncs zeros in slices, with pauses in between, so that the log's syncs rarely have to wait. */
   *#fillWithZeros(size: number): Task<Spare> {
-    const file = (yield* this.#takeUsed(size)) ?? (yield* createAnew(this.#disk, SPARE_PATH));
+    const file = (yield* this.#takeUsed(size)) ?? (yield* createEmpty(this.#disk, SPARE_PATH));
     try {
       const zeros = new Uint8Array(Math.min(URGENT_SLICE_BYTES, size));
       this.#filling = { size, at: 0, firstPart: this.#usedPart };

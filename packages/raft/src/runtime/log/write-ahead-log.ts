@@ -25,7 +25,7 @@ import {
 } from "./joint-segments.js";
 import type { Owner } from "./owner-block.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
-import { giveName } from "./replace-file.js";
+import { renameDurably } from "./replace-file.js";
 import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER } from "./segment.js";
 import { SPARE_PATH, SpareSegment } from "./spare-segment.js";
 
@@ -134,8 +134,8 @@ export class WriteAheadLog {
   }
 
   /** Sets aside this many of the oldest segments, which are no longer read. */
-  putAside(count: number): Task<void> {
-    return this.#full.putAside(count);
+  quarantine(count: number): Task<void> {
+    return this.#full.quarantine(count);
   }
 
   /** The view of one group. */
@@ -203,12 +203,12 @@ export class WriteAheadLog {
   }
 
   #takeBatch(): readonly Waiting[] {
-    const most = Math.min(MAX_BATCH_BYTES, this.#options.segmentBytes / 2);
+    const max = Math.min(MAX_BATCH_BYTES, this.#options.segmentBytes / 2);
     let bytes = 0;
     let count = 0;
     for (const { batch } of this.#queue) {
       const size = batch.entries.reduce((sum, entry) => sum + entry.data.length + 96, 256);
-      if (count > 0 && bytes + size > most) break;
+      if (count > 0 && bytes + size > max) break;
       bytes += size;
       count += 1;
     }
@@ -418,7 +418,7 @@ export class WriteAheadLog {
     let written: WrittenSegment;
     try {
       written = yield* writeSegment(file, owner, from, [...contents], size, true);
-      yield* giveName(this.#disk, SPARE_PATH, written.segment.path);
+      yield* renameDurably(this.#disk, SPARE_PATH, written.segment.path);
     } catch (error) {
       // Use a new file for the next attempt, because this one's content on disk is unknown after a failed sync.
       yield* this.#spare.giveUp(file);
@@ -467,9 +467,9 @@ export class WriteAheadLog {
     if (this.#active === null) return Math.min(segmentBytes, FIRST_BYTES);
     const bytes = this.#bytes;
     // Powers of two keep the sizes stable, so that obsolete segments can be recycled.
-    let most = bytes >= segmentBytes ? segmentBytes : SMALL_BYTES;
-    while (2 * most <= bytes / 4) most *= 2;
-    return Math.min(segmentBytes, GROWTH * this.#active.size, Math.max(most, this.#active.size));
+    let size = bytes >= segmentBytes ? segmentBytes : SMALL_BYTES;
+    while (2 * size <= bytes / 4) size *= 2;
+    return Math.min(segmentBytes, GROWTH * this.#active.size, Math.max(size, this.#active.size));
   }
 
   /** Prepares the next segment before the current one is full. */

@@ -5,13 +5,13 @@ import { hexadecimal } from "../cluster-id.js";
 import { type BackupContent, BackupReader, type BackupSummary, BackupWriter } from "../group/snapshots/backup-file.js";
 import type { Owner } from "../log/owner-block.js";
 import { ifThere, readExactly, sizeOf, withFile } from "../log/read.js";
-import { giveName, writeSynced } from "../log/replace-file.js";
+import { renameDurably, writeSynced } from "../log/replace-file.js";
 import type { Disk, Ports } from "../ports.js";
 import { perform, type Task } from "../task.js";
-import { lockedFresh, makeFresh, type SourceState } from "./fresh-directory.js";
+import { createFresh, lockedFresh, type SourceState } from "./fresh-directory.js";
 import { Refusal, refusalOf } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
-import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
+import { lookingAt, newestIntact, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import {
   checkNotSwapping,
   checkSource,
@@ -62,8 +62,8 @@ export function* stateInDirectory(
 ): Task<Pick<DirectoryBackup, "leftOut"> & { readonly owner: Owner; readonly state: SourceState }> {
   yield* checkNotSwapping(disk);
   const found = yield* scanDirectory(disk, () => true);
-  const committed = Math.max(found.hardState.commitIndex, newestWhole(found.snapshots)?.lastIncludedIndex ?? 0);
-  checkWhole(found, committed, options);
+  const committed = Math.max(found.hardState.commitIndex, newestIntact(found.snapshots)?.lastIncludedIndex ?? 0);
+  checkComplete(found, committed, options);
   const upTo = options.uncommitted ? endOf(found) : Math.min(endOf(found), committed);
   const state = stateOf(disk, found, upTo);
   const { owner } = found;
@@ -76,7 +76,7 @@ export function* stateInDirectory(
  * Throws a Refusal if the backup would lack a committed or requested entry. A recovering member no longer knows what was
  * committed, so any unreadable entry counts.
  */
-function checkWhole(found: ScannedDirectory, committed: Index, { uncommitted }: Pick<BackupOptions, "uncommitted">): void {
+function checkComplete(found: ScannedDirectory, committed: Index, { uncommitted }: Pick<BackupOptions, "uncommitted">): void {
   checkSource(found);
   const unreadable = unsureOf(found)?.first ?? firstUnreadable(found);
   if (unreadable === null || !(uncommitted || found.hardState.recovering === true || unreadable <= committed)) return;
@@ -105,7 +105,7 @@ export function* writeBackup(
       });
     });
     const summary = yield* readBackup(target, part);
-    yield* giveName(target, part, path);
+    yield* renameDurably(target, part, path);
     return summary;
   } catch (error) {
     yield* perform((done) => target.remove(part, () => done(null)));
@@ -121,13 +121,13 @@ export function* readBackup(disk: Disk, path: string, content: BackupContent = {
     if (read.ok) return read.value;
     throw new Refusal(`${disk.location}/${path} ${read.reason}: it is not an intact backup, and nothing was changed`);
   };
-  yield* eachPart(disk, path, function* (bytes) {
+  yield* forEachChunk(disk, path, function* (bytes) {
     checked(() => reader.push(bytes));
   });
   return checked(() => reader.finish());
 }
 
-function* eachPart(disk: Disk, path: string, each: (bytes: Uint8Array) => Task<void>): Task<void> {
+function* forEachChunk(disk: Disk, path: string, each: (bytes: Uint8Array) => Task<void>): Task<void> {
   yield* withFile(disk, path, function* (file) {
     const size = yield* sizeOf(file);
     for (let at = 0; at < size; at += READ_BYTES) yield* each(yield* readExactly(file, at, Math.min(READ_BYTES, size - at)));
@@ -152,7 +152,7 @@ export function* restoreBackup(
       `is "${cluster.token}", which would give the new cluster the ID of the old one, so old members could interfere with it: choose another token`,
     );
   const state = yield* rewritten(saved, rewrite);
-  const end = yield* lockedFresh(target, () => makeFresh(target, clock, { ...owner, address: cluster.address }, state));
+  const end = yield* lockedFresh(target, () => createFresh(target, clock, { ...owner, address: cluster.address }, state));
   return { ...owner, end, backup };
 }
 
@@ -175,7 +175,7 @@ export function* stateInBackup(
 function* bodyIn(source: Disk, path: string, each: (bytes: Uint8Array) => Task<void>): Task<void> {
   let chunks: Uint8Array[] = [];
   const reader = new BackupReader({ snapshot: (chunk) => chunks.push(chunk.slice()) });
-  yield* eachPart(source, path, function* (bytes) {
+  yield* forEachChunk(source, path, function* (bytes) {
     reader.push(bytes);
     const ready = chunks;
     chunks = [];

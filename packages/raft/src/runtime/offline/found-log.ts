@@ -28,7 +28,7 @@ export class FoundLog {
   /** The indexes of entries that a record in a gap may have overwritten. */
   readonly #unsure = new Set<Index>();
   /** The commit index before the first gap. Entries up to this index cannot have been overwritten. */
-  #sureUpTo: Index = 0;
+  #certainUpTo: Index = 0;
   #hasGap = false;
   /** Whether a gap at the end of the log may have contained more entries. */
   endIsLost = false;
@@ -45,7 +45,7 @@ export class FoundLog {
         path,
         `it begins after entry ${last.index} of term ${last.term}, and the log before it ends with ${this.last.index} of term ${this.last.term}`,
       );
-      this.#cutFrom(last.index + 1);
+      this.#truncateFrom(last.index + 1);
     }
     this.endIsLost = false;
     if (first || start.index > this.start.index) this.start = start;
@@ -57,14 +57,14 @@ export class FoundLog {
   gap(): void {
     this.#hasGap = true;
     this.endIsLost = true;
-    for (const index of this.#entries.keys()) if (index > this.#sureUpTo) this.#unsure.add(index);
+    for (const index of this.#entries.keys()) if (index > this.#certainUpTo) this.#unsure.add(index);
   }
 
   state(path: string, hardState: HardState): void {
     if (hardState.currentTerm < this.hardState.currentTerm)
       this.#contradict(path, `the term decreases from ${this.hardState.currentTerm} to ${hardState.currentTerm}`);
     this.hardState = hardState;
-    if (!this.#hasGap) this.#sureUpTo = Math.max(this.#sureUpTo, Math.min(hardState.commitIndex, this.last.index));
+    if (!this.#hasGap) this.#certainUpTo = Math.max(this.#certainUpTo, Math.min(hardState.commitIndex, this.last.index));
   }
 
   #contradict(place: string, what: string): void {
@@ -77,7 +77,7 @@ export class FoundLog {
       this.#contradict(entry.path, `entry ${entry.index} is out of sequence: the log starts after index ${this.start.index}`);
       return;
     }
-    this.#cutFrom(entry.index);
+    this.#truncateFrom(entry.index);
     this.endIsLost = false;
     this.#entries.set(entry.index, entry);
     this.last = { index: entry.index, term: entry.term };
@@ -92,7 +92,7 @@ export class FoundLog {
     if (!keeps || this.last.index === position.index) this.last = position;
   }
 
-  #cutFrom(index: Index): void {
+  #truncateFrom(index: Index): void {
     for (let at = index; at <= this.last.index; at += 1) this.#forget(at);
   }
 

@@ -81,7 +81,7 @@ export interface FirstMember extends Owner, Pick<NewCluster, "address"> {
  * Writes the directory and returns the last position of its log. The caller holds the lock. `beforeItCounts` runs when all data
  * is durable, just before the marker is removed. It must be idempotent, because a retry runs it again.
  */
-export function* makeFresh(
+export function* createFresh(
   disk: Disk,
   clock: Clock,
   member: FirstMember,

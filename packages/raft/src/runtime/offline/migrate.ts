@@ -14,7 +14,7 @@ import type { Clock, Disk, Ports } from "../ports.js";
 import { importedIncarnation } from "../process/imported.js";
 import { perform, type Task } from "../task.js";
 import { type BackupOptions, type DirectoryBackup, stateInBackup, stateInDirectory } from "./backup.js";
-import { lockedFresh, makeFresh } from "./fresh-directory.js";
+import { createFresh, lockedFresh } from "./fresh-directory.js";
 import type { OfflineProgress } from "./progress.js";
 import { Refusal, refusalOf } from "./refusal.js";
 import { replayed } from "./rewrite.js";
@@ -80,7 +80,7 @@ export function* importState(
     const owner = { clusterId, name, incarnation };
     const first = { ...owner, address, ...(!isAlone && { founders: cluster }) };
     const state = { snapshot: null, entries: [], last: NO_POSITION, term: 0, replacement: host.freeze() };
-    return { ...owner, end: yield* makeFresh(target, clock, first, state) };
+    return { ...owner, end: yield* createFresh(target, clock, first, state) };
   });
 }
 

@@ -16,10 +16,10 @@ import { memberId } from "../member-id.js";
 import type { Disk, Ports } from "../ports.js";
 import { writeBlock } from "../process/block.js";
 import type { Task } from "../task.js";
-import { lockedFresh, makeFresh } from "./fresh-directory.js";
+import { createFresh, lockedFresh } from "./fresh-directory.js";
 import { entriesText, Refusal, refusalOf } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
-import { lookingAt, newestWhole, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
+import { lookingAt, newestIntact, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
 import {
   checkNotSwapping,
   checkSource,
@@ -66,7 +66,7 @@ export interface RecoveryPlan {
 /** Plans a recovery, or throws a Refusal if it is not possible. */
 export function planRecovery(found: ScannedDirectory, request: RecoveryRequest): RecoveryPlan {
   const { owner, location } = found;
-  const newest = newestWhole(found.snapshots);
+  const newest = newestIntact(found.snapshots);
   if (owner === null || (found.last.index === 0 && newest === null))
     throw new Refusal(`${location} contains no cluster state: there is nothing to recover`);
   const snapshotIndex = newest?.lastIncludedIndex ?? 0;
@@ -185,7 +185,7 @@ export function* recoverDirectory(
       }
     };
     const member = { ...owner, address: request.address };
-    const end = yield* lockedFresh(target, () => makeFresh(target, clock, member, state, mark));
+    const end = yield* lockedFresh(target, () => createFresh(target, clock, member, state, mark));
     return { ...owner, end, plan, unmarked };
   });
 }

@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES } from "../../core/types.js";
 import { executorOf } from "../api/executor.js";
-import { checkFactory, makeMachine } from "../api/machine-factory.js";
+import { checkFactory, createMachine } from "../api/machine-factory.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { MachineHost } from "../group/machine/machine-host.js";
 import { guard, StateMachineFailure } from "../group/machine/user-code.js";
@@ -47,7 +47,7 @@ export function* replayed<Machine extends StateMachine>(
   stateMachine: () => Machine,
 ): Task<{ readonly machine: Machine; readonly host: MachineHost<StateMachine> }> {
   checkFactory(stateMachine);
-  const machine = makeMachine(stateMachine);
+  const machine = createMachine(stateMachine);
   if (machine.durable !== undefined)
     throw new Refusal("stateMachine returned a machine with durable storage: only an in-memory state machine can be rewritten");
   try {

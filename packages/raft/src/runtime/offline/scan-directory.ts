@@ -82,7 +82,7 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
   if (identity !== null && identity.boot > 0 && segments.length === 0)
     damaged("log", `the node was started ${identity.boot} times, but its log is missing`);
   const { entries, start, last, hardState, unsure } = log;
-  const newest = newestWhole(snapshots);
+  const newest = newestIntact(snapshots);
   const reached = newest?.lastIncludedIndex ?? 0;
   if (reached < start.index) {
     const before = newest === null ? "there is no intact snapshot" : `the newest intact snapshot ends at ${reached}`;
@@ -139,7 +139,7 @@ function* inspectIdentity(disk: Disk, damaged: Damaged): Task<Identity | null> {
   }
 }
 
-export function newestWhole(snapshots: readonly FoundSnapshot[]): FoundSnapshot | null {
+export function newestIntact(snapshots: readonly FoundSnapshot[]): FoundSnapshot | null {
   return snapshots.find(({ metadata }) => metadata !== null) ?? null;
 }
 

@@ -10,7 +10,7 @@ import type { Task } from "../task.js";
 import type { SourceState } from "./fresh-directory.js";
 import { PREPARED, SWAP_MARKER } from "./in-place-decisions.js";
 import { Refusal } from "./refusal.js";
-import { newestWhole, type ScannedDirectory } from "./scan-directory.js";
+import { newestIntact, type ScannedDirectory } from "./scan-directory.js";
 
 /** Describes the single-member cluster that a restore or recovery creates. */
 export interface NewCluster {
@@ -71,7 +71,7 @@ export function firstUnreadable(found: ScannedDirectory): Index | null {
 
 /** The position of the latest intact snapshot, after which the entries to carry over start. */
 function baseOf(found: ScannedDirectory): LogPosition {
-  const snapshot = newestWhole(found.snapshots);
+  const snapshot = newestIntact(found.snapshots);
   return snapshot === null ? NO_POSITION : positionOf(snapshot);
 }
 
@@ -113,7 +113,7 @@ function logFollows({ start, entries, last, unsure, hardState }: ScannedDirector
  */
 export function stateOf(disk: Disk, found: ScannedDirectory, upTo: Index): SourceState {
   const base = baseOf(found);
-  const snapshot = newestWhole(found.snapshots);
+  const snapshot = newestIntact(found.snapshots);
   const entries: Entry[] = [];
   let last = base;
   const follows = logFollows(found, base) !== false;

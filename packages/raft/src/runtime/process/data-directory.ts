@@ -209,7 +209,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () =>
     // A snapshot must be durable before the log is reset to follow it.
     *beforeWriting() {
       const accepted = [...groups.values()].filter(({ group }) => !givenUp.has(group.number));
-      yield* together(accepted.map(({ tidy }) => tidy));
+      yield* together(accepted.map(({ cleanUp }) => cleanUp));
     },
   });
   const recovered = new Map(replayed);

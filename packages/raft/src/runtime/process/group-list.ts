@@ -69,14 +69,14 @@ export class GroupList implements StateMachine {
   apply(entries: readonly CommittedEntry[]): readonly Uint8Array[] {
     const results = entries.map(({ index, data }) => {
       this.knownThrough = index;
-      const decoded = decoding(() => this.#carryOut(index, data));
-      return decoded.ok ? decoded.value : answer("malformed", 0);
+      const decoded = decoding(() => this.#execute(index, data));
+      return decoded.ok ? decoded.value : encodeOutcome("malformed", 0);
     });
     this.#changed();
     return results;
   }
 
-  #carryOut(index: Index, data: Uint8Array): Uint8Array {
+  #execute(index: Index, data: Uint8Array): Uint8Array {
     const reader = new ByteReader(data);
     const kind = reader.u8();
     if (kind === REMOVE) {
@@ -84,17 +84,17 @@ export class GroupList implements StateMachine {
       reader.end();
       const removed = this.#byName.get(name);
       this.#byName.delete(name);
-      return removed === undefined ? answer("unknown", 0) : answer("removed", removed.group);
+      return removed === undefined ? encodeOutcome("unknown", 0) : encodeOutcome("removed", removed.group);
     }
     if (kind !== CREATE) throw new DecodeError("has an unknown type");
     const made = readGroup(reader, index);
     reader.end();
     const known = this.#byName.get(made.name);
-    if (known !== undefined) return answer("exists", known.group);
+    if (known !== undefined) return encodeOutcome("exists", known.group);
     if (made.founding.voters.length === 0 || made.name === "") throw new DecodeError("lists no members");
-    if (index > MAX_GROUP) return answer("tooMany", 0);
+    if (index > MAX_GROUP) return encodeOutcome("tooMany", 0);
     this.#byName.set(made.name, made);
-    return answer("made", index);
+    return encodeOutcome("made", index);
   }
 
   snapshot(): Iterable<Uint8Array> {
@@ -127,7 +127,7 @@ function* chunksOf(groups: readonly GroupRecord[], knownThrough: Index): Iterabl
   }
 }
 
-function answer(outcome: ListOutcome, group: number): Uint8Array {
+function encodeOutcome(outcome: ListOutcome, group: number): Uint8Array {
   const writer = new ByteWriter(8);
   writer.u8(OUTCOMES.indexOf(outcome));
   writer.u32(group);

@@ -68,7 +68,7 @@ export class HostProcess implements TransportHandler {
    * The peers told since the last heartbeat that a group is not hosted here. This stops two processes from replying to each other
    * forever.
    */
-  readonly #toldNoSuchGroup = new Set<string>();
+  readonly #sentNoSuchGroup = new Set<string>();
 
   constructor(options: NodeOptions, ports: Ports, many: ManyGroups | null = null) {
     this.options = options;
@@ -291,15 +291,15 @@ export class HostProcess implements TransportHandler {
     this.#notifyInitialMembers();
   }
 
-  #heardInitialMember({ name, incarnation, founders }: Hello): void {
+  #noteInitialMember({ name, incarnation, founders }: Hello): void {
     const founding = this.#bootstrap;
     const root = this.#root;
     if (founding === null || root === null) return;
-    const heard = founding.heard(name, incarnation);
-    if (heard === "nothing") return;
-    if (heard !== "record") {
+    const action = founding.handleHello(name, incarnation);
+    if (action === "nothing") return;
+    if (action !== "record") {
       // A peer that lists no initial members is joining, because the old member with its name has been or will be removed.
-      if (founders.length > 0) root.warning(heard.refused);
+      if (founders.length > 0) root.warning(action.refused);
       return;
     }
     // Persist the record before announcing it, so that the same incarnation is remembered after a crash.
@@ -360,11 +360,11 @@ export class HostProcess implements TransportHandler {
       return `${name} belongs to another cluster (${hexadecimal(clusterId)}, this is ${hexadecimal(this.clusterId)}): the initial members, the cluster token or the use of leases differ; compare them on both nodes, and with leases also the election timeout`;
     if (name === this.options.id)
       return `a peer identifies itself as ${name}, which is this node's name: check that each node has its own name and address`;
-    if (this.peers.hasRestarted(hello)) this.#tellCores((raft, now) => raft.peerRestarted(now, memberOf(hello)));
+    if (this.peers.hasRestarted(hello)) this.#notifyCores((raft, now) => raft.peerRestarted(now, memberOf(hello)));
     return null;
   }
 
-  #tellCores(input: (raft: Raft, now: Micros) => void): void {
+  #notifyCores(input: (raft: Raft, now: Micros) => void): void {
     for (const { running } of this.#allGroups) running?.driver.tell(input);
   }
 
@@ -379,7 +379,7 @@ export class HostProcess implements TransportHandler {
     if (!isEveryAddress(address)) this.peers.send(name, encodeNote(0, { kind: "address", address }));
     this.#watch?.opened(member);
     for (const group of this.#allGroups) group.publish({ type: "peerConnected", name, boot: hello.boot });
-    this.#heardInitialMember(hello);
+    this.#noteInitialMember(hello);
     this.#sendBootstrapNotice(name);
     for (const group of this.#allGroups) group.connected(name, member);
     this.flush();
@@ -389,9 +389,9 @@ export class HostProcess implements TransportHandler {
     const member = this.peers.closed(name, channel);
     if (member === null) {
       const gone = refused && channel === "main" ? this.peers.refused(name) : null;
-      if (gone !== null) this.#tellCores((raft, now) => raft.peerRefused(now, gone));
+      if (gone !== null) this.#notifyCores((raft, now) => raft.peerRefused(now, gone));
     } else if (channel === "bulk") {
-      this.#tellCores((raft, now) => raft.peerUnreachable(now, member));
+      this.#notifyCores((raft, now) => raft.peerUnreachable(now, member));
     } else {
       for (const group of this.#allGroups) group.disconnected(name, member, reason);
     }
@@ -401,12 +401,12 @@ export class HostProcess implements TransportHandler {
     const decoded = decodePayload(payload);
     if (!decoded.ok)
       return this.warning(`${hello.name} sent a message that cannot be decoded (${decoded.reason}); it was ignored`);
-    this.#watch?.heard(memberOf(hello));
+    this.#watch?.noteActivity(memberOf(hello));
     if (decoded.kind === "alive") return;
-    this.peers.heard(hello);
-    if (decoded.kind === "address") return this.peers.said(hello, decoded.address);
+    this.peers.noteActivity(hello);
+    if (decoded.kind === "address") return this.peers.noteAddress(hello, decoded.address);
     if (decoded.kind === "founding") {
-      this.#heardInitialMember(hello);
+      this.#noteInitialMember(hello);
       const warning = this.#bootstrap?.noticed(hello.name, decoded.notice) ?? null;
       // All initial members have recorded a node that is running, so a sender that disagrees is left over from an earlier cluster.
       if (warning !== null && this.#root?.running === null) this.warning(warning);
@@ -414,14 +414,14 @@ export class HostProcess implements TransportHandler {
     }
     const group = this.#groups.get(decoded.group);
     if (group !== undefined) group.received(hello, decoded);
-    else if (decoded.kind === "message" && isRequestToLeader(decoded.message)) this.#tellNoSuchGroup(hello, decoded.group);
+    else if (decoded.kind === "message" && isRequestToLeader(decoded.message)) this.#sendNoSuchGroup(hello, decoded.group);
   }
 
   /** Tells a peer that this process does not host the group, so that it stops waiting for a response. */
-  #tellNoSuchGroup(hello: Hello, group: number): void {
+  #sendNoSuchGroup(hello: Hello, group: number): void {
     const key = `${group} ${hello.name}`;
-    if (this.#watch === null || this.#toldNoSuchGroup.has(key)) return;
-    this.#toldNoSuchGroup.add(key);
+    if (this.#watch === null || this.#sentNoSuchGroup.has(key)) return;
+    this.#sentNoSuchGroup.add(key);
     const name = this.peers.connectionTo(memberOf(hello), "main");
     if (name !== null) this.peers.send(name, encodeNote(group, { kind: "noSuchGroup" }));
     this.flush();
@@ -434,7 +434,7 @@ export class HostProcess implements TransportHandler {
 
   /** Called after each round of the silence watch. */
   watched(): void {
-    this.#toldNoSuchGroup.clear();
+    this.#sentNoSuchGroup.clear();
     this.#ports.transport.flush();
   }
 

@@ -12,7 +12,7 @@
  *
  * Unlisted nodes connect too: a candidate from a newer configuration, a leader that is adding this node, a removed member that
  * does not know it, or a member that has moved. They need responses (dissertation section 4.1), and a node sends only on
- * connections that it dialed, so it dials them back at the address they announce. At most `MAX_STRANGERS` non-members are kept.
+ * connections that it dialed, so it dials them back at the address they announce. At most `MAX_NON_MEMBERS` non-members are kept.
  * The longest silent is evicted first, and silent ones expire. Members are always kept, whatever their address, because a moved
  * learner only waits to be contacted, and the configuration with its address may be rolled back.
  */
@@ -23,9 +23,9 @@ import { isEveryAddress } from "../api/reachable-address.js";
 import { memberName, memberOf } from "../member-id.js";
 import type { Channel, Clock, Hello, PeerAddress, PeerHello, TimerHandle, Transport } from "../ports.js";
 
-const MAX_STRANGERS = 16;
+const MAX_NON_MEMBERS = 16;
 /** A non-member is kept for this many election timeouts after its last message. */
-const STRANGER_TIMEOUTS = 20;
+const NON_MEMBER_TIMEOUTS = 20;
 
 /** An outgoing connection, identified by the name under which it is dialed. */
 interface Link {
@@ -44,7 +44,7 @@ interface Link {
 
 interface Caller extends PeerAddress {
   readonly id: MemberId;
-  readonly heardAt: Micros;
+  readonly activeAt: Micros;
 }
 
 export class Peers {
@@ -67,9 +67,9 @@ export class Peers {
   /** The peers that are dialed back, by name, with the longest silent first. */
   readonly #callers = new Map<string, Caller>();
   /** The address that each connected peer has announced. */
-  readonly #said = new WeakMap<Hello, string>();
+  readonly #announced = new WeakMap<Hello, string>();
   /** The connected peers whose announced address matches a configuration. */
-  #inPlace = new WeakSet<Hello>();
+  #atKnownAddress = new WeakSet<Hello>();
   #isRenewing = false;
   #isEnded = false;
   readonly #lost: (member: MemberId) => void;
@@ -132,8 +132,8 @@ export class Peers {
 
   /** Updates the transport's peer list to exactly the peers that are needed. */
   renew(): void {
-    this.dialled = this.#whomToDial();
-    this.#inPlace = new WeakSet();
+    this.dialled = this.#dialTargets();
+    this.#atKnownAddress = new WeakSet();
     const names = new Set(this.dialled.map(({ name }) => name));
     const gone = [...this.#links.values()].filter(({ name }) => !names.has(name));
     for (const { name } of gone) this.#links.delete(name);
@@ -149,7 +149,7 @@ export class Peers {
    * Each address is dialed once. If several members claim one address, or one name has several addresses, the peer is dialed by
    * address, which accepts any process there. This node's own address is never dialed for another member.
    */
-  #whomToDial(): readonly PeerAddress[] {
+  #dialTargets(): readonly PeerAddress[] {
     const { id: ownName, address: ownAddress, cluster } = this.#options;
     const list = new Map<string, PeerAddress>();
     const addAddress = (address: string): void => {
@@ -188,52 +188,52 @@ export class Peers {
   // ---- Incoming connections ----
 
   /** Records the address that a peer has announced. */
-  said(hello: Hello, address: string): void {
+  noteAddress(hello: Hello, address: string): void {
     // Ignore a wildcard address, which members running an earlier version may announce.
     if (isEveryAddress(address)) return;
-    this.#said.set(hello, address);
-    this.#welcome(hello, address);
+    this.#announced.set(hello, address);
+    this.#dialBack(hello, address);
   }
 
   /** Records activity from a peer. Called for every payload. */
-  heard(hello: Hello): void {
-    if (this.#inPlace.has(hello)) return;
-    const address = this.#said.get(hello);
-    if (this.#isInPlace(hello, address)) this.#inPlace.add(hello);
-    else if (address !== undefined) this.#welcome(hello, address);
+  noteActivity(hello: Hello): void {
+    if (this.#atKnownAddress.has(hello)) return;
+    const address = this.#announced.get(hello);
+    if (this.#isAtKnownAddress(hello, address)) this.#atKnownAddress.add(hello);
+    else if (address !== undefined) this.#dialBack(hello, address);
   }
 
-  #isInPlace(hello: Hello, said: string | undefined): boolean {
+  #isAtKnownAddress(hello: Hello, announced: string | undefined): boolean {
     const id = memberOf(hello);
     for (const { member } of this.#wanted.values())
-      if (member.id === id && (said === undefined || said === member.address)) return true;
+      if (member.id === id && (announced === undefined || announced === member.address)) return true;
     return false;
   }
 
   /** Dials back peers that are not members or have moved, so that responses can reach them. */
-  #welcome(hello: Hello, address: string): void {
+  #dialBack(hello: Hello, address: string): void {
     const { name } = hello;
     const id = memberOf(hello);
     const known = this.#callers.get(name);
     this.#callers.delete(name);
-    this.#callers.set(name, { id, name, address, heardAt: this.#clock.now() });
-    const strangers = this.#strangers;
-    if (strangers.length > MAX_STRANGERS) this.#callers.delete(strangers[0]?.name ?? "");
+    this.#callers.set(name, { id, name, address, activeAt: this.#clock.now() });
+    const nonMembers = this.#nonMembers;
+    if (nonMembers.length > MAX_NON_MEMBERS) this.#callers.delete(nonMembers[0]?.name ?? "");
     // Fast path: nearly every peer is at its configured address.
-    if (known?.id === id ? known.address !== address : !this.#isInPlace(hello, address)) this.renewSoon();
+    if (known?.id === id ? known.address !== address : !this.#isAtKnownAddress(hello, address)) this.renewSoon();
   }
 
-  get #strangers(): readonly Caller[] {
+  get #nonMembers(): readonly Caller[] {
     return [...this.#callers.values()].filter(({ id }) => !this.#isMember(id));
   }
 
   #pruneLater(): void {
-    if (this.#pruning !== null || this.#strangers.length === 0) return;
-    const patience = STRANGER_TIMEOUTS * this.#options.electionTimeoutMs * 1000;
+    if (this.#pruning !== null || this.#nonMembers.length === 0) return;
+    const patience = NON_MEMBER_TIMEOUTS * this.#options.electionTimeoutMs * 1000;
     this.#pruning = this.#clock.setTimer(this.#clock.now() + patience, () => {
       this.#pruning = null;
       const since = this.#clock.now() - patience;
-      const silent = this.#strangers.filter(({ heardAt }) => heardAt <= since);
+      const silent = this.#nonMembers.filter(({ activeAt }) => activeAt <= since);
       for (const { name } of silent) this.#callers.delete(name);
       if (silent.length > 0) this.renew();
       else this.#pruneLater();
@@ -264,8 +264,8 @@ export class Peers {
     if (channel === "bulk") return member;
     link.lost = member;
     // The member may be reachable at the address that it announced.
-    const said = [...this.#callers.values()].find(({ id }) => id === member)?.address;
-    if (said !== undefined && !this.#wanted.has(keyOf({ id: member, address: said }))) this.renewSoon();
+    const announced = [...this.#callers.values()].find(({ id }) => id === member)?.address;
+    if (announced !== undefined && !this.#wanted.has(keyOf({ id: member, address: announced }))) this.renewSoon();
     return member;
   }
 

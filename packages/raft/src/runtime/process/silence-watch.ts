@@ -9,7 +9,7 @@ import type { HostProcess } from "./host-process.js";
 
 export class SilenceWatch {
   readonly #process: HostProcess;
-  readonly #heard = new Map<MemberId, { at: Micros; isSilent: boolean }>();
+  readonly #peers = new Map<MemberId, { at: Micros; isSilent: boolean }>();
   #timer: TimerHandle | null = null;
   #isEnded = false;
 
@@ -26,7 +26,7 @@ export class SilenceWatch {
       // messages are sent regardless, or peers would soon consider a process with long turns dead.
       const now = clock.now();
       const late = now - due;
-      if (late > heartbeatMicros / 2) for (const heard of this.#heard.values()) heard.at = Math.min(now, heard.at + late);
+      if (late > heartbeatMicros / 2) for (const peer of this.#peers.values()) peer.at = Math.min(now, peer.at + late);
       this.#check(now);
       if (!this.#isEnded) this.begin();
     });
@@ -38,25 +38,25 @@ export class SilenceWatch {
   }
 
   opened(member: MemberId): void {
-    this.#heard.set(member, { at: this.#process.clock.now(), isSilent: false });
+    this.#peers.set(member, { at: this.#process.clock.now(), isSilent: false });
   }
 
   /** Records activity from this member's process. */
-  heard(member: MemberId): void {
-    const heard = this.#heard.get(member);
-    if (heard === undefined) return;
-    heard.at = this.#process.clock.now();
-    heard.isSilent = false;
+  noteActivity(member: MemberId): void {
+    const peer = this.#peers.get(member);
+    if (peer === undefined) return;
+    peer.at = this.#process.clock.now();
+    peer.isSilent = false;
   }
 
   #check(now: Micros): void {
     const { peers, options } = this.#process;
     const alive = encodeNote(0, { kind: "alive" });
     for (const { name } of peers.connected) peers.send(name, alive);
-    for (const [member, heard] of this.#heard) {
-      if (!peers.reaches(member)) this.#heard.delete(member);
-      if (heard.isSilent || now - heard.at < options.electionTimeoutMs * 1000) continue;
-      heard.isSilent = true;
+    for (const [member, peer] of this.#peers) {
+      if (!peers.reaches(member)) this.#peers.delete(member);
+      if (peer.isSilent || now - peer.at < options.electionTimeoutMs * 1000) continue;
+      peer.isSilent = true;
       this.#process.lost(member);
     }
     this.#process.watched();

@@ -21,7 +21,7 @@ export class StaticBootstrap {
   /** The latest notice of each other initial member. */
   readonly #notices = new Map<string, FoundingNotice>();
   /** The conflicting incarnation that has already been reported for each name, to avoid repeating the warning. */
-  readonly #said = new Map<string, bigint>();
+  readonly #reported = new Map<string, bigint>();
 
   constructor(initialMembers: readonly Founder[], own: FounderRecord, recorded: readonly FounderRecord[], isImported = false) {
     this.#others = initialMembers.map(({ name }) => name).filter((name) => name !== own.name);
@@ -51,13 +51,13 @@ export class StaticBootstrap {
   }
 
   /** Handles an initial member's handshake. If it returns `record`, persist the record and then call `recorded`. */
-  heard(name: string, incarnation: bigint): "nothing" | "record" | { readonly refused: string } {
+  handleHello(name: string, incarnation: bigint): "nothing" | "record" | { readonly refused: string } {
     if (!this.#others.includes(name)) return "nothing";
     const known = this.#records.get(name);
     const hasSameState = !this.#isImported || isSameImport(incarnation, this.#own.incarnation);
     if (known === undefined && hasSameState) return "record";
-    if (known === incarnation || this.#said.get(name) === incarnation) return "nothing";
-    this.#said.set(name, incarnation);
+    if (known === incarnation || this.#reported.get(name) === incarnation) return "nothing";
+    this.#reported.set(name, incarnation);
     if (known === undefined)
       return {
         refused:
@@ -81,8 +81,8 @@ export class StaticBootstrap {
     this.#notices.set(name, notice);
     const own = this.#own;
     const recorded = notice.records.find((record) => record.name === own.name)?.incarnation;
-    if (recorded === undefined || recorded === own.incarnation || this.#said.has(own.name)) return null;
-    this.#said.set(own.name, recorded);
+    if (recorded === undefined || recorded === own.incarnation || this.#reported.has(own.name)) return null;
+    this.#reported.set(own.name, recorded);
     return (
       `${name} has recorded this node with another data directory: this node's disk was lost or replaced, so it cannot ` +
       `rejoin. Remove ${own.name} from the cluster, start it as a joining member with an empty directory, and add it ` +

@@ -20,7 +20,7 @@ import { encodeNote } from "../wire/payload.js";
 import type { HostProcess } from "./host-process.js";
 
 /** For this many election timeouts, doubts about a caller are not reported, and silence does not show that a member has moved. */
-const PATIENCE_TIMEOUTS = 5;
+const GRACE_TIMEOUTS = 5;
 /** The oldest inquiry is forgotten beyond this number. */
 const MAX_INQUIRIES = 256;
 
@@ -28,7 +28,7 @@ const MAX_INQUIRIES = 256;
 export interface AddressCheck {
   objectionToMove(id: MemberId, from: string, to: string): string | null;
   /** For a caller that is missing from this node's configuration, which may be out of date. */
-  objectionToStranger(address: string): string | null;
+  objectionToNonMember(address: string): string | null;
 }
 
 /** The state of the checks on one process. */
@@ -63,20 +63,20 @@ export class Vetting {
     if (peers.helloOf(id)?.processId === processId) return null;
 
     const recorded = raft.reachable.find((member) => member.id === id)?.address ?? null;
-    const isInPlace = recorded !== null && (recorded === address || recorded === dialledAt || this.#isStandIn(recorded));
+    const isListed = recorded !== null && (recorded === address || recorded === dialledAt || this.#isStandIn(recorded));
     // The log overrules an earlier finding, which may have been based on an outdated address.
     const earlier = this.#inquiries.get(processId);
-    const isKnownCopy = earlier?.finding === "original" && (!isInPlace || earlier.home === recorded);
-    if (isInPlace && !peers.reaches(id) && !isKnownCopy) return null;
+    const isKnownCopy = earlier?.finding === "original" && (!isListed || earlier.home === recorded);
+    if (isListed && !peers.reaches(id) && !isKnownCopy) return null;
 
     const inquiry = this.#inquiryInto(processId);
     const home = peers.reachedAt(id) ?? recorded;
     if (!isKnownCopy) {
-      if (home === null) return this.#doubt(inquiry, this.addressCheck?.objectionToStranger(address) ?? null);
+      if (home === null) return this.#suspectCopy(inquiry, this.addressCheck?.objectionToNonMember(address) ?? null);
       this.#ask(inquiry, home, hello);
     }
     if (inquiry.finding === "caller") return null;
-    if (inquiry.finding !== "original") return this.#doubt(inquiry, this.#objectionToMove(raft, id, address, inquiry));
+    if (inquiry.finding !== "original") return this.#suspectCopy(inquiry, this.#objectionToMove(raft, id, address, inquiry));
     // A follower with an old log can mistake the two for each other, so only a leader or the original's follower stops the copy.
     const isCertain = raft.role === "leader" || (raft.leaderId === id && peers.reachedAt(id) === inquiry.home);
     return { kind: isCertain ? "copy" : "refuse", reason: `${hello.name} is already running at ${inquiry.home}` };
@@ -143,10 +143,10 @@ export class Vetting {
 
   #isOverdue({ since }: Inquiry): boolean {
     const { clock, options } = this.#host;
-    return clock.now() - since >= PATIENCE_TIMEOUTS * options.electionTimeoutMs * 1000;
+    return clock.now() - since >= GRACE_TIMEOUTS * options.electionTimeoutMs * 1000;
   }
 
-  #doubt(inquiry: Inquiry, reason: string | null): Objection | null {
+  #suspectCopy(inquiry: Inquiry, reason: string | null): Objection | null {
     if (reason === null) return null;
     const kind = this.#isOverdue(inquiry) ? "refuse" : "wait";
     return { kind, reason: `the caller may run on a copy of a data directory: ${reason}` };

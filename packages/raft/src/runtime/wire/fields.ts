@@ -37,7 +37,7 @@ export function raw(length: number): Field<Uint8Array> {
 }
 
 /** A count u8 followed by the items. `what` names the items in errors. */
-export function listOf<T>(item: Field<T>, most: number, what: string): Field<readonly T[]> {
+export function listOf<T>(item: Field<T>, max: number, what: string): Field<readonly T[]> {
   return {
     write(writer, items) {
       writer.u8(items.length);
@@ -45,7 +45,7 @@ export function listOf<T>(item: Field<T>, most: number, what: string): Field<rea
     },
     read(reader) {
       const count = reader.u8();
-      if (count > most) throw new DecodeError(`lists ${count} ${what}, but the limit is ${most}`);
+      if (count > max) throw new DecodeError(`lists ${count} ${what}, but the limit is ${max}`);
       return Array.from({ length: count }, () => item.read(reader));
     },
   };

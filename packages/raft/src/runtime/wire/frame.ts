@@ -20,7 +20,7 @@ const FIRST_BYTES = 64 * 1024;
 /**
  * A frame's buffer grows to this multiple of the bytes received. A smaller factor would copy most large messages several times.
  */
-const ROOM_FACTOR = 8;
+const GROWTH = 8;
 
 /** Larger payloads carry entries and go to several peers, so their checksum is computed once (append-checksums.ts). */
 export const SHARED_BYTES = 4096;
@@ -98,12 +98,12 @@ export class FrameDecoder {
     if (length === 0) this.failure = "a frame declares a length of 0 bytes, but a payload cannot be empty";
     else if (length > this.#maxFrameBytes)
       this.failure = `a frame declares ${length} bytes, but the limit is ${this.#maxFrameBytes}`;
-    else this.#payload = new Uint8Array(Math.min(length, Math.max(FIRST_BYTES, ROOM_FACTOR * Math.max(arrived, this.#largest))));
+    else this.#payload = new Uint8Array(Math.min(length, Math.max(FIRST_BYTES, GROWTH * Math.max(arrived, this.#largest))));
   }
 
   #withCapacity(payload: Uint8Array, needed: number, wanted: number): Uint8Array {
     if (needed <= payload.length) return payload;
-    const larger = new Uint8Array(Math.min(wanted, ROOM_FACTOR * needed));
+    const larger = new Uint8Array(Math.min(wanted, GROWTH * needed));
     larger.set(payload.subarray(0, this.#length));
     this.#payload = larger;
     return larger;

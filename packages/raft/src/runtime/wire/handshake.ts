@@ -80,7 +80,7 @@ const fullHello: Field<Hello> = {
   read: (reader) => fullFields.read(reader),
 };
 
-function helloIn(version: number): Field<Hello> {
+function helloField(version: number): Field<Hello> {
   return version >= PROCESS_ID_SINCE ? fullHello : shortHello;
 }
 
@@ -93,8 +93,8 @@ const channel: Field<Channel> = {
   },
 };
 
-function openingIn(version: number): Field<{ readonly channel: Channel; readonly hello: Hello }> {
-  return struct({ channel, hello: helloIn(version) });
+function openingField(version: number): Field<{ readonly channel: Channel; readonly hello: Hello }> {
+  return struct({ channel, hello: helloField(version) });
 }
 
 /** `by` is the name of the refusing node. */
@@ -104,11 +104,11 @@ const copyRefusal = struct<{ readonly by: string; readonly reason: string }>({ b
 
 /** Encodes the dialing side's handshake. */
 export function encodeOpening(channel: Channel, own: Hello, versions: VersionRange = PROTOCOL_VERSIONS): Uint8Array {
-  return envelope(OPENING, versions, (body) => openingIn(versions.min).write(body, { channel, hello: own }));
+  return envelope(OPENING, versions, (body) => openingField(versions.min).write(body, { channel, hello: own }));
 }
 
 export function encodeAccepted(version: number, own: Hello): Uint8Array {
-  return envelope(ACCEPTED, { min: version, max: version }, (body) => helloIn(version).write(body, own));
+  return envelope(ACCEPTED, { min: version, max: version }, (body) => helloField(version).write(body, own));
 }
 
 /** Returns the request to repeat an opening, or null if the opening already has every field of the negotiated version. */
@@ -180,7 +180,7 @@ export class HandshakeReader {
     const taken = chunk.subarray(0, MAX_HANDSHAKE_BYTES - this.length);
     this.#bytes.set(taken, this.length);
     this.length += taken.length;
-    if (MAGIC.some((byte, index) => index < this.length && byte !== this.#bytes[index])) throw new DecodeError(this.#strangeness);
+    if (MAGIC.some((byte, index) => index < this.length && byte !== this.#bytes[index])) throw new DecodeError(this.#diagnosis);
     if (this.length < HEADER_BYTES) return null;
     const bodyLength = this.#view.getUint16(10, true);
     if (bodyLength > MAX_BODY_BYTES)
@@ -204,7 +204,7 @@ export class HandshakeReader {
   }
 
   /** Identifies common foreign protocols, so that the error can point to the misconfiguration. */
-  get #strangeness(): string {
+  get #diagnosis(): string {
     const start = this.#bytes.subarray(0, Math.min(this.length, 8));
     const spoken = Array.from(start, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
     const what = `it does not speak the peer protocol (it begins with ${spoken})`;
@@ -228,8 +228,8 @@ export function decodeOpening(
       `the caller speaks peer protocol version ${rangeText(versions)}, but this node speaks ${rangeText(ours)}: upgrade ${older} first`,
     );
   }
-  const said = readBody(body, openingIn(versions.min), "the caller's handshake is malformed: it ");
-  return { channel: said.channel, hello: { ...said.hello, version: Math.min(ours.max, versions.max) } };
+  const opening = readBody(body, openingField(versions.min), "the caller's handshake is malformed: it ");
+  return { channel: opening.channel, hello: { ...opening.hello, version: Math.min(ours.max, versions.max) } };
 }
 
 /** Returns the hello of a peer that accepted this node. Throws a DecodeError for anything else, including a refusal. */
@@ -245,7 +245,7 @@ export function decodeResponse({ kind, versions, body }: Envelope, ours: Version
   const { min: version, max } = versions;
   if (version !== max || version < ours.min || version > ours.max)
     throw new DecodeError(`it chose version ${rangeText(versions)}, which was not offered`);
-  return { ...readBody(body, helloIn(version), "its response "), version };
+  return { ...readBody(body, helloField(version), "its response "), version };
 }
 
 /** Whether the peer asks for the opening again, in a version that was offered. */

@@ -53,10 +53,10 @@ type ProcessNote =
   | { readonly kind: "alive" };
 
 type Note = GroupNote | ProcessNote;
-type Said<What> = { readonly ok: true; readonly group: number } & What;
+type Decoded<What> = { readonly ok: true; readonly group: number } & What;
 
-export type GroupPayload = Said<GroupNote | { readonly kind: "message"; readonly message: Message }>;
-export type Payload = GroupPayload | Said<ProcessNote> | { readonly ok: false; readonly reason: string };
+export type GroupPayload = Decoded<GroupNote | { readonly kind: "message"; readonly message: Message }>;
+export type Payload = GroupPayload | Decoded<ProcessNote> | { readonly ok: false; readonly reason: string };
 
 /** The first protocol version with the `moved` note, which is not sent to older peers. */
 export const MOVED_SINCE = 7;

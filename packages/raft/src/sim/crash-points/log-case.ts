@@ -110,9 +110,9 @@ function withRecovery(
   { states, low, high, released }: ExpectedLog,
   { group, next }: LogFound,
 ): Pick<ExpectedLog, "states" | "high"> {
-  const index = matching(group, states, low, high, released) ?? high;
-  const found = states[index] ?? EMPTY_LOG;
-  return { states: [...states.slice(0, index + 1), withBatch(found, next)], high: index + 1 };
+  const position = matching(group, states, low, high, released) ?? high;
+  const found = states[position] ?? EMPTY_LOG;
+  return { states: [...states.slice(0, position + 1), withBatch(found, next)], high: position + 1 };
 }
 
 function findError(group: RecoveredGroup, { states, low, high, released }: ExpectedLog): string | null {
@@ -225,9 +225,9 @@ class LogWorkload {
     const { failure, log, group } = opening;
     if (log === null) throw failure ?? new Error("the log does not open");
     const { states, low, high, released } = this.#expected;
-    const index = matching(group, states, low, high, released);
+    const position = matching(group, states, low, high, released);
     // A kill loses no writes, so this is a state that run.ts checks in detail.
-    const found = states[index ?? low] ?? EMPTY_LOG;
+    const found = states[position ?? low] ?? EMPTY_LOG;
     this.#expect({ states: [found], low: 0, high: 0 });
     this.#ticket = 0;
     const handler = {

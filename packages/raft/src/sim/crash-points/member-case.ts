@@ -253,21 +253,21 @@ class ClusterHistory {
 
   /** Isolates a node in both directions. Returns a function that heals the partition. */
   #cut(name: string): () => void {
-    const mends = FOUNDERS.filter((other) => other !== name).flatMap((other) => [
+    const heals = FOUNDERS.filter((other) => other !== name).flatMap((other) => [
       this.#network.cut(addressOf(name), addressOf(other)),
       this.#network.cut(addressOf(other), addressOf(name)),
     ]);
     return () => {
-      for (const mend of mends) mend();
+      for (const heal of heals) heal();
     };
   }
 
   /** The member is cut off while the others compact the entries that it misses. Then it gets a snapshot. */
   #leaveBehind(isKilled: boolean): void {
-    const mend = this.#cut(SUBJECT);
+    const heal = this.#cut(SUBJECT);
     const others = FOUNDERS.filter((name) => name !== SUBJECT);
     this.#load(14, this.#untilLeader(others));
-    mend();
+    heal();
     this.#takeOver(isKilled);
   }
 
@@ -304,11 +304,11 @@ class ClusterHistory {
   #isolateAsLeader(): void {
     for (let attempt = 0; attempt < 6 && this.#untilLeader() !== SUBJECT; attempt += 1) this.#restart(this.#untilLeader());
     if (this.#untilLeader() !== SUBJECT) return;
-    const mend = this.#cut(SUBJECT);
+    const heal = this.#cut(SUBJECT);
     this.#load(this.#random.between(1, 4), SUBJECT);
     const others = FOUNDERS.filter((name) => name !== SUBJECT);
     this.#load(this.#random.chance(600) ? 12 : 2, this.#untilLeader(others));
-    mend();
+    heal();
     this.#caughtUp();
   }
 

@@ -59,8 +59,8 @@ export function snapshotCase(options: SnapshotCaseOptions): CrashCase<ExpectedSn
 }
 
 function recover(disk: Disk): SnapshotFound {
-  const { store, newest, damaged, tidy } = runSync(() => openSnapshots(disk, LOG_OWNER));
-  runSync(tidy);
+  const { store, newest, damaged, cleanUp } = runSync(() => openSnapshots(disk, LOG_OWNER));
+  runSync(cleanUp);
   const loaded = new Map<number, readonly Uint8Array[] | string>();
   runSync(function* () {
     let names: readonly string[] = [];
@@ -122,8 +122,8 @@ function record({ seed, operations, wrap = (disk) => disk }: SnapshotCaseOptions
     recording.expect(expected);
   };
   const open = (): SnapshotStore => {
-    const { store, tidy } = runSync(() => openSnapshots(wrap(recording.mount()), LOG_OWNER));
-    runSync(tidy);
+    const { store, cleanUp } = runSync(() => openSnapshots(wrap(recording.mount()), LOG_OWNER));
+    runSync(cleanUp);
     return store;
   };
   let store = open();

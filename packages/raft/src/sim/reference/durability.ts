@@ -175,8 +175,8 @@ function checkHardState(cluster: Cluster, server: Server, record: StartRecord): 
     );
   if (votedFor !== null && votedFor !== facts.votes.get(id))
     refuse("restartInventsNothing", `${id} restarts with a vote for ${votedFor} in term ${currentTerm}, which it has not cast`);
-  const most = Math.max(server.commitIndex, snapshot.index, record.snapshot.lastIncludedIndex);
-  if (commitIndex > most) refuse("restartInventsNothing", `${id} restarts with commit ${commitIndex}, but had committed ${most}`);
+  const max = Math.max(server.commitIndex, snapshot.index, record.snapshot.lastIncludedIndex);
+  if (commitIndex > max) refuse("restartInventsNothing", `${id} restarts with commit ${commitIndex}, but had committed ${max}`);
 }
 
 /** Durable entries must survive, unless a snapshot covers them. A snapshot that conflicts with the log discards the whole log. */

@@ -35,10 +35,10 @@ export function configurationAt(configurations: readonly ConfigurationAt[], inde
  */
 export function configurationChanged(cluster: Cluster, server: Server, event: TracedEvent<"configurationChanged">): void {
   const { index, voters, votersOutgoing, learners } = event;
-  const said = { voters, votersOutgoing, learners };
-  if (index > (server.configurations.at(-1)?.index ?? 0)) beginChange(cluster, server, index, said);
+  const reported = { voters, votersOutgoing, learners };
+  if (index > (server.configurations.at(-1)?.index ?? 0)) beginChange(cluster, server, index, reported);
   const known = server.configurations.find((at) => at.index === index);
-  if (known === undefined || !sameConfiguration(known.configuration, said))
+  if (known === undefined || !sameConfiguration(known.configuration, reported))
     refuse("configurationInLog", `${server.id} reports that configuration ${index} is in force, which is not what its log holds`);
   server.announced = index;
 }

@@ -133,7 +133,7 @@ export const receiveReadResponse: MessageCheck<"ReadIndexResponse"> = (cluster, 
   const given = leadershipOf(cluster, term, from).answers.get(`${server.id}/${requestId}`);
   // Anything else is a late duplicate of a response that was already used.
   if (given?.includes(readIndex) !== true) return;
-  const heard = server.readResponses.get(requestId);
-  if (heard?.term === term) heard.readIndexes.push(readIndex);
+  const received = server.readResponses.get(requestId);
+  if (received?.term === term) received.readIndexes.push(readIndex);
   else server.readResponses.set(requestId, { term, readIndexes: [readIndex] });
 };

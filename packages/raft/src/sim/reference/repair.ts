@@ -77,17 +77,17 @@ function checkDiscard(server: Server, { earlierLogs, absent, promisedTerm }: Rep
   const { id, log } = server;
   const names = earlierLogs.filter((each) => each.log.agrees(log.lastIndex, log.lastTerm)).map((each) => each.log.termAt(first));
   const isAbsent = names.some((name) => {
-    const said = absent.get(`${first}/${name}`);
+    const responses = absent.get(`${first}/${name}`);
     // Committing any later entry needs a majority of these voters. Too few of them may be left that could have the entry.
     const { voters } = configurationOf(server);
-    const mayHaveIt = (voter: MemberId): boolean => voter === id || (said?.get(voter) ?? 0) <= promisedTerm;
+    const mayHaveIt = (voter: MemberId): boolean => voter === id || (responses?.get(voter) ?? 0) <= promisedTerm;
     return !isQuorum({ voters, votersOutgoing: [], learners: [] }, mayHaveIt);
   });
   if (!isAbsent)
     refuse(
       "discardMajority",
       `${id} discards ${first}/${names.at(-1)} and all later entries; reported missing in terms after ${promisedTerm}: ` +
-        `${JSON.stringify([...absent].map(([name, said]) => [name, ...said]))}`,
+        `${JSON.stringify([...absent].map(([name, responses]) => [name, ...responses]))}`,
     );
 }
 
@@ -135,7 +135,7 @@ export const receiveEntryStatusResponse: MessageCheck<"EntryStatusResponse"> = (
   if (repair === null) return;
   if (message.leading) repair.ends.set(message.term, Math.min(repair.ends.get(message.term) ?? Infinity, message.lastLogIndex));
   if (message.status !== "dontHave") return;
-  const said = repair.absent.get(nameOf(message)) ?? new Map<MemberId, Term>();
-  said.set(from, Math.max(said.get(from) ?? 0, message.term));
-  repair.absent.set(nameOf(message), said);
+  const responses = repair.absent.get(nameOf(message)) ?? new Map<MemberId, Term>();
+  responses.set(from, Math.max(responses.get(from) ?? 0, message.term));
+  repair.absent.set(nameOf(message), responses);
 };

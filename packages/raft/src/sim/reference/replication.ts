@@ -27,9 +27,9 @@ import type { MessageOf, TracedEvent } from "./trace.js";
 export function entriesAppended(
   cluster: Cluster,
   server: Server,
-  { first, last, term: said }: TracedEvent<"entriesAppended">,
+  { first, last, term: eventTerm }: TracedEvent<"entriesAppended">,
 ): void {
-  checkTerm(server, said, "appends");
+  checkTerm(server, eventTerm, "appends");
   const { id, term, log } = server;
   const leadership = ownLeadership(cluster, server);
   const rule = leadership === null ? "appendWhatCame" : "leaderAppendOnly";
@@ -54,9 +54,9 @@ export function entriesAppended(
 export function entriesRestored(
   cluster: Cluster,
   server: Server,
-  { first, last, term: said }: TracedEvent<"entriesRestored">,
+  { first, last, term: eventTerm }: TracedEvent<"entriesRestored">,
 ): void {
-  checkTerm(server, said, "restores");
+  checkTerm(server, eventTerm, "restores");
   const { id, log } = server;
   const own = ownLogOf(server, last);
   if (own === null || first !== log.lastIndex + 1 || last < first)
@@ -138,11 +138,11 @@ export const receiveAppendEntries: MessageCheck<"AppendEntries"> = (cluster, ser
 
 export const sendHeartbeat: MessageCheck<"Heartbeat"> = (cluster, server, to, message) => {
   const leadership = currentLeadershipOf(cluster, message.term, server);
-  const most = Math.min(leadership.commitIndex, leadership.acknowledged.get(to) ?? 0);
-  if (message.leaderCommit > most)
+  const max = Math.min(leadership.commitIndex, leadership.acknowledged.get(to) ?? 0);
+  if (message.leaderCommit > max)
     refuse(
       "leaderCommit",
-      `${server.id} sends ${to} commit index ${message.leaderCommit}, but only ${most} is committed and acknowledged`,
+      `${server.id} sends ${to} commit index ${message.leaderCommit}, but only ${max} is committed and acknowledged`,
     );
   leadership.round = Math.max(leadership.round, message.readRound);
 };
@@ -193,9 +193,9 @@ function isDurableAsLed(server: Server, { term, leadership }: TermState, index: 
 export const sendHeartbeatResponse: MessageCheck<"HeartbeatResponse"> = (cluster, server, _to, message) => {
   const { term, readRound } = message;
   // Round 0 means none. It is also used to tell an old leader that its term is over.
-  const heard = server.inboxes.get(term)?.round ?? 0;
-  if (readRound > heard)
-    refuse("readRound", `${server.id} responds to round ${readRound} of term ${term}, but has received round ${heard}`);
+  const received = server.inboxes.get(term)?.round ?? 0;
+  if (readRound > received)
+    refuse("readRound", `${server.id} responds to round ${readRound} of term ${term}, but has received round ${received}`);
   const { sentRounds } = termState(cluster, term);
   sentRounds.set(server.id, Math.max(sentRounds.get(server.id) ?? 0, readRound));
 };

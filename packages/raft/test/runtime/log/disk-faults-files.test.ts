@@ -149,9 +149,9 @@ interface Found {
 }
 
 function look(disk: BytesDisk): Found {
-  const { newest, damaged, tidy } = runSync(() => openSnapshots(disk, OWNER));
+  const { newest, damaged, cleanUp } = runSync(() => openSnapshots(disk, OWNER));
   const before = [...disk.files.keys()];
-  runSync(tidy);
+  runSync(cleanUp);
   expect(before.filter((path) => path.includes(".damaged"))).toEqual([]);
   return { newest: newest?.lastIncludedIndex ?? null, damaged: damaged.length };
 }

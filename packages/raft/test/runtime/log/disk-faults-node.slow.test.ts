@@ -379,9 +379,9 @@ describe("starting on unsynced files that a killed process left", () => {
     writing.finish(() => expect.fail("the folder was never synced"));
     expect(disk.effects.at(-1)?.kind).toBe("rename");
     goOn();
-    const { newest, tidy } = runSync(() => openSnapshots(disk.mount(), OWNER));
+    const { newest, cleanUp } = runSync(() => openSnapshots(disk.mount(), OWNER));
     expect(newest?.lastIncludedIndex).toBe(9);
-    runSync(tidy);
+    runSync(cleanUp);
     const after = copyOf(disk.beginning);
     for (const effect of disk.effects) applyEffect(after, effect);
     const left = [...imagesOf(after, { tears: 0 })].map(({ image }) => [...image.files.keys()].length);

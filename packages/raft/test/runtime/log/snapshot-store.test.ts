@@ -78,10 +78,10 @@ describe("an invalid snapshot file is not used", () => {
     for (const [what, damage] of damages) {
       const damaged = disk.copy();
       damaged.files.set(path, damage(whole));
-      const { newest, damaged: said, tidy } = openedAt(damaged);
+      const { newest, damaged: said, cleanUp } = openedAt(damaged);
       expect(newest, what).toEqual(metadata(5));
       expect(said.length, what).toBe(1);
-      runTask(tidy, (error) => expect(error).toBeNull());
+      runTask(cleanUp, (error) => expect(error).toBeNull());
       expect([...damaged.files.keys()], what).toContain(`${path}.damaged`);
     }
   });
@@ -303,7 +303,7 @@ describe("when the log no longer reaches back to the older snapshot", () => {
       const found = openedAt(disk);
       expect(found.newest).toEqual(metadata(9));
       expect(read(found, 9, 0, 100)).toHaveLength(100);
-      runTask(found.tidy, (error) => expect(error).toBeNull());
+      runTask(found.cleanUp, (error) => expect(error).toBeNull());
       if (round === 1) disk.files.delete(copy ?? "");
       expect(secure(openedAt(disk), 9)).toBe(9);
     }

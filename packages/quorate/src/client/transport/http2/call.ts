@@ -42,7 +42,7 @@ export interface Http2Call extends ClientStream {
 /** What a call needs from its connection. */
 export interface CallHost {
   /** Something arrived from the server. */
-  heard(): void;
+  onActivity(): void;
   /** The connection was ended by an error. Node.js then copies the error code of the GOAWAY frame to every open stream. */
   readonly isBroken: boolean;
   /** Whether the last successful unary call was served by the leader. Only Quorate servers say so. */
@@ -106,7 +106,7 @@ export class GrpcCall {
   }
 
   #responded(headers: IncomingHttpHeaders): void {
-    this.#host.heard();
+    this.#host.onActivity();
     this.#headers = headers;
     if (headers["grpc-status"] !== undefined) return;
     if (!this.isLongLived) this.#host.isLeader = headers["quorate-leader"] !== undefined;
@@ -116,7 +116,7 @@ export class GrpcCall {
   }
 
   #received(chunk: Buffer): void {
-    this.#host.heard();
+    this.#host.onActivity();
     if (this.#isOver) return;
     this.#listener.heard?.();
     try {

@@ -145,7 +145,7 @@ export class Connection implements CallHost {
     };
   }
 
-  heard(): void {
+  onActivity(): void {
     this.#silenceMs = 0;
     this.isSilent = false;
   }
@@ -209,7 +209,7 @@ export class Connection implements CallHost {
     this.#lastPingAt = performance.now();
     this.#session.ping((error) => {
       this.#pingAgeMs = null;
-      if (error === null) this.heard();
+      if (error === null) this.onActivity();
     });
   }
 }

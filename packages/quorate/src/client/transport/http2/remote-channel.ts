@@ -31,7 +31,7 @@ export class RemoteChannel implements Channel {
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const { timeoutMs, signal, isStale = false, isWrite, token } = options;
     return new Promise((resolve, reject) => {
-      let answer: Uint8Array | null = null;
+      let response: Uint8Array | null = null;
       const settle = (action: () => void): void => {
         clearTimeout(timer);
         signal?.removeEventListener("abort", aborted);
@@ -50,13 +50,13 @@ export class RemoteChannel implements Channel {
       const timer = setTimeout(expired, timeoutMs);
       const call = new RoutedCall({
         message: (bytes) => {
-          answer = bytes;
+          response = bytes;
         },
         ended: (error) =>
           settle(() => {
             if (error !== null) reject(error);
-            else if (answer === null) reject(new CallError(CallCode.INTERNAL, "the server sent no response message"));
-            else resolve(answer);
+            else if (response === null) reject(new CallError(CallCode.INTERNAL, "the server sent no response message"));
+            else resolve(response);
           }),
       });
       call.send(request);

@@ -20,9 +20,9 @@ export class CodeVersions {
   readonly #group: Context;
   readonly #raft: Raft;
   readonly #own: CodeVersion;
-  readonly #heard = new Map<MemberId, { readonly boot: number; readonly code: CodeVersion }>();
-  #toldTerm = 0;
-  #toldAt = 0;
+  readonly #announced = new Map<MemberId, { readonly boot: number; readonly code: CodeVersion }>();
+  #sentTerm = 0;
+  #sentAt = 0;
 
   constructor(group: Context, raft: Raft, own: CodeVersion = UNVERSIONED) {
     this.#group = group;
@@ -31,26 +31,26 @@ export class CodeVersions {
   }
 
   /** Sends the announcement ahead of a message to the leader. It is repeated, because a lost connection may drop it. */
-  tell(to: MemberId): void {
+  announceTo(to: MemberId): void {
     const { leaderId, currentTerm } = this.#raft;
     if (to !== leaderId) return;
     const { clock, options, hostProcess, number } = this.#group;
     const now = clock.now();
-    if (currentTerm === this.#toldTerm && now - this.#toldAt < options.electionTimeoutMs * 1000) return;
+    if (currentTerm === this.#sentTerm && now - this.#sentAt < options.electionTimeoutMs * 1000) return;
     const { peers } = hostProcess;
     const connection = peers.connectionTo(to, "main");
     if (connection === null) return;
-    this.#toldTerm = currentTerm;
-    this.#toldAt = now;
+    this.#sentTerm = currentTerm;
+    this.#sentAt = now;
     if (peers.speaks(connection, MACHINE_NOTES_SINCE))
       peers.send(connection, encodeNote(number, { kind: "codeVersion", code: this.#own }));
   }
 
-  heard(from: MemberId, boot: number, code: CodeVersion): void {
-    this.#heard.set(from, { boot, code });
+  record(from: MemberId, boot: number, code: CodeVersion): void {
+    this.#announced.set(from, { boot, code });
     const { members } = this.#raft.configuration;
-    if (this.#heard.size <= members.length) return;
-    for (const id of this.#heard.keys()) if (!members.some((member) => member.id === id)) this.#heard.delete(id);
+    if (this.#announced.size <= members.length) return;
+    for (const id of this.#announced.keys()) if (!members.some((member) => member.id === id)) this.#announced.delete(id);
   }
 
   /** Returns null for a member that is not connected or has restarted since it announced, because it may have been rolled back. */
@@ -59,7 +59,7 @@ export class CodeVersions {
     const hello = this.#group.hostProcess.peers.helloOf(member);
     if (hello === null) return null;
     if (hello.version < MACHINE_NOTES_SINCE) return UNVERSIONED;
-    const heard = this.#heard.get(member);
-    return heard?.boot === hello.boot ? { ...heard.code, entryFormat: hello.version < ENTRY_FORMAT_2_SINCE ? 1 : 2 } : null;
+    const known = this.#announced.get(member);
+    return known?.boot === hello.boot ? { ...known.code, entryFormat: hello.version < ENTRY_FORMAT_2_SINCE ? 1 : 2 } : null;
   }
 }

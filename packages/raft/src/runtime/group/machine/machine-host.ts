@@ -148,7 +148,7 @@ export class MachineHost<Machine extends StateMachine> {
     const outcomes: Parameters<AppliedCallback>[] = [];
     inTransaction(durable, () => {
       const batch = this.#sort(entries);
-      tell(batch, this.#applyAtOnce(batch), (...outcome) => outcomes.push(outcome));
+      reportResults(batch, this.#applyAtOnce(batch), (...outcome) => outcomes.push(outcome));
       return records();
     });
     for (const outcome of outcomes) applied(...outcome);
@@ -229,15 +229,15 @@ export class MachineHost<Machine extends StateMachine> {
 }
 
 function end({ batch, applied, commit }: Pick<Work, "batch" | "applied" | "commit">, results: Results): void {
-  if (commit === null) return tell(batch, results, applied);
+  if (commit === null) return reportResults(batch, results, applied);
   const outcomes: Parameters<AppliedCallback>[] = [];
   // Record the results in the sessions now, so that the transaction stores them too.
-  tell(batch, results, (...outcome) => outcomes.push(outcome));
+  reportResults(batch, results, (...outcome) => outcomes.push(outcome));
   commit();
   for (const outcome of outcomes) applied(...outcome);
 }
 
-function tell({ entries, requests }: Batch, results: Results, applied: AppliedCallback): void {
+function reportResults({ entries, requests }: Batch, results: Results, applied: AppliedCallback): void {
   let position = 0;
   for (const entry of entries) {
     const request = requests?.get(entry.index);

@@ -25,7 +25,7 @@ export function guard<T>(what: string, body: () => T): T {
     value = body();
   } catch (error) {
     if (error instanceof StateMachineFailure) throw error;
-    throw new StateMachineFailure(`the state machine threw in ${what}: ${told(error)}`, error);
+    throw new StateMachineFailure(`the state machine threw in ${what}: ${describeError(error)}`, error);
   }
   if (isPromise(value)) throw new StateMachineFailure(`${what} returned a promise: ${NO_PROMISES}`);
   return value;
@@ -92,7 +92,7 @@ function describeBatch(entries: readonly Entry[], commands: readonly CommittedEn
 }
 
 /** Describes an error, including the line that threw it. */
-function told(error: unknown): string {
+function describeError(error: unknown): string {
   if (!(error instanceof Error)) return named(error);
   const line = error.stack?.split("\n").find((each) => each.startsWith("    at "));
   return `${error.name}: ${error.message}${line === undefined ? "" : ` (${line.trim()})`}`;

@@ -182,7 +182,7 @@ export class MembershipWork {
     for (const { id } of raft.configurationAt(raft.commitIndex).configuration.members) this.#wereMembers.delete(id);
     this.#identify();
     this.#readdress();
-    this.#tellProgress();
+    this.#reportProgress();
     for (const pending of this.#pending) this.#considerOne(pending);
     this.#setProgressTimer();
   }
@@ -304,12 +304,12 @@ export class MembershipWork {
     if (!wants || this.#progressTimer !== null) return;
     this.#progressTimer = clock.setTimer(clock.now() + PROGRESS_MICROS, () => {
       this.#progressTimer = null;
-      this.#tellProgress();
+      this.#reportProgress();
       this.#setProgressTimer();
     });
   }
 
-  #tellProgress(): void {
+  #reportProgress(): void {
     if (this.#pending.size === 0) return;
     const progress = progressOf(this.#parts.raft, this.#obstacles);
     for (const { onProgress } of this.#pending) onProgress?.(progress);

@@ -54,13 +54,13 @@ export class MovedMembers {
   }
 
   /** Records an announcement. Returns true if it adds an address to try. */
-  heard(from: MemberId, { id, address }: Moved): boolean {
+  record(from: MemberId, { id, address }: Moved): boolean {
     const listed = this.#listed(id);
     if (listed === null) return false;
     if (from === id) {
       this.#claims.set(id, { address, from: listed });
       this.#forget();
-      this.#tellOf(id);
+      this.#broadcastMove(id);
       return false;
     }
     const isNew = this.#hints.get(id) !== address;
@@ -72,22 +72,22 @@ export class MovedMembers {
   /** A connection has opened. The peer needs to hear about known moves, and may itself be a member that has moved. */
   opened(peer: string, member: MemberId): void {
     this.#forget();
-    for (const moved of this.#vouchedFor) this.#tell(peer, moved);
-    this.#tellOf(member);
+    for (const moved of this.#vouchedFor) this.#send(peer, moved);
+    this.#broadcastMove(member);
   }
 
   /** Tells every peer, including the member itself. If that member leads, it needs confirmation that its new address works. */
-  #tellOf(member: MemberId): void {
+  #broadcastMove(member: MemberId): void {
     const moved = this.#vouchedFor.find(({ id }) => id === member);
     if (moved === undefined) return;
     // The member's log may lack moves that this node's log has already recorded, and the leader cannot reach it to deliver them.
     const recorded = this.#raft.configuration.members.filter(
       ({ id, address }) => id !== this.#raft.id && this.#peers.reachedAt(id) === address,
     );
-    for (const { name } of this.#peers.connected) for (const each of [moved, ...recorded]) this.#tell(name, each);
+    for (const { name } of this.#peers.connected) for (const each of [moved, ...recorded]) this.#send(name, each);
   }
 
-  #tell(peer: string, moved: Moved): void {
+  #send(peer: string, moved: Moved): void {
     if (this.#peers.speaks(peer, MOVED_SINCE)) this.#peers.send(peer, encodeNote(this.#group, { kind: "moved", moved }));
   }
 

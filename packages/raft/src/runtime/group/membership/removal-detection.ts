@@ -66,7 +66,7 @@ export class RemovalDetection {
       configurationIndex > (this.memberAt ?? Number.POSITIVE_INFINITY);
     if (!isForgotten && !raft.isLeftOutBy(configurationIndex)) return false;
     if (this.#isCredible(reporter, configurationIndex)) return true;
-    this.#warnOfStranger(reporter);
+    this.#warnOfNonMember(reporter);
     return false;
   }
 
@@ -86,7 +86,7 @@ export class RemovalDetection {
     return configurationIndex !== memberAt && memberAt !== IMPORTED_AT;
   }
 
-  #warnOfStranger(reporter: MemberId): void {
+  #warnOfNonMember(reporter: MemberId): void {
     if (this.#disregarded === reporter) return;
     this.#disregarded = reporter;
     this.#group.warning(

@@ -129,7 +129,7 @@ export class PeerNotes {
         membership.recordPastMembership(from, payload.peerLog.wasMember);
         break;
       case "moved":
-        if (moved.heard(from, payload.moved) && search.isSearching) this.updatePeers();
+        if (moved.record(from, payload.moved) && search.isSearching) this.updatePeers();
         membership.consider();
         group.hostProcess.flush();
         break;
@@ -140,7 +140,7 @@ export class PeerNotes {
         this.#compare(hello.name, payload.block);
         break;
       case "codeVersion":
-        this.#parts.versions?.heard(from, hello.boot, payload.code);
+        this.#parts.versions?.record(from, hello.boot, payload.code);
         driver.schedule();
         break;
       case "results":

@@ -121,7 +121,7 @@ export class ProposalDispatcher {
   }
 
   /** Handles the leader's response to forwarded commands. */
-  answered({ requestId, firstIndex, entryTerm, refusal }: ProposeResponse): void {
+  handleResponse({ requestId, firstIndex, entryTerm, refusal }: ProposeResponse): void {
     const { raft, proposals, schedule } = this.#parts;
     // The response freed capacity for more commands.
     if (proposals.hasWaiting) schedule();
@@ -153,7 +153,7 @@ export class ProposalDispatcher {
       );
     } else {
       // The whole batch was refused, but only its largest command is certainly too large. Retry the others without it.
-      const largest = batch.reduce((most, { command }) => Math.max(most, command.length), 0);
+      const largest = batch.reduce((max, { command }) => Math.max(max, command.length), 0);
       const isLargest = ({ command }: Proposal): boolean => command.length === largest;
       proposals.refuse(
         batch.filter(isLargest),

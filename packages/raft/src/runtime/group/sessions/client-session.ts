@@ -80,7 +80,7 @@ export class ClientSession<Machine extends StateMachine> {
     this.#nextSequence = resumedAt ?? 1;
     this.#inDoubtBelow = resumedAt === null ? 0 : resumedAt + maxRequests;
     if (!keepAlive) return;
-    node.whenStopped.add(this.#rest);
+    node.whenStopped.add(this.#stopTimer);
     this.#setTimer();
   }
 
@@ -130,7 +130,7 @@ export class ClientSession<Machine extends StateMachine> {
 
   /** Stops keeping the session alive. Unless another client resumes it, it expires. */
   detach(): void {
-    this.#rest();
+    this.#stopTimer();
   }
 
   /** Closes the session. Succeeds even if the session has already ended. */
@@ -174,11 +174,11 @@ export class ClientSession<Machine extends StateMachine> {
 
   #end(reason: RaftError): void {
     this.#over ??= reason;
-    this.#rest();
+    this.#stopTimer();
   }
 
-  readonly #rest = (): void => {
-    this.#node.whenStopped.delete(this.#rest);
+  readonly #stopTimer = (): void => {
+    this.#node.whenStopped.delete(this.#stopTimer);
     if (this.#timer !== null) this.#node.clock.clearTimer(this.#timer);
     this.#timer = null;
   };

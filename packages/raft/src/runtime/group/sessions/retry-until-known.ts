@@ -42,17 +42,17 @@ export function retryUntilKnown(
 
   const attempt = (): void => {
     timer = null;
-    node.whenStopped.delete(goOn);
+    node.whenStopped.delete(resume);
     const until = Math.min(expiresAt, clock.now() + patience);
     patience *= 2;
     let responded = false;
-    const heard: SettleProposal = (error, _position, reply) => {
+    const onReply: SettleProposal = (error, _position, reply) => {
       responded = true;
       abandon = null;
       if (error !== null) failed(error);
       else finish(reply === undefined ? unexplained() : null, reply ?? null);
     };
-    const submitted = submitSessionRequest(node, request, until, heard, caller);
+    const submitted = submitSessionRequest(node, request, until, onReply, caller);
     if (!responded) abandon = submitted;
   };
 
@@ -60,13 +60,13 @@ export function retryUntilKnown(
     if (settled) return;
     if (error.outcome !== "not-executed") inDoubt = true;
     const again = clock.now() + pause;
-    if (!mayGetBetter(error, inDoubt) || again >= expiresAt) return finish(error, null);
+    if (!isRetryable(error, inDoubt) || again >= expiresAt) return finish(error, null);
     timer = clock.setTimer(again, attempt);
-    node.whenStopped.add(goOn);
+    node.whenStopped.add(resume);
   };
 
   /** If the node stops during the pause, run the next attempt immediately so that it reports the error. */
-  const goOn = (): void => {
+  const resume = (): void => {
     if (timer !== null) clock.clearTimer(timer);
     attempt();
   };
@@ -75,7 +75,7 @@ export function retryUntilKnown(
   return (code) => {
     if (timer !== null) {
       clock.clearTimer(timer);
-      node.whenStopped.delete(goOn);
+      node.whenStopped.delete(resume);
       finish(notExecuted(code, "the signal was aborted; the request was not executed"), null);
     } else {
       abandon?.(code);
@@ -83,7 +83,7 @@ export function retryUntilKnown(
   };
 }
 
-function mayGetBetter({ code }: RaftError, inDoubt: boolean): boolean {
+function isRetryable({ code }: RaftError, inDoubt: boolean): boolean {
   switch (code) {
     case "notLeader":
     case "leadershipLost":

@@ -96,10 +96,10 @@ export class SessionTable {
   /** The first pass over a session entry. */
   begin(entry: Entry): SessionStep {
     const stamp = readStamp(entry.data);
-    if (stamp === null) return answered({ type: "malformed" });
+    if (stamp === null) return replyStep({ type: "malformed" });
     this.#passTime(entry.term, stamp.ledFor);
     const request = decodeSessionRequest(stamp.request);
-    return request === null ? answered({ type: "malformed" }) : this.#decide(entry, request);
+    return request === null ? replyStep({ type: "malformed" }) : this.#decide(entry, request);
   }
 
   /**
@@ -127,7 +127,7 @@ export class SessionTable {
   #decide(entry: LogPosition, request: SessionRequest): SessionStep {
     if (request.kind === "open") return this.#open(entry.index, request);
     const session = this.sessions.get(request.session);
-    if (session === undefined) return answered({ type: "expired" });
+    if (session === undefined) return replyStep({ type: "expired" });
     // Members scan for expired sessions at different times, so one that a scan has missed would make them diverge.
     if (this.time > expiryOf(session)) invariant(false, "an expired session is never used", `${session.id} at ${this.time}`);
     session.lastUsed = this.time;
@@ -136,10 +136,10 @@ export class SessionTable {
       case "command":
         return this.#command(entry, session, request);
       case "keepAlive":
-        return answered(opened(session));
+        return replyStep(opened(session));
       case "close":
         this.sessions.delete(session.id);
-        return answered({ type: "closed" });
+        return replyStep({ type: "closed" });
     }
   }
 
@@ -174,7 +174,7 @@ export class SessionTable {
     const open = this.sessions.size;
     if (open >= maxSessions) {
       this.counts.refused += 1;
-      return answered({ type: "full", open });
+      return replyStep({ type: "full", open });
     }
     const session: Session = {
       id,
@@ -189,7 +189,7 @@ export class SessionTable {
     this.sessions.set(id, session);
     this.#changed?.add(id);
     this.#expiresAt(expiryOf(session));
-    return answered(opened(session));
+    return replyStep(opened(session));
   }
 
   #command({ index, term }: LogPosition, session: Session, request: SessionCommand): SessionStep {
@@ -197,7 +197,7 @@ export class SessionTable {
     const { executed } = session;
     // Judge by the request's own numbers, so that every copy gets the same outcome without any stored state.
     if (sequence < Math.max(1, lowestWaiting) || sequence - lowestWaiting >= session.maxRequests)
-      return answered({ type: "malformed" });
+      return replyStep({ type: "malformed" });
     const freed = forget(session, lowestWaiting);
     const before = executed.get(sequence);
     if (before !== undefined) {
@@ -255,7 +255,7 @@ function opened({ id, expireAfter, maxRequests }: Session): SessionReply {
   return { type: "opened", session: id, expireAfter, maxRequests };
 }
 
-function answered(reply: SessionReply): SessionStep {
+function replyStep(reply: SessionReply): SessionStep {
   return { command: null, finish: () => reply };
 }
 

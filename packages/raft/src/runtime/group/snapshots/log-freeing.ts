@@ -109,8 +109,8 @@ export class LogFreeing {
    */
   #prune(done: (oldestKept: LogPosition | null) => void): void {
     const { group, raft, files } = this.#work.parts;
-    const heardSince = group.clock.now() - MAX_AWAY_TIMEOUTS * group.options.electionTimeoutMs * 1000;
-    const alive = [...raft.progress.values()].filter(({ lastContact }) => lastContact >= heardSince);
+    const activeSince = group.clock.now() - MAX_AWAY_TIMEOUTS * group.options.electionTimeoutMs * 1000;
+    const alive = [...raft.progress.values()].filter(({ lastContact }) => lastContact >= activeSince);
     const needed = [raft.snapshot, ...alive.flatMap(({ snapshot }) => snapshot ?? [])].map(positionOf);
     files.prune((error, oldestKept) => {
       if (this.#work.isStopped) return;

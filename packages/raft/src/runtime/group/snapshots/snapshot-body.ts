@@ -129,9 +129,9 @@ export class ChunkCutter {
     return bytes;
   }
 
-  #takeUpTo(most: number): Uint8Array {
+  #takeUpTo(max: number): Uint8Array {
     const input = this.#pending.shift() ?? EMPTY_BYTES;
-    const part = input.subarray(0, most);
+    const part = input.subarray(0, max);
     if (part.length < input.length) this.#pending.unshift(input.subarray(part.length));
     this.#pendingBytes -= part.length;
     return part;

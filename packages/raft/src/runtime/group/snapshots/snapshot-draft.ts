@@ -18,13 +18,13 @@ export class Draft {
   /** The length of the body at the last sync. */
   syncedLength = 0;
   isGivenUp = false;
-  readonly #gone: (draft: Draft) => void;
+  readonly #onRemoved: (draft: Draft) => void;
 
-  /** `gone` is called once an aborted draft has been closed and removed. */
-  constructor(disk: Disk, path: string, gone: (draft: Draft) => void) {
+  /** `onRemoved` is called once an aborted draft has been closed and removed. */
+  constructor(disk: Disk, path: string, onRemoved: (draft: Draft) => void) {
     this.#disk = disk;
     this.path = path;
-    this.#gone = gone;
+    this.#onRemoved = onRemoved;
   }
 
   /** Where the next bytes of the body go. */
@@ -72,7 +72,7 @@ export class Draft {
     this.#error ??= new Error("the snapshot was abandoned");
     this.#operations.run(
       () => this.close(),
-      () => this.#disk.remove(this.path, () => this.#gone(this)),
+      () => this.#disk.remove(this.path, () => this.#onRemoved(this)),
     );
   }
 }

@@ -11,7 +11,7 @@ import { HASH_BYTES, hash128 } from "../../hash128.js";
 import type { Owner } from "../../log/owner-block.js";
 import { withFile } from "../../log/read.js";
 import { BLOCK_BYTES } from "../../log/record.js";
-import { giveName, remove } from "../../log/replace-file.js";
+import { remove, renameDurably } from "../../log/replace-file.js";
 import type { Disk } from "../../ports.js";
 import { call, OneByOne, perform, runTask, type Task } from "../../task.js";
 import type { SnapshotChunk, SnapshotPart } from "../machine/machine-host.js";
@@ -63,7 +63,7 @@ export interface FoundSnapshots {
    * Sets corrupt files aside, removes unfinished ones, and syncs the directory. Nothing may depend on the snapshots until this
    * has completed.
    */
-  readonly tidy: () => Task<void>;
+  readonly cleanUp: () => Task<void>;
 }
 
 /**
@@ -96,14 +96,14 @@ export function* openSnapshots(
       stored.pop();
     }
   }
-  const tidy = function* (): Task<void> {
+  const cleanUp = function* (): Task<void> {
     for (const name of names) if (name.endsWith(".tmp")) yield* perform((done) => disk.remove(`${folder}/${name}`, done));
     for (const path of damaged.keys()) yield* perform((done) => disk.rename(path, `${path}.damaged`, done));
     // Sync even if nothing was renamed. A killed process may have left the newest snapshot's name only in the cache, and later
     // writes will depend on it.
     if (names.length > 0) yield* perform((done) => disk.syncDirectory(folder, done));
   };
-  return { store: new SnapshotStore(disk, owner, folder, stored, copying), newest, damaged: [...damaged.values()], tidy };
+  return { store: new SnapshotStore(disk, owner, folder, stored, copying), newest, damaged: [...damaged.values()], cleanUp };
 }
 
 export class SnapshotStore {
@@ -116,7 +116,7 @@ export class SnapshotStore {
   readonly #inUse = new Map<string, number>();
   #drafts = 0;
   /** The operations in progress: open drafts, removals and restores. */
-  readonly #atWork = new Set<{ readonly abort?: () => void }>();
+  readonly #inProgress = new Set<{ readonly abort?: () => void }>();
   #isClosing = false;
   /** Callbacks waiting for all operations to finish. */
   readonly #closed: (() => void)[] = [];
@@ -142,22 +142,22 @@ export class SnapshotStore {
   #newDraft(kind: string): Draft {
     this.#drafts += 1;
     const draft = new Draft(this.#disk, `${this.#folder}/${kind}-${this.#drafts}.tmp`, (gone) => this.#ended(gone));
-    this.#atWork.add(draft);
+    this.#inProgress.add(draft);
     draft.run(() => draft.write(encodeOwner(this.#owner)), ignore);
     return draft;
   }
 
   #ended(work: { readonly abort?: () => void }): void {
-    this.#atWork.delete(work);
-    if (this.#atWork.size === 0) for (const closed of this.#closed.splice(0)) closed();
+    this.#inProgress.delete(work);
+    if (this.#inProgress.size === 0) for (const closed of this.#closed.splice(0)) closed();
   }
 
   /** Aborts all writes. No I/O happens after `done`, because the next process may reuse the same file names. */
   close(done: () => void): void {
     this.#isClosing = true;
-    if (this.#atWork.size === 0) return done();
+    if (this.#inProgress.size === 0) return done();
     this.#closed.push(done);
-    for (const each of [...this.#atWork]) each.abort?.();
+    for (const each of [...this.#inProgress]) each.abort?.();
   }
 
   /**
@@ -199,7 +199,7 @@ export class SnapshotStore {
       if (to === requested) return;
       requested = to;
       const work = {};
-      this.#atWork.add(work);
+      this.#inProgress.add(work);
       reads.run(
         () => check() ?? verification.read(this.#disk, draft.path, checkOwner, check, to),
         (error) => {
@@ -251,7 +251,7 @@ export class SnapshotStore {
         if (!verified.ok) throw new Error(`the snapshot ${verified.reason}`);
         if (promised !== null && !isSameContent(promised, written.table?.content ?? null))
           throw new Error("the snapshot is intact, but differs from the leader's");
-        yield* giveName(disk, draft.path, path);
+        yield* renameDurably(disk, draft.path, path);
         metadata = verified.metadata;
       },
       (error) => {
@@ -388,14 +388,14 @@ export class SnapshotStore {
     const closed = new Error("the node was closed");
     const isClosing = (): boolean => this.#isClosing;
     // The next turn may never run if the store is closed, so aborting must also finish the load and close the file.
-    let goOn: ((error: Error | null) => void) | null = null;
+    let proceed: ((error: Error | null) => void) | null = null;
     const resume = (error: Error | null): void => {
-      const next = goOn;
-      goOn = null;
+      const next = proceed;
+      proceed = null;
       next?.(error);
     };
     const work = { abort: () => resume(closed) };
-    this.#atWork.add(work);
+    this.#inProgress.add(work);
     this.#use(path, 1);
     runTask(
       function* () {
@@ -405,7 +405,7 @@ export class SnapshotStore {
             if (isClosing()) throw closed;
             take(chunk);
             yield* perform((next) => {
-              goOn = next;
+              proceed = next;
               inTurn(() => resume(null));
             });
           }
@@ -432,7 +432,7 @@ export class SnapshotStore {
     const surplus = this.#stored.slice(0, -2).filter(({ path }) => !this.#inUse.has(path) && !pathsNeeded.has(path));
     const kept = this.#stored.at(-2)?.position ?? null;
     const work = {};
-    this.#atWork.add(work);
+    this.#inProgress.add(work);
     runTask(
       () => this.#removeAll(surplus),
       (error) => {

@@ -17,7 +17,7 @@ type WaitingLimits = TrailingLimits & Pick<NodeOptions, "snapshotLogEntries" | "
 export const MAX_WAITS = 4;
 
 /** Like `compactionPoint`, but also retains the entries that a recently responsive follower still needs. */
-export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: WaitingLimits, heardSince: Micros): Index {
+export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: WaitingLimits, activeSince: Micros): Index {
   const usual = compactionPoint(raft, durableIndex, limits);
   let needed = usual;
   for (const { matchIndex, snapshot, lastContact, unreachable } of raft.progress.values()) {
@@ -26,7 +26,7 @@ export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: 
     const from = snapshot?.lastIncludedIndex ?? matchIndex;
     // The follower's position is unknown, or it needs compacted entries and will get the newest snapshot anyway.
     if (from === 0 || from < raft.logStart.index) continue;
-    if (lastContact >= heardSince) needed = Math.min(needed, from);
+    if (lastContact >= activeSince) needed = Math.min(needed, from);
   }
   if (needed === usual) return usual;
   const longest = compactionPoint(raft, durableIndex, {
@@ -38,10 +38,10 @@ export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: 
 
 /** The index up to which the log may be compacted, once the state up to `durableIndex` is durable. */
 export function compactionPoint(raft: Raft, durableIndex: Index, { trailingEntries, maxTrailingBytes }: TrailingLimits): Index {
-  const least = Math.max(raft.logStart.index, durableIndex - trailingEntries);
+  const min = Math.max(raft.logStart.index, durableIndex - trailingEntries);
   let bytes = 0;
   let index = durableIndex;
-  for (; index > least; index -= 1) {
+  for (; index > min; index -= 1) {
     bytes += raft.bytesAt(index);
     if (bytes > maxTrailingBytes) break;
   }

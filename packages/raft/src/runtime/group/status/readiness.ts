@@ -29,7 +29,7 @@ export class Readiness {
   /** When a read last succeeded, or null if none has. */
   #readAt: Micros | null = null;
   /** When the node last showed no sign of trouble. */
-  #soundAt: Micros;
+  #healthyAt: Micros;
   #isInDoubt = true;
   #isReading = false;
   /** What was known to be committed at the previous tick, and should have been applied by the next. */
@@ -40,7 +40,7 @@ export class Readiness {
   constructor(group: Context) {
     this.#group = group;
     this.#electionMicros = group.options.electionTimeoutMs * 1000;
-    this.#soundAt = group.clock.now();
+    this.#healthyAt = group.clock.now();
     group.whenStopped.add(() => this.#timer !== null && group.clock.clearTimer(this.#timer));
     this.#tick();
   }
@@ -52,7 +52,7 @@ export class Readiness {
 
   get isReady(): boolean {
     this.#check();
-    const isOverdue = this.#group.clock.now() - this.#soundAt > GRACE_TIMEOUTS * this.#electionMicros;
+    const isOverdue = this.#group.clock.now() - this.#healthyAt > GRACE_TIMEOUTS * this.#electionMicros;
     const isOutdated = (this.#group.executor?.refusal ?? null) !== null;
     return this.#group.isUp && !isOutdated && this.hasServed && !isOverdue && this.#group.stall === null;
   }
@@ -101,7 +101,7 @@ export class Readiness {
 
   #check(): void {
     this.#isInDoubt ||= this.#showsTrouble();
-    if (!this.#isInDoubt) this.#soundAt = this.#group.clock.now();
+    if (!this.#isInDoubt) this.#healthyAt = this.#group.clock.now();
   }
 
   #showsTrouble(): boolean {
@@ -112,7 +112,7 @@ export class Readiness {
     if (role === "leader" && configuration.voters.length === 1) return false;
     const now = clock.now();
     // After a long pause of this process, the latest message from the leader can be an old one.
-    if (now - this.#soundAt > GRACE_TIMEOUTS * this.#electionMicros) return true;
+    if (now - this.#healthyAt > GRACE_TIMEOUTS * this.#electionMicros) return true;
     if (!quiescent && now - (leaderHeardAt ?? 0) > this.#electionMicros) return true;
     return role !== "leader" && !hostProcess.peers.reaches(leaderId);
   }
@@ -130,7 +130,7 @@ export class Readiness {
       if (error !== null) return void (error.code === "timeout" && this.#read());
       this.#isInDoubt = false;
       this.#readAt = clock.now();
-      this.#soundAt = this.#readAt;
+      this.#healthyAt = this.#readAt;
     };
     submitQuery(group, "linearizable", READ_TIMEOUTS * options.electionTimeoutMs, () => null, settle);
   }

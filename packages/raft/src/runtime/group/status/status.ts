@@ -85,7 +85,7 @@ export function recoveringIn({ recovering, configuration, id }: Raft): string | 
   if (recovering === null) return null;
   const { lost, answers } = recovering;
   if (lost === null) return "an unknown range of the log is lost: waiting for a leader to repair it";
-  const said = configuration.members
+  const peers = configuration.members
     .filter((member) => member.id !== id)
     .map((member) => {
       const status = answers.find((response) => response.member === member.id)?.status;
@@ -93,7 +93,7 @@ export function recoveringIn({ recovering, configuration, id }: Raft): string | 
       return status === "haveFaulty" ? `${member.name} cannot supply it` : `${member.name} has not responded`;
     });
   return (
-    `entry ${lost.index} of term ${lost.term} is lost on this node; ${said.join(", ")}: waiting for an intact copy, for a ` +
+    `entry ${lost.index} of term ${lost.term} is lost on this node; ${peers.join(", ")}: waiting for an intact copy, for a ` +
     "leader, or for enough responses to prove that it was never committed"
   );
 }

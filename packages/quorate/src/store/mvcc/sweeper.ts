@@ -18,12 +18,12 @@ import { keyOf } from "./record-fields.js";
 import { gather, RecordCursor, type RecordLog, SLAB_BYTES, type Slab, walkSlab } from "./records.js";
 
 /** A slab is rewritten if this fraction of it is dead. The smaller fraction applies when space is short. */
-const DEAD_PART = 1 / 2;
-const SMALL_DEAD_PART = 1 / 8;
+const DEAD_FRACTION = 1 / 2;
+const SMALL_DEAD_FRACTION = 1 / 8;
 /** How many slabs one step of a long batch visits. */
-const SLABS_A_STEP = 16;
+const SLABS_PER_STEP = 16;
 
-export class Tidying {
+export class Sweeper {
   private readonly records: RecordLog;
   private readonly index: KeyIndex;
   private readonly hashes: CompactionHashes;
@@ -36,8 +36,8 @@ export class Tidying {
   private wanted = -1;
   /** The position of the next slab to visit. It is past the last slab when the round is done. */
   private position = Number.POSITIVE_INFINITY;
-  private deadPart = DEAD_PART;
-  /** How many slabs had been created at the last call of `keepingUp`. */
+  private deadFraction = DEAD_FRACTION;
+  /** How many slabs had been created at the last call of `keepUp`. */
   private seen = 0;
 
   constructor(records: RecordLog, index: KeyIndex, hashes: CompactionHashes, forgotten: () => void) {
@@ -61,19 +61,19 @@ export class Tidying {
   startThorough(): void {
     this.round = this.wanted;
     this.position = 0;
-    this.deadPart = SMALL_DEAD_PART;
+    this.deadFraction = SMALL_DEAD_FRACTION;
   }
 
   /**
    * Visits two slabs for each new slab, plus one for each batch. A round over n slabs therefore ends before n/2 more are created,
    * however large the writes are.
    */
-  *keepingUp(): Steps<void> {
+  *keepUp(): Steps<void> {
     const { slabsMade } = this.records;
     const steps = 1 + 2 * (slabsMade - this.seen);
     this.seen = slabsMade;
     for (let step = 0; step < steps && this.busy; step += 1) {
-      if (step % SLABS_A_STEP === SLABS_A_STEP - 1) yield;
+      if (step % SLABS_PER_STEP === SLABS_PER_STEP - 1) yield;
       this.step();
     }
   }
@@ -85,7 +85,7 @@ export class Tidying {
       if (this.round >= this.wanted) return;
       this.round = this.wanted;
       this.position = 0;
-      this.deadPart = DEAD_PART;
+      this.deadFraction = DEAD_FRACTION;
     }
     const { position } = this;
     const slab = this.records.slabAt(position);
@@ -93,7 +93,7 @@ export class Tidying {
     if (slab === undefined) return;
     const live = this.survey(slab);
     const open = position === this.records.slabCount - 1;
-    if (open || slab.used - live < slab.used * this.deadPart) return;
+    if (open || slab.used - live < slab.used * this.deadFraction) return;
     this.rewrite(position, slab, live);
   }
 

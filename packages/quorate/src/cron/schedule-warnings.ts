@@ -6,10 +6,10 @@ const SHOWN_RUNS = 5;
 /** Abbreviations that have the meaning that people expect, including daylight saving time. */
 const CLEAR_ABBREVIATIONS = ["GMT", "UCT", "CET", "EET", "MET", "WET", "HST", "JST", "PST"];
 
-/** Returns one sentence for each doubt, with the remedy and the next runs. `after` gives the first tick after a time. */
-export function doubtsAbout({ cron, timeZone }: JobPattern, after: (time: number) => number | null, now: number): string[] {
+/** Returns one sentence per warning, with the remedy and the next runs. `after` gives the first tick after a time. */
+export function scheduleWarnings({ cron, timeZone }: JobPattern, after: (time: number) => number | null, now: number): string[] {
   const runsIn = (zone: string): string => `Its next runs are ${nextRuns(after, now, zone).join("; ")} (${zone})`;
-  const [dialect, abbreviation] = [doubtAboutDialect(cron), doubtAboutZone(timeZone)];
+  const [dialect, abbreviation] = [dialectWarning(cron), zoneWarning(timeZone)];
   return [
     ...(dialect === null ? [] : [`the pattern "${cron}" ${dialect}. ${runsIn(timeZone)}`]),
     // In the zone itself, the times would look right.
@@ -18,7 +18,7 @@ export function doubtsAbout({ cron, timeZone }: JobPattern, after: (time: number
 }
 
 /** Quartz, Spring and AWS write a question mark for one of the two days, so its position reveals where a pattern comes from. */
-function doubtAboutDialect(cron: string): string | null {
+function dialectWarning(cron: string): string | null {
   const fields = cron.trim().split(/\s+/);
   const [second, minute, hour, day, month, weekday = ""] = fields.length === 5 ? ["0", ...fields] : fields;
   if (fields.length === 6 && (hour === "?") !== (month === "?") && ![second, minute, day, weekday].includes("?"))
@@ -37,7 +37,7 @@ function dependsOnFirstWeekday(field: string): boolean {
 }
 
 /** The runtime accepts some abbreviations as aliases: BST is Dhaka's, and EST never changes to daylight saving time. */
-function doubtAboutZone(timeZone: string): string | null {
+function zoneWarning(timeZone: string): string | null {
   if (!/^[a-z]{2}t$/i.test(timeZone) || CLEAR_ABBREVIATIONS.includes(timeZone.toUpperCase())) return null;
   const meaning = new Intl.DateTimeFormat("en", { timeZone }).resolvedOptions().timeZone;
   const effect = meaning === timeZone.toUpperCase() ? "has no daylight saving time" : `is read as ${meaning}`;
