@@ -45,8 +45,8 @@ export interface ServeHost {
 }
 
 /** How often the state is checked. It is reported when it changes, and at least once a second. */
-const LOOK_EVERY_MS = 200;
-const REPORT_EVERY_LOOKS = 5;
+const POLL_INTERVAL_MS = 200;
+const POLLS_PER_REPORT = 5;
 
 const STOP_LIMIT_MS = 10_000;
 const LEAVE_TIMEOUTS = 5;
@@ -72,14 +72,14 @@ export async function serve(
 ): Promise<ExitCode> {
   let name = settings.name ?? hostname();
   const print = host.log ?? ((line: EventLine): void => host.print(formatEventLine(name, line, new Date())));
-  const tell = (line: EventLine): void => {
+  const report = (line: EventLine): void => {
     print(line);
     host.report({ type: "event", level: line.level, text: line.text });
   };
   refuseEtcdDirectory(settings.directory);
   const server = await open(settings, {
-    warn: (text) => tell({ level: "warning", text }),
-    discoveryLog: (level, text) => tell({ level: level === "warn" ? "warning" : level, text }),
+    warn: (text) => report({ level: "warning", text }),
+    discoveryLog: (level, text) => report({ level: level === "warn" ? "warning" : level, text }),
   });
   print({ level: "info", text: greeting(settings) });
   if (settings.console !== undefined)
@@ -101,7 +101,7 @@ export async function serve(
     }
     name = server.node.status().id;
   }
-  const warned = new RepeatedWarnings(tell);
+  const warned = new RepeatedWarnings(report);
   // Log the initial state and the warnings from before the event subscription.
   const { role, currentTerm, warnings, ...opened } = server.node.status();
   print({ level: "info", text: `is ${roleWord(role)}, term ${currentTerm}` });
@@ -120,9 +120,9 @@ export async function serve(
       standing = standingOf(server.node.status());
       // The "founded" event already says this.
       const change = event.type === "founded" ? null : standingLine(before, standing);
-      if (change !== null) tell(change);
+      if (change !== null) report(change);
     }
-    if (SHOWS.has(event.type)) reporter?.look();
+    if (SHOWS.has(event.type)) reporter?.poll();
   });
   const failure = await ended;
   const removed = server.node.status().state === "removed";
@@ -212,12 +212,12 @@ class Reporter {
   readonly #send: (report: StatusReport) => void;
   readonly #timer: NodeJS.Timeout;
   #last: StatusReport | null = null;
-  #looks = 0;
+  #polls = 0;
 
   constructor(read: () => StatusReport, send: (report: StatusReport) => void) {
     this.#read = read;
     this.#send = send;
-    this.#timer = setInterval(() => this.#tick(), LOOK_EVERY_MS);
+    this.#timer = setInterval(() => this.#tick(), POLL_INTERVAL_MS);
     this.#report(read());
   }
 
@@ -225,7 +225,7 @@ class Reporter {
    * Checks the state after an event. A change of role, term, state or leader is reported immediately. Indexes change constantly,
    * so they wait for the next tick.
    */
-  look(): void {
+  poll(): void {
     const report = this.#read();
     const { role, term, state, leader } = this.#last ?? report;
     if (report.role !== role || report.term !== term || report.state !== state || report.leader !== leader) this.#report(report);
@@ -238,13 +238,13 @@ class Reporter {
 
   #tick(): void {
     const report = this.#read();
-    this.#looks += 1;
-    if (this.#looks >= REPORT_EVERY_LOOKS || JSON.stringify(report) !== JSON.stringify(this.#last)) this.#report(report);
+    this.#polls += 1;
+    if (this.#polls >= POLLS_PER_REPORT || JSON.stringify(report) !== JSON.stringify(this.#last)) this.#report(report);
   }
 
   #report(report: StatusReport): void {
     this.#last = report;
-    this.#looks = 0;
+    this.#polls = 0;
     this.#send(report);
   }
 }

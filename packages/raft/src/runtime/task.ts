@@ -96,21 +96,21 @@ export class OneByOne {
 }
 
 /**
- * Runs tasks with at most `most` in flight, and returns their results in order. The first error is thrown once the other tasks
+ * Runs tasks with at most `max` in flight, and returns their results in order. The first error is thrown once the other tasks
  * have finished.
  */
-export function* together<T>(bodies: readonly (() => Task<T>)[], most = 16): Task<readonly T[]> {
+export function* together<T>(bodies: readonly (() => Task<T>)[], max = 16): Task<readonly T[]> {
   const results: T[] = [];
   const left = bodies.entries();
   let failure: Error | null = null;
   const work = function* (): Task<void> {
-    for (const [place, body] of left) {
+    for (const [index, body] of left) {
       if (failure !== null) return;
-      results[place] = yield* body();
+      results[index] = yield* body();
     }
   };
   yield* perform((done) => {
-    let running = Math.max(1, Math.min(most, bodies.length));
+    let running = Math.max(1, Math.min(max, bodies.length));
     const ended = (error: Error | null): void => {
       failure ??= error;
       running -= 1;

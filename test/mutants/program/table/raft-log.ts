@@ -39,7 +39,7 @@ export const LOG: readonly Mutant[] = [
     {
       id: "WL06",
       title: "a new segment's name is not synced",
-      find: "      yield* giveName(this.#disk, SPARE_PATH, written.segment.path);",
+      find: "      yield* renameDurably(this.#disk, SPARE_PATH, written.segment.path);",
       replace: `      const { path } = written.segment;
       yield* perform((done) => this.#disk.rename(SPARE_PATH, path, done));`,
       caughtBy: { file: "sim/seeds" },
@@ -114,8 +114,8 @@ export const LOG: readonly Mutant[] = [
     {
       id: "WL11",
       title: "damage before a valid record is cut like a torn tail",
-      find: "if (header !== null && header.sequence - header.place > this.nextSequence) return",
-      replace: "if (header !== null && header.sequence - header.place < 0) return",
+      find: "if (header !== null && header.sequence - header.ordinal > this.nextSequence) return",
+      replace: "if (header !== null && header.sequence - header.ordinal < 0) return",
       caughtBy: { file: "runtime/offline/scan-log" },
     },
     {

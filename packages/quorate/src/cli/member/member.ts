@@ -21,7 +21,7 @@ export interface MemberHost {
   readonly nowMs: () => number;
 }
 
-const LOOK_TIMEOUT_MS = 3000;
+const STATUS_TIMEOUT_MS = 3000;
 const PAUSE_MS = 200;
 /** Error codes of transient rejections. */
 const TRANSIENT: ReadonlySet<string> = new Set(["termNotCommitted", "changePending", "transferring", "notLeader"]);
@@ -73,7 +73,7 @@ class ChangeRun {
     for (;;) {
       const left = this.#ends - this.#host.nowMs();
       if (left <= 0) throw this.#tooLate();
-      const found = await findMembers([...this.#endpoints], Math.min(left, LOOK_TIMEOUT_MS), this.#access);
+      const found = await findMembers([...this.#endpoints], Math.min(left, STATUS_TIMEOUT_MS), this.#access);
       if ("why" in found) {
         if (!this.#reached) throw noEndpoint(this.#settings, found.why);
         await this.#pause(`no node is reachable (${found.why})`);
@@ -145,7 +145,7 @@ class ChangeRun {
   }
 
   async #done(found: Found): Promise<ExitCode> {
-    const newest = await findMembers([...this.#endpoints], LOOK_TIMEOUT_MS, this.#access);
+    const newest = await findMembers([...this.#endpoints], STATUS_TIMEOUT_MS, this.#access);
     const view = "why" in newest ? found.view : newest.view;
     if (this.#wanted.kind === "cancel") {
       const neverCame = view.members.filter(({ name, started }) => !started && this.#staged.has(name)).map(({ name }) => name);
@@ -186,9 +186,8 @@ class ChangeRun {
 function refusalSentence(wanted: WantedMemberChange, code: string, message: string, { members }: MembersView): string {
   if (code === "unknownMember" && ("names" in wanted || wanted.kind === "replace")) {
     const named = wanted.kind === "replace" ? wanted.remove : wanted.names;
-    const strangers = named.filter((name) => !members.some((member) => member.name === name));
-    const who =
-      strangers.length > 1 ? `${strangers.join(", ")} are not members` : `${strangers[0] ?? oneOf(named)} is not a member`;
+    const unknown = named.filter((name) => !members.some((member) => member.name === name));
+    const who = unknown.length > 1 ? `${unknown.join(", ")} are not members` : `${unknown[0] ?? oneOf(named)} is not a member`;
     return `${who}: run quorate member list to see the members`;
   }
   if (code === "nothingToDo" && wanted.kind === "cancel")

@@ -20,7 +20,7 @@ export interface LeaseMember {
   nowMs(): number;
   status(): Pick<NodeStatus, "role" | "currentTerm" | "leader" | "transferring" | "leaderHeardMs" | "clusterId">;
   /** Reads the leases as soon as no command is partly applied, and then calls `done`. Calls neither if the node can't be read. */
-  read<T>(look: (leases: LeaseTable) => T, done: (seen: T) => void): void;
+  read<T>(select: (leases: LeaseTable) => T, done: (seen: T) => void): void;
   /**
    * Proposes only as the leader of this term, because the next leader owes holders a grace period. `settled` is called whatever the
    * outcome.
@@ -49,8 +49,8 @@ export class LeaseTimer {
     this.member = member;
   }
 
-  /** Call it every `LOOK_EVERY_MS`. */
-  look(): void {
+  /** Call it every `LEASE_POLL_MS`. */
+  poll(): void {
     this.member.read(
       // The read waits while a long command is applied. Renewals applied in the meantime must not count as earlier.
       (leases) => this.check(leases),
@@ -69,14 +69,14 @@ export class LeaseTimer {
     // 0 while nobody accepts commands. Clients can't renew their leases then, so that time must not count.
     const term = leader === null || transferring ? 0 : currentTerm;
     const leads = role === "leader" && term !== 0;
-    const quorumHeardMs = leaderHeardMs ?? 0;
-    const expired = keeper.look(member.nowMs(), leases, term, {
+    const quorumContactMs = leaderHeardMs ?? 0;
+    const expired = keeper.check(member.nowMs(), leases, term, {
       checkpoint: leases.checkpoint?.clusterId === clusterId ? leases.checkpoint : null,
-      leader: leads ? { quorumHeardMs, limit: MAX_EXPIRING - this.expiring } : null,
+      leader: leads ? { quorumContactMs, limit: MAX_EXPIRING - this.expiring } : null,
     });
     this.expiring += expired.length;
     this.hasBacklog = this.expiring === MAX_EXPIRING;
-    const ages = leads && !this.isCheckpointing ? keeper.checkpoint(leases, quorumHeardMs) : [];
+    const ages = leads && !this.isCheckpointing ? keeper.checkpoint(leases, quorumContactMs) : [];
     if (ages.length === 0) return { term, expired, checkpoint: null };
     this.isCheckpointing = true;
     return { term, expired, checkpoint: { clusterId, ages } };
@@ -94,7 +94,7 @@ export class LeaseTimer {
       if (!this.hasBacklog || this.expiring > MAX_EXPIRING / 2) return;
       // Refills the window as fast as the log commits, instead of waiting for the next regular check.
       this.hasBacklog = false;
-      this.look();
+      this.poll();
     });
   }
 }

@@ -3,7 +3,7 @@
  *
  * `freeze` synchronously captures the list of slabs, the end of the last slab, the two revisions, the leases and the cluster
  * state. The records in these slabs never change in a way that is visible at the frozen compacted revision (mvcc/records.ts), so
- * the chunks can be produced one at a time while the store continues to write, compact and tidy. Two stores with the same content
+ * the chunks can be produced one by one while the store continues to write, compact and sweep. Two stores with the same content
  * produce the same bytes.
  *
  *     chunk     CRC-32C of the rest (4 bytes), sequence number from 0 (4), then up to 256 KiB of the stream
@@ -68,8 +68,8 @@ export function* snapshotChunks(state: FrozenState): Generator<Uint8Array, void,
     chunker.add(authRecord(record));
     if (chunker.hasFull) yield* chunker.full();
   }
-  for (let place = 0; place < state.leases.ids.length; place += 1) {
-    chunker.add(leaseRecord(state.leases, place));
+  for (let index = 0; index < state.leases.ids.length; index += 1) {
+    chunker.add(leaseRecord(state.leases, index));
     if (chunker.hasFull) yield* chunker.full();
   }
   const cursor = new RecordCursor();
@@ -80,7 +80,7 @@ export function* snapshotChunks(state: FrozenState): Generator<Uint8Array, void,
   for (const [position, slab] of slabs.entries()) {
     const end = position === slabs.length - 1 ? lastUsed : slab.used;
     for (let offset = 0; offset < end; ) {
-      cursor.stand(slab, offset / 8);
+      cursor.moveTo(slab, offset / 8);
       offset += cursor.size;
       if (cursor.isDead(state.compactedRevision)) continue;
       count += 1;
@@ -105,9 +105,9 @@ function encodeHead(state: FrozenState): Uint8Array {
   writer.uint64(state.currentRevision);
   writer.uint64(state.compactedRevision + 1);
   writer.uint32(state.cluster.attributes.length);
-  for (const [place, attributes] of state.cluster.attributes.entries()) {
+  for (const [index, attributes] of state.cluster.attributes.entries()) {
     const body = encodeAttributes(attributes);
-    const deadlines = place === 0 ? encodeDeadlines(state.leases) : new Uint8Array(0);
+    const deadlines = index === 0 ? encodeDeadlines(state.leases) : new Uint8Array(0);
     writer.uint32(body.length + deadlines.length);
     writer.raw(body);
     writer.raw(deadlines);

@@ -27,7 +27,7 @@ export interface EventBatch {
   /** With this batch, all events up to this revision have been delivered. */
   readonly revision: number;
   /** The `events` of a WatchResponse. Each chunk has complete events, and is about a mebibyte or one event. */
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
 }
 
 export interface WatchListener {
@@ -52,7 +52,7 @@ export class PlacedWatcher implements Watcher {
   /** The first revision whose events it has not received. While a scan serves it, the scan keeps track. */
   next: number;
   /** The collection that contains it. Null: it has ended, or waits for `resume`. */
-  place: { delete(watcher: PlacedWatcher): void } | null = null;
+  owner: { delete(watcher: PlacedWatcher): void } | null = null;
   over = false;
 
   constructor(interest: Interest, startRevision: number, next: number, listener: WatchListener) {

@@ -22,12 +22,12 @@ export function addRead(state: RaftState, from: MemberId | null, id: number): "a
   if (leadership === null) return "notLeader";
   if (leadership.reads.length >= state.options.maxPendingReads) return "overloaded";
   leadership.reads.push({ from, id, readIndex: null, round: null });
-  nameReadIndexes(state);
+  assignReadIndexes(state);
   return "accepted";
 }
 
 /** A read gets its index once an entry of this term is committed; until then it waits. */
-export function nameReadIndexes(state: RaftState): void {
+export function assignReadIndexes(state: RaftState): void {
   const { leadership } = state;
   if (leadership === null || state.commitIndex < leadership.firstIndexOfTerm) return;
   for (const read of leadership.reads) read.readIndex ??= state.commitIndex;
@@ -39,8 +39,8 @@ export function startReadRound(state: RaftState): boolean {
   if (leadership === null) return false;
   let started = false;
   // Reads come in order, so those without a round are at the end.
-  for (let place = leadership.reads.length - 1; place >= 0; place -= 1) {
-    const read = leadership.reads[place];
+  for (let position = leadership.reads.length - 1; position >= 0; position -= 1) {
+    const read = leadership.reads[position];
     if (read === undefined || read.round !== null) break;
     if (read.readIndex === null) continue;
     read.round = state.readRound + 1;

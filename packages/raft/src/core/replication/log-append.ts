@@ -15,7 +15,7 @@ export function appendAsLeader(state: RaftState, type: EntryType, payloads: read
   invariant(state.role === "leader" && state.leadership !== null, "only a leader appends new entries", state.role);
   const first = state.log.lastIndex + 1;
   const term = state.currentTerm;
-  const entries = payloads.map((data, place): Entry => ({ index: first + place, term, type, data, checksum: undefined }));
+  const entries = payloads.map((data, offset): Entry => ({ index: first + offset, term, type, data, checksum: undefined }));
   for (const entry of entries) state.leadership.uncommittedBytes += entry.data.length;
   extendLog(state, entries);
   return first;
@@ -102,10 +102,10 @@ export function proposeCommands(
   const { leadership, options } = state;
   if (state.role !== "leader" || leadership === null) return { refusal: "notLeader" };
   if (isTransferring(state)) return { refusal: "transferring" };
-  const most = options.maxEntryBytes + (type === "session" ? SESSION_HEADER_BYTES : 0);
+  const max = options.maxEntryBytes + (type === "session" ? SESSION_HEADER_BYTES : 0);
   let bytes = 0;
   for (const command of commands) {
-    if (command.length > most) return { refusal: "tooLarge" };
+    if (command.length > max) return { refusal: "tooLarge" };
     bytes += command.length;
   }
   if (state.commitIndex - state.lastApplied > options.maxApplyLag) return { refusal: "overloaded" };

@@ -33,7 +33,7 @@ export interface CredentialsOptions {
 }
 
 const PURPOSES: Readonly<Record<FileOption, string>> = { certFile: "certificate", keyFile: "key", trustedCaFile: "CA" };
-const LOOK_EVERY_MS = 1000;
+const POLL_INTERVAL_MS = 1000;
 /** Warnings are repeated daily, because a certificate may expire weeks later, while logs are often kept only for days. */
 const REPEAT_AFTER_MS = 86_400_000;
 
@@ -44,11 +44,11 @@ export class TlsCredentials {
   #material: TlsMaterial;
   /** The content of the files in use. */
   #used: string;
-  #looking: Promise<string | null> | null = null;
+  #refreshing: Promise<string | null> | null = null;
   #brokenSince: number | null = null;
   /** The last warning and its time, to repeat it once a day. */
-  #told: string | null = null;
-  #toldAt = 0;
+  #lastWarning: string | null = null;
+  #warnedAt = 0;
 
   /** Reads the files. If one is invalid, throws a RaftError (`invalidArgument`) that names the file and the problem. */
   constructor(files: RestrictedTlsFiles, options: CredentialsOptions = {}) {
@@ -89,10 +89,10 @@ export class TlsCredentials {
 
   /** Reloads the files if they have changed. Resolves with a warning for the operator, or null. */
   look(): Promise<string | null> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = null;
+    this.#refreshing ??= this.#refresh().finally(() => {
+      this.#refreshing = null;
     });
-    return this.#looking;
+    return this.#refreshing;
   }
 
   /** Checks the files every second until the returned function is called. */
@@ -101,27 +101,27 @@ export class TlsCredentials {
       void this.look().then((message) => {
         if (message !== null) warn(message);
       });
-    }, LOOK_EVERY_MS).unref();
+    }, POLL_INTERVAL_MS).unref();
     return () => clearInterval(timer);
   }
 
-  async #look(): Promise<string | null> {
+  async #refresh(): Promise<string | null> {
     const { field, host, isMember, patienceMs } = this.#options;
     try {
       const texts = await this.#read();
       const held = JSON.stringify(texts);
       if (held !== this.#used) {
-        this.#material = this.#better(materialOf(field, this.#files, texts, isMember));
+        this.#material = this.#checkNoWorse(materialOf(field, this.#files, texts, isMember));
         this.#used = held;
       }
       this.#brokenSince = null;
       const remark = faultsOf(this.#material, host)[0] ?? expiringSoon(this.#material);
-      return this.#tell(remark === null ? null : this.#warningOf(this.#errorOf(remark)));
+      return this.#warn(remark === null ? null : this.#warningOf(this.#errorOf(remark)));
     } catch (error) {
       const now = performance.now();
       this.#brokenSince ??= now;
       if (now - this.#brokenSince < patienceMs) return null;
-      return this.#tell(`${this.#warningOf(error as Error)}; the previous certificates stay in use until the files are fixed`);
+      return this.#warn(`${this.#warningOf(error as Error)}; the previous certificates stay in use until the files are fixed`);
     }
   }
 
@@ -129,7 +129,7 @@ export class TlsCredentials {
    * Throws if the new files have a fault that the current ones do not, such as an expired certificate or another node's
    * certificate.
    */
-  #better(next: TlsMaterial): TlsMaterial {
+  #checkNoWorse(next: TlsMaterial): TlsMaterial {
     const before = faultsOf(this.#material, this.#options.host);
     const isNew = ({ kind }: Fault): boolean => !before.some((fault) => fault.kind === kind);
     const worse = faultsOf(next, this.#options.host).find(isNew);
@@ -172,11 +172,11 @@ export class TlsCredentials {
     return this.#errorOf({ option, clause: `which cannot be read: ${reasons[code] ?? message}` });
   }
 
-  #tell(message: string | null): string | null {
+  #warn(message: string | null): string | null {
     const now = performance.now();
-    if (message === this.#told && now - this.#toldAt < REPEAT_AFTER_MS) return null;
-    this.#told = message;
-    this.#toldAt = now;
+    if (message === this.#lastWarning && now - this.#warnedAt < REPEAT_AFTER_MS) return null;
+    this.#lastWarning = message;
+    this.#warnedAt = now;
     return message;
   }
 }

@@ -71,7 +71,7 @@ export interface ScannedDirectory {
 export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = () => false): Task<ScannedDirectory> {
   const findings: Finding[] = [];
   const damaged = (place: string, what: string): void => void findings.push({ degree: "damage", place, what });
-  const identity = yield* lookAtIdentity(disk, damaged);
+  const identity = yield* inspectIdentity(disk, damaged);
   const scanned = yield* scanLog(disk, identity, keeps);
   const { log, segments, owner, otherGroups } = scanned;
   findings.push(...scanned.findings);
@@ -82,7 +82,7 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
   if (identity !== null && identity.boot > 0 && segments.length === 0)
     damaged("log", `the node was started ${identity.boot} times, but its log is missing`);
   const { entries, start, last, hardState, unsure } = log;
-  const newest = newestWhole(snapshots);
+  const newest = newestIntact(snapshots);
   const reached = newest?.lastIncludedIndex ?? 0;
   if (reached < start.index) {
     const before = newest === null ? "there is no intact snapshot" : `the newest intact snapshot ends at ${reached}`;
@@ -123,7 +123,7 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
 /** Records a finding of damage. */
 type Damaged = (place: string, what: string) => void;
 
-function* lookAtIdentity(disk: Disk, damaged: Damaged): Task<Identity | null> {
+function* inspectIdentity(disk: Disk, damaged: Damaged): Task<Identity | null> {
   const bytes = yield* ifThere(readWhole(disk, "identity", 2 * BLOCK_BYTES));
   if (bytes === null) return null;
   const copiesDiffer =
@@ -139,7 +139,7 @@ function* lookAtIdentity(disk: Disk, damaged: Damaged): Task<Identity | null> {
   }
 }
 
-export function newestWhole(snapshots: readonly FoundSnapshot[]): FoundSnapshot | null {
+export function newestIntact(snapshots: readonly FoundSnapshot[]): FoundSnapshot | null {
   return snapshots.find(({ metadata }) => metadata !== null) ?? null;
 }
 

@@ -132,10 +132,10 @@ function findError(found: MemberFound, expected: ExpectedMember): string | null 
 function findInvention({ entries, operations }: MemberFound, history: ClusterHistory): string | null {
   const strange = entries.find((entry) => history.made.get(`${entry.index}:${entry.term}`) !== digestOf(entry));
   if (strange !== undefined) return `found entry ${strange.index} of term ${strange.term}, which no leader created`;
-  const place = operations.findIndex((operation, at) => history.order[at] !== operation);
-  return place === -1
+  const position = operations.findIndex((operation, at) => history.order[at] !== operation);
+  return position === -1
     ? null
-    : `operation ${operations[place]} is applied at position ${place}, where the cluster applied ${history.order[place]}`;
+    : `operation ${operations[position]} is applied at position ${position}, where the cluster applied ${history.order[position]}`;
 }
 
 function digestOf({ type, data }: Entry): string {
@@ -205,7 +205,7 @@ class ClusterHistory {
 
   /** Runs the cluster and notes the entries of every log after each step, because an entry may soon be replaced. */
   #run(done: () => boolean, limit: number): boolean {
-    const look = (): boolean => {
+    const check = (): boolean => {
       for (const [name, { host, failure }] of this.#nodes) {
         if (failure !== null) throw new Error(`${name} has failed: ${failure}`);
         const raft = host.running?.raft;
@@ -217,7 +217,7 @@ class ClusterHistory {
       }
       return done();
     };
-    return this.#scheduler.runUntil(look, limit);
+    return this.#scheduler.runUntil(check, limit);
   }
 
   #pass(limit: number): void {
@@ -253,21 +253,21 @@ class ClusterHistory {
 
   /** Isolates a node in both directions. Returns a function that heals the partition. */
   #cut(name: string): () => void {
-    const mends = FOUNDERS.filter((other) => other !== name).flatMap((other) => [
+    const heals = FOUNDERS.filter((other) => other !== name).flatMap((other) => [
       this.#network.cut(addressOf(name), addressOf(other)),
       this.#network.cut(addressOf(other), addressOf(name)),
     ]);
     return () => {
-      for (const mend of mends) mend();
+      for (const heal of heals) heal();
     };
   }
 
   /** The member is cut off while the others compact the entries that it misses. Then it gets a snapshot. */
   #leaveBehind(isKilled: boolean): void {
-    const mend = this.#cut(SUBJECT);
+    const heal = this.#cut(SUBJECT);
     const others = FOUNDERS.filter((name) => name !== SUBJECT);
     this.#load(14, this.#untilLeader(others));
-    mend();
+    heal();
     this.#takeOver(isKilled);
   }
 
@@ -304,11 +304,11 @@ class ClusterHistory {
   #isolateAsLeader(): void {
     for (let attempt = 0; attempt < 6 && this.#untilLeader() !== SUBJECT; attempt += 1) this.#restart(this.#untilLeader());
     if (this.#untilLeader() !== SUBJECT) return;
-    const mend = this.#cut(SUBJECT);
+    const heal = this.#cut(SUBJECT);
     this.#load(this.#random.between(1, 4), SUBJECT);
     const others = FOUNDERS.filter((name) => name !== SUBJECT);
     this.#load(this.#random.chance(600) ? 12 : 2, this.#untilLeader(others));
-    mend();
+    heal();
     this.#caughtUp();
   }
 

@@ -59,8 +59,8 @@ export function snapshotCase(options: SnapshotCaseOptions): CrashCase<ExpectedSn
 }
 
 function recover(disk: Disk): SnapshotFound {
-  const { store, newest, damaged, tidy } = runSync(() => openSnapshots(disk, LOG_OWNER));
-  runSync(tidy);
+  const { store, newest, damaged, cleanUp } = runSync(() => openSnapshots(disk, LOG_OWNER));
+  runSync(cleanUp);
   const loaded = new Map<number, readonly Uint8Array[] | string>();
   runSync(function* () {
     let names: readonly string[] = [];
@@ -95,7 +95,7 @@ function findError({ newest, damaged, loaded }: SnapshotFound, { complete, begun
     if (expected === undefined) return `found a snapshot at ${index} that was never started`;
     if (
       chunks.length !== expected.length ||
-      chunks.some((chunk, place) => !isSameBytes(chunk, expected[place] ?? new Uint8Array(0)))
+      chunks.some((chunk, position) => !isSameBytes(chunk, expected[position] ?? new Uint8Array(0)))
     )
       return `the snapshot at ${index} differs from what was written`;
   }
@@ -122,8 +122,8 @@ function record({ seed, operations, wrap = (disk) => disk }: SnapshotCaseOptions
     recording.expect(expected);
   };
   const open = (): SnapshotStore => {
-    const { store, tidy } = runSync(() => openSnapshots(wrap(recording.mount()), LOG_OWNER));
-    runSync(tidy);
+    const { store, cleanUp } = runSync(() => openSnapshots(wrap(recording.mount()), LOG_OWNER));
+    runSync(cleanUp);
     return store;
   };
   let store = open();
@@ -203,8 +203,8 @@ function record({ seed, operations, wrap = (disk) => disk }: SnapshotCaseOptions
     // A leader may send a snapshot that is already there.
     else if (random.chance(300)) running.push(receive(first, false));
     while (running.length > 0) {
-      const place = random.below(running.length);
-      if (running[place]?.next().done === true) running.splice(place, 1);
+      const position = random.below(running.length);
+      if (running[position]?.next().done === true) running.splice(position, 1);
     }
     if (random.chance(700)) {
       const newest = [...expected.complete].sort((a, b) => b - a).slice(0, 2);

@@ -41,9 +41,9 @@ export function persist(cluster: Cluster, server: Server, record: PersistRecord)
       `${id} writes entries ${first}..${last}; its log ends at ${log.lastIndex}, and up to ${kept} is written`,
     );
   const ends: LogPosition[] = [];
-  for (const [place, entry] of entries.entries()) {
-    if (entry.index !== first + place || log.termAt(entry.index) !== entry.term)
-      refuse("batchIsState", `${id} writes entry ${show(entry)}, where its log has term ${log.termAt(first + place)}`);
+  for (const [offset, entry] of entries.entries()) {
+    if (entry.index !== first + offset || log.termAt(entry.index) !== entry.term)
+      refuse("batchIsState", `${id} writes entry ${show(entry)}, where its log has term ${log.termAt(first + offset)}`);
     cluster.knownEntries.see(entry);
     checkStamp(cluster, server, entry);
     // A rewritten log may start before the snapshot, but configurations are known only from the snapshot on.
@@ -175,8 +175,8 @@ function checkHardState(cluster: Cluster, server: Server, record: StartRecord): 
     );
   if (votedFor !== null && votedFor !== facts.votes.get(id))
     refuse("restartInventsNothing", `${id} restarts with a vote for ${votedFor} in term ${currentTerm}, which it has not cast`);
-  const most = Math.max(server.commitIndex, snapshot.index, record.snapshot.lastIncludedIndex);
-  if (commitIndex > most) refuse("restartInventsNothing", `${id} restarts with commit ${commitIndex}, but had committed ${most}`);
+  const max = Math.max(server.commitIndex, snapshot.index, record.snapshot.lastIncludedIndex);
+  if (commitIndex > max) refuse("restartInventsNothing", `${id} restarts with commit ${commitIndex}, but had committed ${max}`);
 }
 
 /** Durable entries must survive, unless a snapshot covers them. A snapshot that conflicts with the log discards the whole log. */

@@ -72,7 +72,7 @@ export class PeerNotes {
     const isStandby = (id: MemberId): boolean => isLearner(configuration, id) && !isVoter(configuration, id);
     const skipsStandbys = group.options.discovered !== undefined && isStandby(raft.id) && raft.role === "follower";
     const needed = skipsStandbys ? reachable.filter(({ id }) => id === raft.id || !isStandby(id)) : reachable;
-    group.hostProcess.peers.setNeeded(group.number, needed, isLost ? [...group.hostProcess.places, ...moved.places] : []);
+    group.hostProcess.peers.setNeeded(group.number, needed, isLost ? [...group.hostProcess.places, ...moved.addresses] : []);
   }
 
   /** A connection to another process has opened, or was already open when this group started. */
@@ -129,7 +129,7 @@ export class PeerNotes {
         membership.recordPastMembership(from, payload.peerLog.wasMember);
         break;
       case "moved":
-        if (moved.heard(from, payload.moved) && search.isSearching) this.updatePeers();
+        if (moved.record(from, payload.moved) && search.isSearching) this.updatePeers();
         membership.consider();
         group.hostProcess.flush();
         break;
@@ -140,7 +140,7 @@ export class PeerNotes {
         this.#compare(hello.name, payload.block);
         break;
       case "codeVersion":
-        this.#parts.versions?.heard(from, hello.boot, payload.code);
+        this.#parts.versions?.record(from, hello.boot, payload.code);
         driver.schedule();
         break;
       case "results":
