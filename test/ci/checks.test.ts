@@ -17,7 +17,9 @@ test("GitHub's jobs run every step of CI once, and every shard of the tests", ()
   const jobs = [...workflow.matchAll(/steps: (--only .*?)(?:, shard: (\S+))? }/g)];
   const shardsOf = (command: string) =>
     jobs
-      .filter(([, steps = ""]) => [...steps.matchAll(/--only ('?)(.+?)\1(?= |$)/g)].some(([, , text = ""]) => command.includes(text)))
+      .filter(([, steps = ""]) =>
+        [...steps.matchAll(/--only ('?)(.+?)\1(?= |$)/g)].some(([, , text = ""]) => command.includes(text)),
+      )
       .map(([, , shard]) => shard ?? "whole");
   for (const command of CI)
     expect(shardsOf(command), command).toEqual(command.includes("TEST_SHARD") ? ["1/4", "2/4", "3/4", "4/4"] : ["whole"]);

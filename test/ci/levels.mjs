@@ -60,7 +60,7 @@ export const RELEASE = [
   ...["install --from git --npm 12.2.3", "frameworks", "portability"].map(suite),
   "npm test --silent",
   ...OTHER_NODES.slice(1).map((version) => onNode(version, "npm test --silent")),
-  ...OTHER_NODES.map((version) => onNode(version, suite("platform"))),
+  ...OTHER_NODES.flatMap((version) => ["platform", "etcdctl"].map((name) => onNode(version, suite(name)))),
 
   ...Array.from({ length: MUTANT_PARTS }, (_, index) => suite(`mutants --part ${index + 1}/${MUTANT_PARTS}`)),
 ];

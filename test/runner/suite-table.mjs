@@ -234,7 +234,11 @@ export const SUITES = {
   },
   platform: {
     about: "the tests that depend most on Node.js, for use with test/tools/with-node.sh",
-    files: [`${RAFT}/platform`, `${QUORATE}/transport`, `${QUORATE}/server`, `${QUORATE}/cli`, "examples"],
+    files: [
+      ...["platform", "machine", "proof/user-code"].map((folder) => `${RAFT}/${folder}`),
+      ...["transport", "server", "cli", "client", "embedded"].map((folder) => `${QUORATE}/${folder}`),
+      "examples",
+    ],
   },
   mutants: { about: "seeded bugs, each of which a test must catch", program: "test/mutants/program/dist/main.js" },
 };

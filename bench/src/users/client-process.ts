@@ -1,5 +1,6 @@
 /** A Node.js application that takes locks or writes keys through one client library, as its parent orders. */
-import { Redlock } from "@sesamecare-oss/redlock";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ExecutionError, Redlock } from "@sesamecare-oss/redlock";
 import { Etcd3 } from "etcd3";
 import { Redis } from "ioredis";
 import { Pool } from "pg";
@@ -42,6 +43,21 @@ async function advisoryLock(pool: Pool, name: string): Promise<void> {
   }
 }
 
+/**
+ * Between its own retries, the library keeps the keys that a failed attempt has set on a minority of the servers. Competing
+ * processes then block each other for the whole TTL. A failed `acquire` deletes them, so this retries it, with the library's delays.
+ */
+async function redisLock(redlock: Redlock, name: string): Promise<unknown> {
+  const { retryDelay, retryJitter } = redlock.settings;
+  for (;;) {
+    const lock = await redlock.acquire([name], LOCK_TTL_MS, { retryCount: 0 }).catch((error: unknown) => {
+      if (!(error instanceof ExecutionError)) throw error;
+    });
+    if (lock !== undefined) return await lock.release();
+    await sleep(retryDelay + (2 * Math.random() - 1) * retryJitter);
+  }
+}
+
 async function open({ library, module, member, ports, password, callers }: ClientOrder): Promise<Client> {
   const endpoints = ports.map((port) => `127.0.0.1:${port}`);
   if (library === "quorate") {
@@ -65,12 +81,9 @@ async function open({ library, module, member, ports, password, callers }: Clien
       put: () => Promise.reject(new Error("only PostgreSQL's locks are measured")),
     };
   }
-  const redlock = new Redlock(
-    ports.map((port) => new Redis(port, "127.0.0.1")),
-    { retryCount: -1 },
-  );
+  const redlock = new Redlock(ports.map((port) => new Redis(port, "127.0.0.1")));
   return {
-    lock: async (name) => (await redlock.acquire([name], LOCK_TTL_MS)).release(),
+    lock: (name) => redisLock(redlock, name),
     put: () => Promise.reject(new Error("Redlock stores no values")),
   };
 }
