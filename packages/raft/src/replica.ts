@@ -10,7 +10,7 @@ import {
   createTransport,
   defaultReplicaName,
   findOwnAddress,
-  patientLookup,
+  retryingLookup,
 } from "./platform/index.js";
 import { logNode, writerOf } from "./platform/log/logger.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
@@ -110,7 +110,7 @@ export async function openReplica<Machine extends StateMachine>(
   const settings = checkReplicaOptions(options, defaultReplicaName());
   for (const warning of settings.warnings) log("warn", warning);
   const lookup = createLookup(options.discover);
-  const lookupBeforeRecovery = patientLookup(lookup, ({ message }) =>
+  const lookupBeforeRecovery = retryingLookup(lookup, ({ message }) =>
     log("warn", `the recovery goes ahead without checking for a working cluster, because discovery failed: ${message}`),
   );
   const clock = createClock();

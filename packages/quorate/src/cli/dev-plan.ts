@@ -130,21 +130,21 @@ export function prepareDirectory(plan: DevPlan): void {
     checkKept(plan, file);
     return;
   }
-  makeDirectory(plan.directory);
+  createDirectory(plan.directory);
   writeFileSync(file, `${JSON.stringify({ nodes: plan.nodes.length, basePeerPort: plan.basePeerPort })}\n`);
 }
 
 /**
  * Creates one level at a time, because mkdir's `recursive` option hangs if the system keeps failing with ENOENT (as under /proc).
  */
-function makeDirectory(path: string): void {
+function createDirectory(path: string): void {
   try {
     mkdirSync(path);
   } catch (error) {
     const code = error instanceof Error && "code" in error ? error.code : null;
     if (code === "EEXIST" && statSync(path).isDirectory()) return;
     if (code !== "ENOENT" || dirname(path) === path) throw error;
-    makeDirectory(dirname(path));
+    createDirectory(dirname(path));
     mkdirSync(path);
   }
 }

@@ -1,14 +1,14 @@
 /** Notes below the options in the help of a command. */
 import { foldLine } from "./table.js";
 
-const USUAL_COLUMNS = 80;
+const DEFAULT_COLUMNS = 80;
 
 /**
  * Formats text for `addHelpText`. Paragraphs are wrapped to the terminal's width. Indented lines are examples, and are left
  * unchanged.
  */
 export function notes(text: string): () => string {
-  return () => foldNotes(text, process.stdout.columns || USUAL_COLUMNS);
+  return () => foldNotes(text, process.stdout.columns || DEFAULT_COLUMNS);
 }
 
 export function foldNotes(text: string, columns: number): string {

@@ -106,7 +106,7 @@ export async function serve(
   const { role, currentTerm, warnings, ...opened } = server.node.status();
   print({ level: "info", text: `is ${roleWord(role)}, term ${currentTerm}` });
   if (opened.state === "joining" && settings.discover === undefined) print({ level: "info", text: joiningLine(settings) });
-  if (opened.state === "founding" && (settings.cluster?.length ?? 0) > 1) print({ level: "info", text: foundingLine(settings) });
+  if (opened.state === "founding" && (settings.cluster?.length ?? 0) > 1) print({ level: "info", text: bootstrapLine(settings) });
   for (const text of warnings) warned.say({ level: "warning", text });
   const reporter =
     host.wantsReports === false ? null : new Reporter(() => statusReport(settings, server.node.status()), host.report);
@@ -184,7 +184,7 @@ function joiningLine(settings: ServeSettings): string {
   return `joining: waiting for a leader to add it (quorate member add ${peerAddressOf(settings)})`;
 }
 
-function foundingLine({ name, cluster = [] }: ServeSettings): string {
+function bootstrapLine({ name, cluster = [] }: ServeSettings): string {
   const others = cluster.filter((founder) => founder.name !== name).map((founder) => founder.name);
   return `is bootstrapping the cluster: waiting until ${others.join(", ")} ${others.length === 1 ? "is" : "are"} up; the first start needs all initial members`;
 }

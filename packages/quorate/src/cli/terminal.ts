@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 import { foldLine } from "./table.js";
 
-const USUAL_COLUMNS = 80;
+const DEFAULT_COLUMNS = 80;
 
 /** Prompts the user and resolves with the reply, or with "" after Ctrl-C or Ctrl-D. */
 export function ask(question: string, input: NodeJS.ReadableStream, output: NodeJS.WritableStream): Promise<string> {
@@ -27,7 +27,7 @@ export class RedrawnLine {
   /** Returns the output that replaces the last line. An empty line clears it. Some terminals report no columns. */
   replace(line: string, columns: number): string {
     const up = this.#height > 1 ? `\x1b[${this.#height - 1}A` : "";
-    const folded = foldLine(line, (columns || USUAL_COLUMNS) - 1, 2);
+    const folded = foldLine(line, (columns || DEFAULT_COLUMNS) - 1, 2);
     this.#height = folded.length;
     return `${up}\r\x1b[J${folded.join("\n")}`;
   }

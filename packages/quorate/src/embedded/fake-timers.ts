@@ -3,7 +3,7 @@ import { scheduler } from "node:timers/promises";
 import { invalid } from "../client/index.js";
 
 /** Fake timers that advance by themselves work, and do so every 20 ms by default. */
-const PATIENCE_MS = 250;
+const TIMEOUT_MS = 250;
 
 /** Jest and Vitest do not fake `scheduler`. node:test replaces `scheduler.wait`, but leaves the prototype's method alone. */
 export function waitInRealTime(ms: number, signal?: AbortSignal): Promise<void> {
@@ -19,7 +19,7 @@ export async function rejectIfTimersAreFrozen(): Promise<void> {
     hasRun = true;
   });
   // Real immediates run in order, so the first round normally decides.
-  for (let waitedMs = 0; waitedMs < PATIENCE_MS; waitedMs += 10) {
+  for (let waitedMs = 0; waitedMs < TIMEOUT_MS; waitedMs += 10) {
     await scheduler.yield();
     if (hasRun) return;
     await waitInRealTime(10);

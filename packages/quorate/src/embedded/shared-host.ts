@@ -7,7 +7,7 @@ import { type Ownership, tryToOwn, untilOwnerIsGone } from "./ownership.js";
 
 /** The kernel releases the locks and ports of a killed process one by one, so a takeover can find some of them still taken. */
 const BUSY_RETRY_MS = 50;
-const BUSY_PATIENCE_MS = 1000;
+const BUSY_TIMEOUT_MS = 1000;
 /** The pause after a takeover that found the directory or a port taken by an unrelated process. */
 const TAKEOVER_RETRY_MS = 1000;
 /** When a whole service is stopped, its processes close at about the same time. The owner waits this long to be the last. */
@@ -102,7 +102,7 @@ export class SharedHost {
 async function tryToStart({ directory, launcher }: SharedHostOptions): Promise<Term | null> {
   const ownership = await tryToOwn(directory);
   if (ownership === null) return null;
-  const deadline = performance.now() + BUSY_PATIENCE_MS;
+  const deadline = performance.now() + BUSY_TIMEOUT_MS;
   for (;;) {
     try {
       return { ownership, host: await launcher.start() };

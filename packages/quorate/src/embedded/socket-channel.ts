@@ -7,7 +7,7 @@ import { connectLocally, type SocketName } from "./local-socket.js";
 
 const RETRY_MS = 20;
 /** Calls wait this long for the socket before they fail and back off, so they continue as soon as a takeover is complete. */
-const PATIENCE_MS = 2000;
+const SOCKET_WAIT_MS = 2000;
 
 export class SocketChannel extends RemoteChannel {
   readonly #closed: AbortController;
@@ -32,7 +32,7 @@ export class SocketChannel extends RemoteChannel {
 }
 
 async function untilConnected(directory: string, name: SocketName, closed: AbortSignal): Promise<Socket> {
-  for (let waitedMs = 0; waitedMs < PATIENCE_MS && !closed.aborted; waitedMs += RETRY_MS) {
+  for (let waitedMs = 0; waitedMs < SOCKET_WAIT_MS && !closed.aborted; waitedMs += RETRY_MS) {
     const socket = await connectLocally(directory, name);
     if (socket !== null) return socket;
     await setTimeout(RETRY_MS);

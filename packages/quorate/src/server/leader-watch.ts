@@ -9,12 +9,12 @@ export class LeaderWatch implements LeaderState {
   /** The number of leader changes seen, including a leader's return after a time without one. */
   changes = 0;
   #timer: NodeJS.Timeout | null = null;
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   readonly #listeners: (() => void)[] = [];
 
-  /** The leader counts as lost once there has been none for `patienceMs`. */
-  constructor(patienceMs: number) {
-    this.#patienceMs = patienceMs;
+  /** The leader counts as lost once there has been none for `timeoutMs`. */
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs;
   }
 
   get isLeader(): boolean {
@@ -51,7 +51,7 @@ export class LeaderWatch implements LeaderState {
     this.stop();
     this.hasLeader = hasLeader;
     if (hasLeader) this.changes += 1;
-    else this.#timer = setTimeout(() => this.#lost(), this.#patienceMs).unref();
+    else this.#timer = setTimeout(() => this.#lost(), this.#timeoutMs).unref();
   }
 
   #lost(): void {

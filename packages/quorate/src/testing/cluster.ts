@@ -6,7 +6,7 @@ import { type Codec, connect, type Store } from "../client/index.js";
 import type { ServerOptions } from "../server/index.js";
 import { Control } from "./control.js";
 import { freePorts } from "./free-ports.js";
-import { makeTemporaryDirectory, type TemporaryDirectory } from "./temporary-directory.js";
+import { createTemporaryDirectory, type TemporaryDirectory } from "./temporary-directory.js";
 import { type ClusterNode, TestNode } from "./test-node.js";
 
 /** Options of `startCluster`. */
@@ -59,7 +59,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
     throw new RangeError(`startCluster has no option ${unknownName}: it takes nodes, electionTimeoutMs and quotaBytes`);
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > MAX_NODES)
     throw new RangeError(`nodes is ${String(nodes)}: it must be a whole number from 1 to ${MAX_NODES}`);
-  const [ports, directory] = await Promise.all([freePorts(2 * nodes), makeTemporaryDirectory()]);
+  const [ports, directory] = await Promise.all([freePorts(2 * nodes), createTemporaryDirectory()]);
   const members = Array.from({ length: nodes }, (_, index) => ({
     name: String.fromCharCode("a".charCodeAt(0) + index),
     address: `127.0.0.1:${ports[index]}`,

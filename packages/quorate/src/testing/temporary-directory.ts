@@ -15,7 +15,7 @@ export interface TemporaryDirectory extends AsyncDisposable {
 /** Tries twice, because a file may be created during the first attempt. */
 const REMOVE_AT_THE_END = 'read -r _; rm -rf -- "$1" || rm -rf -- "$1"';
 
-export async function makeTemporaryDirectory(): Promise<TemporaryDirectory> {
+export async function createTemporaryDirectory(): Promise<TemporaryDirectory> {
   const path = await mkdtemp(join(tmpdir(), "quorate-test-"));
   // The shell gets its own process group, because Ctrl-C in a terminal kills the test's whole group.
   const shell = spawn("/bin/sh", ["-c", REMOVE_AT_THE_END, "sh", path], { detached: true, stdio: ["pipe", "ignore", "ignore"] });

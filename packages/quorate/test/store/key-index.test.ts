@@ -76,7 +76,7 @@ describe("the key index", () => {
       expectRange(store, model, "\0", model.at(-1) ?? "", true, model.length);
       for (let read = 0; read < 8; read += 1) expectRange(store, model, bound(), bound(), read % 2 === 0, 1 + below(100));
     }
-    expect(store.records.slabCount).toBeLessThan(store.records.slabsMade);
+    expect(store.records.slabCount).toBeLessThan(store.records.slabsCreated);
     expect(store.index.bytes).toBe(storeWith().index.bytes);
   });
 

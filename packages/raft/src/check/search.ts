@@ -17,7 +17,7 @@ export type Progress = "running" | "starved" | "linearizable" | "not";
 
 /** How many operations of a prefix are kept with their states, and how much of a state's text. */
 const TRAIL = 60;
-const LONGEST_TEXT = 400;
+const MAX_TEXT_LENGTH = 400;
 
 /** A legal order that cannot be extended. */
 export interface LegalPrefix<State> {
@@ -206,6 +206,6 @@ export class Search<State> {
 
   #describe(state: State): string {
     const text = this.#model.describe?.(state) ?? JSON.stringify(state) ?? String(state);
-    return text.length > LONGEST_TEXT ? `${text.slice(0, LONGEST_TEXT)}…` : text;
+    return text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)}…` : text;
   }
 }

@@ -164,17 +164,17 @@ export function defaultReplicaName(): string {
   return label.replaceAll(/[^\w-]/g, "").slice(0, MAX_NAME_PREFIX_BYTES) || "replica";
 }
 
-const PATIENT_ATTEMPTS = 3;
-const PATIENT_DELAY_MS = 1000;
+const LOOKUP_ATTEMPTS = 3;
+const RETRY_DELAY_MS = 1000;
 
 /** For a decision that cannot be revised. It retries a failed lookup, and reports the last failure. */
-export function patientLookup(lookup: Lookup, onFailure: (error: Error) => void): Lookup {
+export function retryingLookup(lookup: Lookup, onFailure: (error: Error) => void): Lookup {
   return (done) => {
     // Nothing else may be keeping the process alive yet.
-    const keepAlive = setInterval(() => undefined, PATIENT_DELAY_MS);
+    const keepAlive = setInterval(() => undefined, RETRY_DELAY_MS);
     const attempt = (count: number): void =>
       lookup((error, addresses) => {
-        if (error !== null && count < PATIENT_ATTEMPTS) return void setTimeout(attempt, PATIENT_DELAY_MS, count + 1);
+        if (error !== null && count < LOOKUP_ATTEMPTS) return void setTimeout(attempt, RETRY_DELAY_MS, count + 1);
         clearInterval(keepAlive);
         if (error !== null) onFailure(error);
         done(error, addresses);

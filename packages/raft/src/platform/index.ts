@@ -1,6 +1,6 @@
 export * from "./clock.js";
 export { createTransport } from "./create-transport.js";
-export { createLookup, defaultReplicaName, findOwnAddress, patientLookup } from "./discover.js";
+export { createLookup, defaultReplicaName, findOwnAddress, retryingLookup } from "./discover.js";
 export * from "./disk.js";
 export * from "./random.js";
 export { parseAddress } from "./tcp-address.js";

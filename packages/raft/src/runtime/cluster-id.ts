@@ -10,7 +10,7 @@
 const OFFSET_BASIS = 0x6c62272e07bb014262b821756295c58dn;
 const PRIME = 0x0000000001000000000000000000013bn;
 const MASK = (1n << 128n) - 1n;
-const USUAL_LEASE_MS = 1000;
+const DEFAULT_LEASE_MS = 1000;
 
 /** @internal `leaseMs` is the election timeout if leases are enabled. Otherwise it is 0, and nodes may use different timeouts. */
 export function clusterIdOf(initialMemberNames: readonly string[], token: string, leaseMs = 0): Uint8Array {
@@ -25,7 +25,7 @@ export function clusterIdOf(initialMemberNames: readonly string[], token: string
   }
   // Use a suffix that no list of names and token can produce. The default timeout is left out, because existing IDs do not
   // include it.
-  const units = leaseMs === USUAL_LEASE_MS ? [0xffff] : [0xffff, leaseMs & 0xffff, leaseMs >> 16];
+  const units = leaseMs === DEFAULT_LEASE_MS ? [0xffff] : [0xffff, leaseMs & 0xffff, leaseMs >> 16];
   if (leaseMs > 0) for (const unit of units) add(unit);
   const bytes = new Uint8Array(16);
   for (let at = 15; at >= 0; at -= 1) {

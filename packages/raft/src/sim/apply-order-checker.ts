@@ -238,7 +238,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
    * The state that a snapshot is being restored into. The current state stays in use until then. Only for machines that keep
    * their state on disk.
    */
-  #aside: CheckedMachine<Machine> | null = null;
+  #staged: CheckedMachine<Machine> | null = null;
   readonly #name: string;
   readonly #applyOrder: ApplyOrderChecker<Machine>;
   /** How many commands the state contains. */
@@ -269,7 +269,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
         for (const [index, chunk] of chunks.entries()) this.#fill(chunk, index === chunks.length - 1);
       },
       beginRestore: (): void => {
-        this.#aside = new CheckedMachine(this.#name, this.#newInner, this.#applyOrder);
+        this.#staged = new CheckedMachine(this.#name, this.#newInner, this.#applyOrder);
       },
     };
     this.durable = storageOn(disk.at, state, disk.timing);
@@ -345,11 +345,11 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
   }
 
   restore(chunk: Uint8Array, last: boolean): void {
-    const aside = this.#aside;
+    const aside = this.#staged;
     if (aside === null) return this.#fill(chunk, last);
     aside.restore(chunk, last);
     if (!last) return;
-    this.#aside = null;
+    this.#staged = null;
     if (this.#isBetweenSlices) this.#applyOrder.sawPart(this.#name);
     this.#inner = aside.inner;
     this.place = aside.place;

@@ -11,7 +11,7 @@ import { nameAt, type Observer } from "./cluster.js";
 import type { Coverage } from "./coverage.js";
 
 /** A leader steps down after one election timeout. The margin allows for simulated clocks, which run up to 1.7 times slower. */
-const PATIENCE = 3;
+const MAX_SILENT_TIMEOUTS = 3;
 
 export interface CheckQuorumOptions {
   readonly coverage: Coverage;
@@ -64,7 +64,7 @@ export function watchCheckQuorum({ coverage, complain, now, electionMicros }: Ch
       const silentFor = now() - quorumValue(raft.configuration, contactAt);
       if (silentFor > timeout && raft.configuration.learners.some((id) => now() - contactAt(id) < timeout))
         coverage.note("onlyLearnersAnswer");
-      if (silentFor > PATIENCE * timeout)
+      if (silentFor > MAX_SILENT_TIMEOUTS * timeout)
         complain(
           `${name} is still the leader in term ${raft.currentTerm}, but has not heard from a majority of the voters for ${silentFor / 1000} ms`,
         );

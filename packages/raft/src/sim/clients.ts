@@ -93,7 +93,7 @@ interface ReadSeen<Machine> {
 
 const SWEEP_MICROS = 500_000;
 /** The longest that a client stays idle. It must return before the liveness deadline, even if all clients are idle at once. */
-const LONGEST_AWAY_MICROS = 3_000_000;
+const MAX_IDLE_MICROS = 3_000_000;
 
 export class Clients<Machine extends StateMachine, State> {
   readonly #options: ClientsOptions<Machine, State>;
@@ -264,7 +264,7 @@ export class Clients<Machine extends StateMachine, State> {
   #pauseOf({ random, session }: Client<Machine>): Micros {
     const { pauseLow, pauseHigh, sessions } = this.#options.plan;
     if (session !== null && sessions !== null && random.chance(sessions.awayPerMille))
-      return random.between(pauseLow, Math.min(2000 * sessions.expireAfterMs, LONGEST_AWAY_MICROS));
+      return random.between(pauseLow, Math.min(2000 * sessions.expireAfterMs, MAX_IDLE_MICROS));
     return random.between(pauseLow, pauseHigh);
   }
 

@@ -22,7 +22,7 @@ export interface OperatorOptions<Machine extends StateMachine> {
   readonly report: (text: string) => void;
 }
 
-const PATIENCE_MS = 5000;
+const TIMEOUT_MS = 5000;
 
 export class Operator<Machine extends StateMachine> {
   readonly #options: OperatorOptions<Machine>;
@@ -61,7 +61,7 @@ export class Operator<Machine extends StateMachine> {
     if (isCutOff(asked.name)) coverage.note("changeWhileCutOff");
     const request = { expected: configurationIndex };
     this.#asked.add(request);
-    membership.submit(wanted, request.expected, PATIENCE_MS, null, (error) => {
+    membership.submit(wanted, request.expected, TIMEOUT_MS, null, (error) => {
       if (error?.outcome === "not-executed") this.#asked.delete(request);
       if (error === null) this.#done(wanted);
       else if (error.outcome === "not-executed") coverage.note("changeRefused");

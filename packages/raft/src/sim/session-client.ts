@@ -75,7 +75,7 @@ export class SessionClient<Machine extends StateMachine> {
   #id: Index | null = null;
   #nextSequence = 1;
   #busy = false;
-  #resting = false;
+  #isIdle = false;
   #handle: { readonly at: ReachableNode<Machine>["host"]; readonly session: Handle<Machine> } | null = null;
   /** When the newest request that kept the session alive was sent. */
   #usedAt: Micros = 0;
@@ -91,7 +91,7 @@ export class SessionClient<Machine extends StateMachine> {
 
   /** Stops keeping the session alive until the next write. */
   rest(): void {
-    this.#resting = true;
+    this.#isIdle = true;
     if (this.#busy) return;
     this.#handle?.session.detach();
     this.#handle = null;
@@ -100,7 +100,7 @@ export class SessionClient<Machine extends StateMachine> {
   /** Writes all commands at once. Must not be called while busy. Calls `over` when every outcome is reported. */
   write(writes: readonly SessionWrite[], over: () => void): void {
     this.#busy = true;
-    this.#resting = false;
+    this.#isIdle = false;
     const commands = writes.map((write): Asked => ({ ...write, settled: false, inDoubt: false, response: null }));
     this.#round({
       commands,
@@ -108,7 +108,7 @@ export class SessionClient<Machine extends StateMachine> {
       rounds: ROUNDS,
       over: () => {
         this.#busy = false;
-        if (this.#resting) this.rest();
+        if (this.#isIdle) this.rest();
         over();
       },
     });

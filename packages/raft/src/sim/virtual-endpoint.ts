@@ -4,7 +4,7 @@ import type { Channel, Objection, PeerAddress, PeerHello, TransportHandler } fro
 import { PROTOCOL_VERSIONS } from "../runtime/wire/handshake.js";
 import type { VirtualClock } from "./virtual-clock.js";
 
-export interface Parcel<Note> {
+export interface Packet<Note> {
   readonly payload: Uint8Array;
   readonly note: Note | null;
 }
@@ -18,13 +18,13 @@ export interface Connection<Note> {
   /** The hello of the node that dialled. */
   readonly hello: PeerHello;
   open: boolean;
-  queue: Parcel<Note>[];
+  queue: Packet<Note>[];
   /** Bytes that wait or are on their way. */
   queuedBytes: number;
   /** Nothing arrives before this time, so that the order is kept. */
   lastArrival: Micros;
   /** Messages held back by a partition, in order. */
-  stalled: Parcel<Note>[];
+  stalled: Packet<Note>[];
 }
 
 export class Endpoint<Note> {

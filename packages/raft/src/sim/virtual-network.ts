@@ -19,7 +19,7 @@ import {
 import type { SeededRandom } from "./random.js";
 import type { Scheduler } from "./scheduler.js";
 import type { VirtualClock } from "./virtual-clock.js";
-import { type Connection, Endpoint, type Parcel } from "./virtual-endpoint.js";
+import { type Connection, Endpoint, type Packet } from "./virtual-endpoint.js";
 
 /** How slow and how unreliable the network is. */
 export interface NetworkWeather {
@@ -366,7 +366,7 @@ export class VirtualNetwork<Note = never> {
   }
 
   /** A protocol message may be lost, duplicated or late. Everything else arrives. */
-  #arrive(connection: Connection<Note>, parcel: Parcel<Note>): void {
+  #arrive(connection: Connection<Note>, parcel: Packet<Note>): void {
     const { lossPerMille, duplicatePerMille, reorderPerMille } = this.#weather;
     if (parcel.note !== null && lossPerMille + duplicatePerMille + reorderPerMille > 0) {
       const { random } = this.#options;
@@ -388,7 +388,7 @@ export class VirtualNetwork<Note = never> {
     this.#deliver(connection, parcel);
   }
 
-  #deliver({ from, to, channel, hello }: Connection<Note>, { payload, note }: Parcel<Note>): void {
+  #deliver({ from, to, channel, hello }: Connection<Note>, { payload, note }: Packet<Note>): void {
     if (!to.alive || (note !== null && this.shouldDrop?.(note) === true)) return;
     this.delivered += 1;
     to.readActivity = true;
@@ -398,7 +398,7 @@ export class VirtualNetwork<Note = never> {
   }
 
   /** Holds messages back during a partition. If it heals before the connection breaks, they arrive late. */
-  #stall(connection: Connection<Note>, parcels: readonly Parcel<Note>[]): void {
+  #stall(connection: Connection<Note>, parcels: readonly Packet<Note>[]): void {
     const first = connection.stalled.length === 0;
     connection.stalled.push(...parcels);
     if (!first) return;

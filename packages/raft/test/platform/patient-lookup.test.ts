@@ -1,6 +1,6 @@
 /** The discovery lookup before an in-place recovery is retried, because a failed lookup would hide a working cluster. */
 import { afterEach, expect, test, vi } from "vitest";
-import { createLookup, patientLookup } from "../../src/platform/discover.js";
+import { createLookup, retryingLookup } from "../../src/platform/discover.js";
 
 afterEach(() => void vi.useRealTimers());
 
@@ -12,7 +12,7 @@ test.each([
   let calls = 0;
   const discover = async () => (calls++ < failures ? Promise.reject(new Error("no DNS")) : ["10.0.0.1:7000"]);
   const [report, done] = [vi.fn<() => void>(), vi.fn<(addresses: readonly string[]) => void>()];
-  patientLookup(createLookup(discover), report)((_error, addresses) => done(addresses ?? []));
+  retryingLookup(createLookup(discover), report)((_error, addresses) => done(addresses ?? []));
   await vi.advanceTimersByTimeAsync(10_000);
   expect([done.mock.calls, report.mock.calls.length, vi.getTimerCount()]).toEqual([[[expected]], reports, 0]);
 });

@@ -6,13 +6,13 @@ export const CLIENT_RECIPES: readonly Mutant[] = [
     {
       id: "CX01",
       title: "a lease is reused although a copy of its acquisition may still arrive",
-      find: "if (!isRepeated) this.#unanswered -= 1;",
-      replace: "this.#unanswered -= 1;",
+      find: "if (!isRepeated) this.#inFlight -= 1;",
+      replace: "this.#inFlight -= 1;",
     },
     {
       id: "CX02",
       title: "a lease is reused although its acquisition was never answered",
-      find: "this.#unanswered === 0 &&",
+      find: "this.#inFlight === 0 &&",
       replace: "",
       caughtBy: { file: "client/lock-reuse", test: "if its caller gave up" },
     },

@@ -34,7 +34,7 @@ export const SERVER_LEASES: readonly Mutant[] = [
     {
       id: "SX05",
       title: "time in which the process was paused counts against leases",
-      find: "if (gap > LONGEST_GAP_MS) this.pausedMs += gap;",
+      find: "if (gap > MAX_GAP_MS) this.pausedMs += gap;",
       replace: "",
     },
     {

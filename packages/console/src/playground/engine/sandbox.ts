@@ -103,14 +103,14 @@ export class Sandbox {
    * which is what makes a link reproducible. If `isFound` becomes true, this stops early, possibly within a moment.
    */
   advanceTo(time: number, isFound: () => boolean = () => false): void {
-    const goesOn = (): boolean => this.violation === null && !isFound();
+    const continues = (): boolean => this.violation === null && !isFound();
     // A callback may schedule another for the same moment, so repeat until nothing runs before the marker.
-    for (let steps = 2; steps > 1 && goesOn(); ) {
+    for (let steps = 2; steps > 1 && continues(); ) {
       let reached = false;
       this.scheduler.schedule(time - this.now, () => {
         reached = true;
       });
-      for (steps = 0; !reached && goesOn(); steps += 1) this.guarded(() => this.#step());
+      for (steps = 0; !reached && continues(); steps += 1) this.guarded(() => this.#step());
     }
   }
 

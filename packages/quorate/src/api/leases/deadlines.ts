@@ -26,7 +26,7 @@ const MAX_GAP_MS = 500;
 const MAX_BATCH_SIZE = 4000;
 const RETRY_MS = 20;
 /** A follower stops waiting if the leader takes longer than this to expire a batch of overdue leases. */
-const LEADER_PATIENCE_MS = 2000;
+const LEADER_TIMEOUT_MS = 2000;
 
 const LEADER_DISAGREES =
   "keys with a TTL are overdue by this member's clock, but the leader has not deleted them: " +
@@ -161,7 +161,7 @@ export class Deadlines {
       // A leader that disagrees with this member's clock still expires leases one by one, which could go on for a whole TTL.
       const minProgress = this.#node.status().role === "leader" ? 1 : MAX_BATCH_SIZE;
       if (progress.queued - this.#queue.length >= minProgress) progress = { at: performance.now(), queued: this.#queue.length };
-      else if (performance.now() - progress.at > LEADER_PATIENCE_MS) return this.#warn(LEADER_DISAGREES);
+      else if (performance.now() - progress.at > LEADER_TIMEOUT_MS) return this.#warn(LEADER_DISAGREES);
       if (!(await this.#expire(overdue))) await sleep(RETRY_MS);
     }
   }

@@ -19,12 +19,12 @@ const CHECK_INTERVAL_MS = 100;
 /** While nothing is written, only the compaction schedule needs checks. */
 const IDLE_CHECK_INTERVAL_MS = 2000;
 /**
- * Fractions of the quota. Early compaction starts when the data exceeds SHORT_PART, keeps KEPT_PART of history, and is repeated
- * only after WRITTEN_PART more has been written.
+ * Fractions of the quota. Early compaction starts when the data exceeds LOW_SPACE_RATIO, keeps KEPT_RATIO of history, and is
+ * repeated only after WRITTEN_RATIO more has been written.
  */
-const SHORT_PART = 1 / 2;
-const KEPT_PART = 1 / 8;
-const WRITTEN_PART = 1 / 16;
+const LOW_SPACE_RATIO = 1 / 2;
+const KEPT_RATIO = 1 / 8;
+const WRITTEN_RATIO = 1 / 16;
 
 export interface SpaceOptions {
   readonly quotaBytes: number;
@@ -94,13 +94,13 @@ export class DataQuota {
   admit(bytes: number, timeoutMs: number): Promise<void> | null {
     const waiting = this.#pressure.pass(bytes, timeoutMs);
     if (waiting !== null) return waiting.then(() => this.#admit(bytes));
-    return this.#hasPlenty(bytes) ? null : this.#admit(bytes);
+    return this.#hasHeadroom(bytes) ? null : this.#admit(bytes);
   }
 
   /** True in nearly all cases, so that most writes need not wait. */
-  #hasPlenty(bytes: number): boolean {
+  #hasHeadroom(bytes: number): boolean {
     const machine = this.#machine;
-    return machine !== null && machine.alarms.length === 0 && machine.sizeInBytes + bytes <= this.quotaBytes * SHORT_PART;
+    return machine !== null && machine.alarms.length === 0 && machine.sizeInBytes + bytes <= this.quotaBytes * LOW_SPACE_RATIO;
   }
 
   async #admit(bytes: number): Promise<void> {
@@ -109,7 +109,7 @@ export class DataQuota {
     if (facts === undefined) return;
     const { size, isFull } = facts;
     if (isFull) throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, NO_SPACE.message);
-    if (this.#isShort(size)) void this.#freeSpace(KEPT_PART);
+    if (this.#isShort(size)) void this.#freeSpace(KEPT_RATIO);
     if (size + bytes <= this.quotaBytes) return;
     if (await this.#hasSpaceFor(bytes)) return;
     await this.#raise();
@@ -126,7 +126,7 @@ export class DataQuota {
     if (revision !== this.#seenRevision || this.#pressure.isOutdated) this.#pressure.check();
     this.#seenRevision = revision;
     if (size <= this.quotaBytes && !this.#isShort(size) && !isSweeping && !this.#pressure.isOutdated) this.#poll.foundNothing();
-    if (this.#isShort(size)) void this.#freeSpace(KEPT_PART);
+    if (this.#isShort(size)) void this.#freeSpace(KEPT_RATIO);
     else if (isSweeping && this.#freeing === null) await freeCompacted(this.#node);
     if (size > this.quotaBytes && !isFull && !(await this.#hasSpaceFor(0))) await this.#raise();
     const due = this.#schedule?.due(this.#nowMs(), revision) ?? null;
@@ -137,7 +137,7 @@ export class DataQuota {
 
   #isShort(size: number): boolean {
     const { quotaBytes } = this;
-    return this.#schedule !== null && size > quotaBytes * SHORT_PART && size > this.#leftBytes + quotaBytes * WRITTEN_PART;
+    return this.#schedule !== null && size > quotaBytes * LOW_SPACE_RATIO && size > this.#leftBytes + quotaBytes * WRITTEN_RATIO;
   }
 
   /** Frees as much as possible, and then checks whether `bytes` fit. */
@@ -152,14 +152,14 @@ export class DataQuota {
   }
 
   /**
-   * Compacts all history except the newest, which may take `keptPart` of the quota. Only one compaction runs at a time. Never
+   * Compacts all history except the newest, which may take `keptRatio` of the quota. Only one compaction runs at a time. Never
    * rejects.
    */
-  #freeSpace(keptPart: number): Promise<void> {
+  #freeSpace(keptRatio: number): Promise<void> {
     this.#freeing ??= (async () => {
-      const revision = await this.#now((machine) => machine.revisionBefore(this.quotaBytes * keptPart));
+      const revision = await this.#now((machine) => machine.revisionBefore(this.quotaBytes * keptRatio));
       if (this.#schedule !== null) await this.#compactForSpace(revision, this.#schedule);
-      if (keptPart === 0) await this.#now((machine) => machine.sweepThoroughly());
+      if (keptRatio === 0) await this.#now((machine) => machine.sweepThoroughly());
       await freeCompacted(this.#node);
       this.#leftBytes = (await this.#now(factsOf)).size;
     })()

@@ -21,8 +21,8 @@ const PROGRESS_INTERVAL_MS = 600_000;
 const NO_BODY = new Uint8Array(0);
 
 /** Fractions of `memoryBytes`. */
-const REVISION_PART = 1 / 8;
-const SLACK_PART = 1 / 16;
+const REVISION_RATIO = 1 / 8;
+const SLACK_RATIO = 1 / 16;
 
 export interface WatchOptions {
   /** The memory budget for responses. The events of one revision may use an eighth of it. Default 1 GiB. */
@@ -57,8 +57,8 @@ export class WatchService {
     this.backendNow = backendNow;
     this.setImmediate = options.setImmediate ?? ((callback) => setImmediate(callback));
     const memoryBytes = options.memoryBytes ?? 2 ** 30;
-    this.hub = new WatchHub(() => this.wake(), { revisionBytes: memoryBytes * REVISION_PART });
-    this.slackBytes = memoryBytes * SLACK_PART;
+    this.hub = new WatchHub(() => this.wake(), { revisionBytes: memoryBytes * REVISION_RATIO });
+    this.slackBytes = memoryBytes * SLACK_RATIO;
     this.maxWatchers = options.maxWatchers ?? MAX_WATCHERS;
     this.progressIntervalMs = options.progressIntervalMs ?? PROGRESS_INTERVAL_MS;
   }

@@ -54,7 +54,7 @@ class ChangeRun {
   #reached = false;
   /** Why the change is not complete, and whether it may continue without this command. */
   #why = NOTHING_HEARD;
-  #goesOn = false;
+  #continues = false;
   #stage = "";
   /** The members that the current change will make voters. */
   #staged: ReadonlySet<string> = new Set();
@@ -119,7 +119,7 @@ class ChangeRun {
   }
 
   async #pause(why: string): Promise<void> {
-    this.#goesOn = this.#asked;
+    this.#continues = this.#asked;
     // An attempt that the deadline interrupted is less informative than the previous one, so keep the previous reason.
     if (this.#why !== NOTHING_HEARD && this.#host.nowMs() >= this.#ends - 1) throw this.#tooLate();
     if (why !== this.#why && this.#host.redraw === null) this.#host.print(`not yet: ${why}`);
@@ -135,7 +135,7 @@ class ChangeRun {
     if (this.#wanted.kind === "cancel") return;
     if (waitingFor.length + catchingUp.length > 0 || joint) {
       this.#why = renderProgress(progress, false);
-      this.#goesOn = true;
+      this.#continues = true;
     }
     if (redraw !== null) return redraw(renderProgress(progress, true));
     const stage = stageOf(progress);
@@ -175,7 +175,7 @@ class ChangeRun {
   #tooLate(): CommandFailure {
     const { timeoutMs } = this.#settings;
     return this.#failure(
-      this.#goesOn
+      this.#continues
         ? `timed out after ${timeoutMs} ms: ${this.#why}; the change may still be in progress: run quorate member wait to wait for it, or quorate member cancel to cancel it`
         : `timed out after ${timeoutMs} ms: ${this.#why}`,
     );

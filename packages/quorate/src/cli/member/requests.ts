@@ -21,7 +21,7 @@ export interface Found {
 }
 
 /** No endpoint responded. `why` lists the reason for each. */
-export interface Unanswered {
+export interface NoResponse {
   readonly why: string;
 }
 
@@ -32,7 +32,7 @@ export async function findMembers(
   endpoints: readonly string[],
   timeoutMs: number,
   access: MemberAccess,
-): Promise<Found | Unanswered> {
+): Promise<Found | NoResponse> {
   const reasons: string[] = [];
   for (const endpoint of endpoints) {
     const view = await fetchMembers(endpoint, timeoutMs, access);

@@ -18,7 +18,7 @@ export function backupFacts(file: string, { head, last, snapshotBytes, entries, 
   };
 }
 
-export interface MadeCluster {
+export interface CreatedCluster {
   readonly clusterId: Uint8Array;
   readonly incarnation: bigint;
 }
@@ -27,7 +27,7 @@ export interface MadeCluster {
 export function clusterFacts(
   directory: string,
   cluster: { readonly name: string; readonly address: string; readonly token: string },
-  made: MadeCluster,
+  made: CreatedCluster,
 ): Facts {
   const { name, address, token } = cluster;
   const [clusterId, incarnation] = [hexadecimal(made.clusterId), incarnationText(made.incarnation)];

@@ -30,7 +30,7 @@ import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../
 import { deleteOlder, nextInSeries, readHead } from "./backup-series.js";
 import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
 import { blobsOf, download } from "./download.js";
-import { backupFacts, clusterFacts, type MadeCluster, verifyFacts } from "./facts.js";
+import { backupFacts, type CreatedCluster, clusterFacts, verifyFacts } from "./facts.js";
 import { refuseUnlessBackup } from "./file-kind.js";
 import { type OfflineHost, report } from "./host.js";
 import { refuseIfLed } from "./leader-check.js";
@@ -219,7 +219,7 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
   if (cluster.address === NO_ADDRESS) await recordToken(directory, cluster.token);
   const lines = [
     summaryLine(file, made.backup),
-    madeLine(directory, made),
+    createdLine(directory, made),
     ...(bump?.lines ?? []),
     ...nextSteps(cluster, directory, isCustom),
   ];
@@ -236,7 +236,7 @@ async function memberOf(file: string, isCustom: boolean, token: string | null): 
   return { name, address: NO_ADDRESS, token };
 }
 
-function madeLine(directory: string, { clusterId, incarnation }: MadeCluster): string {
+function createdLine(directory: string, { clusterId, incarnation }: CreatedCluster): string {
   return `${directory}: the only member of the new cluster ${hexadecimal(clusterId)}, with incarnation ${incarnationText(incarnation)}`;
 }
 
@@ -257,7 +257,7 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
     made.unmarked === null
       ? `${directory}: unchanged, but marked so that no node starts there (file do-not-start)`
       : `${directory}: could not be marked (${made.unmarked}): make sure that no node starts there again`;
-  const lines = [madeLine(into, made), ...(bump?.lines ?? []), marked, ...nextSteps(cluster, into, isCustom)];
+  const lines = [createdLine(into, made), ...(bump?.lines ?? []), marked, ...nextSteps(cluster, into, isCustom)];
   report(host, command, lines, {
     ...clusterFacts(into, cluster, made),
     plan,

@@ -34,7 +34,7 @@ export class Claim {
   readonly #context: LockContext;
   readonly #name: string;
   /** The requests that may write the key and have not been answered. */
-  #unanswered = 0;
+  #inFlight = 0;
   /** Created on first use, because most short locks never read their signal, and a controller is costly. */
   #controller: AbortController | null = null;
   #cancelWatchTimer: (() => void) | null = null;
@@ -86,13 +86,13 @@ export class Claim {
 
   /** Must be called before each request that may write the key. */
   sending(): void {
-    this.#unanswered += 1;
+    this.#inFlight += 1;
   }
 
   /** Records the response to that request. `token` is 0 if it wrote nothing. */
   answered(token: number, isRepeated: boolean): void {
     this.token = token;
-    if (!isRepeated) this.#unanswered -= 1;
+    if (!isRepeated) this.#inFlight -= 1;
   }
 
   /** From now on, the deletion of the key ends the claim. `confirmed` is the revision at which ownership was proved. */
@@ -150,7 +150,7 @@ export class Claim {
   async #giveUpLease(isWithdrawn: Promise<boolean> | undefined): Promise<void> {
     const { pool } = this.#context;
     const isGone = this.token === 0 || (isWithdrawn !== undefined && (await isWithdrawn));
-    const isSettled = this.#unanswered === 0 && !this.lease.isOver;
+    const isSettled = this.#inFlight === 0 && !this.lease.isOver;
     if (isSettled && (isGone || (await this.#withdraw()))) pool.giveBack(this.lease);
     else await pool.discard(this.lease);
   }

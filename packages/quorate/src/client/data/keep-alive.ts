@@ -35,7 +35,7 @@ export class KeepAlive {
   #again: NodeJS.Timeout | null = null;
   #pauses = pauses();
   /** The leases whose renewals have been sent on the current stream and are still unanswered. */
-  readonly #unanswered = new Set<bigint>();
+  readonly #inFlight = new Set<bigint>();
   /**
    * A denied renewal ends the stream without naming its lease. To find that lease, renewals are then sent one at a time, and the
    * others wait here. Null at all other times.
@@ -60,7 +60,7 @@ export class KeepAlive {
     this.#again = null;
     this.#stream?.cancel();
     this.#stream = null;
-    this.#unanswered.clear();
+    this.#inFlight.clear();
     this.#queued = null;
   }
 
@@ -80,12 +80,12 @@ export class KeepAlive {
     renewal.request.sent();
     // If the stream is being reopened, this renewal is sent with the others once it is open.
     if (this.#again !== null) return;
-    if (this.#queued !== null && this.#unanswered.size > 0) this.#queued.add(renewal.lease.id);
+    if (this.#queued !== null && this.#inFlight.size > 0) this.#queued.add(renewal.lease.id);
     else this.#write(renewal.lease.id);
   }
 
   #write(id: bigint): void {
-    this.#unanswered.add(id);
+    this.#inFlight.add(id);
     this.#stream ??= this.#open();
     this.#stream.send(encode(KEEP_ALIVE.input, { ID: id }));
   }
@@ -107,7 +107,7 @@ export class KeepAlive {
     if (error !== null && this.#lacksCredentials(error))
       this.#calls.log.warnOnce(`leases and locks cannot be renewed: ${error.message}${authAdvice(error)}`);
     const isDenied = error !== null && isPermissionDenied(error);
-    const [only] = this.#unanswered;
+    const [only] = this.#inFlight;
     const denied = isDenied && this.#queued !== null ? this.#renewals.get(only ?? 0n) : undefined;
     if (isDenied) this.#queued = new Set();
     this.#restart();
@@ -118,7 +118,7 @@ export class KeepAlive {
     const stream: ClientStream = this.#calls.channel.stream(
       pathOf(KEEP_ALIVE),
       {
-        message: (bytes) => this.#answered(bytes),
+        message: (bytes) => this.#onResponse(bytes),
         ended: (error) => {
           if (this.#stream === stream) this.#ended(error);
         },
@@ -128,10 +128,10 @@ export class KeepAlive {
     return stream;
   }
 
-  #answered(bytes: Uint8Array): void {
+  #onResponse(bytes: Uint8Array): void {
     const { ID: id, TTL } = decode(KEEP_ALIVE.output, bytes);
     const ttl = Number(TTL);
-    if (this.#unanswered.delete(id) && this.#queued !== null) this.#sendQueued(this.#queued);
+    if (this.#inFlight.delete(id) && this.#queued !== null) this.#sendQueued(this.#queued);
     const renewal = this.#renewals.get(id);
     if (renewal === undefined || !renewal.request.isUnderWay) return;
     this.#pauses = pauses();
@@ -145,7 +145,7 @@ export class KeepAlive {
   #restart(reason?: "silent"): void {
     this.#stream?.cancel(reason);
     this.#stream = null;
-    this.#unanswered.clear();
+    this.#inFlight.clear();
     this.#queued?.clear();
     if (this.#again !== null || this.#calls.closing.aborted) return;
     this.#again = setTimeout(() => {

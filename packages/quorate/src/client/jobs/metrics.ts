@@ -73,7 +73,7 @@ const FAMILIES: readonly Family[] = [
 
 export async function jobMetrics(context: JobContext, options: JobMetricsOptions): Promise<string> {
   const { calls } = context;
-  const stored = await readWithoutGoingBack(context, options);
+  const stored = await readMonotonic(context, options);
   if (stored.length === 0) return "";
   const jobs = await Promise.all(
     stored.map(async (job): Promise<Facts> => {
@@ -88,7 +88,7 @@ export async function jobMetrics(context: JobContext, options: JobMetricsOptions
  * A stale read works without a quorum, which is when jobs stop running and the alert must fire. But it may come from a member that
  * lags, and a counter must not decrease unless its job was removed or the cluster was restored. Only the leader can confirm that.
  */
-async function readWithoutGoingBack({ calls, reportedTotals }: JobContext, options: JobMetricsOptions): Promise<StoredJob[]> {
+async function readMonotonic({ calls, reportedTotals }: JobContext, options: JobMetricsOptions): Promise<StoredJob[]> {
   const isBehind = ({ name, totals }: StoredJob): boolean => attemptCountOf(totals) < attemptCountOf(reportedTotals.get(name));
   let jobs = await selectJobs(calls, { ...options, stale: true });
   if (jobs.some(isBehind)) {

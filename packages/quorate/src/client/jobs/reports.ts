@@ -20,12 +20,12 @@ export class JobReports {
   }
 
   failed(run: JobRecord, error: unknown): void {
-    this.#log.failure(`${this.#describe(run)} failed${sequelOf(run)}`, error, this.#fieldsOf(run));
+    this.#log.failure(`${this.#describe(run)} failed${retryNote(run)}`, error, this.#fieldsOf(run));
   }
 
   interrupted(run: JobRecord, reason: unknown, hasReturned: boolean): void {
     const remedy = hasReturned ? ". If the function has done all its work, call markFinished() before it returns" : "";
-    this.#warnAbout(run, `was interrupted${sequelOf(run)}: ${messageOf(reason)}${remedy}`);
+    this.#warnAbout(run, `was interrupted${retryNote(run)}: ${messageOf(reason)}${remedy}`);
   }
 
   timedOut(run: JobRecord, timeoutMs: number): void {
@@ -45,7 +45,7 @@ export class JobReports {
       case "dead":
         return this.#warnAbout(
           record,
-          `never recorded its end${sequelOf(record)}: its process (${record.runner}) died or lost its lease`,
+          `never recorded its end${retryNote(record)}: its process (${record.runner}) died or lost its lease`,
         );
       case "superseded":
         return this.#warnAbout(
@@ -110,7 +110,7 @@ export class JobReports {
   }
 }
 
-function sequelOf({ retryAt, attempt = 1 }: JobRecord): string {
+function retryNote({ retryAt, attempt = 1 }: JobRecord): string {
   if (retryAt !== undefined) return " and will be retried";
   return attempt === 1 ? "" : " and will not be retried";
 }

@@ -18,7 +18,7 @@ import type { Grant, Lease, LeaseTable } from "./table.js";
 /** Call `check` this often. */
 export const LEASE_POLL_MS = 100;
 /** A longer gap between two calls of `check` means that the process was paused. */
-const LONGEST_GAP_MS = 500;
+const MAX_GAP_MS = 500;
 /** A quorum that is silent for longer than this counts as an interruption. */
 const QUORUM_GAP_MS = 500;
 /** An expired lease that is still in the table is reported again after this time. */
@@ -90,7 +90,7 @@ export class LeaseKeeper {
     if (this.checkedAt === null) this.pausedMs = nowMs;
     const gap = nowMs - (this.checkedAt ?? nowMs);
     this.checkedAt = nowMs;
-    if (gap > LONGEST_GAP_MS) this.pausedMs += gap;
+    if (gap > MAX_GAP_MS) this.pausedMs += gap;
     this.elapsed = Math.floor(nowMs - this.pausedMs);
     const isInterrupted = term !== this.term || term === 0;
     this.term = term;
@@ -106,7 +106,7 @@ export class LeaseKeeper {
     const gainedMs = checkpoint !== null && (isNew || isInterrupted) ? this.merge(checkpoint) : 0;
     this.merged = checkpoint;
     this.scheduleLeases(table, isNew && gainedMs > RESCHEDULE_AFTER_MS);
-    return gap <= LONGEST_GAP_MS ? this.due(table, leader) : [];
+    return gap <= MAX_GAP_MS ? this.due(table, leader) : [];
   }
 
   /** The ages that the leader should propose as a checkpoint. Empty if none is due. Call it right after `check`. */

@@ -147,7 +147,7 @@ export class KeyOrder {
     this.tree.add(upper);
     this.textBytes += upper.low.length;
     // The narrower ranges may share longer prefixes. Reading every key is worthwhile only if the old abbreviations are often equal.
-    for (const half of [leaf, upper]) if (sharedLength(half) > half.prefixLength && hasManyTies(half)) this.abbreviateAnew(half);
+    for (const half of [leaf, upper]) if (sharedLength(half) > half.prefixLength && hasManyTies(half)) this.reabbreviate(half);
   }
 
   private merge(lower: Leaf, upper: Leaf): void {
@@ -156,10 +156,10 @@ export class KeyOrder {
     this.link(lower, upper.next);
     this.tree.delete(upper);
     this.textBytes -= upper.low.length;
-    if (lower.prefixLength !== upper.prefixLength || lower.prefixLength > sharedLength(lower)) this.abbreviateAnew(lower);
+    if (lower.prefixLength !== upper.prefixLength || lower.prefixLength > sharedLength(lower)) this.reabbreviate(lower);
   }
 
-  private abbreviateAnew(leaf: Leaf): void {
+  private reabbreviate(leaf: Leaf): void {
     const { slots, abbreviations } = leaf;
     leaf.prefixLength = sharedLength(leaf);
     for (let at = 0; at < slots.length; at += 1)

@@ -52,7 +52,7 @@ class TreeNode<Range extends KeyRange> {
 
   constructor(ranges: Range[]) {
     this.ranges = ranges;
-    this.abbreviateAnew();
+    this.reabbreviate();
   }
 
   get low(): string {
@@ -71,7 +71,7 @@ class TreeNode<Range extends KeyRange> {
     const position = this.positionOf(range.low) + 1;
     this.ranges.splice(position, 0, range);
     if (range.low.startsWith(this.prefix)) this.abbreviations.splice(position, 0, abbreviate(range.low, this.prefix.length));
-    else this.abbreviateAnew();
+    else this.reabbreviate();
   }
 
   delete(range: Range): void {
@@ -83,7 +83,7 @@ class TreeNode<Range extends KeyRange> {
   /** Moves the upper half to a new node. */
   split(): TreeNode<Range> {
     const upper = new TreeNode(this.ranges.splice(this.size >>> 1));
-    this.abbreviateAnew();
+    this.reabbreviate();
     return upper;
   }
 
@@ -102,7 +102,7 @@ class TreeNode<Range extends KeyRange> {
     return low - 1;
   }
 
-  private abbreviateAnew(): void {
+  private reabbreviate(): void {
     const length = sharedPrefixLength(this.low, (this.ranges.at(-1) as Range).low);
     this.prefix = this.low.slice(0, length);
     this.abbreviations = this.ranges.map(({ low }) => abbreviate(low, length));

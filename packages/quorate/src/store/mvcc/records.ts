@@ -56,7 +56,7 @@ export const SLAB_BYTES = UNITS * 8;
 /** Slabs start at this size and double, so that small stores stay small. Simulations create many such stores. */
 const FIRST_SLAB_BYTES = 65_536;
 /** A closed slab is copied to a smaller buffer if more than one part in this many is unused. */
-const WASTE_PART = 8;
+const WASTE_DIVISOR = 8;
 /** Allows for keys and revisions of different lengths in a slab of large records. */
 const SLACK_BYTES = 1024;
 
@@ -299,7 +299,7 @@ export class RecordLog {
   }
 
   /** How many slabs were ever created. */
-  get slabsMade(): number {
+  get slabsCreated(): number {
     return this.byId.length;
   }
 
@@ -375,7 +375,7 @@ export class RecordLog {
     const id = this.byId.length;
     const usual = Math.min(FIRST_SLAB_BYTES * 2 ** Math.min(id, 8), SLAB_BYTES);
     // Large records tend to have similar sizes. A slab that fits a whole number of them need not be trimmed, which would copy it.
-    const fitted = size * WASTE_PART > usual ? Math.min(usual, Math.floor(usual / size) * size + SLACK_BYTES) : usual;
+    const fitted = size * WASTE_DIVISOR > usual ? Math.min(usual, Math.floor(usual / size) * size + SLACK_BYTES) : usual;
     const slab = createSlab(id, id, revision, new ArrayBuffer(Math.max(fitted, size)), null, null);
     this.order.push(slab);
     this.byId.push(slab);
@@ -384,7 +384,7 @@ export class RecordLog {
   }
 
   private close(position: number, open: Slab): void {
-    if ((open.bytes.length - open.used) * WASTE_PART <= open.bytes.length) return;
+    if ((open.bytes.length - open.used) * WASTE_DIVISOR <= open.bytes.length) return;
     const trimmed = createSlab(
       open.firstId,
       open.lastId,

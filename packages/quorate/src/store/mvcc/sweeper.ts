@@ -69,9 +69,9 @@ export class Sweeper {
    * however large the writes are.
    */
   *keepUp(): Steps<void> {
-    const { slabsMade } = this.records;
-    const steps = 1 + 2 * (slabsMade - this.seen);
-    this.seen = slabsMade;
+    const { slabsCreated } = this.records;
+    const steps = 1 + 2 * (slabsCreated - this.seen);
+    this.seen = slabsCreated;
     for (let step = 0; step < steps && this.busy; step += 1) {
       if (step % SLABS_PER_STEP === SLABS_PER_STEP - 1) yield;
       this.step();

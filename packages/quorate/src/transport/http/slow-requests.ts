@@ -11,7 +11,7 @@ const TIMEOUT_RESPONSE = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\
  * An idle connection is closed after this part of the timeout. Node's default of five seconds is a common polling interval, and a
  * request that is sent while its connection closes fails.
  */
-const KEEP_ALIVE_PART = 0.8;
+const KEEP_ALIVE_RATIO = 0.8;
 
 const timers = new WeakMap<Duplex, NodeJS.Timeout>();
 
@@ -21,7 +21,7 @@ export function allowOpenBody({ socket }: IncomingMessage): void {
 }
 
 export function limitRequestTime(server: Server, timeoutMs: number): void {
-  server.keepAliveTimeout = Math.floor(KEEP_ALIVE_PART * timeoutMs);
+  server.keepAliveTimeout = Math.floor(KEEP_ALIVE_RATIO * timeoutMs);
   const begin = (socket: Duplex): void => {
     clearTimeout(timers.get(socket));
     if (socket.destroyed) return;

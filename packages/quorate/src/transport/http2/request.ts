@@ -62,21 +62,21 @@ export function areTrailers(fields: readonly HeaderField[]): boolean {
 const KNOWN_REQUESTS = 8;
 
 /** Remembers what was derived from the last few lists of headers, for requests with exactly the same field objects. */
-export class KnownRequests<Made> {
+export class KnownRequests<Value> {
   readonly #fields: (readonly HeaderField[])[] = [];
-  readonly #made: Made[] = [];
+  readonly #values: Value[] = [];
   #next = 0;
 
-  find(fields: readonly HeaderField[]): Made | undefined {
+  find(fields: readonly HeaderField[]): Value | undefined {
     for (let index = 0; index < this.#fields.length; index++) {
-      if (isSame(this.#fields[index] as readonly HeaderField[], fields)) return this.#made[index];
+      if (isSame(this.#fields[index] as readonly HeaderField[], fields)) return this.#values[index];
     }
     return undefined;
   }
 
-  add(fields: readonly HeaderField[], made: Made): void {
+  add(fields: readonly HeaderField[], made: Value): void {
     this.#fields[this.#next] = fields;
-    this.#made[this.#next] = made;
+    this.#values[this.#next] = made;
     this.#next = (this.#next + 1) % KNOWN_REQUESTS;
   }
 }

@@ -8,7 +8,7 @@ const BAR_HEIGHT = 22;
 const TOP = 34;
 const LEFT_MARGIN = 10;
 const RIGHT_MARGIN = 16;
-const LONGEST_HINT = 1000;
+const MAX_HINT_LENGTH = 1000;
 
 /** Two drawings side by side: the names of the processes, and their operations. The second one scrolls. */
 export function drawTimeline(layout: Layout, stateText: string): string {
@@ -72,7 +72,7 @@ function drawBar(bar: Bar): string {
   const key = operation.key === null ? "" : `key ${JSON.stringify(operation.key)}, `;
   const hint = `process ${operation.process}: ${callText(operation)} (${key}${timesText(operation)}); ${position}`;
   return (
-    `<g class="${status}${open ? " open" : ""}"><title>${escapeHtml(shorten(hint, LONGEST_HINT))}</title>` +
+    `<g class="${status}${open ? " open" : ""}"><title>${escapeHtml(shorten(hint, MAX_HINT_LENGTH))}</title>` +
     `${shape(bar, top)}<text x="${x(labelLeft) + 8}" y="${top + 15}">${escapeHtml(label)}</text></g>`
   );
 }

@@ -17,7 +17,7 @@ export interface PageOptions {
 /** How many operations of the order are listed at first. The rest can be unfolded. */
 const LISTED = 12;
 const GROUPS_LISTED = 200;
-const LONGEST_CELL = 300;
+const MAX_CELL_LENGTH = 300;
 
 /** Explains a result on an HTML page that needs no other file. */
 export function explainHtml<State>(result: CheckResult<State>, options: PageOptions = {}): string {
@@ -118,7 +118,7 @@ function hiddenText({ hidden }: Layout): string {
 function orderTable<State>({ operations, trail, stateText, stuck, open }: LegalPrefix<State>): string {
   const first = operations.length - trail.length;
   const rows = trail.map(({ operation, stateText: after }, at) => {
-    return row("", first + at + 1, operation, escapeHtml(shorten(after, LONGEST_CELL)));
+    return row("", first + at + 1, operation, escapeHtml(shorten(after, MAX_CELL_LENGTH)));
   });
   const folded = rows.slice(0, Math.max(0, rows.length - LISTED));
   const state = `<code>${escapeHtml(stateText)}</code>`;
@@ -147,7 +147,7 @@ function someRows(style: "stuck" | "unused", operations: readonly Operation[]): 
 }
 
 function row(style: string, number: number | string, operation: Operation, state: string): string {
-  const asked = escapeHtml(shorten(callText(operation), LONGEST_CELL));
+  const asked = escapeHtml(shorten(callText(operation), MAX_CELL_LENGTH));
   return (
     `<tr class="${style}"><td class="number">${number}</td><td class="operation">${asked}</td><td>${operation.process}</td>` +
     `<td class="times">${timesText(operation)}</td><td class="value">${state}</td></tr>`
@@ -160,7 +160,7 @@ function groupsSection(groups: readonly GroupResult[]): string {
   const sorted = groups.toSorted((left, right) => importance[left.verdict] - importance[right.verdict]);
   const words = { not: "not linearizable", undecided: "undecided", linearizable: "linearizable" } as const;
   const rows = sorted.slice(0, GROUPS_LISTED).map(({ key, verdict, operations, steps }) => {
-    const name = escapeHtml(shorten(JSON.stringify(key), LONGEST_CELL));
+    const name = escapeHtml(shorten(JSON.stringify(key), MAX_CELL_LENGTH));
     return `<tr${verdict === "not" ? ' class="stuck"' : ""}><td class="value">${name}</td><td>${words[verdict]}</td><td class="number">${operations}</td><td class="number">${steps}</td></tr>`;
   });
   const more = groups.length > GROUPS_LISTED ? `<p class="facts">… and ${groups.length - GROUPS_LISTED} more.</p>` : "";

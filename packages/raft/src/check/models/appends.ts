@@ -12,7 +12,7 @@
 import type { Operation } from "../history.js";
 import type { Simplified } from "./model.js";
 import { UNSEEN } from "./observation.js";
-import { closeUntold, refused } from "./one-value.js";
+import { closeUnknown, refused } from "./one-value.js";
 
 /** The input of a simplified append. */
 export interface SeenAppend {
@@ -77,7 +77,7 @@ function closeSeen(items: readonly Item[], initial: string): void {
     if (seen === null) continue;
     open = open.filter((item) => {
       if (!seen.includes(item.text ?? "")) return true;
-      item.operation = closeUntold(item.operation, Math.max(item.operation.call, endOf(observer)));
+      item.operation = closeUnknown(item.operation, Math.max(item.operation.call, endOf(observer)));
       observers.push(item);
       return false;
     });

@@ -21,7 +21,7 @@ import { type Footprint, simplifyByObservation, UNSEEN } from "./observation.js"
 import {
   afterRead,
   blurWritten,
-  closeUntold,
+  closeUnknown,
   compareAndSwap,
   type OneValue,
   readFootprint,
@@ -100,7 +100,7 @@ function simplify(operations: readonly Operation[], initial: unknown): readonly 
   return simplifyByObservation(operations, {
     isInitial: (value) => value === nothing,
     footprint: (operation) => footprint(operation, initial),
-    close: closeUntold,
+    close: closeUnknown,
     blur: (operation, isSeen) => {
       return operation.f === "put" || operation.f === "cas" ? blurWritten(operation, isSeen) : operation;
     },

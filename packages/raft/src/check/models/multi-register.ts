@@ -14,7 +14,7 @@ import type { Operation } from "../history.js";
 import { canonicalText, sameContent } from "../values.js";
 import { type Model, type ModelOptions, unknownFunction } from "./model.js";
 import { type Footprint, simplifyByObservation, UNSEEN } from "./observation.js";
-import { closeUntold, sameRequest } from "./one-value.js";
+import { closeUnknown, sameRequest } from "./one-value.js";
 
 /** Registers whose value differs from the initial one, by the text of their key. */
 export type MultiRegisterState = ReadonlyMap<string, unknown>;
@@ -45,7 +45,7 @@ export function multiRegisterModel({ initial = null }: ModelOptions = {}): Model
         // False positives are harmless here. A value that might be the initial one is just not used to identify its writer.
         isInitial: (value) => [...initialTexts].some((text) => value.endsWith(` ${text}`)),
         footprint,
-        close: closeUntold,
+        close: closeUnknown,
         blur,
       }),
     alike: sameRequest,

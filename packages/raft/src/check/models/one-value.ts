@@ -48,7 +48,7 @@ export function refused(operation: Operation): boolean {
 }
 
 /** Closes an open operation whose effect was observed before `before`. Its result stays unknown. */
-export function closeUntold(operation: Operation, before: number): Operation {
+export function closeUnknown(operation: Operation, before: number): Operation {
   return { ...operation, output: null, return: before };
 }
 

@@ -11,7 +11,7 @@ import type { Operation } from "../history.js";
 import { canonicalText } from "../values.js";
 import { type Model, unknownFunction } from "./model.js";
 import { type Footprint, simplifyByObservation } from "./observation.js";
-import { closeUntold, sameRequest } from "./one-value.js";
+import { closeUnknown, sameRequest } from "./one-value.js";
 import { orderEnqueues } from "./queue-order.js";
 
 /** The values in order, each as a text followed by a newline, which the texts never contain. */
@@ -30,7 +30,7 @@ export const queue: Model<QueueState> = {
   describe: ({ lines }) => `[${lines.trimEnd().replaceAll("\n", ", ")}]`,
   validate,
   simplify: (operations) =>
-    orderEnqueues(simplifyByObservation(operations, { isInitial: (value) => value === TAKEN, footprint, close: closeUntold })),
+    orderEnqueues(simplifyByObservation(operations, { isInitial: (value) => value === TAKEN, footprint, close: closeUnknown })),
   alike: sameRequest,
 };
 

@@ -16,7 +16,7 @@ import { type Footprint, simplifyByObservation } from "./observation.js";
 import {
   afterRead,
   blurWritten,
-  closeUntold,
+  closeUnknown,
   compareAndSwap,
   type OneValue,
   readFootprint,
@@ -58,7 +58,7 @@ function buildModel(name: string, functions: readonly string[], initial: unknown
       simplifyByObservation(operations, {
         isInitial: (value) => value === nothing,
         footprint,
-        close: closeUntold,
+        close: closeUnknown,
         blur: (operation, isSeen) => (operation.f === "read" ? operation : blurWritten(operation, isSeen)),
       }),
     alike: sameRequest,

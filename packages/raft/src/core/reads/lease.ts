@@ -32,7 +32,7 @@ export type LeaseRefusal = "notLeader" | "off" | "handedOver" | "nothingCommitte
 /**
  * The maximum number of rounds whose send time is recorded per heartbeat interval. Other rounds use the previous recorded time.
  */
-const ROUNDS_AN_INTERVAL = 8;
+const ROUNDS_PER_INTERVAL = 8;
 /** How many rounds are remembered. Responses to older rounds do not extend the lease. */
 const MAX_ROUNDS = 256;
 
@@ -49,7 +49,7 @@ export function noteLeaseRound(state: RaftState): void {
   if (leadership === null || !usesLeases(state)) return;
   const { leaseRounds } = leadership;
   const last = leaseRounds.at(-1);
-  if (last !== undefined && state.now - last.sentAt < options.heartbeatIntervalMicros / ROUNDS_AN_INTERVAL) return;
+  if (last !== undefined && state.now - last.sentAt < options.heartbeatIntervalMicros / ROUNDS_PER_INTERVAL) return;
   state.readRound += 1;
   leaseRounds.push({ round: state.readRound, sentAt: state.now });
   if (leaseRounds.length > MAX_ROUNDS) leaseRounds.shift();

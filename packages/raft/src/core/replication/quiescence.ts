@@ -47,8 +47,8 @@ function hasRecentContact(state: RaftState, leadership: Leadership): boolean {
 export function considerQuiescence(state: RaftState, leadership: Leadership): void {
   const { idleHeartbeatMicros } = state.options;
   if (idleHeartbeatMicros === 0) return;
-  const goesOn = isIdle(state, leadership) && leadership.idleSince === state.log.lastIndex;
-  leadership.idleRounds = goesOn ? leadership.idleRounds + 1 : 0;
+  const continues = isIdle(state, leadership) && leadership.idleSince === state.log.lastIndex;
+  leadership.idleRounds = continues ? leadership.idleRounds + 1 : 0;
   leadership.idleSince = state.log.lastIndex;
   if (leadership.idleRounds < IDLE_ROUNDS || !hasRecentContact(state, leadership)) return wake(state, leadership);
   leadership.quiescent = true;

@@ -27,7 +27,7 @@ export function certificatesIn(text: string): readonly X509Certificate[] {
   const found = blocks.filter(({ label }) => CERTIFICATE_LABELS.has(label));
   if (found.length === 0)
     throw new Error(
-      lacking("certificate", text, blocks, "openssl x509 -inform der, or for a .p12 or .pfx file with openssl pkcs12 -nodes"),
+      missing("certificate", text, blocks, "openssl x509 -inform der, or for a .p12 or .pfx file with openssl pkcs12 -nodes"),
     );
   try {
     return found.map(({ body }) => new X509Certificate(clean("CERTIFICATE", body)));
@@ -40,7 +40,7 @@ export function certificatesIn(text: string): readonly X509Certificate[] {
 export function privateKeyIn(text: string): KeyObject {
   const blocks = blocksIn(text);
   const found = blocks.find(({ label }) => label.endsWith("PRIVATE KEY"));
-  if (found === undefined) throw new Error(lacking("private key", text, blocks, "openssl pkey -inform der"));
+  if (found === undefined) throw new Error(missing("private key", text, blocks, "openssl pkey -inform der"));
   const { label, body } = found;
   if (label.startsWith("ENCRYPTED") || body.includes("ENCRYPTED"))
     throw new Error("needs a passphrase: provide an unencrypted key, which you can create with openssl pkey -in FILE -out OTHER");
@@ -64,7 +64,7 @@ function clean(label: string, body: string): string {
   return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");
 }
 
-function lacking(what: string, text: string, blocks: readonly Block[], converter: string): string {
+function missing(what: string, text: string, blocks: readonly Block[], converter: string): string {
   if (text.trim() === "") return `is empty: it must contain a ${what}`;
   if (BINARY.test(text)) return `contains binary data: convert it to PEM with ${converter}`;
   const others = [...new Set(blocks.map(({ label }) => label))].join(", ");

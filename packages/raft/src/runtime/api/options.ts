@@ -146,7 +146,7 @@ export function checkAddress(field: string, address: string, part = ""): void {
   if (length > MAX_ADDRESS_BYTES) throw wrong(`it must be at most ${MAX_ADDRESS_BYTES} bytes, not ${length}`);
 }
 
-export const MAX_FOUNDERS = 15;
+export const MAX_INITIAL_MEMBERS = 15;
 
 /** @internal Throws a RaftError unless `cluster` is a valid list of initial members. */
 export function checkCluster(cluster: readonly Founder[]): void {
@@ -157,8 +157,8 @@ export function checkCluster(cluster: readonly Founder[]): void {
     throw wrong(`is ${cluster === undefined ? "missing" : shown(cluster)}: list the initial members, each as ${example}`);
   const stray = cluster.findIndex((initialMember: unknown) => typeof initialMember !== "object" || initialMember === null);
   if (stray >= 0) throw wrong(`lists ${shown(cluster[stray])}: write each initial member as ${example}`);
-  if (cluster.length < 1 || cluster.length > MAX_FOUNDERS)
-    throw wrong(`lists ${cluster.length} members: it must list 1 to ${MAX_FOUNDERS}`);
+  if (cluster.length < 1 || cluster.length > MAX_INITIAL_MEMBERS)
+    throw wrong(`lists ${cluster.length} members: it must list 1 to ${MAX_INITIAL_MEMBERS}`);
   for (const { name, address } of cluster) {
     checkName("cluster", name, ": name");
     checkAddress("cluster", address, `: address of ${name}`);

@@ -8,7 +8,7 @@ import { runTask } from "../task.js";
 import { distinct, Proposer } from "./bootstrap.js";
 import type { Neighbors } from "./neighbors.js";
 import type { ReplicaSettings } from "./options.js";
-import { areNamesakes, type ClusterSeed, idOf, type Report } from "./probe.js";
+import { type ClusterSeed, haveCollidingIds, idOf, type Report } from "./probe.js";
 import type { ReplicaState } from "./replica-file.js";
 
 export const SCALE_ADVICE =
@@ -84,7 +84,7 @@ export class Applicant {
     // An initial voter is needed for the first election. Any other replica commits only to a cluster that works, so that it
     // remains free to join the result of a recovery.
     const working = members.filter(({ leader }) => leader !== null);
-    const hasNamesake = ({ cluster }: Report): boolean => working.some((other) => areNamesakes(cluster, other.cluster));
+    const hasNamesake = ({ cluster }: Report): boolean => working.some((other) => haveCollidingIds(cluster, other.cluster));
     const clusterIds = new Set(
       working.map((report) => (hasNamesake(report) ? report.cluster?.soleInitialMember : report.cluster?.id)),
     );

@@ -15,7 +15,7 @@ import { listOf, RECOVERY_ADVICE, SCALE_ADVICE } from "./applicant.js";
 import { Autopilot } from "./autopilot.js";
 import type { Neighbors } from "./neighbors.js";
 import type { MembershipPolicy } from "./policy.js";
-import { areNamesakes, type ClusterSeed, idOf, type Report, type Verdict } from "./probe.js";
+import { type ClusterSeed, haveCollidingIds, idOf, type Report, type Verdict } from "./probe.js";
 import { isTwin } from "./relocation.js";
 
 /** The following durations are in election timeouts. A leader that has been silent for this long counts as gone. */
@@ -133,7 +133,7 @@ export class Member {
   #search(): void {
     const { neighbors } = this.#parts;
     neighbors.lookUp(this.#electionMicros);
-    const leader = this.#rumoredLeader;
+    const leader = this.#reportedLeader;
     if (leader !== null) neighbors.refresh(leader, this.#leaderProbeInterval);
     if (leader === null || neighbors.reports.get(leader)?.leader !== leader) neighbors.sweep();
   }
@@ -146,7 +146,7 @@ export class Member {
   }
 
   /** The address of a leader of this cluster that another replica has reported, preferably that leader itself. */
-  get #rumoredLeader(): string | null {
+  get #reportedLeader(): string | null {
     const reports = [...this.#parts.neighbors.reports.values()].filter(
       (report) => report.leader !== null && !this.#isForeign(report),
     );
@@ -185,7 +185,7 @@ export class Member {
     const { neighbors, clusterId } = this.#parts;
     return [...neighbors.reports]
       .filter(([address, report]) => report.address === address && report.cluster?.id === clusterId && !report.isLeaving)
-      .filter(([, report]) => !areNamesakes(report.cluster, this.#parts.cluster) && report.details?.isRelocating !== true)
+      .filter(([, report]) => !haveCollidingIds(report.cluster, this.#parts.cluster) && report.details?.isRelocating !== true)
       .map(([address, report]) => ({ id: idOf(report), name: report.name, address }))
       .sort((one, other) => (one.address < other.address ? -1 : 1));
   }
@@ -230,7 +230,7 @@ export class Member {
     if (this.#isAdmitted && this.#readiness.isReady) return null;
     if (this.leader !== null)
       return this.#readiness.isReady ? "waiting to be promoted, or confirmed as a standby" : this.#readiness.blocker;
-    const leader = this.#rumoredLeader;
+    const leader = this.#reportedLeader;
     if (leader !== null) {
       const refusal = group.blocker === null ? "" : ` (${group.blocker})`;
       return `waiting to be contacted by the leader at ${leader}, which must be able to reach ${group.options.address} and admits at most ${MAX_MEMBERS} members${refusal}`;
@@ -275,7 +275,7 @@ export class Member {
   }
 
   #isForeign({ cluster }: Report): boolean {
-    if (areNamesakes(cluster, this.#parts.cluster)) return true;
+    if (haveCollidingIds(cluster, this.#parts.cluster)) return true;
     return cluster !== null && cluster.id !== this.#parts.clusterId;
   }
 

@@ -32,7 +32,7 @@ export interface ClusterSeed {
  * Whether two clusters were founded separately by members with the same name. A static cluster's ID is a hash of its options, so
  * all single-member stores with default options have the same ID, although their logs are unrelated.
  */
-export function areNamesakes(one: ClusterSeed | null, other: ClusterSeed | null): boolean {
+export function haveCollidingIds(one: ClusterSeed | null, other: ClusterSeed | null): boolean {
   const [ours, theirs] = [one?.soleInitialMember ?? null, other?.soleInitialMember ?? null];
   return ours !== null && theirs !== null && ours !== theirs && memberName(ours) === memberName(theirs);
 }

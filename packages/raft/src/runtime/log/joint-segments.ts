@@ -100,7 +100,7 @@ export function headerAt({ id, sequence, checksum, groups }: LogEnd, owner: Owne
 
 /**
  * Writes and syncs a segment under a temporary name, with as many batches from `left` as fit, and at least one. It removes them
- * from `left`. With `goesOn`, the remaining space stays available for later batches. Otherwise the segment ends with its last
+ * from `left`. With `continues`, the remaining space stays available for later batches. Otherwise the segment ends with its last
  * batch.
  */
 export function* writeSegment(
@@ -109,7 +109,7 @@ export function* writeSegment(
   from: LogEnd,
   left: (readonly GroupWrite[])[],
   space: number,
-  goesOn: boolean,
+  continues: boolean,
 ): Task<WrittenSegment> {
   const { id } = from;
   const groups = new Map(from.groups);
@@ -133,7 +133,7 @@ export function* writeSegment(
       for (const { index } of batch.entries) highest.set(group, Math.max(highest.get(group) ?? 0, index));
     }
   }
-  const size = goesOn ? space : position;
+  const size = continues ? space : position;
   yield* perform((done) => file.write(0, headerAt(from, owner, size, sequence - 1), done));
   yield* perform((done) => file.sync(done));
   const segment = { id, path: segmentPath(id), file, size, position, highest };

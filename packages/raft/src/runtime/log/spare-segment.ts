@@ -39,10 +39,10 @@ export class SpareSegment {
   /** True if the current segment is full. */
   #isUrgent = false;
   /** The fraction of the current segment that has been written. */
-  #usedPart = 0;
+  #usedRatio = 0;
   /** The size of the log's latest batch. A slice of that size takes no longer than the log's own syncs. */
   #batchBytes = 0;
-  /** The current or last fill: the file size, the bytes done, and `#usedPart` when it started. */
+  /** The current or last fill: the file size, the bytes done, and `#usedRatio` when it started. */
   #filling = { size: 0, at: 0, firstPart: 0 };
   #isStopped = false;
 
@@ -60,8 +60,8 @@ export class SpareSegment {
    * Reports how much of the current segment has been written. Zero filling keeps pace, because catching up at the end would delay
    * commands.
    */
-  keepUp(usedPart: number, batchBytes = 0): void {
-    this.#usedPart = usedPart;
+  keepUp(usedRatio: number, batchBytes = 0): void {
+    this.#usedRatio = usedRatio;
     this.#batchBytes = batchBytes;
     if (this.#bytesBehind >= URGENT_SLICE_BYTES) this.#pace.hurry();
   }
@@ -69,8 +69,8 @@ export class SpareSegment {
   /** How many bytes the zero filling is behind schedule. */
   get #bytesBehind(): number {
     const { size, at, firstPart } = this.#filling;
-    if (this.#isUrgent || Math.max(this.#usedPart, firstPart) >= READY_FRACTION) return URGENT_SLICE_BYTES;
-    return (size * (this.#usedPart - firstPart)) / (READY_FRACTION - firstPart) - at;
+    if (this.#isUrgent || Math.max(this.#usedRatio, firstPart) >= READY_FRACTION) return URGENT_SLICE_BYTES;
+    return (size * (this.#usedRatio - firstPart)) / (READY_FRACTION - firstPart) - at;
   }
 
   /** Stops throttling, because the segment is needed now. */
@@ -131,7 +131,7 @@ export class SpareSegment {
     const file = (yield* this.#takeUsed(size)) ?? (yield* createEmpty(this.#disk, SPARE_PATH));
     try {
       const zeros = new Uint8Array(Math.min(URGENT_SLICE_BYTES, size));
-      this.#filling = { size, at: 0, firstPart: this.#usedPart };
+      this.#filling = { size, at: 0, firstPart: this.#usedRatio };
       this.#pace.begin();
       for (let at = 0, end = 0; at < size; at = end) {
         const wanted = Math.max(SLICE_BYTES, this.#bytesBehind, this.#batchBytes);

@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter } from "../../core/bytes.js";
 import { NO_POSITION } from "../../core/types.js";
 import { executorOf } from "../api/executor.js";
 import type { Founder } from "../api/node-options.js";
-import { checkAddress, checkName, MAX_FOUNDERS } from "../api/options.js";
+import { checkAddress, checkName, MAX_INITIAL_MEMBERS } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { clusterIdOf } from "../cluster-id.js";
 import { MachineHost } from "../group/machine/machine-host.js";
@@ -112,11 +112,11 @@ function ownEntry({ name, cluster }: InitialMember): Founder {
   }
   const own = cluster.find((each) => each.name === name);
   if (own === undefined) throw refusalOf("cluster", cluster, `does not list the member "${name}": add it, or correct the name`);
-  if (cluster.length > MAX_FOUNDERS || new Set(cluster.map((each) => each.name)).size < cluster.length)
+  if (cluster.length > MAX_INITIAL_MEMBERS || new Set(cluster.map((each) => each.name)).size < cluster.length)
     throw refusalOf(
       "cluster",
       cluster,
-      `lists ${cluster.length} members: it must list 1 to ${MAX_FOUNDERS}, with different names`,
+      `lists ${cluster.length} members: it must list 1 to ${MAX_INITIAL_MEMBERS}, with different names`,
     );
   return own;
 }

@@ -21,7 +21,7 @@ export interface DataSample {
 }
 
 /** Thrown to stop reading once the sample is complete. */
-class Enough extends Error {}
+class SampleComplete extends Error {}
 
 class Sampler {
   #chunk: Uint8Array | null = null;
@@ -56,14 +56,14 @@ class Sampler {
 
   #takeBody(bytes: Uint8Array): undefined {
     this.#chunk = this.#body.push(bytes.slice()).find(({ part }) => part === "machine")?.bytes ?? null;
-    if (this.#chunk !== null) throw new Enough();
+    if (this.#chunk !== null) throw new SampleComplete();
   }
 
   #takeEntry({ type, data }: Pick<FoundEntry, "type" | "data">): void {
     const request = type === "session" ? decodeSessionEntry(data ?? EMPTY_BYTES) : null;
     if (request?.kind === "command") this.#commands.push(request.command);
     if (type === "command" && data !== null) this.#commands.push(data);
-    if (this.#commands.length >= MAX_COMMANDS) throw new Enough();
+    if (this.#commands.length >= MAX_COMMANDS) throw new SampleComplete();
   }
 }
 

@@ -14,7 +14,7 @@ import { type GroupRecord, readGroup, writeGroup } from "./group-files.js";
 
 const CREATE = 1;
 const REMOVE = 2;
-const GROUPS_A_CHUNK = 500;
+const GROUPS_PER_CHUNK = 500;
 const MAX_GROUP = 2 ** 32 - 1;
 
 const OUTCOMES = ["made", "exists", "removed", "unknown", "tooMany", "malformed"] as const;
@@ -114,8 +114,8 @@ export class GroupList implements StateMachine {
 }
 
 function* chunksOf(groups: readonly GroupRecord[], knownThrough: Index): Iterable<Uint8Array> {
-  for (let from = 0; from === 0 || from < groups.length; from += GROUPS_A_CHUNK) {
-    const some = groups.slice(from, from + GROUPS_A_CHUNK);
+  for (let from = 0; from === 0 || from < groups.length; from += GROUPS_PER_CHUNK) {
+    const some = groups.slice(from, from + GROUPS_PER_CHUNK);
     const writer = new ByteWriter();
     writer.u64(knownThrough);
     writer.u32(some.length);

@@ -266,7 +266,7 @@ export class HostProcess implements TransportHandler {
       if (this.#imported === null) this.#startBootstrapped(root, configuration);
       else this.#finishImport(root, configuration);
     }
-    if (cluster[0]?.name === id && founding.everyoneBootstrapped && root.running?.raft.currentTerm === 0)
+    if (cluster[0]?.name === id && founding.allBootstrapped && root.running?.raft.currentTerm === 0)
       root.running.driver.tell((raft, now) => raft.campaign(now));
   }
 

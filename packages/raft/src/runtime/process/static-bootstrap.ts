@@ -46,7 +46,7 @@ export class StaticBootstrap {
   }
 
   /** True once every initial member has reported that it is participating. */
-  get everyoneBootstrapped(): boolean {
+  get allBootstrapped(): boolean {
     return this.#others.every((name) => this.#notices.get(name)?.founded === true);
   }
 

@@ -22,7 +22,7 @@ export function operationOf(command: Uint8Array): number {
 }
 
 /** Small, so that a snapshot takes many turns. */
-const OPERATIONS_A_CHUNK = 64;
+const OPERATIONS_PER_CHUNK = 64;
 
 export class RecordMachine implements StateMachine {
   readonly operations: number[] = [];
@@ -49,9 +49,9 @@ export class RecordMachine implements StateMachine {
       head.u32(chain);
       head.u64(appliedIndex);
       yield head.finish();
-      for (let at = 0; at < operations.length; at += OPERATIONS_A_CHUNK) {
+      for (let at = 0; at < operations.length; at += OPERATIONS_PER_CHUNK) {
         const chunk = new ByteWriter();
-        for (const operation of operations.slice(at, at + OPERATIONS_A_CHUNK)) chunk.u64(operation);
+        for (const operation of operations.slice(at, at + OPERATIONS_PER_CHUNK)) chunk.u64(operation);
         yield chunk.finish();
       }
     })();

@@ -22,8 +22,8 @@ export interface PlatformParts {
 }
 
 /** How long faults may prevent progress before they are healed, and how long progress may take after that. */
-const STORM_PATIENCE = 20 * SECOND;
-const CALM_PATIENCE = 60 * SECOND;
+const FAULT_TIMEOUT = 20 * SECOND;
+const HEALED_TIMEOUT = 60 * SECOND;
 
 export class Platform {
   readonly #parts: PlatformParts;
@@ -39,10 +39,10 @@ export class Platform {
   /** Waits for a condition that must hold at the latest some time after all faults have healed. */
   until(what: string, condition: () => boolean): void {
     const { scheduler, faults, checks, fleet } = this.#parts;
-    if (scheduler.runUntil(condition, STORM_PATIENCE)) return;
+    if (scheduler.runUntil(condition, FAULT_TIMEOUT)) return;
     const { isStormy, isDiscoveryFlaky } = faults;
     faults.heal();
-    if (!scheduler.runUntil(condition, CALM_PATIENCE)) {
+    if (!scheduler.runUntil(condition, HEALED_TIMEOUT)) {
       const reasons = fleet.pods.map(
         ({ number, instance }) => `pod ${number}: ${instance === null ? "down" : (instance.host.status().reason ?? "ready")}`,
       );

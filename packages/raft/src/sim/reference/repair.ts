@@ -41,8 +41,8 @@ export function checkNotRecovering(server: Server, what: string): void {
 
 /** The server's own earlier log, if that extends what is left. Null if the entries must come from elsewhere. */
 export function ownLogOf({ repair, log }: Server, last: Index): TermLog | null {
-  const goesOn = ({ log: before }: EarlierLog): boolean => before.agrees(log.lastIndex, log.lastTerm) && before.lastIndex >= last;
-  return repair?.earlierLogs.findLast(goesOn)?.log ?? null;
+  const fits = ({ log: before }: EarlierLog): boolean => before.agrees(log.lastIndex, log.lastTerm) && before.lastIndex >= last;
+  return repair?.earlierLogs.findLast(fits)?.log ?? null;
 }
 
 export function recovered(cluster: Cluster, server: Server, { how, lastIndex }: TracedEvent<"recovered">): void {

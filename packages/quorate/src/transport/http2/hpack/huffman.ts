@@ -17,7 +17,7 @@ const CODE_LENGTHS: readonly number[] = [
   26, 27, 27, 27, 27, 27, 28, 27, 27, 27, 27, 27, 26, 30,
 ];
 const END_OF_TEXT = 256;
-const LONGEST_CODE = 30;
+const MAX_CODE_BITS = 30;
 
 export interface HuffmanCode {
   readonly bits: number;
@@ -30,7 +30,7 @@ export const HUFFMAN_CODES: readonly HuffmanCode[] = numberCodes();
 function numberCodes(): HuffmanCode[] {
   const codes: HuffmanCode[] = [];
   let next = 0;
-  for (let length = 1; length <= LONGEST_CODE; length++) {
+  for (let length = 1; length <= MAX_CODE_BITS; length++) {
     next *= 2;
     for (const [symbol, each] of CODE_LENGTHS.entries()) if (each === length) codes[symbol] = { bits: next++, length };
   }

@@ -35,9 +35,9 @@ export function handOver(
   };
   const timer = clock.setTimer(clock.now() + Math.min(options.electionTimeoutMs * 1000, MAX_MICROS), end);
   driver.afterTurn = () => {
-    const goesOn = raft.role === "leader" && !raft.transferring;
+    const continues = raft.role === "leader" && !raft.transferring;
     const isReplaced = raft.leaderId !== null && raft.leaderId !== raft.id && proposals.count === 0;
-    if (raft.failed || goesOn || isReplaced) end();
+    if (raft.failed || continues || isReplaced) end();
   };
   return end;
 }

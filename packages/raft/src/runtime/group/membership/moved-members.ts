@@ -72,13 +72,13 @@ export class MovedMembers {
   /** A connection has opened. The peer needs to hear about known moves, and may itself be a member that has moved. */
   opened(peer: string, member: MemberId): void {
     this.#forget();
-    for (const moved of this.#vouchedFor) this.#send(peer, moved);
+    for (const moved of this.#confirmedMoves) this.#send(peer, moved);
     this.#broadcastMove(member);
   }
 
   /** Tells every peer, including the member itself. If that member leads, it needs confirmation that its new address works. */
   #broadcastMove(member: MemberId): void {
-    const moved = this.#vouchedFor.find(({ id }) => id === member);
+    const moved = this.#confirmedMoves.find(({ id }) => id === member);
     if (moved === undefined) return;
     // The member's log may lack moves that this node's log has already recorded, and the leader cannot reach it to deliver them.
     const recorded = this.#raft.configuration.members.filter(
@@ -92,7 +92,7 @@ export class MovedMembers {
   }
 
   /** The moves that this node can confirm: its own, and those of members that it has reached at their announced addresses. */
-  get #vouchedFor(): readonly Moved[] {
+  get #confirmedMoves(): readonly Moved[] {
     return [...this.#claims]
       .filter(([id, { address }]) => id === this.#raft.id || this.#peers.reachedAt(id) === address)
       .map(([id, { address }]) => ({ id, address }));
@@ -108,7 +108,7 @@ export class MovedMembers {
     this.#forget();
     const raft = this.#raft;
     const isAlone = raft.configuration.members.length === 1;
-    return this.#vouchedFor.filter(({ id, address }) => id !== raft.id || isAlone || this.#hints.get(id) === address);
+    return this.#confirmedMoves.filter(({ id, address }) => id !== raft.id || isAlone || this.#hints.get(id) === address);
   }
 
   /** Forgets a move once the log has the new address, has changed the address otherwise, or no longer lists the member. */

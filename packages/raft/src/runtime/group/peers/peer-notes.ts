@@ -38,7 +38,7 @@ export class PeerNotes {
   /** Followers whose divergence has already been reported. */
   readonly #differing = new Set<string>();
   /** Checksums of applied blocks that have not been sent to the leader yet. */
-  #untold: readonly AppliedBlock[] = [];
+  #unsent: readonly AppliedBlock[] = [];
   /** The commit index that a leader last reported, which can be far beyond this node's log. */
   leaderCommit: Index = 0;
 
@@ -177,7 +177,7 @@ export class PeerNotes {
   applying(entries: readonly Entry[]): void {
     const blocks = this.#checksums.add(entries);
     if (blocks.length > 0 && this.#parts.raft.role !== "leader")
-      this.#untold = [...this.#untold, ...blocks].slice(-REMEMBERED_BLOCKS);
+      this.#unsent = [...this.#unsent, ...blocks].slice(-REMEMBERED_BLOCKS);
   }
 
   /** Sends any pending checksums ahead of a message to this member. */
@@ -186,12 +186,12 @@ export class PeerNotes {
     if (to !== raft.leaderId) return;
     // On a quiet cluster, a block may never fill up.
     this.divergence.sendChecksums(to, message.type === "HeartbeatResponse");
-    if (this.#untold.length === 0) return;
+    if (this.#unsent.length === 0) return;
     const { peers } = group.hostProcess;
     const connection = peers.connectionTo(to, "main");
-    for (const block of this.#untold)
+    for (const block of this.#unsent)
       if (connection !== null) peers.send(connection, encodeNote(group.number, { kind: "appliedBlock", block }));
-    this.#untold = [];
+    this.#unsent = [];
   }
 
   #compare(name: string, block: AppliedBlock): void {
