@@ -92,9 +92,9 @@ export const SUITES = {
   },
   kill: {
     about: "servers are killed under load, and the history is checked for linearizability",
-    files: [`${QUORATE}/proof/kill.slow.test.ts`],
+    files: [`${QUORATE}/proof/kill.slow.test.ts`, `${QUORATE}/client/failover.slow.test.ts`],
     numbers: { kills: "KILLS" },
-    env: { KILLS: "200" },
+    env: { KILLS: "200", LEADER_KILLS: "20" },
   },
   billing: {
     about: "a job bills each customer exactly once while its replicas are restarted",

@@ -8,6 +8,8 @@ const processes = new Processes();
 afterAll(() => processes.endAll());
 
 const TTL_MS = 3000;
+/** The `kill` suite runs more. */
+const LEADER_KILLS = Number(process.env["LEADER_KILLS"] ?? 4);
 
 /** On any input, the process sets its clock ahead so that it wins a tick, and then stays in that run. */
 const MEMBER = `
@@ -80,7 +82,7 @@ test.concurrent("three processes schedule a job every second, and are killed in 
   }
 });
 
-test.concurrent("20 leader kills under 64 concurrent incrementers give the exact total, and no caller sees an error", {
+test.concurrent(`${LEADER_KILLS} leader kills under 64 concurrent incrementers give the exact total, and no caller sees an error`, {
   timeout: 400_000,
 }, async () => {
   await using cluster = await startCluster({ nodes: 3, electionTimeoutMs: 200 });
@@ -98,7 +100,7 @@ test.concurrent("20 leader kills under 64 concurrent incrementers give the exact
     }),
   );
   try {
-    for (let kills = 0; kills < 20; kills += 1) {
+    for (let kills = 0; kills < LEADER_KILLS; kills += 1) {
       const before = values.length;
       await until(
         () => values.length >= before + 64 || errors.length > 0,

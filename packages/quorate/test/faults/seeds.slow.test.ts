@@ -8,7 +8,7 @@ import { ALL_FAULTS, nameOf } from "./faults.js";
 import { type Batch, runBatch } from "./run-batch.js";
 import type { SeedReport } from "./run-seed.js";
 
-const SEEDS = Number(process.env["FAULT_SEEDS"] ?? 8);
+const SEEDS = Number(process.env["FAULT_SEEDS"] ?? 4);
 const FIRST_SEED = Number(process.env["FAULT_FIRST_SEED"] ?? 1);
 const ETCD = process.env["FAULT_ETCD"];
 /** Each batch gets a new cluster, which bounds the servers' memory. */

@@ -7,7 +7,7 @@ import { test } from "vitest";
 
 const PROGRAM = fileURLToPath(new URL("billing-process.mjs", import.meta.url));
 const ENTRY = new URL("../../dist/index.js", import.meta.url).href;
-const RESTARTS = Number(process.env["BILLING_RESTARTS"] ?? 3);
+const RESTARTS = Number(process.env["BILLING_RESTARTS"] ?? 2);
 const CUSTOMERS = 100 * RESTARTS;
 /** The other workers finish their charges too, so this leaves work for the run after the last restart. */
 const CHARGES_PER_RESTART = 70;

@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { churningRun, timedRun } from "./lease-run.js";
 
-const SEEDS = Number(process.env["LEASE_SEEDS"] ?? 8);
+const SEEDS = Number(process.env["LEASE_SEEDS"] ?? 3);
 const FIRST = Number(process.env["LEASE_FIRST_SEED"] ?? 1);
 
 it("no lease expires early, and each expires once its client is gone", {

@@ -9,16 +9,9 @@ import { firstSeed, runPower, runShare } from "./power.js";
 test("clusters survive repeated power losses, with no other faults", NO_TIMEOUT, () => runShare(0));
 
 test("without syncs, data loss is detected within 20 seeds", NO_TIMEOUT, () => {
-  const complaints: string[] = [];
-  for (let seed = firstSeed; seed < firstSeed + 20; seed += 1) {
-    try {
-      runPower(seed, true);
-    } catch (error) {
-      complaints.push(error instanceof Error ? error.message : String(error));
-    }
-  }
-  expect(complaints.length).toBeGreaterThan(0);
-  console.log(`caught in ${complaints.length} of 20 seeds; for one: ${complaints[0]}`);
+  expect(() => {
+    for (let seed = firstSeed; seed < firstSeed + 20; seed += 1) runPower(seed, true);
+  }).toThrow(/^seed \d+/);
 });
 
 test("the same seed gives the same events, twice", () => {

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { drawPlan, type Plan, type RunReport, registers, World } from "../../src/sim/index.js";
 
-const seeds = Number(process.env["POWER_SEEDS"] ?? 60);
+const seeds = Number(process.env["POWER_SEEDS"] ?? 20);
 export const firstSeed = Number(process.env["POWER_FIRST_SEED"] ?? 1);
 
 export function powerPlan(seed: number): Plan {

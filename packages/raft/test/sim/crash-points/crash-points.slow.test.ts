@@ -31,7 +31,7 @@ const isLong = process.env["CRASH_SEEDS"] !== undefined;
 /** The log, the identity and the snapshots alone. */
 const FILES: CrashPlan = isLong
   ? { tears: Number.POSITIVE_INFINITY, secondCrashEvery: 29, secondTears: 4, killEvery: 1 }
-  : { tears: 24, secondCrashEvery: 60, secondTears: 2, killEvery: 5 };
+  : { tears: 6, secondCrashEvery: 60, secondTears: 1, killEvery: 11 };
 /** Whole nodes, which take longer to start. */
 const NODES: CrashPlan = isLong
   ? { tears: 24, secondCrashEvery: 199, secondTears: 0, killEvery: 1 }

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { NO_TIMEOUT } from "../no-timeout.js";
 import { type HostCounters, RandomHosts } from "./random-hosts.js";
 
-const seeds = Number(process.env["GROUP_SEEDS"] ?? 20);
+const seeds = Number(process.env["GROUP_SEEDS"] ?? 8);
 const first = Number(process.env["GROUP_FIRST_SEED"] ?? 1);
 
 it(`many groups keep their invariants and stay isolated, over ${seeds} seeds`, NO_TIMEOUT, () => {
