@@ -23,7 +23,7 @@ const store = connect({ endpoints: `127.0.0.1:${client}` });
 async function write(ms) {
   for (const end = Date.now() + ms; Date.now() < end; await pause(50)) {
     const length = Math.round(6 + 4 * Math.sin(Date.now() / 4000));
-    await Promise.all(Array.from({ length }, (_, place) => store.put(`sensor/${place}`, String(Date.now()))));
+    await Promise.all(Array.from({ length }, (_, index) => store.put(`sensor/${index}`, String(Date.now()))));
   }
 }
 

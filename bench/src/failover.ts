@@ -109,10 +109,10 @@ async function measure(kind: ServerKind, kills: number, parent: string): Promise
 
 function row(kind: ServerKind, times: readonly number[]): string {
   const sorted = [...times].sort((a, b) => a - b);
-  const [median_, least, most] = [median(times), sorted[0] ?? Number.NaN, sorted.at(-1) ?? Number.NaN].map(
+  const [median_, min, max] = [median(times), sorted[0] ?? Number.NaN, sorted.at(-1) ?? Number.NaN].map(
     (ms) => `${Math.round(ms)} ms`,
   );
-  return `| ${kind === "etcd" ? "etcd" : "Quorate"} | ${times.length} | ${median_} | ${least} | ${most} |`;
+  return `| ${kind === "etcd" ? "etcd" : "Quorate"} | ${times.length} | ${median_} | ${min} | ${max} |`;
 }
 
 await runBench({

@@ -9,7 +9,7 @@ import { childrenOf, cpuSecondsOf } from "./process-cpu.js";
 const WINDOW_MS = 500;
 /** Of one core, by all clusters together: heartbeats take less. */
 const QUIET_SHARE = 0.15;
-const MOST_MS = 30_000;
+const MAX_WAIT_MS = 30_000;
 
 /** Above this load average, a report says that the machine was not quiet. */
 export const QUIET_LOAD = 0.5;
@@ -28,7 +28,7 @@ export async function untilLoadSettles(): Promise<void> {
 }
 
 export async function untilQuiet(): Promise<void> {
-  for (let waited = 0; waited < MOST_MS; waited += WINDOW_MS) {
+  for (let waited = 0; waited < MAX_WAIT_MS; waited += WINDOW_MS) {
     const pids = childrenOf(process.pid);
     const before = pids.map(cpuSecondsOf);
     await pause(WINDOW_MS);

@@ -159,7 +159,7 @@ export function exportsOf(file: string): readonly string[] {
 
 // ---- How it is printed ----
 
-const MOST_COLUMNS = 100;
+const MAX_COLUMNS = 100;
 
 /** The declaration without what is private, with comments that fit on a page. */
 function codeOf(text: string, statement: Statement): string {
@@ -195,7 +195,7 @@ function codeOf(text: string, statement: Statement): string {
 
 /** The compiler writes unions with comments from the first column on, and all others on one line. */
 function brokenUnion(line: string): readonly string[] {
-  if (line.length > MOST_COLUMNS && /^type [^{]*$/.test(line))
+  if (line.length > MAX_COLUMNS && /^type [^{]*$/.test(line))
     return line
       .replace("= ", "= | ")
       .split(/ (?=\| )/)
@@ -229,7 +229,7 @@ function wrapped(text: string, start: string): string {
   for (const paragraph of text.split(/\n(?=\s*(?:- |\n))/)) {
     let line = start.trimEnd();
     for (const word of paragraph.split(/\s+/)) {
-      if (word !== "" && line.length + word.length >= MOST_COLUMNS) {
+      if (word !== "" && line.length + word.length >= MAX_COLUMNS) {
         lines.push(line);
         line = start.trimEnd();
       }
@@ -243,7 +243,7 @@ function wrapped(text: string, start: string): string {
 /** A long signature gets a line for each parameter. */
 function brokenUp(line: string): string {
   const [start = ""] = /^\s*(?:function )?[\w$]+(?:<.*?>)?\((?=.)/.exec(line) ?? [];
-  if (line.length <= MOST_COLUMNS || start === "" || line.includes("//")) return line;
+  if (line.length <= MAX_COLUMNS || start === "" || line.includes("//")) return line;
   const indent = /^\s*/.exec(line)?.[0] ?? "";
   const parameters = [""];
   let depth = 0;
@@ -285,39 +285,39 @@ function listedIn(entry: EntryPoint, names: readonly string[]): readonly Declara
   });
 }
 
-interface Place {
+interface Location {
   readonly entry: EntryPoint;
   readonly task: string;
 }
 
 /** In the order of the reference. A type follows the first declaration that uses it, on the page of the entry point that owns it. */
-const PLACES: ReadonlyMap<Declaration, Place> = (() => {
+const LOCATIONS: ReadonlyMap<Declaration, Location> = (() => {
   const tasks = PUBLIC.flatMap((entry) =>
     Object.entries(CONTENTS[entry.specifier] ?? {}).map(([task, names]) => ({ entry, task, listed: listedIn(entry, names) })),
   );
   const isListed = new Set(tasks.flatMap(({ listed }) => listed));
   const exported = new Set(ENTRY_POINTS.flatMap(exportedBy));
-  const places = new Map<Declaration, Place>();
-  const add = (declaration: Declaration, place: Place, isOwn: (used: Declaration) => boolean): void => {
-    places.set(declaration, place);
+  const locations = new Map<Declaration, Location>();
+  const add = (declaration: Declaration, location: Location, isOwn: (used: Declaration) => boolean): void => {
+    locations.set(declaration, location);
     for (const used of namedIn(declaration)) {
       const isShown = exported.has(used) ? isOwn(used) : used.kind === "Types";
-      if (isShown && !places.has(used) && !isListed.has(used) && !isHidden(used)) add(used, place, isOwn);
+      if (isShown && !locations.has(used) && !isListed.has(used) && !isHidden(used)) add(used, location, isOwn);
     }
   };
   // The library comes first, so that the types which `quorate` re-exports stay on its page.
-  const isLibrary = ({ entry }: Place): number => Number(entry.specifier === "@quorate/raft");
-  for (const { listed, ...place } of tasks.toSorted((a, b) => isLibrary(b) - isLibrary(a))) {
-    const own = new Set(exportedBy(place.entry));
-    for (const declaration of listed) add(declaration, place, (used) => own.has(used));
+  const isLibrary = ({ entry }: Location): number => Number(entry.specifier === "@quorate/raft");
+  for (const { listed, ...location } of tasks.toSorted((a, b) => isLibrary(b) - isLibrary(a))) {
+    const own = new Set(exportedBy(location.entry));
+    for (const declaration of listed) add(declaration, location, (used) => own.has(used));
   }
   // A type that the page of its own entry point does not need goes where it is used.
-  for (const [declaration, place] of places) add(declaration, place, () => true);
-  return places;
+  for (const [declaration, location] of locations) add(declaration, location, () => true);
+  return locations;
 })();
 
 export function apiPage(entry: EntryPoint): string {
-  const here = [...PLACES].filter(([, place]) => place.entry === entry);
+  const here = [...LOCATIONS].filter(([, location]) => location.entry === entry);
   const tasks = Object.entries(CONTENTS[entry.specifier] ?? {});
   const link = (name: string, page = ""): string => `[\`${name}\`](${page}#${name.toLowerCase()})`;
   const parts = [
@@ -332,13 +332,13 @@ export function apiPage(entry: EntryPoint): string {
     ...tasks.flatMap(([task]) =>
       section(
         task,
-        here.flatMap(([declaration, place]) => (place.task === task ? [declaration] : [])),
+        here.flatMap(([declaration, location]) => (location.task === task ? [declaration] : [])),
       ),
     ),
   ];
   const used = new Set(here.flatMap(([declaration]) => namedIn(declaration)));
   for (const other of PUBLIC.filter((each) => each !== entry)) {
-    const links = [...used].filter((each) => PLACES.get(each)?.entry === other).map(({ name }) => link(name, other.page));
+    const links = [...used].filter((each) => LOCATIONS.get(each)?.entry === other).map(({ name }) => link(name, other.page));
     if (links.length > 0) parts.push(`Types from \`${other.specifier}\`: ${links.join(", ")}`);
   }
   return `${parts.join("\n\n")}\n`;
@@ -371,11 +371,12 @@ function linked(comment: string): string {
 /** Links to an entry such as `connect`, or to the entry that declares a member such as `Store.get`. Throws if there is none. */
 export function linkTo(specifier: string, path: string): string {
   const [name = "", member] = path.split(".");
-  const [declaration, place] = [...PLACES].find(([each, { entry }]) => each.name === name && entry.specifier === specifier) ?? [];
+  const [declaration, location] =
+    [...LOCATIONS].find(([each, { entry }]) => each.name === name && entry.specifier === specifier) ?? [];
   const hasMember = member === undefined || new RegExp(`^ {2}(readonly )?${member}[(<:?]`, "m").test(declaration?.code ?? "");
-  if (place === undefined || !hasMember)
+  if (location === undefined || !hasMember)
     throw new Error(`api-contents.ts lists ${path}, which is not on the page of ${specifier}`);
-  return `[\`${path}\`](${place.entry.page}#${name.toLowerCase()})`;
+  return `[\`${path}\`](${location.entry.page}#${name.toLowerCase()})`;
 }
 
 /** Each page by its path, and the list of them. */
@@ -408,13 +409,13 @@ function named(declarations: readonly Declaration[]): readonly string[] {
 /** Exports that are neither in the reference nor marked as internal. */
 export function unclassified(): readonly string[] {
   const exported = ENTRY_POINTS.filter(({ specifier }) => specifier !== "@quorate/raft/internal").flatMap(exportedBy);
-  const classified = new Set(named(exported.filter((each) => PLACES.has(each) || isHidden(each))));
+  const classified = new Set(named(exported.filter((each) => LOCATIONS.has(each) || isHidden(each))));
   return named(exported).filter((each) => !classified.has(each));
 }
 
 /** Public exports without a doc comment. */
 export function undocumented(): readonly string[] {
-  const exported = PUBLIC.flatMap(exportedBy).filter((each) => PLACES.has(each));
+  const exported = PUBLIC.flatMap(exportedBy).filter((each) => LOCATIONS.has(each));
   const documented = new Set(named(exported.filter(({ comment }) => comment !== "")));
   return named(exported).filter((each) => !documented.has(each));
 }

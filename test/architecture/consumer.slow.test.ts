@@ -35,7 +35,7 @@ async function complaints(name: string, text: string, types: readonly string[]):
 
 test("the type declarations compile against ES2022, which has no AsyncDisposable", async () => {
   const doors = ["", "/core", "/runtime", "/sim", "/check"];
-  const text = doors.map((door, place) => `export * as door${place} from "@quorate/raft${door}";\n`).join("");
+  const text = doors.map((door, index) => `export * as door${index} from "@quorate/raft${door}";\n`).join("");
   expect(await complaints("doors", text, [])).toBe("");
 });
 

@@ -27,7 +27,7 @@ const FILES: Readonly<Record<string, readonly string[]>> = {
 };
 
 test("the disk faults page lists every fault once", () => {
-  expect([...rows.keys()]).toEqual(Array.from({ length: 33 }, (_, place) => `D${place + 1}`));
+  expect([...rows.keys()]).toEqual(Array.from({ length: 33 }, (_, index) => `D${index + 1}`));
 });
 
 test("every fault is tested in exactly the files that the page names", () => {
@@ -35,9 +35,9 @@ test("every fault is tested in exactly the files that the page names", () => {
     Object.entries(FILES).map(([name, files]) => [name, new Set(files.flatMap((file) => [...rowsIn(file)]))]),
   );
   for (const [row, tests] of rows) {
-    const said = (tests.split(";")[0] ?? "").split(",").map((name) => name.trim());
+    const listed = (tests.split(";")[0] ?? "").split(",").map((name) => name.trim());
     const there = [...found].filter(([, names]) => names.has(row)).map(([name]) => name);
-    expect(there, row).toEqual(said.filter((name) => name in FILES));
+    expect(there, row).toEqual(listed.filter((name) => name in FILES));
     expect(there.length, row).toBeGreaterThan(0);
   }
 });

@@ -89,13 +89,13 @@ const SERVERS = { etcd: "etcd", quorate: `${process.execPath} ${CLI} etcd` };
 /** The shell commands that start the servers. The names are those that the Python tests expect. @param {string} command @param {Suite} suite */
 function startServers(command, { size, tls }) {
   const ports = [2379, 2381, 2383].slice(0, size);
-  const cluster = ports.map((port, place) => `pifpaf${place}=http://127.0.0.1:${port + 1}`).join();
-  const members = ports.map((port, place) => {
+  const cluster = ports.map((port, index) => `pifpaf${index}=http://127.0.0.1:${port + 1}`).join();
+  const members = ports.map((port, index) => {
     const client = tls === undefined ? `http://localhost:${port}` : `https://127.0.0.1:${port}`;
     const peer = `http://127.0.0.1:${port + 1}`;
-    return `${command} --name pifpaf${place} --data-dir ${place} --listen-client-urls ${client} --advertise-client-urls ${client} \
+    return `${command} --name pifpaf${index} --data-dir ${index} --listen-client-urls ${client} --advertise-client-urls ${client} \
 --listen-peer-urls ${peer} --initial-advertise-peer-urls ${peer} --initial-cluster ${cluster} \
-${tls === undefined ? "" : `--cert-file ${tls.cert} --key-file ${tls.key}`} >${place}.log 2>&1 &`;
+${tls === undefined ? "" : `--cert-file ${tls.cert} --key-file ${tls.key}`} >${index}.log 2>&1 &`;
   });
   const health = `etcdctl ${tls === undefined ? "" : `--endpoints https://127.0.0.1:2379 --cacert ${tls.cert}`} endpoint health`;
   return `${members.join("\n")}\nfor attempt in $(seq 20); do ${health} && break; sleep 0.2; done`;

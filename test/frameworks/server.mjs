@@ -5,7 +5,7 @@ import { delimiter, join } from "node:path";
 import { freePorts, until } from "@quorate/test-support";
 
 /** A development server compiles a route when it is first requested. */
-const PATIENCE_MS = 150_000;
+const TIMEOUT_MS = 150_000;
 
 /**
  * @typedef {object} Server
@@ -32,7 +32,7 @@ export async function withServer(commandLine, folder, work) {
 
   /** @type {Server["request"]} */
   const request = async (path, method = "GET") => {
-    const response = await fetch(`http://127.0.0.1:${port}${path}`, { method, signal: AbortSignal.timeout(PATIENCE_MS) });
+    const response = await fetch(`http://127.0.0.1:${port}${path}`, { method, signal: AbortSignal.timeout(TIMEOUT_MS) });
     if (!response.ok) throw new Error(`${method} ${path} responded with ${response.status}`);
     return await response.text();
   };
@@ -44,7 +44,7 @@ export async function withServer(commandLine, folder, work) {
       last = await request(path).catch(String);
       return expected.test(last);
     };
-    return until(matches, () => `${path} to match ${expected}; the last response was ${last}`, PATIENCE_MS, 200);
+    return until(matches, () => `${path} to match ${expected}; the last response was ${last}`, TIMEOUT_MS, 200);
   };
   const stop = () => {
     child.kill("SIGTERM");

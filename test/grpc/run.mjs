@@ -93,11 +93,11 @@ for (const version of GO_VERSIONS) {
 async function tryOut([program = "", ...words]) {
   const child = spawn(program, words, { stdio: ["ignore", "pipe", "pipe"], timeout: LIMIT_MS, killSignal: "SIGKILL" });
   let [output, errors] = ["", ""];
-  child.stdout.setEncoding("utf8").on("data", (piece) => {
-    output += piece;
+  child.stdout.setEncoding("utf8").on("data", (chunk) => {
+    output += chunk;
   });
-  child.stderr.setEncoding("utf8").on("data", (piece) => {
-    errors += piece;
+  child.stderr.setEncoding("utf8").on("data", (chunk) => {
+    errors += chunk;
   });
   await new Promise((resolve) => child.once("close", resolve));
   const code = child.exitCode;

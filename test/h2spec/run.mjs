@@ -43,8 +43,8 @@ const child = spawn(program, ["-h", "127.0.0.1", "-p", String(address.port), "-o
   stdio: ["ignore", "pipe", "inherit"],
 });
 let text = "";
-child.stdout.setEncoding("utf8").on("data", (piece) => {
-  text += piece;
+child.stdout.setEncoding("utf8").on("data", (chunk) => {
+  text += chunk;
 });
 await new Promise((resolve) => child.once("close", resolve));
 server.close();

@@ -31,7 +31,7 @@ describe("each seeded bug", () => {
 
   test("has a unique ID", () => {
     const ids = MUTANTS.map(({ id }) => id);
-    expect(ids.filter((id, place) => !/^[A-Z]{2}\d\d$/.test(id) || ids.indexOf(id) !== place)).toEqual([]);
+    expect(ids.filter((id, index) => !/^[A-Z]{2}\d\d$/.test(id) || ids.indexOf(id) !== index)).toEqual([]);
   });
 });
 

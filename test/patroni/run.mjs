@@ -35,10 +35,10 @@ class Store {
   /** @param {string} kind @param {Processes} processes @param {readonly number[]} ports */
   constructor(kind, processes, ports) {
     const folder = processes.folder();
-    const peerUrls = Object.fromEntries(["a", "b", "c"].map((name, place) => [name, `http://127.0.0.1:${ports[3 + place]}`]));
+    const peerUrls = Object.fromEntries(["a", "b", "c"].map((name, index) => [name, `http://127.0.0.1:${ports[3 + index]}`]));
     const cluster = Object.entries(peerUrls).map(([name, url]) => `${name}=${url}`);
-    this.members = Object.keys(peerUrls).map((name, place) => {
-      const address = `127.0.0.1:${ports[place]}`;
+    this.members = Object.keys(peerUrls).map((name, index) => {
+      const address = `127.0.0.1:${ports[index]}`;
       const directory = join(folder, name);
       const serve = ["serve", "--name", name, "--data", directory, "--client-listen", address, "--cluster", cluster.join()];
       const child =

@@ -4,12 +4,12 @@
  */
 import type { CommittedEntry, StateMachine } from "@quorate/raft";
 
-const PIECE_BYTES = 1024 * 1024;
+const CHUNK_BYTES = 1024 * 1024;
 const NOTHING = new Uint8Array(0);
 
 /** Noise that no other piece has, and that nothing on the way could make smaller. */
-function pieceOf(number: number): Uint8Array {
-  const words = new Uint32Array(PIECE_BYTES / 4);
+function chunkOf(number: number): Uint8Array {
+  const words = new Uint32Array(CHUNK_BYTES / 4);
   let word = (number + 1) * 0x9e3779b1;
   for (let index = 0; index < words.length; index += 1) {
     word ^= word << 13;
@@ -32,12 +32,12 @@ export class LargeMachine implements StateMachine {
   }
 
   *snapshot(): Generator<Uint8Array> {
-    for (let number = 0; number < this.pieces; number += 1) yield pieceOf(number);
+    for (let number = 0; number < this.pieces; number += 1) yield chunkOf(number);
   }
 
-  restore(piece: Uint8Array): void {
-    const number = new DataView(piece.buffer, piece.byteOffset).getUint32(0, true);
-    if (number !== this.pieces || piece.length !== PIECE_BYTES)
+  restore(chunk: Uint8Array): void {
+    const number = new DataView(chunk.buffer, chunk.byteOffset).getUint32(0, true);
+    if (number !== this.pieces || chunk.length !== CHUNK_BYTES)
       throw new Error(`piece ${number} came in the place of ${this.pieces}`);
     this.pieces += 1;
   }

@@ -35,9 +35,9 @@ async function obey(order: Order): Promise<Answer> {
   }
 }
 
-async function fill(of: RaftNode<LargeMachine>, pieces: number): Promise<void> {
+async function fill(of: RaftNode<LargeMachine>, chunks: number): Promise<void> {
   const command = new Uint8Array(4);
-  new DataView(command.buffer).setUint32(0, pieces);
+  new DataView(command.buffer).setUint32(0, chunks);
   const { index } = await of.propose(command);
   for (let each = 0; each < LOG_ENTRIES; each += 1) await of.propose(new Uint8Array(1));
   while (of.status().firstLogIndex <= index) await new Promise((over) => setTimeout(over, 20));

@@ -58,7 +58,7 @@ class Load {
   readonly #template: Uint8Array;
   readonly #timed: number;
   #number = 0;
-  #most = Number.POSITIVE_INFINITY;
+  #maxCommits = Number.POSITIVE_INFINITY;
   #running = true;
   #measuring = false;
   #loops: Promise<void>[] = [];
@@ -76,7 +76,7 @@ class Load {
 
   /** Resolves after so many commits. */
   async run(outstanding: number, commits: number): Promise<void> {
-    this.#most = commits;
+    this.#maxCommits = commits;
     this.start(outstanding);
     await Promise.all(this.#loops);
   }
@@ -92,7 +92,7 @@ class Load {
   }
 
   async #loop(): Promise<void> {
-    while (this.#running && this.#number < this.#most) {
+    while (this.#running && this.#number < this.#maxCommits) {
       const begin = this.#number % this.#timed === 0 ? performance.now() : null;
       await this.#propose(this.#nextCommand());
       if (!this.#measuring) continue;

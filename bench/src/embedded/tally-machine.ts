@@ -27,15 +27,15 @@ export class TallyMachine implements StateMachine, Tally {
   }
 
   snapshot(): Uint8Array[] {
-    const piece = new Uint8Array(12);
-    const view = new DataView(piece.buffer);
+    const chunk = new Uint8Array(12);
+    const view = new DataView(chunk.buffer);
     view.setFloat64(0, this.applied);
     view.setInt32(8, this.checksum);
-    return [piece];
+    return [chunk];
   }
 
-  restore(piece: Uint8Array): void {
-    const view = new DataView(piece.buffer, piece.byteOffset, piece.byteLength);
+  restore(chunk: Uint8Array): void {
+    const view = new DataView(chunk.buffer, chunk.byteOffset, chunk.byteLength);
     this.applied = view.getFloat64(0);
     this.checksum = view.getInt32(8);
   }

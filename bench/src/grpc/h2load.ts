@@ -32,10 +32,10 @@ export async function h2load(load: H2Load): Promise<number> {
     `http://127.0.0.1:${port}/etcdserverpb.${method}`,
   ];
   const run = spawn("h2load", words, { stdio: ["ignore", "pipe", "pipe"] });
-  let said = "";
+  let output = "";
   let complaint = "";
   run.stdout.on("data", (chunk: Buffer) => {
-    said += chunk.toString();
+    output += chunk.toString();
   });
   run.stderr.on("data", (chunk: Buffer) => {
     complaint += chunk.toString();
@@ -44,7 +44,7 @@ export async function h2load(load: H2Load): Promise<number> {
   if (code !== 0) throw new BenchFailure(`h2load ended with ${String(code)}: ${complaint.trim()}`);
   // Answers that were under way when it left are still being made; let them not fall into the next measurement.
   await pause(200);
-  return Number(/\((\d+)\) data$/m.exec(said)?.[1] ?? 0);
+  return Number(/\((\d+)\) data$/m.exec(output)?.[1] ?? 0);
 }
 
 /** Lines of h2load's log: begin in microseconds, HTTP status, duration in microseconds. */

@@ -21,7 +21,7 @@ export type Response = { readonly value: number; readonly failure?: string };
 
 type Accounts = Map<string, Account>;
 
-const PATIENT = { timeoutMs: 120_000 };
+const LONG_TIMEOUT = { timeoutMs: 120_000 };
 let open: () => Promise<RaftNode<DefinedMachine<Accounts>>>;
 let node: RaftNode<DefinedMachine<Accounts>>;
 let bank: ReturnType<typeof defineBank>;
@@ -52,7 +52,7 @@ async function longestBlock(work: () => Promise<unknown>): Promise<number> {
 
 /** A backup takes a snapshot. Transfers continue meanwhile, so the snapshot has to preserve what they change. */
 async function backUp(accounts: number): Promise<void> {
-  const client = bank.client(node, PATIENT);
+  const client = bank.client(node, LONG_TIMEOUT);
   await client.transfer("account-0", "account-1", 1);
   let isOver = false;
   const transfers = transfer(client, accounts, 1, () => isOver);
@@ -64,7 +64,7 @@ async function backUp(accounts: number): Promise<void> {
 /** The time of a scan through `read`, relative to a loop over ordinary objects. Each has its own function for V8 to optimize. */
 async function scanRatio(accounts: number): Promise<number> {
   const plain = new Map(accountsFrom(0, accounts));
-  const machine = await node.read((instance) => instance, PATIENT);
+  const machine = await node.read((instance) => instance, LONG_TIMEOUT);
   const direct = (): number => {
     let sum = 0;
     for (const { balance } of plain.values()) sum += balance;
@@ -93,13 +93,13 @@ async function serve(request: Request): Promise<number> {
       return 0;
     }
     case "fill":
-      await fill(bank.client(node, PATIENT), request.accounts);
+      await fill(bank.client(node, LONG_TIMEOUT), request.accounts);
       return 0;
     case "load": {
-      await node.transferLeadership({ to: node.status().id, ...PATIENT });
+      await node.transferLeadership({ to: node.status().id, ...LONG_TIMEOUT });
       const start = performance.now();
       const isOver = (): boolean => performance.now() - start > request.ms;
-      const count = await transfer(bank.client(node, PATIENT), request.accounts, request.inFlight, isOver);
+      const count = await transfer(bank.client(node, LONG_TIMEOUT), request.accounts, request.inFlight, isOver);
       return (count * 1000) / (performance.now() - start);
     }
     case "scan":
@@ -110,7 +110,7 @@ async function serve(request: Request): Promise<number> {
       await node.close();
       return longestBlock(async () => {
         node = await open();
-        await node.read(() => null, PATIENT);
+        await node.read(() => null, LONG_TIMEOUT);
       });
     case "exit":
       await node.close({ handOver: false });

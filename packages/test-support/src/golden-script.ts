@@ -10,8 +10,8 @@ export function replayScript(script: string, run: (line: string) => string): str
     if (commands === "") continue;
     const lines = commands.split("\n");
     const outputs = lines.filter((line) => !line.startsWith("#")).map((line) => run(line));
-    const heard = outputs.filter((output) => output !== "ok\n").join("") || "ok\n";
-    written.push(outputs.length === 0 ? `${commands}\n` : `${commands}\n----\n${heard}`);
+    const received = outputs.filter((output) => output !== "ok\n").join("") || "ok\n";
+    written.push(outputs.length === 0 ? `${commands}\n` : `${commands}\n----\n${received}`);
   }
   return written.join("\n");
 }

@@ -7,8 +7,8 @@ const client = new Client(`127.0.0.1:${process.argv[2]}`, credentials.createInse
 });
 /** @param {Buffer} bytes */
 const same = (bytes) => bytes;
-/** @param {number} place */
-const message = (place) => Buffer.alloc(place * 97, place);
+/** @param {number} index */
+const message = (index) => Buffer.alloc(index * 97, index);
 
 /** @param {unknown} error */
 const codeOf = (error) => /** @type {import("@grpc/grpc-js").ServiceError} */ (error).code;
@@ -21,16 +21,16 @@ const call = (method, request, options = {}) =>
     );
   });
 
-const answers = await Promise.all(Array.from({ length: 500 }, (_, place) => call("Echo", message(place))));
-for (const [place, answer] of answers.entries()) deepStrictEqual(answer, message(place));
+const answers = await Promise.all(Array.from({ length: 500 }, (_, index) => call("Echo", message(index))));
+for (const [index, answer] of answers.entries()) deepStrictEqual(answer, message(index));
 console.log("unary");
 
 const exchange = client.makeBidiStreamRequest("/test.Test/Exchange", same, same);
-for (let place = 0; place < 1000; place++) exchange.write(message(place));
+for (let index = 0; index < 1000; index++) exchange.write(message(index));
 exchange.end();
-let place = 0;
-for await (const answer of exchange) deepStrictEqual(answer, message(place++));
-strictEqual(place, 1000);
+let index = 0;
+for await (const answer of exchange) deepStrictEqual(answer, message(index++));
+strictEqual(index, 1000);
 console.log("stream");
 
 const cancelled = Array.from({ length: 2000 }, () => {

@@ -35,6 +35,6 @@ function partOf(table: readonly Mutant[], text: string): Mutant[] {
   const [part = 0, parts = 0] = /^(\d+)\/(\d+)$/.exec(text)?.slice(1).map(Number) ?? [];
   if (part < 1 || part > parts) throw new Error(`--part must be K/N with K from 1 to N, such as 2/8, not "${text}"`);
   const groups = groupBy(table, testStemOf);
-  const stems = [...groups.keys()].sort().filter((_, place) => place % parts === part - 1);
+  const stems = [...groups.keys()].sort().filter((_, index) => index % parts === part - 1);
   return stems.flatMap((stem) => groups.get(stem) ?? []);
 }

@@ -22,8 +22,8 @@ import { openStore } from "quorate";
 /** @type {Stop[]} */
 const STOPS = ["close", "timeout", "loss"];
 /** Only catches hangs. */
-const PATIENCE_MS = 60_000;
-const PATIENT = { ttlMs: PATIENCE_MS };
+const TIMEOUT_MS = 60_000;
+const LONG_TTL = { ttlMs: TIMEOUT_MS };
 const SHORT_TTL_MS = 2000;
 const NEVER = "0 0 29 2 *";
 
@@ -46,7 +46,7 @@ const STYLES = {
   "reads signal.reason": { told: STOPS, run: (held, { stopped }) => stopped().then(() => assert.ok(held.signal.reason)) },
   "throws an AbortError": {
     told: STOPS,
-    run: ({ signal }, { stopped }) => stopped().then(() => sleep(PATIENCE_MS, null, { signal })),
+    run: ({ signal }, { stopped }) => stopped().then(() => sleep(TIMEOUT_MS, null, { signal })),
   },
   "has fetched with its signal": {
     told: STOPS,
@@ -64,7 +64,7 @@ const STYLES = {
   },
   "swallows the refusal of a nested lock": {
     told: ["close"],
-    run: (_, { store, name, stopped }) => stopped().then(() => store.lock(`${name}-inner`, PATIENT, ignore).catch(ignore)),
+    run: (_, { store, name, stopped }) => stopped().then(() => store.lock(`${name}-inner`, LONG_TTL, ignore).catch(ignore)),
   },
   "swallows the interruption of a nested function": {
     told: ["close", "loss"],
@@ -90,7 +90,7 @@ const STYLES = {
   "lends its signal to a nested once": {
     told: STOPS,
     run: ({ signal }, { store, name, stopped }) =>
-      assert.rejects(store.once(`${name}-inner`, () => Promise.all([aborted(signal), stopped()]), PATIENT)),
+      assert.rejects(store.once(`${name}-inner`, () => Promise.all([aborted(signal), stopped()]), LONG_TTL)),
   },
   "watches a key": {
     told: ["close"],
@@ -134,7 +134,7 @@ const KINDS = {
   job: {
     results: { close: ["succeeded", "interrupted"], timeout: ["succeeded", "timedOut"], loss: ["succeeded", "interrupted"] },
     start: (store, name, work, options) =>
-      store.schedule(name, NEVER, work, options).then(() => store.runJob(name, { timeoutMs: PATIENCE_MS })),
+      store.schedule(name, NEVER, work, options).then(() => store.runJob(name, { timeoutMs: TIMEOUT_MS })),
   },
   once: {
     results: { close: ["true", "closed"], loss: ["true", "lost"] },
@@ -158,7 +158,7 @@ const KINDS = {
 function open(directory, warnings = []) {
   const warn = (/** @type {object} */ _, /** @type {string} */ message) => void warnings.push(message);
   const logger = { debug: ignore, info: ignore, warn, error: ignore };
-  return openStore({ directory, logger, drainTimeoutMs: PATIENCE_MS, segmentBytes: 1024 * 1024 });
+  return openStore({ directory, logger, drainTimeoutMs: TIMEOUT_MS, segmentBytes: 1024 * 1024 });
 }
 
 /** Blocks the event loop, as `execSync` does, until every lease with the short TTL has expired. */
@@ -178,7 +178,7 @@ async function checkStop(stop, withOnce, directory, url) {
   const store = await open(directory);
   // A watch that belongs to no function must not affect any result.
   const unrelated = store.watch("unrelated").next();
-  const options = { ...PATIENT, ...{ close: {}, timeout: { runTimeoutMs: 50 }, loss: { ttlMs: SHORT_TTL_MS } }[stop] };
+  const options = { ...LONG_TTL, ...{ close: {}, timeout: { runTimeoutMs: 50 }, loss: { ttlMs: SHORT_TTL_MS } }[stop] };
   const isTold = (/** @type {string} */ name, /** @type {readonly Stop[]} */ told) =>
     told.includes(stop) && !(stop === "close" && SERVED_IN_ONCE.test(name));
   const allCases = Object.entries(KINDS).flatMap(([kind, { start, results }]) =>
@@ -224,8 +224,8 @@ async function checkStop(stop, withOnce, directory, url) {
 
   const reader = await open(directory);
   const wrong = [];
-  for (const [place, { name, kind, expected }] of cases.entries()) {
-    const actual = kind === "job" ? (await reader.jobRuns(name)).map(({ state }) => state).join() : seen[place];
+  for (const [index, { name, kind, expected }] of cases.entries()) {
+    const actual = kind === "job" ? (await reader.jobRuns(name)).map(({ state }) => state).join() : seen[index];
     if (actual !== expected) wrong.push(`${stop}, ${name}: ${actual} instead of ${expected}`);
     if (kind === "once" && (await reader.once(name, ignore)) === (actual === "true"))
       wrong.push(`${stop}, ${name}: wrong marker`);
@@ -237,7 +237,7 @@ async function checkStop(stop, withOnce, directory, url) {
 /** @param {Store} store @param {string[]} warnings */
 async function checkSelfDeadlock(store, warnings) {
   const rescue = new AbortController();
-  const deadlock = store.lock("account", PATIENT, () => store.lock("account", { ...PATIENT, signal: rescue.signal }, ignore));
+  const deadlock = store.lock("account", LONG_TTL, () => store.lock("account", { ...LONG_TTL, signal: rescue.signal }, ignore));
   while (!warnings.some((each) => /"account", which this process holds/.test(each))) await sleep(50);
   rescue.abort();
   await assert.rejects(deadlock, { code: "aborted" });
@@ -246,7 +246,7 @@ async function checkSelfDeadlock(store, warnings) {
 /** An abort listener runs in the async context of the holder, and not in that of the request that ends the lock. @param {Store} store */
 async function checkListenerContext(store) {
   const request = new AsyncLocalStorage();
-  const lock = await store.lock("context", PATIENT);
+  const lock = await store.lock("context", LONG_TTL);
   const context = new Promise((resolve) => {
     request.run("holder", () => lock.signal.addEventListener("abort", () => resolve(request.getStore())));
   });

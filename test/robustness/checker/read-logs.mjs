@@ -32,8 +32,8 @@ function segmentsByMember(folder) {
 function* committedEntries(segments) {
   /** @type {Entry[]} */
   let uncommitted = [];
-  for (const [place, segment] of segments.entries()) {
-    const next = segments[place + 1]?.header;
+  for (const [position, segment] of segments.entries()) {
+    const next = segments[position + 1]?.header;
     const successor = next?.id === segment.header.id + 1 ? next : null;
     for (const found of new LogReader().read(segment, segment.bytes, successor)) {
       if (found.kind !== "batch") continue;

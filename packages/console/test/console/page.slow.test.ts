@@ -122,7 +122,7 @@ describe.skipIf(chromiumMissing)("the console", () => {
 
   test("pages through keys, follows changes, and edits a key by keyboard", async () => {
     const { page, store } = await start({ console: { actions: true } }, "#keys");
-    await Promise.all(Array.from({ length: 60 }, (_, place) => store.put(`user/${100 + place}`, "old")));
+    await Promise.all(Array.from({ length: 60 }, (_, index) => store.put(`user/${100 + index}`, "old")));
     await store.put("other", "");
     await page.getByRole("searchbox").fill("user/");
     await shows(page, "First 50 of 60 keys");
@@ -232,9 +232,9 @@ describe.skipIf(chromiumMissing)("the console", () => {
 
   test("fits 64 members with long names, and shows failed requests", async () => {
     const { page } = await start({ console: true }, "", { width: 390 });
-    const name = (place: number): string => `<b>${"w".repeat(58)}-${String(place).padStart(2, "0")}`;
-    const members = Array.from({ length: 64 }, (_, place) =>
-      (place % 9 === 1 ? down : member)(name(place), { voter: place < 5 }),
+    const name = (index: number): string => `<b>${"w".repeat(58)}-${String(index).padStart(2, "0")}`;
+    const members = Array.from({ length: 64 }, (_, index) =>
+      (index % 9 === 1 ? down : member)(name(index), { voter: index < 5 }),
     );
     await page.route("**/api/cluster", (route) => route.fulfill({ json: cluster(members) }));
     await shows(page, "7 of 64 members shown · Revision 1800000000000001");

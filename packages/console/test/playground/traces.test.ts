@@ -38,10 +38,10 @@ test.each([
 });
 
 test("a trace stops at the first step that the reference model rejects", async () => {
-  const place = records.findLastIndex(({ type }) => type === "commitAdvanced");
-  const forged = records.map((record, at) => (at === place ? { ...record, commitIndex: 1_000_000 } : record));
+  const index = records.findLastIndex(({ type }) => type === "commitAdvanced");
+  const forged = records.map((record, at) => (at === index ? { ...record, commitIndex: 1_000_000 } : record));
   const { frame } = await playToEnd(open(printTrace(forged)));
-  expect(frame).toMatchObject({ at: place + 1, violation: expect.stringContaining("The rule:") });
+  expect(frame).toMatchObject({ at: index + 1, violation: expect.stringContaining("The rule:") });
 });
 
 test("a trace without a finding has no violation", async () => {
@@ -54,15 +54,15 @@ test("a node shows the entries that it applies, and a message is shown in flight
   const frameAt = async (to: number) => ((await session.handle({ type: "seek", to })) as Update).frame;
   const received = records.findIndex(({ type }) => type === "receive");
   expect((await frameAt(received)).messages.length - (await frameAt(received + 1)).messages.length).toBe(1);
-  const place = records.findLastIndex(({ type }) => type === "apply");
-  const record = records[place];
+  const position = records.findLastIndex(({ type }) => type === "apply");
+  const record = records[position];
   if (record?.type !== "apply") throw new Error("nothing was applied");
-  const node = (await frameAt(place + 1)).nodes.find(({ name }) => record.node.startsWith(`${name}#`));
+  const node = (await frameAt(position + 1)).nodes.find(({ name }) => record.node.startsWith(`${name}#`));
   expect(node?.lastApplied).toBe(record.entry.index);
   expect(node?.entries).toContainEqual(expect.objectContaining({ index: record.entry.index, term: record.entry.term }));
 });
 
-const manyNodes = Array.from({ length: 17 }, (_, place) => ({ ...records[0], node: `n${place}` }) as TraceRecord);
+const manyNodes = Array.from({ length: 17 }, (_, index) => ({ ...records[0], node: `n${index}` }) as TraceRecord);
 
 test.each([
   ["empty", "", "there is no header"],

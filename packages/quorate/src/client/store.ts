@@ -361,7 +361,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     options = this.#readOptions("lease", options);
     const caller = this.#shared.callers.current;
     return this.#shared.leases.grant(options).then((lease) => {
-      lease.onLoss = (reason) => caller?.running?.tell(reason, lease);
+      lease.onLoss = (reason) => caller?.running?.notify(reason, lease);
       return lease;
     });
   }

@@ -54,13 +54,13 @@ test("deletes only the store's own older backups, and only after a success", asy
 
 test("counts the backups of all members, but not those from before the cluster lost its data", async () => {
   const folder = processes.folder();
-  const cluster = (await freePorts(2)).map((port, place) => ({ name: `m${place}`, address: `127.0.0.1:${port}` }));
+  const cluster = (await freePorts(2)).map((port, index) => ({ name: `m${index}`, address: `127.0.0.1:${port}` }));
   /** Starts the cluster with empty directories, and backs up these members in turn. */
-  async function backUpNewCluster(places: readonly number[]): Promise<string[]> {
+  async function backUpNewCluster(indexes: readonly number[]): Promise<string[]> {
     const members = cluster.map(({ name }) => ({ name, cluster, directory: processes.folder(), segmentBytes: 1024 * 1024 }));
     const stores = await Promise.all(members.map((each) => openStore(each)));
     const files: string[] = [];
-    for (const place of places) files.push((await backUp(members[place]?.directory ?? "", folder)).file);
+    for (const index of indexes) files.push((await backUp(members[index]?.directory ?? "", folder)).file);
     await Promise.all(stores.map((store) => store.close()));
     return files.map((file) => basename(file));
   }

@@ -87,8 +87,8 @@ function hard(writes: number): string {
 
 describe("the exit code is the verdict", () => {
   it("0: linearizable", async () => {
-    const said = await say([file("good.jsonl", GOOD), "--model", "register"]);
-    expect(said).toEqual({ code: 0, out: "linearizable: 1 operations, 1 steps\nchecked in 0.00 s\n", error: "" });
+    const result = await say([file("good.jsonl", GOOD), "--model", "register"]);
+    expect(result).toEqual({ code: 0, out: "linearizable: 1 operations, 1 steps\nchecked in 0.00 s\n", error: "" });
   });
 
   it("1: not linearizable, with an explanation", async () => {
@@ -100,20 +100,20 @@ describe("the exit code is the verdict", () => {
 
   it("2: unknown after a timeout, with advice", async () => {
     let now = 0;
-    const said = await say(["-", "--model", "register", "--max-seconds", "3"], hard(24), () => {
+    const result = await say(["-", "--model", "register", "--max-seconds", "3"], hard(24), () => {
       now += 500;
       return now;
     });
-    expect(said).toMatchObject({ code: 2, error: "" });
-    expect(said.out).toMatch(
+    expect(result).toMatchObject({ code: 2, error: "" });
+    expect(result.out).toMatch(
       /^unknown, out of time: 25 operations, \d+ steps\nthat is neither good nor bad: give more than --max-seconds 3,/,
     );
   });
 
   it("2: unknown when memory runs out", async () => {
-    const said = await say(["-", "--model", "register", "--max-memory-mb", "2"], hard(24));
-    expect(said).toMatchObject({ code: 2, error: "" });
-    expect(said.out).toMatch(/^unknown, out of memory: .*\nthat is neither good nor bad: give more than --max-memory-mb 2,/);
+    const result = await say(["-", "--model", "register", "--max-memory-mb", "2"], hard(24));
+    expect(result).toMatchObject({ code: 2, error: "" });
+    expect(result.out).toMatch(/^unknown, out of memory: .*\nthat is neither good nor bad: give more than --max-memory-mb 2,/);
   });
 
   it("2: an internal error, with its stack", async () => {
@@ -159,9 +159,9 @@ describe("histories", () => {
       "1 operations",
     ],
   ])("%s", async (_what, text, words, code, size) => {
-    const said = await say(["-", ...words], text);
-    expect(said).toMatchObject({ code, error: "" });
-    expect(said.out).toContain(size);
+    const result = await say(["-", ...words], text);
+    expect(result).toMatchObject({ code, error: "" });
+    expect(result.out).toContain(size);
   });
 
   const failed = lines({ process: 0, type: "invoke", f: "write", value: 1 }, { process: 0, type: "fail" });
@@ -170,9 +170,9 @@ describe("histories", () => {
     ["an empty array", "[]"],
     ["a history in which every operation failed", failed],
   ])("%s is linearizable, with a hint", async (_, text) => {
-    const said = await say(["-", "--model", "register"], text);
-    expect(said).toMatchObject({ code: 0, error: "" });
-    expect(said.out).toMatch(/^linearizable: 0 operations.*\nno operation in it can have happened: make sure/);
+    const result = await say(["-", "--model", "register"], text);
+    expect(result).toMatchObject({ code: 0, error: "" });
+    expect(result.out).toMatch(/^linearizable: 0 operations.*\nno operation in it can have happened: make sure/);
   });
 
   it.each(["utf16le", "utf16be"])("may use Windows encodings: %s", async (encoding) => {
@@ -216,9 +216,9 @@ describe("JSON and HTML output", () => {
 
   it("--html writes a report", async () => {
     const page = join(folder, "why.html");
-    const said = await say(["-", "--model", "register", "--html", page], STALE);
-    expect(said.code).toBe(1);
-    expect(said.out).toContain(`explained in ${page}\n`);
+    const result = await say(["-", "--model", "register", "--html", page], STALE);
+    expect(result.code).toBe(1);
+    expect(result.out).toContain(`explained in ${page}\n`);
     expect(readFileSync(page, "utf8")).toContain("<title>Not linearizable: standard input</title>");
     const json = await say(["-", "--model", "register", "--json", "--html", page], GOOD);
     expect(JSON.parse(json.out)).toMatchObject({ verdict: "linearizable" });
@@ -227,10 +227,10 @@ describe("JSON and HTML output", () => {
 
   it("an unwritable --html file still prints the verdict, and does not exit like a non-linearizable history", async () => {
     const page = join(folder, "nowhere", "why.html");
-    const said = await say(["-", "--model", "register", "--html", page], STALE);
-    expect(said.code).toBe(2);
-    expect(said.out).toContain("not linearizable");
-    expect(said.error).toBe(`quorate: the HTML page can't be written to ${page}: there is no such file\n`);
+    const result = await say(["-", "--model", "register", "--html", page], STALE);
+    expect(result.code).toBe(2);
+    expect(result.out).toContain("not linearizable");
+    expect(result.error).toBe(`quorate: the HTML page can't be written to ${page}: there is no such file\n`);
   });
 });
 
@@ -282,10 +282,10 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
       'standard input: f is "write"; the model queue supports enqueue, dequeue (process 0: write "é" -> null [1, 2])',
     ],
   ])("%j %j", async (text, words, sentence) => {
-    const said = await say(words, text);
-    expect({ code: said.code, out: said.out }).toEqual({ code: 2, out: "" });
-    expect(said.error).toMatch(/^quorate: [^\n]*\n$/);
-    expect(said.error).toContain(`quorate: ${sentence}`);
+    const result = await say(words, text);
+    expect({ code: result.code, out: result.out }).toEqual({ code: 2, out: "" });
+    expect(result.error).toMatch(/^quorate: [^\n]*\n$/);
+    expect(result.error).toContain(`quorate: ${sentence}`);
   });
 
   it("an unreadable file", async () => {

@@ -234,7 +234,7 @@ const VIEW: MembersView = {
 const WITHOUT_B: MembersView = { ...VIEW, members: VIEW.members.slice(0, 1) };
 
 async function played(
-  look: (response: ServerResponse) => void,
+  list: (response: ServerResponse) => void,
   change: (body: string, response: ServerResponse) => void,
 ): Promise<string> {
   const server = createServer((request: IncomingMessage, response: ServerResponse) => {
@@ -242,7 +242,7 @@ async function played(
     request.on("data", (chunk: Buffer) => {
       body += chunk.toString();
     });
-    request.on("end", () => (request.method === "GET" ? look(response) : change(body, response)));
+    request.on("end", () => (request.method === "GET" ? list(response) : change(body, response)));
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   ends.push(() => new Promise((resolve) => server.close(resolve)));

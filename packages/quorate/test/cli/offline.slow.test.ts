@@ -90,9 +90,9 @@ beforeAll(async () => {
   processes = new Processes();
   folder = processes.folder();
   ports = await freePorts(12);
-  const cluster = NAMES.map((name, place) => `${name}=127.0.0.1:${ports[place]}`).join(",");
-  const children = NAMES.map((name, place) => serve(name, path(name), ports[3 + place] ?? 0, ["--cluster", cluster]));
-  const client = new Etcd3({ hosts: NAMES.map((_, place) => `http://127.0.0.1:${ports[3 + place]}`) });
+  const cluster = NAMES.map((name, index) => `${name}=127.0.0.1:${ports[index]}`).join(",");
+  const children = NAMES.map((name, index) => serve(name, path(name), ports[3 + index] ?? 0, ["--cluster", cluster]));
+  const client = new Etcd3({ hosts: NAMES.map((_, index) => `http://127.0.0.1:${ports[3 + index]}`) });
   for (let key = 0; key < KEYS; key += 1) {
     const value = `value ${key}`;
     await until(
@@ -200,7 +200,7 @@ describe("recover", () => {
     const only = serve("c", path("new"), ports[6] ?? 0, words);
     expect(await everything(ports[6] ?? 0)).toEqual(expected());
     // The old directory of c does not start any more; an old member that comes back is a stranger.
-    const cluster = NAMES.map((name, place) => `${name}=127.0.0.1:${ports[place]}`).join(",");
+    const cluster = NAMES.map((name, index) => `${name}=127.0.0.1:${ports[index]}`).join(",");
     const again = await quorate(
       "serve",
       "--name",

@@ -31,7 +31,7 @@ interface Said {
 }
 
 async function say(words: readonly string[], serveThrows?: unknown): Promise<Said> {
-  const said: Said = {
+  const result: Said = {
     code: -1,
     out: "",
     error: "",
@@ -45,58 +45,58 @@ async function say(words: readonly string[], serveThrows?: unknown): Promise<Sai
     watched: [],
     held: [],
   };
-  said.code = await run(
+  result.code = await run(
     words,
     {
       ...NO_ACTIONS,
       serve: async (settings, jsonStatus) => {
         if (serveThrows !== undefined) throw serveThrows as Error;
-        said.served.push({ settings, jsonStatus });
+        result.served.push({ settings, jsonStatus });
         return 0;
       },
       dev: async (plan) => {
-        said.planned.push(plan);
+        result.planned.push(plan);
         return 0;
       },
       status: async (settings) => {
-        said.asked.push(settings);
+        result.asked.push(settings);
         return 1;
       },
       simulate: async (settings) => {
-        said.simulated.push(settings);
+        result.simulated.push(settings);
         return 0;
       },
       member: async (settings) => {
-        said.members.push(settings);
+        result.members.push(settings);
         return 0;
       },
       kv: async (settings) => {
-        said.kv.push(settings);
+        result.kv.push(settings);
         return 0;
       },
       watch: async (settings) => {
-        said.watched.push(settings);
+        result.watched.push(settings);
         return 0;
       },
       hold: async (settings) => {
-        said.held.push(settings);
+        result.held.push(settings);
         return 0;
       },
       offline: async (command) => {
-        said.offline.push(command);
+        result.offline.push(command);
         return 0;
       },
     },
     {
       out: (text) => {
-        said.out += text;
+        result.out += text;
       },
       error: (text) => {
-        said.error += text;
+        result.error += text;
       },
     },
   );
-  return said;
+  return result;
 }
 
 const CLUSTER = "a=127.0.0.1:2380,b=127.0.0.1:22380,c=127.0.0.1:32380";
@@ -109,9 +109,9 @@ describe("the commands", () => {
   });
 
   it("recover defaults to a sibling directory, a confirmation prompt and a generated token", async () => {
-    const said = await say(["recover", "data/c/", "--name", "c", "--peer-address", "h:1"]);
+    const result = await say(["recover", "data/c/", "--name", "c", "--peer-address", "h:1"]);
     const cluster = { name: "c", address: "h:1", token: null };
-    expect(said.offline).toEqual([
+    expect(result.offline).toEqual([
       { kind: "recover", directory: "data/c/", into: "data/c.recovered", cluster, dropAfter: null, yes: false },
     ]);
   });
@@ -132,8 +132,8 @@ describe("the commands", () => {
       [["lock", "", "--", "true"], "the name is empty"],
       [["lead", "reports", "--ttl", "1", "--", "true"], '--ttl is "1": it must be a whole number from 2 to 86400'],
     ] as const) {
-      const said = await say(words);
-      expect([said.code, said.held, said.error]).toEqual([2, [], expect.stringContaining(complaint)]);
+      const result = await say(words);
+      expect([result.code, result.held, result.error]).toEqual([2, [], expect.stringContaining(complaint)]);
     }
   });
 
@@ -151,14 +151,14 @@ describe("the commands", () => {
 
   it("every help text fits into 80 columns", async () => {
     const seen: string[] = [];
-    const look = async (path: readonly string[]): Promise<void> => {
+    const visit = async (path: readonly string[]): Promise<void> => {
       const { out } = await say([...path, "--help"]);
       seen.push(path.join(" "));
       expect(out.split("\n").filter((line) => line.length > 80)).toEqual([]);
       const [, commands = ""] = /\nCommands:\n(.*?)(\n\n|$)/s.exec(out) ?? [];
-      for (const [, name = ""] of commands.matchAll(/^ {2}([a-z-]+)/gm)) if (name !== "help") await look([...path, name]);
+      for (const [, name = ""] of commands.matchAll(/^ {2}([a-z-]+)/gm)) if (name !== "help") await visit([...path, name]);
     };
-    await look([]);
+    await visit([]);
     expect(seen).toEqual(expect.arrayContaining(["", "serve", "get", "member add", "log verify"]));
   });
 
@@ -232,15 +232,15 @@ describe("the commands", () => {
     [["--workload", "queues"], /--workload is "queues": it must be one of/],
     [["--jobs", "0"], /--jobs is "0"/],
   ])("simulate %j is rejected", async (words, sentence) => {
-    const said = await say(["simulate", ...words]);
-    expect(said).toMatchObject({ code: 2, simulated: [] });
-    expect(said.error).toMatch(sentence);
+    const result = await say(["simulate", ...words]);
+    expect(result).toMatchObject({ code: 2, simulated: [] });
+    expect(result.error).toMatch(sentence);
   });
 
   it("--version prints only the version", async () => {
-    const said = await say(["--version"]);
-    expect(said).toMatchObject({ code: 0, error: "" });
-    expect(said.out).toMatch(/^\d+\.\d+\.\d+\n$/);
+    const result = await say(["--version"]);
+    expect(result).toMatchObject({ code: 0, error: "" });
+    expect(result.out).toMatch(/^\d+\.\d+\.\d+\n$/);
   });
 
   it("serve leaves omitted options to the server's defaults", async () => {
@@ -524,8 +524,8 @@ describe("invalid input gives a one-line error and exit code 2, and runs nothing
     [["member", "wait", "--timeout-ms", "soon"], '--timeout-ms is "soon": it must be a whole number from 1 to 86400000'],
     [["status", "--timeout-ms", "0"], '--timeout-ms is "0": it must be a whole number from 1 to 600000'],
   ])("%j", async (words, sentence) => {
-    const said = await say(words);
-    expect(said).toEqual({
+    const result = await say(words);
+    expect(result).toEqual({
       code: 2,
       out: "",
       kv: [],
@@ -542,9 +542,9 @@ describe("invalid input gives a one-line error and exit code 2, and runs nothing
   });
 
   it("a missing command prints the help on standard error", async () => {
-    const said = await say([]);
-    expect(said).toMatchObject({ code: 2, out: "" });
-    expect(said.error).toContain("Usage: quorate");
+    const result = await say([]);
+    expect(result).toMatchObject({ code: 2, out: "" });
+    expect(result.error).toContain("Usage: quorate");
   });
 
   it("a long value is truncated in the error", async () => {

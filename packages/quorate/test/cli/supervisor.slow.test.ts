@@ -50,13 +50,13 @@ setInterval(beat, 20);
 let folder: string;
 let program: string;
 let supervisor: Supervisor | null = null;
-let said: [string, EventReport][] = [];
+let reported: [string, EventReport][] = [];
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), "quorate-supervisor-"));
   program = join(folder, "program.mjs");
   writeFileSync(program, PROGRAM);
-  said = [];
+  reported = [];
 });
 
 afterEach(async () => {
@@ -71,7 +71,7 @@ function supervise(behaviours: Readonly<Record<string, string>>, graceMs = 30_00
     clientAddress: "127.0.0.1:2379",
     arguments: [program, behaviour],
   }));
-  supervisor = new Supervisor(plans, { changed: () => {}, onEvent: (name, event) => said.push([name, event]) }, graceMs);
+  supervisor = new Supervisor(plans, { changed: () => {}, onEvent: (name, event) => reported.push([name, event]) }, graceMs);
   supervisor.startAll();
   return supervisor;
 }
@@ -103,7 +103,7 @@ describe("the supervisor", () => {
       expect(view.report?.pid).toBe(view.pid);
       expect(view.silentMs).toBeLessThan(60_000);
     }
-    expect(said.map(([name, { text }]) => `${name}: ${text}`).sort()).toEqual([
+    expect(reported.map(([name, { text }]) => `${name}: ${text}`).sort()).toEqual([
       "a: hello from the child",
       "b: hello from the child",
     ]);

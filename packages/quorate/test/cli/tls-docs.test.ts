@@ -23,11 +23,11 @@ const wordsOf = (command: string): string[] => command.replaceAll("\\\n", " ").t
 test.skipIf(!hasOpenssl)("the guide's certificates are issued for the nodes and the client that it names", () => {
   execFileSync("sh", ["-e"], { input: authority + certificates, cwd: folder.path, stdio: ["pipe", "ignore", "ignore"] });
   const file = (name: string): string => join(folder.path, name);
-  for (const [place, name] of ["a", "b", "c"].entries()) {
+  for (const [index, name] of ["a", "b", "c"].entries()) {
     const files = { certFile: file(`${name}.crt`), keyFile: file(`${name}.key`), trustedCaFile: file("ca.crt") };
     expect(() => new TlsCredentials(files, { isMember: true })).not.toThrow();
     const certificate = new X509Certificate(readFileSync(files.certFile));
-    expect(certificate.checkIP(`10.0.0.${place + 1}`)).toBe(`10.0.0.${place + 1}`);
+    expect(certificate.checkIP(`10.0.0.${index + 1}`)).toBe(`10.0.0.${index + 1}`);
     expect([certificate.ca, certificate.verify(new X509Certificate(readFileSync(files.trustedCaFile)).publicKey)]).toEqual([
       false,
       true,

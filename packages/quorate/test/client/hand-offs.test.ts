@@ -70,8 +70,8 @@ test("a hand-off takes no read if the server omits leases from listings of keys,
     const bytes = await unary(path, request);
     if (path !== pathOf(txn)) return bytes;
     const [{ success, failure }, answer] = [decode(txn.input, request), decode(txn.output, bytes)];
-    for (const [place, { response }] of answer.responses.entries()) {
-      const asked = (answer.succeeded ? success : failure)[place]?.request;
+    for (const [index, { response }] of answer.responses.entries()) {
+      const asked = (answer.succeeded ? success : failure)[index]?.request;
       if (asked?.case !== "requestRange" || response.case !== "responseRange") continue;
       if (asked.value.keysOnly && asked.value.sortTarget !== SortTarget.VALUE)
         for (const each of response.value.kvs) each.lease = 0n;

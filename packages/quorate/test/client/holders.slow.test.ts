@@ -86,7 +86,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
 
   test("more concurrent locks than fit into one transaction all get their records", async () => {
     const { store } = reached;
-    const names = Array.from({ length: 100 }, (_, place) => `many/${place}`);
+    const names = Array.from({ length: 100 }, (_, index) => `many/${index}`);
     // The first round fills the pool, so that the second is sent at once.
     for (const take of [(name: string) => store.lock(name), (name: string) => store.tryLock(name)]) {
       const held = await Promise.all(names.map(take));

@@ -9,7 +9,7 @@ import { type Reached, WAYS } from "./ways.js";
 
 /** No test is running at this time. */
 const NEVER = "0 0 0 1 1 * 2999";
-const PATIENT = { timeout: 60_000 };
+const LONG_TIMEOUT = { timeout: 60_000 };
 
 // The failures are deliberate.
 vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
@@ -40,7 +40,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
       },
       options,
     );
-    await expect.poll(() => other.jobs({ prefix: "flaky" }), PATIENT).toMatchObject([{ lastRun: null }]);
+    await expect.poll(() => other.jobs({ prefix: "flaky" }), LONG_TIMEOUT).toMatchObject([{ lastRun: null }]);
     expect(await other.runJob("flaky", { tick, wait: true })).toMatchObject({ tick, attempt: 4, state: "succeeded" });
     expect(seen).toEqual([1, 2, 3, 4].map((attempt) => [tick, attempt]));
     expect((await other.jobRuns("flaky")).map(({ state }) => state)).toEqual([
@@ -61,7 +61,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     const { store, other } = reached;
     const ticks: Date[] = [];
     const idle = await store.schedule("mail", NEVER, () => undefined);
-    await expect.poll(() => other.jobs({ prefix: "mail" }), PATIENT).toHaveLength(1);
+    await expect.poll(() => other.jobs({ prefix: "mail" }), LONG_TIMEOUT).toHaveLength(1);
     expect([await other.pauseJob("mail"), await other.pauseJob("mail")]).toEqual([true, false]);
     await idle.stop();
     const job = await store.schedule("mail", "* * * * * *", ({ tick }) => void ticks.push(tick));
@@ -72,7 +72,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     expect(ticks).toEqual([tick]);
     expect(await other.jobs({ prefix: "mail" })).toMatchObject([{ pausedAt: expect.any(Date) as unknown }]);
     expect([await other.resumeJob("mail"), await other.resumeJob("mail")]).toEqual([true, false]);
-    await expect.poll(() => ticks.length, PATIENT).toBeGreaterThan(1);
+    await expect.poll(() => ticks.length, LONG_TIMEOUT).toBeGreaterThan(1);
     await job.stop();
   });
 
@@ -82,9 +82,9 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     const job = await store.schedule("bill", "0 0 0 * 1 * 2020,2999", ({ tick }) => {
       if (tick >= day(3)) throw new Error("no paper");
     });
-    await expect.poll(() => other.jobs({ prefix: "bill" }), PATIENT).toMatchObject([{ processes: [expect.any(String)] }]);
+    await expect.poll(() => other.jobs({ prefix: "bill" }), LONG_TIMEOUT).toMatchObject([{ processes: [expect.any(String)] }]);
     expect(await other.backfillJob("bill", { from: day(1), to: day(5) })).toMatchObject(
-      ["succeeded", "succeeded", "failed"].map((state, place) => ({ tick: day(place + 1), isManual: true, state })),
+      ["succeeded", "succeeded", "failed"].map((state, index) => ({ tick: day(index + 1), isManual: true, state })),
     );
     await job.stop();
   });
@@ -94,14 +94,14 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     const work = (): void => undefined;
     const keeps = { forever: undefined, long: 3_600_000, short: 2000 };
     for (const [name, keepMs] of Object.entries(keeps)) expect(await store.once(name, work, { keepMs })).toBe(true);
-    await expect.poll(() => other.once("short", work), PATIENT).toBe(true);
+    await expect.poll(() => other.once("short", work), LONG_TIMEOUT).toBe(true);
     expect([await other.once("forever", work), await other.once("long", work)]).toEqual([false, false]);
   });
 });
 
 test("the metrics that the alert rules use are reported even without a quorum", async ({ expect, onTestFinished }) => {
   const processes = new Processes();
-  const cluster = (await freePorts(2)).map((port, place) => ({ name: `m${place}`, address: `127.0.0.1:${port}` }));
+  const cluster = (await freePorts(2)).map((port, index) => ({ name: `m${index}`, address: `127.0.0.1:${port}` }));
   const options = { cluster, metrics: true, segmentBytes: 1024 * 1024 };
   const stores = await Promise.all(cluster.map(({ name }) => openStore({ ...options, name, directory: processes.folder() })));
   onTestFinished(async () => {

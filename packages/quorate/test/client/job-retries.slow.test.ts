@@ -338,7 +338,7 @@ describe("the history", () => {
       "* * * * * *",
     );
     await until(200);
-    const successes = Array.from({ length: 50 }, (_, place) => `${151 + place}#1 succeeded`);
+    const successes = Array.from({ length: 50 }, (_, index) => `${151 + index}#1 succeeded`);
     expect(await history()).toEqual(["1#1 failed", ...successes]);
     expect((await store.jobRuns("job")).at(-1)?.error).toHaveLength(1000);
     expect((await store.list("_quorate/")).length).toBe(54);

@@ -19,7 +19,7 @@ const logger = { debug() {}, info() {}, warn() {}, error() {} };
 /** Nights are numbered from 0. */
 const night = (number: number, hours = 0): Date => new Date(FIRST_TICK + number * DAY_MS + hours * HOUR_MS);
 const numberOf = (time: Date): number => Math.floor((time.getTime() - FIRST_TICK) / DAY_MS);
-const nightsFrom = (first: number, end: number): number[] => Array.from({ length: end - first }, (_, place) => first + place);
+const nightsFrom = (first: number, end: number): number[] => Array.from({ length: end - first }, (_, index) => first + index);
 
 class Model {
   readonly succeeded = new Set<number>();

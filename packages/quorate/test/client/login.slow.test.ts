@@ -8,7 +8,7 @@ import { Auth } from "../../src/protocol/gen/auth_pb.js";
 import { etcdLauncher, etcdVersion, type Launcher, QUORATE, ROOT, SecuredCluster } from "./secured.js";
 
 const APP = { user: "app", password: "app-secret" };
-const PATIENT = { timeoutMs: GENEROUS_MS };
+const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
 
 const SERVERS: readonly (readonly [string, Launcher])[] = [
   ["Quorate", QUORATE],
@@ -191,15 +191,19 @@ describe.each(SERVERS)("%s", (name, launch) => {
     const write = async (): Promise<void> => {
       const value = String(written.length);
       written.push(value);
-      for (let entry = await store.entry("app/n", PATIENT); entry?.value !== value; entry = await store.entry("app/n", PATIENT))
+      for (
+        let entry = await store.entry("app/n", LONG_TIMEOUT);
+        entry?.value !== value;
+        entry = await store.entry("app/n", LONG_TIMEOUT)
+      )
         await store.compareAndSwap("app/n", entry?.revision ?? 0, value, { timeoutMs: 1000 }).catch((error: unknown) => {
           expect(error).toMatchObject({ retry: "now" });
         });
     };
-    for (const place of [0, 1, 2]) {
-      await cluster.stopMember(place);
+    for (const index of [0, 1, 2]) {
+      await cluster.stopMember(index);
       await write();
-      await cluster.startMember(place);
+      await cluster.startMember(index);
       await write();
     }
     await reach(written.length);

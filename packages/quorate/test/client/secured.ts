@@ -119,14 +119,14 @@ export class SecuredCluster {
     const jwtKeyFile = join(folder, "jwt.key");
     writeFileSync(jwtKeyFile, "0123456789abcdef".repeat(4));
     const addresses = (await freePorts(2 * size)).map((port) => `127.0.0.1:${port}`);
-    const peers = Object.fromEntries(addresses.slice(size).map((address, place) => [`m${place}`, address]));
-    const plans = addresses.slice(0, size).map((endpoint, place) => {
-      const name = `m${place}`;
+    const peers = Object.fromEntries(addresses.slice(size).map((address, index) => [`m${index}`, address]));
+    const plans = addresses.slice(0, size).map((endpoint, index) => {
+      const name = `m${index}`;
       return { ...shape, name, directory: join(folder, name), endpoint, peers, jwtKeyFile };
     });
     const cluster = new SecuredCluster(processes, launch, plans);
     onTestFinished(() => cluster.#close());
-    await Promise.all(plans.map((_plan, place) => cluster.startMember(place)));
+    await Promise.all(plans.map((_plan, index) => cluster.startMember(index)));
     await cluster.connect().revision({ timeoutMs: GENEROUS_MS });
     return cluster;
   }
@@ -139,16 +139,16 @@ export class SecuredCluster {
     return cluster;
   }
 
-  async startMember(place: number): Promise<void> {
-    this.#members[place] = await this.#launch(this.#plans[place] as MemberPlan, this.#processes);
+  async startMember(index: number): Promise<void> {
+    this.#members[index] = await this.#launch(this.#plans[index] as MemberPlan, this.#processes);
   }
 
-  async stopMember(place: number): Promise<void> {
-    await this.#members[place]?.stop();
+  async stopMember(index: number): Promise<void> {
+    await this.#members[index]?.stop();
   }
 
-  server(place: number): QuorateServer {
-    return present(this.#members[place]?.server, "Quorate server");
+  server(index: number): QuorateServer {
+    return present(this.#members[index]?.server, "Quorate server");
   }
 
   connect(auth?: ConnectAuthOptions): Store {

@@ -42,8 +42,8 @@ export class Cluster {
     const client = `http://${this.endpoint(name)}`;
     if (kind === "quorate") {
       const cluster = this.names.map((other) => `${other}=${peer(other)}`).join(",");
-      const places = ["--cluster", cluster, "--data", data, "--client-listen", this.endpoint(name)];
-      return [process.execPath, CLI, "serve", "--name", name, ...places];
+      const flags = ["--cluster", cluster, "--data", data, "--client-listen", this.endpoint(name)];
+      return [process.execPath, CLI, "serve", "--name", name, ...flags];
     }
     const peerUrls = Object.fromEntries(this.names.map((other) => [other, `http://${peer(other)}`]));
     return ["etcd", ...etcdArguments({ name, directory: data, clientUrl: client, peerUrls }), "--logger", "zap"];
@@ -61,10 +61,10 @@ export class Cluster {
     await until(
       async () => {
         this.checkAlive();
-        const told = await Promise.all(this.#clients.map(async (client) => await statusOf(client)));
-        const [first] = told;
-        if (first == null || told.some((each) => each?.leader !== first.leader)) return false;
-        leader = this.names[told.findIndex((each) => each?.member === first.leader)];
+        const reported = await Promise.all(this.#clients.map(async (client) => await statusOf(client)));
+        const [first] = reported;
+        if (first == null || reported.some((each) => each?.leader !== first.leader)) return false;
+        leader = this.names[reported.findIndex((each) => each?.member === first.leader)];
         return leader !== undefined;
       },
       () => "a leader that all servers know",

@@ -148,7 +148,7 @@ export class Deployment implements AsyncDisposable {
 
   /** A client of the first `hosts` addresses, including those of pods that start later. */
   connect(hosts = this.#lastHost - 1): Store {
-    return connect({ endpoints: Array.from({ length: hosts }, (_, place) => `127.0.0.${place + 2}:${this.#clientPort}`) });
+    return connect({ endpoints: Array.from({ length: hosts }, (_, index) => `127.0.0.${index + 2}:${this.#clientPort}`) });
   }
 
   until(what: string, condition: () => boolean, limitMs = GENEROUS_MS): Promise<void> {
@@ -177,7 +177,7 @@ export class Deployment implements AsyncDisposable {
     const progressOf = ({ written, holds, watched }: Pod): readonly number[] => [written, holds.length, watched];
     const loaded = this.running.filter(({ placement }) => placement.hasLoad).map((pod) => ({ pod, before: progressOf(pod) }));
     const hasAdvanced = ({ pod, before }: (typeof loaded)[number]): boolean =>
-      progressOf(pod).every((count, place) => count > (before[place] ?? 0));
+      progressOf(pod).every((count, index) => count > (before[index] ?? 0));
     return this.until("writes, locks and watches to work", () => loaded.every(hasAdvanced));
   }
 
@@ -195,7 +195,7 @@ export class Deployment implements AsyncDisposable {
     const violations = this.#all.flatMap((pod) => pod.violations);
     const holds = this.#all.flatMap((pod) => pod.holds).sort((one, other) => one.from - other.from);
     const conflicts = holds.filter(
-      ({ from, token }, place) => from < (holds[place - 1]?.until ?? 0) || token <= (holds[place - 1]?.token ?? 0),
+      ({ from, token }, index) => from < (holds[index - 1]?.until ?? 0) || token <= (holds[index - 1]?.token ?? 0),
     );
     deepStrictEqual({ lost, violations, conflicts }, { lost: [], violations: [], conflicts: [] });
   }

@@ -15,11 +15,11 @@ test("with expect: 1, replicas can start one at a time", async () => {
 test("a replica that returns with an empty disk replaces its former self, under its old name or a new one", async () => {
   await using deployment = await Deployment.create();
   const pods = await deployment.startReady(3);
-  for (const [place, pod] of pods.entries()) {
+  for (const [index, pod] of pods.entries()) {
     await deployment.untilWorking();
     await deployment.stop([pod], "SIGKILL");
     const { host, name } = pod.placement;
-    await deployment.startReady(1, [{ host, name }, { host }, { name }][place]);
+    await deployment.startReady(1, [{ host, name }, { host }, { name }][index]);
     await deployment.untilConverged(3);
   }
   await deployment.verify();
@@ -119,6 +119,6 @@ test("after a majority of the disks is lost, the cluster stops until the named r
   expect(await recovery.ended, recovery.errors).toEqual({ code: 0, signal: null });
   deployment.start({ directory: `${directory}.recovered`, host });
   await deployment.untilConverged(3);
-  for (const [place, pod] of lost.entries()) pod.written = safe[place] ?? 0;
+  for (const [index, pod] of lost.entries()) pod.written = safe[index] ?? 0;
   await deployment.verify();
 });

@@ -20,11 +20,11 @@ async function withoutQuorum({ onTestFinished }: TestContext) {
   const warnings: string[] = [];
   const stores: EmbeddedStore[] = [];
   onTestFinished(async () => void (await Promise.all(stores.map((store) => store.close()))));
-  const open = async (place: number, directory = present(directories[place], "directory")): Promise<EmbeddedStore> => {
+  const open = async (index: number, directory = present(directories[index], "directory")): Promise<EmbeddedStore> => {
     const store = await openStore({
       directory,
       discover: addresses,
-      peerAddress: present(addresses[place], "address"),
+      peerAddress: present(addresses[index], "address"),
       insecure: true,
       minVoters: 3,
       segmentBytes: 65_536,
@@ -56,7 +56,7 @@ test("the restarted survivor has the data and higher tokens, and empty replicas 
   const recovered = await open(0);
   expect(warnings).toContainEqual(expect.stringContaining("recovered as the only member"));
   expect((await recovered.lock("job")).token).toBeGreaterThan(token + 1_000_000_000);
-  const joined = await Promise.all([1, 2].map((place) => open(place, processes.folder())));
+  const joined = await Promise.all([1, 2].map((index) => open(index, processes.folder())));
   for (const store of joined) expect(await store.get("key")).toBe("value");
 
   await recovered.put("key", "later");
@@ -126,8 +126,8 @@ test("a server is asked for its leader on its client port, and the command warns
   const first = serve(cwd, a, own);
   const others = [serve(processes.folder(), b, other), serve(processes.folder(), c, third)];
   const recover = (QUORATE_ENDPOINTS: string, more = "") => quorate(RECOVER + more, { cwd, env: { QUORATE_ENDPOINTS } });
-  const patient = { timeout: 60_000, interval: 500 };
-  await expect.poll(() => quorate(`put key value --endpoints ${own}`), patient).toMatch(/^0 /);
+  const polling = { timeout: 60_000, interval: 500 };
+  await expect.poll(() => quorate(`put key value --endpoints ${own}`), polling).toMatch(/^0 /);
 
   expect(await recover(`${closed},${own}`, " --yes")).toMatch(/^1 .*has a leader, so a recovery would split it/s);
   expect(await recover(closed)).toMatch(new RegExp(`^2 .*could not check .*${closed}.*pass --yes`, "s"));
@@ -136,11 +136,11 @@ test("a server is asked for its leader on its client port, and the command warns
 
   others[0]?.kill("SIGKILL");
   first.kill("SIGKILL");
-  await expect.poll(() => recover(third), patient).toMatch(/^2 .*could not check .*no member is running.*pass --yes/s);
+  await expect.poll(() => recover(third), polling).toMatch(/^2 .*could not check .*no member is running.*pass --yes/s);
   others[1]?.kill("SIGKILL");
   serve(cwd, a, own);
   // A recovery that is prepared before the server has opened its directory would take effect at this start.
-  await expect.poll(() => recover(own), patient).toMatch(/^2 (?!.*could not check).*pass --yes/s);
+  await expect.poll(() => recover(own), polling).toMatch(/^2 (?!.*could not check).*pass --yes/s);
   expect(await recover(own, " --yes")).toMatch(/^0 (?!.*could not check).*restart this replica/s);
 });
 

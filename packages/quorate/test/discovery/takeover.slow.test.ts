@@ -11,15 +11,15 @@ const ignore = (): void => undefined;
 const QUIET = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 /** Three directories and peer addresses. Stores that are still open are closed when the test ends. */
-async function threePlaces({ onTestFinished }: TestContext) {
+async function threeHosts({ onTestFinished }: TestContext) {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const directories = addresses.map(() => processes.folder());
   const errors: string[] = [];
   const stores: EmbeddedStore[] = [];
   onTestFinished(async () => void (await Promise.all(stores.map((store) => store.close()))));
-  const open = async (place: number, options: object): Promise<EmbeddedStore> => {
+  const open = async (index: number, options: object): Promise<EmbeddedStore> => {
     const store = await openStore({
-      directory: directories[place] ?? "",
+      directory: directories[index] ?? "",
       segmentBytes: 65_536,
       electionTimeoutMs: 300,
       heartbeatIntervalMs: 50,
@@ -29,20 +29,20 @@ async function threePlaces({ onTestFinished }: TestContext) {
     stores.push(store);
     return store;
   };
-  const discover = (place: number, options: object = {}): Promise<EmbeddedStore> =>
-    open(place, { discover: addresses, peerAddress: addresses[place], secret: SECRET, ...options });
+  const discover = (index: number, options: object = {}): Promise<EmbeddedStore> =>
+    open(index, { discover: addresses, peerAddress: addresses[index], secret: SECRET, ...options });
   return { addresses, directories, errors, open, discover };
 }
 
 test.concurrent("a static cluster is converted one member at a time, and keeps its names and revisions", async (context) => {
-  const { addresses, open, discover } = await threePlaces(context);
-  const cluster = addresses.map((address, place) => ({ name: `m${place}`, address }));
-  const stores = await Promise.all(cluster.map(({ name }, place) => open(place, { name, cluster, secret: SECRET })));
-  for (const place of stores.keys()) {
-    await stores[place]?.close();
-    const store = await discover(place);
-    stores[place] = store;
-    await store.put(`key${place}`, "value");
+  const { addresses, open, discover } = await threeHosts(context);
+  const cluster = addresses.map((address, index) => ({ name: `m${index}`, address }));
+  const stores = await Promise.all(cluster.map(({ name }, index) => open(index, { name, cluster, secret: SECRET })));
+  for (const index of stores.keys()) {
+    await stores[index]?.close();
+    const store = await discover(index);
+    stores[index] = store;
+    await store.put(`key${index}`, "value");
   }
   for (const store of stores) {
     expect(await store.get("key0")).toBe("value");
@@ -65,7 +65,7 @@ test.concurrent("a static cluster is converted one member at a time, and keeps i
 });
 
 test.concurrent("a single-member store grows into a cluster", async (context) => {
-  const { open, discover } = await threePlaces(context);
+  const { open, discover } = await threeHosts(context);
   const alone = await open(0, {});
   await alone.put("key", "value");
   await alone.close();
@@ -76,8 +76,8 @@ test.concurrent("a single-member store grows into a cluster", async (context) =>
 });
 
 test.concurrent("separate single-member stores are separate clusters, although they share a cluster ID", async (context) => {
-  const { errors, open, discover } = await threePlaces(context);
-  for (const place of [0, 1]) await (await open(place, {})).close();
+  const { errors, open, discover } = await threeHosts(context);
+  for (const index of [0, 1]) await (await open(index, {})).close();
   const stores = await Promise.all([discover(0), discover(1)]);
   await until(
     () => errors.filter((message) => message.includes("discovery shows a second cluster")).length >= 2,
@@ -91,10 +91,10 @@ test.concurrent("separate single-member stores are separate clusters, although t
 });
 
 test.concurrent("after all disks are lost, the next cluster issues higher fencing tokens", async (context) => {
-  const { addresses, discover } = await threePlaces(context);
-  const tokenOfNewCluster = async (place: number): Promise<number> => {
-    await using store = await discover(place, { discover: [addresses[place]], expect: 1 });
-    for (let count = 0; place === 0 && count < 5; count += 1) await store.put("key", "value");
+  const { addresses, discover } = await threeHosts(context);
+  const tokenOfNewCluster = async (index: number): Promise<number> => {
+    await using store = await discover(index, { discover: [addresses[index]], expect: 1 });
+    for (let count = 0; index === 0 && count < 5; count += 1) await store.put("key", "value");
     await using lock = await store.lock("job");
     return lock.token;
   };

@@ -175,7 +175,7 @@ test("a follower of a discovered cluster serves commands, and its console sees t
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const directories = addresses.map(() => processes.folder());
   const common = { discover: async () => addresses, expect: 3, secret: "a secret that only this test knows" };
-  const stores = await Promise.all(directories.map((each, place) => open(each, { ...common, peerAddress: addresses[place] })));
+  const stores = await Promise.all(directories.map((each, index) => open(each, { ...common, peerAddress: addresses[index] })));
   try {
     const directory = directories[stores.findIndex(({ node }) => node.status().role !== "leader")] ?? "";
     expect(await quorate(`put a 1 --data ${directory}`)).toBe("0 OK");

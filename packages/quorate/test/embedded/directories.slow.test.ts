@@ -71,8 +71,8 @@ test("cloned volumes refuse to start, and `quorate recover` turns one into a sep
   const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
   const [liveAddresses, forkAddresses] = [addresses.slice(0, 3), addresses.slice(3)];
   const deploy = (name: string, discover: readonly string[]) =>
-    discover.map((peerAddress, place) =>
-      open({ directory: join(root, name, `${place}`), discover, peerAddress, secret: "5f".repeat(32), minVoters: 3 }),
+    discover.map((peerAddress, index) =>
+      open({ directory: join(root, name, `${index}`), discover, peerAddress, secret: "5f".repeat(32), minVoters: 3 }),
     );
   const live = await Promise.all(deploy("live", liveAddresses));
   await live[0]?.put("key", "before");

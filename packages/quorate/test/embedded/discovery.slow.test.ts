@@ -20,11 +20,11 @@ test.concurrent.each([
   const messages: string[] = [];
   const log = (_: object, message: string): void => void messages.push(message);
   const common = { discover, expect: 3, secret: "a secret that only this test knows", name: "app", segmentBytes: 1024 * 1024 };
-  const open = (place: number, options: object = {}): Promise<EmbeddedStore> =>
+  const open = (index: number, options: object = {}): Promise<EmbeddedStore> =>
     openStore({
       ...common,
-      peerAddress: addresses[place] ?? "",
-      directory: directories[place] ?? "",
+      peerAddress: addresses[index] ?? "",
+      directory: directories[index] ?? "",
       waitUntilReady: false,
       ...options,
     });

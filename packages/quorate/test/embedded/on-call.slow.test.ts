@@ -100,9 +100,9 @@ test("each on-call question in the guide is answered by one command", async () =
 
 test("the steps that restore prints work for a discovered cluster, a single member and a fixed cluster", async () => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-  const usual = { ...SMALL, discover: async () => addresses, expect: 3, secret: "a secret that only this test knows" };
-  const replica = (place: number, directory = processes.folder()): Promise<EmbeddedStore> =>
-    openStore({ ...usual, directory, peerAddress: addresses[place], logger: recordingLogger() });
+  const common = { ...SMALL, discover: async () => addresses, expect: 3, secret: "a secret that only this test knows" };
+  const replica = (index: number, directory = processes.folder()): Promise<EmbeddedStore> =>
+    openStore({ ...common, directory, peerAddress: addresses[index], logger: recordingLogger() });
   const [original, backup] = [processes.folder(), join(processes.folder(), "backup")];
   const old = await Promise.all([replica(0, original), replica(1), replica(2)]);
   await old[1].put("a", "1");
@@ -133,22 +133,22 @@ test("the steps that restore prints work for a discovered cluster, a single memb
 });
 
 test("a single store starts unchanged after each restore, but only on a directory that was restored for it", async () => {
-  const usual = { ...SMALL, name: "web", clusterToken: "from an earlier restore", singleNode: true };
+  const common = { ...SMALL, name: "web", clusterToken: "from an earlier restore", singleNode: true };
   const [original, backup] = [processes.folder(), join(processes.folder(), "backup")];
-  await using before = await openStore({ ...usual, directory: original });
+  await using before = await openStore({ ...common, directory: original });
   await before.put("a", "1");
   await quorate(`backup --data ${original} ${backup}`);
 
   const directory = processes.folder();
   await quorate(`restore ${backup} --data ${directory}`);
   for (const placement of [{}, { shared: true }, { thread: true }]) {
-    await using store = await openStore({ ...usual, ...placement, directory });
+    await using store = await openStore({ ...common, ...placement, directory });
     expect(await store.get("a")).toBe("1");
   }
 
   const member = processes.folder();
   await quorate(`restore ${backup} --data ${member} --name web --cluster web=127.0.0.1:2380`);
-  await expect(openStore({ ...usual, directory: member })).rejects.toMatchObject({ reason: "otherCluster" });
+  await expect(openStore({ ...common, directory: member })).rejects.toMatchObject({ reason: "otherCluster" });
   copyFileSync(join(directory, "cluster-token"), join(member, "cluster-token"));
-  await expect(openStore({ ...usual, directory: member })).rejects.toMatchObject({ reason: "otherCluster" });
+  await expect(openStore({ ...common, directory: member })).rejects.toMatchObject({ reason: "otherCluster" });
 });

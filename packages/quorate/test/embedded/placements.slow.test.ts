@@ -14,7 +14,7 @@ const SMALL = { segmentBytes: 1024 * 1024 };
 
 async function clusterOf(...names: string[]): Promise<string> {
   const ports = await freePorts(names.length);
-  return names.map((name, place) => `${name}=127.0.0.1:${ports[place]}`).join();
+  return names.map((name, index) => `${name}=127.0.0.1:${ports[index]}`).join();
 }
 
 describe.concurrent.each<Partial<StoreOptions>>([{}, { thread: true }, { shared: true }])("with %o", (placement) => {

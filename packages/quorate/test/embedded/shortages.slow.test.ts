@@ -17,10 +17,10 @@ const ignore = () => {};
 const logger = { debug: ignore, info: ignore, warn: (_, message) => warnings.push(message), error: ignore };
 const open = (options) => openStore({ directory, logger, segmentBytes: 65_536, snapshotLogEntries: 20, ...options });
 const until = async (isSo) => { while (!isSo()) await setTimeout(10); };
-const PATIENT = { timeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000 };
 /** Each few writes need a new segment. */
 async function write(store, count) {
-  for (let n = 1; n <= count; n += 1) await store.put("page", String(n).padEnd(20_000), PATIENT);
+  for (let n = 1; n <= count; n += 1) await store.put("page", String(n).padEnd(20_000), LONG_TIMEOUT);
 }
 async function stored() {
   const store = await open();

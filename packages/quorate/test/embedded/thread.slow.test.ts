@@ -24,7 +24,7 @@ console.log("leads with token " + lock.token);
 test("blocking the leader's application for 5 s causes no election", async () => {
   const folder = processes.folder();
   const ports = await freePorts(3);
-  const cluster = ["a", "b", "c"].map((name, place) => `${name}=127.0.0.1:${ports[place]}`).join();
+  const cluster = ["a", "b", "c"].map((name, index) => `${name}=127.0.0.1:${ports[index]}`).join();
   const app = processes.start("a", process.execPath, ["--input-type=module", "-e", BLOCKING, join(folder, "a"), cluster]);
   const open = (name: string): ReturnType<typeof openStore> => openStore({ name, cluster, directory: join(folder, name) });
   const opening = [open("b"), open("c")] as const;

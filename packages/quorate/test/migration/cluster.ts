@@ -66,13 +66,13 @@ export class Cluster {
 
   static async plan(processes: Processes, size: number, tls?: ConnectTlsOptions): Promise<Cluster> {
     const [folder, ports] = [processes.folder(), await freePorts(3 * size)];
-    const url = (place: number, isSecure = tls !== undefined): string => `http${isSecure ? "s" : ""}://127.0.0.1:${ports[place]}`;
-    const members = Array.from({ length: size }, (_, place) => ({
-      name: `m${place}`,
-      directory: join(folder, `m${place}`),
-      clientUrl: url(3 * place),
-      peerUrl: url(3 * place + 1),
-      metricsUrl: url(3 * place + 2, false),
+    const url = (index: number, isSecure = tls !== undefined): string => `http${isSecure ? "s" : ""}://127.0.0.1:${ports[index]}`;
+    const members = Array.from({ length: size }, (_, index) => ({
+      name: `m${index}`,
+      directory: join(folder, `m${index}`),
+      clientUrl: url(3 * index),
+      peerUrl: url(3 * index + 1),
+      metricsUrl: url(3 * index + 2, false),
     }));
     return new Cluster(processes, members, tls);
   }

@@ -50,7 +50,7 @@ async function fill(client: MemberClient, keys: number): Promise<void> {
       for (const batch of left)
         await write(
           batch,
-          Array.from({ length: KEYS_PER_TXN }, (_, place) => batch * KEYS_PER_TXN + place),
+          Array.from({ length: KEYS_PER_TXN }, (_, index) => batch * KEYS_PER_TXN + index),
         );
     };
     await Promise.all(Array.from({ length: WRITERS }, writer));

@@ -25,15 +25,15 @@ test.concurrent.for([
     onTestFinished(() => processes.endAll());
     const file = join(processes.folder(), "charges");
     writeFileSync(file, "");
-    const cluster = (await freePorts(3)).map((port, place) => ({ name: `m${place}`, address: `127.0.0.1:${port}` }));
+    const cluster = (await freePorts(3)).map((port, index) => ({ name: `m${index}`, address: `127.0.0.1:${port}` }));
     const members = cluster.map(({ name }) => ({ name, cluster, directory: processes.folder(), segmentBytes: 1024 * 1024 }));
-    const start = async (place: number): Promise<Child> => {
-      const settings = { open: members[place], customers: CUSTOMERS, stopsJobFirst };
+    const start = async (index: number): Promise<Child> => {
+      const settings = { open: members[index], customers: CUSTOMERS, stopsJobFirst };
       const child = processes.node("replica", PROGRAM, [ENTRY, file, JSON.stringify(settings)]);
       await child.waitForLine((line) => line === "ready", "that it is ready");
       return child;
     };
-    const replicas = await Promise.all(members.map((_, place) => start(place)));
+    const replicas = await Promise.all(members.map((_, index) => start(index)));
     const nextRunner = async (): Promise<Child> => {
       const runner = (): Child | undefined => replicas.find(({ lines }) => lines.includes("running"));
       await until(
@@ -48,8 +48,8 @@ test.concurrent.for([
       const runner = await nextRunner();
       runner.send(String(CHARGES_PER_RESTART));
       expect(await runner.ended, runner.errors).toEqual({ code: 0, signal: null });
-      const place = replicas.indexOf(runner);
-      replicas[place] = await start(place);
+      const index = replicas.indexOf(runner);
+      replicas[index] = await start(index);
     }
     const last = await nextRunner();
     last.send("Infinity");

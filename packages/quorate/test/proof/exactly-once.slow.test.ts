@@ -36,6 +36,6 @@ test("32 writers see no error and no duplicate across failovers", async () => {
   isRunning = false;
   await writers;
   // A duplicate would have consumed a revision that no writer received.
-  expect(revisions.sort((a, b) => a - b)).toEqual(revisions.map((_, place) => before + 1 + place));
+  expect(revisions.sort((a, b) => a - b)).toEqual(revisions.map((_, index) => before + 1 + index));
   expect(await store.revision()).toBe(before + revisions.length);
 });

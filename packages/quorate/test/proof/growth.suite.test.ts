@@ -33,10 +33,10 @@ test.skipIf(MEGABYTES === 0 || !canLimit)(
   async () => {
     const ports = await freePorts(2 * NAMES.length);
     const folder = processes.folderOnDisk();
-    const cluster = NAMES.map((name, place) => `${name}=127.0.0.1:${ports[place]}`).join(",");
-    const endpoints = NAMES.map((_, place) => `127.0.0.1:${ports[NAMES.length + place]}`);
-    const children = NAMES.map((name, place) => {
-      const own = ["--name", name, "--cluster", cluster, "--data", join(folder, name), "--client-listen", endpoints[place] ?? ""];
+    const cluster = NAMES.map((name, index) => `${name}=127.0.0.1:${ports[index]}`).join(",");
+    const endpoints = NAMES.map((_, index) => `127.0.0.1:${ports[NAMES.length + index]}`);
+    const children = NAMES.map((name, index) => {
+      const own = ["--name", name, "--cluster", cluster, "--data", join(folder, name), "--client-listen", endpoints[index] ?? ""];
       return processes.start(name, "prlimit", [`--data=${MEMORY_BYTES}`, process.execPath, CLI, "serve", ...own]);
     });
     const checkAlive = (): void => {
@@ -44,7 +44,7 @@ test.skipIf(MEGABYTES === 0 || !canLimit)(
     };
     const clients = endpoints.map((endpoint) => connect([endpoint], 20_000));
     let written = 0;
-    let most = 0;
+    let max = 0;
     const errors = new Map<string, number>();
     const write = async (writer: number): Promise<void> => {
       while (written < MEGABYTES) {
@@ -65,7 +65,7 @@ test.skipIf(MEGABYTES === 0 || !canLimit)(
       await until(
         () => {
           checkAlive();
-          most = Math.max(most, ...children.map(dataMegabytes));
+          max = Math.max(max, ...children.map(dataMegabytes));
           return written > before || written >= MEGABYTES;
         },
         () => `another write after ${before} MB; errors: ${JSON.stringify([...errors])}`,
@@ -80,6 +80,6 @@ test.skipIf(MEGABYTES === 0 || !canLimit)(
       client.close();
     }
     expect([...errors.keys()].filter((text) => text.includes("database space exceeded"))).toEqual([]);
-    console.log(`${written} MB written; a server took ${most} MB of data memory at most; errors: ${JSON.stringify([...errors])}`);
+    console.log(`${written} MB written; a server took ${max} MB of data memory at most; errors: ${JSON.stringify([...errors])}`);
   },
 );

@@ -80,7 +80,7 @@ function endedAttempts(): Event[] {
 
 test("three processes are killed in turn: every tick succeeds, no attempts overlap, and the history matches", async () => {
   const ports = await freePorts(3);
-  const cluster = ports.map((port, place) => ({ name: `m${place}`, address: `127.0.0.1:${port}` }));
+  const cluster = ports.map((port, index) => ({ name: `m${index}`, address: `127.0.0.1:${port}` }));
   const options = { retries: 20, retryDelayMs: 20, maxRetryDelayMs: 200, ttlMs: 2000 };
   const settings = cluster.map(({ name }) => ({
     open: { ...SMALL, name, cluster, directory: processes.folder() },
@@ -89,7 +89,7 @@ test("three processes are killed in turn: every tick succeeds, no attempts overl
     workMs: 100,
   }));
   const children = await Promise.all(settings.map((each) => start(NEW, each)));
-  for (const [place, victim] of children.entries()) {
+  for (const [index, victim] of children.entries()) {
     await tell(victim, "ahead 400");
     victim.send("hang");
     await victim.waitForLine((line) => line === "hanging", "that it is in an attempt");
@@ -97,7 +97,7 @@ test("three processes are killed in turn: every tick succeeds, no attempts overl
     appendFileSync(file, `${JSON.stringify({ event: "killed", pid: victim.pid, tick, attempt })}\n`);
     victim.kill("SIGKILL");
     await Promise.all([victim.ended, nextEvent((each) => each.event === "succeeded" && each.tick === tick)]);
-    children[place] = await start(NEW, present(settings[place], "settings"));
+    children[index] = await start(NEW, present(settings[index], "settings"));
   }
   // The run of this tick may be cut short by the end of the test.
   await nextEvent(({ event, attempt }) => event === "started" && attempt === 1);

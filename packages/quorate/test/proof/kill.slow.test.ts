@@ -23,7 +23,7 @@ const KINDS = ["snapshot", "anytime", "segment", "anytime", "election", "everyon
 type Kind = (typeof KINDS)[number];
 
 /** How long to wait for a kill's target moment. If it does not come, the next kill of that kind tries again. */
-const PATIENCE_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 
 let processes = new Processes();
 afterEach(async () => {
@@ -38,11 +38,11 @@ afterEach(async () => {
 function appears(folder: string, fits: (file: string) => boolean): Promise<boolean> {
   return new Promise((resolve) => {
     const end = (seen: boolean): void => {
-      clearTimeout(patience);
+      clearTimeout(timer);
       watcher.close();
       resolve(seen);
     };
-    const patience = setTimeout(() => end(false), PATIENCE_MS);
+    const timer = setTimeout(() => end(false), TIMEOUT_MS);
     const watcher = watch(folder, (_event, file) => {
       if (file !== null && fits(file) && existsSync(join(folder, file))) end(true);
     });
@@ -110,7 +110,7 @@ class Killer {
       await until(
         () => candidate !== null,
         () => "a candidate",
-        PATIENCE_MS,
+        TIMEOUT_MS,
       );
       return true;
     } catch {

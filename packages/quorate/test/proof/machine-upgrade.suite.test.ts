@@ -5,7 +5,7 @@ import { freePorts, GENEROUS_MS, Processes } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 
 const OLD_PROGRAM = process.env["OLD_PROGRAM"];
-const PATIENT = { timeoutMs: GENEROUS_MS };
+const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
@@ -35,7 +35,7 @@ test.skipIf(OLD_PROGRAM === undefined)("array moves are logged only once every m
     const [id, directory] = [cluster[index]?.name as string, directories[index] as string];
     const node = await build.openRaftNode({ id, cluster, directory, stateMachine, electionTimeoutMs: 4000 });
     onTestFinished(() => node.close({ handOver: false }));
-    return { id, node, client: stateMachine.client(node, { ...PATIENT, session: await node.openSession(PATIENT) }) };
+    return { id, node, client: stateMachine.client(node, { ...LONG_TIMEOUT, session: await node.openSession(LONG_TIMEOUT) }) };
   }
   const members = await Promise.all(cluster.map((_, index) => open(old, index)));
   const model: Queue = { jobs: [] };
@@ -46,7 +46,7 @@ test.skipIf(OLD_PROGRAM === undefined)("array moves are logged only once every m
   }
   async function workWithEachLeader(): Promise<void> {
     for (const { id, node, client } of members) {
-      await node.transferLeadership({ to: id, ...PATIENT });
+      await node.transferLeadership({ to: id, ...LONG_TIMEOUT });
       expect(await client.take()).toBe(commands.take(model));
       const cancelled = model.jobs[5]?.id as number;
       commands.cancel(model, cancelled);

@@ -73,14 +73,14 @@ class Writers {
   }
 
   async #run(writer: number): Promise<void> {
-    let place = writer;
+    let index = writer;
     for (let number = 0; !this.#stopped; number += 1) {
       const endpoints = this.#endpoints();
       const key = `writer-${String(writer).padStart(2, "0")}/${String(number).padStart(7, "0")}`;
       const value = `${key} ${"x".repeat(200)}`;
       this.asked.set(key, value);
       try {
-        const { header } = await this.client(endpoints[place % endpoints.length] ?? "")
+        const { header } = await this.client(endpoints[index % endpoints.length] ?? "")
           .put(key)
           .value(value)
           .exec();
@@ -88,7 +88,7 @@ class Writers {
       } catch (error) {
         if (wasNeverSent(error)) this.asked.delete(key);
         else this.unknown += 1;
-        place += 1;
+        index += 1;
         await pause(10);
       }
     }
@@ -103,8 +103,8 @@ class Cluster {
   #made = 0;
 
   constructor(ports: readonly number[]) {
-    this.#founders = Array.from({ length: NODES }, (_, place) => `n${place + 1}=127.0.0.1:${ports[2 * place]}`).join(",");
-    for (let place = 0; place < NODES; place += 1) this.start(ports[2 * place] ?? 0, ports[2 * place + 1] ?? 0, false);
+    this.#founders = Array.from({ length: NODES }, (_, index) => `n${index + 1}=127.0.0.1:${ports[2 * index]}`).join(",");
+    for (let index = 0; index < NODES; index += 1) this.start(ports[2 * index] ?? 0, ports[2 * index + 1] ?? 0, false);
   }
 
   start(peer: number, client: number, joins: boolean): Node {
@@ -160,8 +160,8 @@ async function member(words: readonly string[], cluster: Cluster): Promise<strin
 /** The longest time in which nothing was acknowledged, and when it began. */
 function longestGap(acknowledged: readonly Acknowledged[]): { readonly gapMs: number; readonly fromMs: number } {
   let longest = { gapMs: 0, fromMs: 0 };
-  for (const [place, { atMs }] of acknowledged.entries()) {
-    const before = acknowledged[place - 1]?.atMs ?? atMs;
+  for (const [index, { atMs }] of acknowledged.entries()) {
+    const before = acknowledged[index - 1]?.atMs ?? atMs;
     if (atMs - before > longest.gapMs) longest = { gapMs: atMs - before, fromMs: before };
   }
   return longest;
@@ -222,8 +222,8 @@ test(`all five nodes of a cluster under load are replaced, ${ROUNDS} times`, {
     const [peer = 0, client = 0] = await freePorts(2);
     const fresh = cluster.start(peer, client, true);
     const led = cluster.leader === old.name;
-    const told = await member(["replace", "--remove", old.name, "--add", fresh.peer], cluster);
-    expect(told).toMatch(new RegExp(`done \\(configuration \\d+\\): voters (.*, )?${fresh.name}(,|$)`));
+    const reported = await member(["replace", "--remove", old.name, "--add", fresh.peer], cluster);
+    expect(reported).toMatch(new RegExp(`done \\(configuration \\d+\\): voters (.*, )?${fresh.name}(,|$)`));
     await old.child.ended;
     cluster.live.splice(cluster.live.indexOf(old), 1);
     expect(old.child.end, `how ${old.name} ended: ${old.child.errors}`).toEqual({ code: 3, signal: null });

@@ -54,7 +54,7 @@ export class Servers {
 
   /** As `--cluster` has it. */
   get cluster(): string {
-    return NAMES.map((each, place) => `${each}=127.0.0.1:${this.#ports[NAMES.length + place]}`).join(",");
+    return NAMES.map((each, index) => `${each}=127.0.0.1:${this.#ports[NAMES.length + index]}`).join(",");
   }
 
   directory(name: Name): string {

@@ -273,7 +273,7 @@ test.skipIf(OLD === "")(
     await restart("a", CLI);
     const { open, write } = Session.method;
     const { session } = decode(open.output, await callUntilServed(servers.endpoint("a"), pathOf(open), new Uint8Array(0)));
-    const revisions = Array.from({ length: 100 }, (_, place) => place + 2);
+    const revisions = Array.from({ length: 100 }, (_, index) => index + 2);
     const calls = revisions.map((sequence) => ({
       sequence,
       method: 1,
@@ -369,12 +369,12 @@ async function otherStore(): Promise<OtherStore> {
 }
 
 function applyAll(machine: store.KvMachine, commands: readonly Uint8Array[]): readonly Uint8Array[] {
-  return machine.apply(commands.map((data, place) => ({ index: place + 1, term: 1, data })));
+  return machine.apply(commands.map((data, position) => ({ index: position + 1, term: 1, data })));
 }
 
 function restoreFrom(machine: store.KvMachine, source: store.KvMachine): store.KvMachine {
   const chunks = [...source.snapshot()];
-  for (const [place, chunk] of chunks.entries()) machine.restore(chunk, place === chunks.length - 1);
+  for (const [index, chunk] of chunks.entries()) machine.restore(chunk, index === chunks.length - 1);
   return machine;
 }
 

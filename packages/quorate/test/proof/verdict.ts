@@ -32,15 +32,15 @@ export async function chainOf(etcd: Etcd3, key: string): Promise<Found[]> {
 /** Returns one line for each response about a key that contradicts the key's chain of versions. */
 export function complaints(key: string, operations: readonly Operation[], chain: readonly Found[]): string[] {
   const wrong: string[] = [];
-  const place = new Map(chain.map((version, at) => [version.value, at]));
-  if (place.size !== chain.length) wrong.push(`${key}: a value was written twice`);
+  const positions = new Map(chain.map((version, at) => [version.value, at]));
+  if (positions.size !== chain.length) wrong.push(`${key}: a value was written twice`);
   const writes = operations.filter((operation): operation is Write => operation.kind !== "read");
   const asked = new Map(writes.map((write) => [write.value, write]));
   for (const version of chain)
     if (!asked.has(version.value))
       wrong.push(`${key}: revision ${version.revision} holds ${version.value.slice(0, 20)}, which nobody wrote`);
   for (const write of writes) {
-    const at = place.get(write.value);
+    const at = positions.get(write.value);
     const version = at === undefined ? undefined : chain[at];
     if (version === undefined || at === undefined) {
       if (write.returnedAt !== null)
@@ -61,7 +61,7 @@ export function complaints(key: string, operations: readonly Operation[], chain:
   }
   for (const read of operations) {
     if (read.kind !== "read" || read.result === null) continue;
-    const at = place.get(read.result.value);
+    const at = positions.get(read.result.value);
     if (at === undefined) wrong.push(`${key}: a read saw ${read.result.value.slice(0, 20)}, which is not in the chain`);
     else if (chain[at]?.revision !== read.result.revision)
       wrong.push(

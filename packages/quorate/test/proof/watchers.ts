@@ -5,7 +5,7 @@ import { connect, type Keys, type Store } from "quorate";
 
 /** The prefix that the watchers watch. */
 export const WATCHED = "w/";
-export const KEYS = Array.from({ length: 10 }, (_, place) => `${WATCHED}${place}`);
+export const KEYS = Array.from({ length: 10 }, (_, index) => `${WATCHED}${index}`);
 /** The last value of each key. */
 const END = "end";
 
@@ -19,10 +19,10 @@ export interface Watcher {
 
 /** Half watch everything, and half one key; one of ten reads slowly. Those of one store share its connection. */
 export function startWatchers(stores: readonly Store[], number: number, after: number): readonly Watcher[] {
-  return Array.from({ length: number }, (_, place) => {
-    const store = stores[place % stores.length] as Store;
-    const keys = place % 2 === 0 ? WATCHED : (KEYS[(place >> 1) % KEYS.length] ?? WATCHED);
-    return watch(store, keys, after, place % 10 === 0 ? 2 : 0);
+  return Array.from({ length: number }, (_, index) => {
+    const store = stores[index % stores.length] as Store;
+    const keys = index % 2 === 0 ? WATCHED : (KEYS[(index >> 1) % KEYS.length] ?? WATCHED);
+    return watch(store, keys, after, index % 10 === 0 ? 2 : 0);
   });
 }
 
@@ -55,8 +55,8 @@ export async function historyOf(endpoint: string, after: number): Promise<readon
 /** What is wrong with what a watcher has seen; null: nothing. */
 export function complaintOf({ keys, seen }: Watcher, history: readonly string[]): string | null {
   const expected = keys === WATCHED ? history : history.filter((change) => change.split(" ")[2] === keys);
-  const at = expected.findIndex((change, place) => change !== seen[place]);
+  const at = expected.findIndex((change, index) => change !== seen[index]);
   if (at === -1 && seen.length === expected.length) return null;
-  const place = at === -1 ? expected.length : at;
-  return `watching ${JSON.stringify(keys)}: change ${place} of ${expected.length} is "${seen[place]}" and not "${expected[place]}"`;
+  const index = at === -1 ? expected.length : at;
+  return `watching ${JSON.stringify(keys)}: change ${index} of ${expected.length} is "${seen[index]}" and not "${expected[index]}"`;
 }

@@ -69,7 +69,7 @@ test(`${WATCHES} watches and ${HELD} locks survive the loss of ${LEADERS} leader
   const begin = await holder.revision();
 
   const watchers = startWatchers(stores.openSeveral(10), WATCHES, begin);
-  const names = Array.from({ length: HELD }, (_, place) => `held/${place}`);
+  const names = Array.from({ length: HELD }, (_, index) => `held/${index}`);
   const held = await Promise.all(names.map((name) => holder.lock(name, { ttlMs: 60_000 })));
   const rival = stores.open();
   const taken: Lock[] = [];

@@ -11,7 +11,7 @@ export class Writers {
   readonly #done: Promise<unknown>;
 
   constructor(stores: readonly Store[], random: () => number) {
-    this.#done = Promise.all(stores.map((store, place) => this.#write(store, place, random)));
+    this.#done = Promise.all(stores.map((store, index) => this.#write(store, index, random)));
   }
 
   async stop(): Promise<void> {

@@ -203,9 +203,9 @@ describe("the wire format", () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), survive), { numRuns: 1000 });
     const damaged = fc.tuple(any.txnRequest.map(protocol.encodeTxnRequest), fc.nat(), fc.nat({ max: 255 }), fc.nat());
     fc.assert(
-      fc.property(damaged, ([bytes, place, value, cut]) => {
+      fc.property(damaged, ([bytes, offset, value, cut]) => {
         const copy = bytes.slice(0, bytes.length - (cut % 3));
-        if (copy.length > 0) copy[place % copy.length] = value;
+        if (copy.length > 0) copy[offset % copy.length] = value;
         survive(copy);
       }),
       { numRuns: 500 },

@@ -17,7 +17,7 @@ describe.each([
   { release: "second", featureVersion: 2 },
 ] as const)("the $release release", ({ release, featureVersion }) => {
   const snapshot = fromBase64(STORED[release].snapshot);
-  const entries = STORED[release].log.map((command, place) => ({ index: place + 1, term: 1, data: fromBase64(command) }));
+  const entries = STORED[release].log.map((command, position) => ({ index: position + 1, term: 1, data: fromBase64(command) }));
 
   it.each(["log", "snapshot"])("its %s gives typed records, and the same snapshot byte for byte", (source) => {
     const machine = new KvMachine();

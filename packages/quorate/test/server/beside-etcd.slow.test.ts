@@ -155,7 +155,7 @@ function answerOf(message: Uint8Array, without: readonly number[] = []): object 
 
 function numbers(...values: readonly bigint[]): Uint8Array {
   const writer = new WireWriter();
-  for (const [place, value] of values.entries()) writer.int64ExactField(place + 1, value);
+  for (const [index, value] of values.entries()) writer.int64ExactField(index + 1, value);
   return writer.finish();
 }
 

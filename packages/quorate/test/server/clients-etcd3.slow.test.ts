@@ -104,7 +104,7 @@ test("a watcher sees every put once and in order, also when the leader is killed
     await watcher.cancel();
   });
   // A put whose answer was lost is made again.
-  const once = seen.filter((each, place) => place === 0 || each.split(" ")[0] !== seen[place - 1]?.split(" ")[0]);
+  const once = seen.filter((each, index) => index === 0 || each.split(" ")[0] !== seen[index - 1]?.split(" ")[0]);
   expect(once.map((each) => Number(each.split(" ")[0]))).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
   expect(seen[1]).toBe("2 after 1");
 });

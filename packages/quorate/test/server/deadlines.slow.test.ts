@@ -22,7 +22,7 @@ function moveWallClock(ms: number): void {
 
 async function startCluster(size: number, more: Partial<ServerOptions> = {}) {
   const directory = mkdtempSync(join(tmpdir(), "quorate-deadlines-"));
-  const cluster = (await freePorts(size)).map((port, place) => ({ name: `m${place}`, address: `127.0.0.1:${port}` }));
+  const cluster = (await freePorts(size)).map((port, index) => ({ name: `m${index}`, address: `127.0.0.1:${port}` }));
   const settings = { cluster, listenClient: "127.0.0.1:0", segmentBytes: 1 << 20, electionTimeoutMs: 500, ...more };
   let servers: QuorateServer[] = [];
   let stores: Store[] = [];
@@ -40,8 +40,8 @@ async function startCluster(size: number, more: Partial<ServerOptions> = {}) {
   });
   await start();
   return {
-    server: (place = 0) => servers[place] as QuorateServer,
-    store: (place = 0) => stores[place] as Store,
+    server: (index = 0) => servers[index] as QuorateServer,
+    store: (index = 0) => stores[index] as Store,
     /** Does not wait for a leader, so that the next requests arrive as early as possible. */
     async restartAfter(downtimeMs: number): Promise<void> {
       await stop();
@@ -57,12 +57,12 @@ test("after downtime, no member serves an overdue key to a read or a write", asy
   const revision = await store().put("swapped", "code", { ttlMs: HOUR_MS });
   await store().put("later", "code", { ttlMs: 3 * HOUR_MS });
   await restartAfter(2 * HOUR_MS);
-  const results = [0, 1, 2].map((place) =>
+  const results = [0, 1, 2].map((index) =>
     Promise.all([
-      store(place).get("read"),
-      store(place).compareAndSwap("swapped", revision, "used"),
-      store(place).delete("deleted"),
-      store(place).get("later"),
+      store(index).get("read"),
+      store(index).compareAndSwap("swapped", revision, "used"),
+      store(index).delete("deleted"),
+      store(index).get("later"),
     ]),
   );
   expect(await Promise.all(results)).toEqual(Array.from({ length: 3 }, () => [undefined, null, false, "code"]));

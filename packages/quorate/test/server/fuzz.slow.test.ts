@@ -86,7 +86,7 @@ async function serves(): Promise<void> {
 }
 
 /** A server may wait for the rest of an incomplete input. The test waits only this long for its reaction. */
-const PATIENCE_MS = 200;
+const TIMEOUT_MS = 200;
 
 /** Sends bytes to the port as they are, and goes when the server has ended the connection, or is patient for too long. */
 function raw(bytes: Buffer): Promise<void> {
@@ -95,7 +95,7 @@ function raw(bytes: Buffer): Promise<void> {
     socket.on("error", () => {});
     socket.once("close", () => resolve());
     socket.on("data", () => {});
-    socket.setTimeout(PATIENCE_MS, () => socket.destroy());
+    socket.setTimeout(TIMEOUT_MS, () => socket.destroy());
     socket.end(bytes);
   });
 }

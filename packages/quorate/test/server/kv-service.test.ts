@@ -127,7 +127,7 @@ describe("KV", () => {
       INVALID_ARGUMENT,
       "etcdserver: duplicate key given in txn request",
     );
-    const many = Array.from({ length: 129 }, (_, place) => ({ kind: "put" as const, request: put(`k${place}`, "v") }));
+    const many = Array.from({ length: 129 }, (_, index) => ({ kind: "put" as const, request: put(`k${index}`, "v") }));
     await refused(
       "Txn",
       encodeTxnRequest({ compare: [], success: many, failure: [] }),

@@ -29,7 +29,7 @@ function fieldsOf(message: Uint8Array): Fields {
 /** A message of varints. */
 function message(...values: readonly bigint[]): Uint8Array {
   const writer = new WireWriter();
-  for (const [place, value] of values.entries()) writer.int64ExactField(place + 1, value);
+  for (const [index, value] of values.entries()) writer.int64ExactField(index + 1, value);
   return writer.finish();
 }
 
@@ -151,10 +151,10 @@ test("a lease lives as long as it is renewed, and its keys are deleted soon afte
       () => "the stream to end",
     );
     let left = 1;
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       while (left > 0) left = await count("renewed");
     };
-    void look();
+    void poll();
     await until(
       () => left === 0,
       () => "the lease to end",

@@ -27,12 +27,12 @@ export class Line {
       let code = -1;
       let text = "";
       const chunks: Buffer[] = [];
-      const look = (headers: Readonly<Record<string, unknown>>): void => {
+      const onHeaders = (headers: Readonly<Record<string, unknown>>): void => {
         if (typeof headers["grpc-status"] === "string") code = Number(headers["grpc-status"]);
         if (typeof headers["grpc-message"] === "string") text = decodeURIComponent(headers["grpc-message"]);
       };
-      stream.on("response", look);
-      stream.on("trailers", look);
+      stream.on("response", onHeaders);
+      stream.on("trailers", onHeaders);
       stream.on("data", (chunk: Buffer) => chunks.push(chunk));
       stream.once("error", reject);
       stream.once("close", () => {

@@ -92,9 +92,9 @@ async function done(method: string, message: Uint8Array): Promise<ReturnType<typ
   return decodeMembers(answer.message);
 }
 
-async function refused(method: string, message: Uint8Array, code: number, said: string): Promise<void> {
+async function refused(method: string, message: Uint8Array, code: number, reported: string): Promise<void> {
   const answer = await ask(method, message);
-  expect({ code: answer.code, text: answer.text }).toEqual({ code, text: `etcdserver: ${said}` });
+  expect({ code: answer.code, text: answer.text }).toEqual({ code, text: `etcdserver: ${reported}` });
 }
 
 const list = async (): Promise<readonly Member[]> => (await done("MemberList", request({}))).second;

@@ -37,7 +37,7 @@ test("a store that outgrows its memory stops with a clear error, even during a r
   const small = new TestStore({ maxMemoryBytes: 2 * MB });
   const words = /its data takes \d MB of memory, but the limit is 2 MB/;
   expect(() => {
-    for (const piece of store.machine.snapshot()) small.machine.restore(piece, false);
+    for (const chunk of store.machine.snapshot()) small.machine.restore(chunk, false);
   }).toThrow(words);
   const other = new TestStore({ maxMemoryBytes: 2 * MB });
   expect(() => {

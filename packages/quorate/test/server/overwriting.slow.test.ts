@@ -77,7 +77,7 @@ test("three stores under constant overwrites stay within their quota, and accept
   const value = "x".repeat(8 * KIB);
   const refused: unknown[] = [];
   let written = 0;
-  let [mostData, mostLog] = [0, 0];
+  let [maxData, maxLog] = [0, 0];
   for (let second = 0; second < SECONDS; second += 1) {
     for (const { node, keeper } of servers) {
       const command = encodeCommand("put", encodePutRequest(putRequest({ key: `k${second % 5}`, value })));
@@ -93,14 +93,14 @@ test("three stores under constant overwrites stay within their quota, and accept
       scheduler.runUntil(() => false, 250_000);
     }
     for (const { node, host } of servers) {
-      mostLog = Math.max(mostLog, node.status().logBytesInMemory);
-      mostData = Math.max(mostData, host.running?.host.machine.sizeInBytes ?? 0);
+      maxLog = Math.max(maxLog, node.status().logBytesInMemory);
+      maxData = Math.max(maxData, host.running?.host.machine.sizeInBytes ?? 0);
     }
   }
   await realTurn();
   expect(refused).toEqual([]);
   // The last second's may be on their way.
   expect(written).toBeGreaterThanOrEqual(3 * (SECONDS - 2));
-  expect(mostData).toBeLessThan(QUOTA_BYTES);
-  expect(mostLog).toBeLessThan(QUOTA_BYTES);
+  expect(maxData).toBeLessThan(QUOTA_BYTES);
+  expect(maxLog).toBeLessThan(QUOTA_BYTES);
 });

@@ -21,7 +21,7 @@ async function sampleOf({ clientAddress }: QuorateServer, sample: string): Promi
 
 test("bytes, round trips and failures are counted by the other member's id", async () => {
   const ports = await freePorts(2);
-  const cluster = ports.map((port, place) => ({ name: `m${place}`, address: `127.0.0.1:${port}` }));
+  const cluster = ports.map((port, index) => ({ name: `m${index}`, address: `127.0.0.1:${port}` }));
   const open = ({ name }: { readonly name: string }): Promise<QuorateServer> =>
     openServer({ name, cluster, directory: join(directory, name), listenClient: "127.0.0.1:0" });
   servers.push(...(await Promise.all(cluster.map(open))));

@@ -19,8 +19,8 @@ afterAll(async () => {
 });
 
 async function open(options: Pick<ServerOptions, "name" | "cluster"> & Partial<ServerOptions>): Promise<QuorateServer> {
-  const usual = { directory: processes.folder(), listenClient: "127.0.0.1:0", segmentBytes: 2 ** 20 };
-  const server = await openServer({ ...usual, ...options }, { warn: (text) => warnings.push(text) });
+  const common = { directory: processes.folder(), listenClient: "127.0.0.1:0", segmentBytes: 2 ** 20 };
+  const server = await openServer({ ...common, ...options }, { warn: (text) => warnings.push(text) });
   servers.push(server);
   return server;
 }

@@ -90,7 +90,7 @@ beforeAll(async () => {
     });
   single = await openSingle(true, {}, { interceptors: [denying] });
   for (let first = 0; first < SMALL_KEYS; first += 125) {
-    const puts = Array.from({ length: 125 }, (_, place) => ({ key: small(first + place), value: Buffer.from("v") }));
+    const puts = Array.from({ length: 125 }, (_, index) => ({ key: small(first + index), value: Buffer.from("v") }));
     await ask("txn", { success: puts.map((value) => ({ request: { case: "requestPut", value } })) });
   }
   await ask("deleteRange", { key: small(10), rangeEnd: small(4500) });

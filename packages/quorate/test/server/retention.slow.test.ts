@@ -72,7 +72,7 @@ class Member {
   }
 
   /** Stands for the timer of `DataQuota`. */
-  look(): void {
+  check(): void {
     if (this.#running === null || this.node === undefined) return;
     this.#running.quota ??= new DataQuota(this.node, 1n, SPACE);
     this.#running.quota.check().catch(() => undefined);
@@ -114,7 +114,7 @@ class Cluster {
 
   /** Fails if a revision that was current less than an hour ago has been compacted. */
   async tick(): Promise<void> {
-    for (const member of this.members) member.look();
+    for (const member of this.members) member.check();
     // Checks continue in promises and immediates.
     for (const ms of [100, 100, TICK_MS - 200]) {
       await new Promise((resolve) => setImmediate(resolve));

@@ -22,7 +22,7 @@ export async function openSingle(
 ): Promise<Single> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-single-"));
   const [peer = 0, second = 0, third = 0] = await freePorts(3);
-  const others = alone ? [] : [second, third].map((each, place) => ({ name: `other${place}`, address: `127.0.0.1:${each}` }));
+  const others = alone ? [] : [second, third].map((each, index) => ({ name: `other${index}`, address: `127.0.0.1:${each}` }));
   const cluster = [{ name: "a", address: `127.0.0.1:${peer}` }, ...others];
   const options = {
     name: "a",
@@ -104,7 +104,7 @@ export function call(
       te: "trailers",
       ...headers,
     });
-    const look = (found: Readonly<Record<string, unknown>>): void => {
+    const onHeaders = (found: Readonly<Record<string, unknown>>): void => {
       const status = found["grpc-status"];
       const message = found["grpc-message"];
       if (typeof status === "string") code = Number(status);
@@ -113,9 +113,9 @@ export function call(
     stream.on("response", (found) => {
       httpStatus = Number(found[":status"]);
       answered = { ...found };
-      look(found);
+      onHeaders(found);
     });
-    stream.on("trailers", look);
+    stream.on("trailers", onHeaders);
     stream.on("data", (chunk: Buffer) => chunks.push(chunk));
     stream.on("error", () => {});
     stream.once("close", () => session.close());

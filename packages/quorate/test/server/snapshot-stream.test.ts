@@ -31,12 +31,12 @@ function play(): { readonly backend: Backend; readonly letGo: Promise<void> } {
 
 test("the snapshot is eventually released if the client stops reading", { timeout: 10_000 }, async () => {
   const { backend, letGo } = play();
-  let pieces = 0;
+  let chunks = 0;
   const failures: GrpcError[] = [];
   const call = {
     context: { path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null },
     send: () => {
-      pieces += 1;
+      chunks += 1;
       return false;
     },
     end: () => {},
@@ -46,7 +46,7 @@ test("the snapshot is eventually released if the client stops reading", { timeou
   };
   new SnapshotService("quorate", 50).open(call, backend).message(new Uint8Array(0));
   await letGo;
-  expect(pieces).toBe(1);
+  expect(chunks).toBe(1);
   expect(failures.map(({ message }) => message)).toEqual(["quorate: the backup was not read for 0.05 seconds; take it again"]);
 });
 

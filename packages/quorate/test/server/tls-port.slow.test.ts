@@ -94,11 +94,11 @@ function range(url: string, shown?: Certificate): Promise<Ended> {
       te: "trailers",
     });
     let end: Ended = { status: undefined, message: "" };
-    const look = (headers: Readonly<Record<string, unknown>>): void => {
+    const onHeaders = (headers: Readonly<Record<string, unknown>>): void => {
       const { "grpc-status": status, "grpc-message": message } = headers;
       if (status !== undefined) end = { status, message: typeof message === "string" ? decodeURIComponent(message) : "" };
     };
-    stream.on("response", look).on("trailers", look).on("error", reject);
+    stream.on("response", onHeaders).on("trailers", onHeaders).on("error", reject);
     stream.on("close", () => {
       session.close();
       resolve(end);

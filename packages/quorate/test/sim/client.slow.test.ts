@@ -10,7 +10,7 @@ const COVERAGE_SEEDS = 100;
 const COUNT = Number(process.env["CLIENT_SEEDS"] ?? SAMPLE_SEEDS);
 const FIRST = Number(process.env["CLIENT_FIRST_SEED"] ?? 1);
 const TRACE_LINES = Number(process.env["CLIENT_TRACE_LINES"] ?? 60);
-const SEEDS = Array.from({ length: COUNT }, (_, place) => FIRST + place);
+const SEEDS = Array.from({ length: COUNT }, (_, index) => FIRST + index);
 /** A replay doubles the cost of a seed, so only a run with CLIENT_SEEDS, such as the suite's, replays them all. */
 const REPLAYED = process.env["CLIENT_SEEDS"] === undefined ? SEEDS.slice(0, 2) : SEEDS;
 const UNLIMITED = { timeout: 24 * 3_600_000 };

@@ -122,7 +122,7 @@ class LeaseRun {
     const timer = new LeaseTimer({
       nowMs: () => clock.now() / 1000,
       status,
-      read: (look, done) => query("stale", ({ inner }) => look(inner.leases), done),
+      read: (select, done) => query("stale", ({ inner }) => select(inner.leases), done),
       propose: (command, term, settled) => {
         rules.observe(status());
         if (command[0] === CommandKind.attributes) return propose(command, settled, term);
@@ -132,21 +132,21 @@ class LeaseRun {
         propose(truth.command({ act: "expire", lease: expiry.id, renewedAt: expiry.renewedAt }, command), settled, term);
       },
     });
-    const look = (): void => {
+    const poll = (): void => {
       rules.observe(status());
       if (this.isChurning) rules.checkOverdue(truth.leases);
       timer.poll();
-      clock.setTimer(clock.now() + 1000 * LEASE_POLL_MS, look);
+      clock.setTimer(clock.now() + 1000 * LEASE_POLL_MS, poll);
     };
-    look();
+    poll();
   }
 
   /** What a node made of some commands is held against the truth. */
   compare(entries: readonly CommittedEntry[], results: readonly Uint8Array[]): void {
     const { truth } = this;
-    for (const [place, { index }] of entries.entries()) {
+    for (const [position, { index }] of entries.entries()) {
       const isThere = truth.renewals.get(index);
-      const result = decodeResult(results[place] ?? new Uint8Array(0));
+      const result = decodeResult(results[position] ?? new Uint8Array(0));
       if (isThere === undefined || !result.ok) continue;
       if ((decodeRenewedTtls(result.body)[0] === 0) === isThere)
         this.complaint ??= `the renewal of a lease at ${index} was answered as if it ${isThere ? "had ended" : "were there"}`;

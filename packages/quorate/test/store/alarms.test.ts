@@ -80,14 +80,14 @@ const RELEASED =
   "AAAABQAAAAAAAAAGCgRnb25lAQAAAAAAAAAGAAAAAAAAABAKAWsQAhgGIAMqBXRocmVlAQAAAAAAAAAHAAAAAAAAAA8KAXoQBxgHIAEqBGxhc3T/AAAAAAAAAAU=";
 
 it("a snapshot of the first release opens, and is written again byte for byte", () => {
-  const piece = new Uint8Array(Buffer.from(RELEASED, "base64"));
+  const chunk = new Uint8Array(Buffer.from(RELEASED, "base64"));
   const machine = new KvMachine();
-  machine.restore(piece, true);
+  machine.restore(chunk, true);
   expect([machine.currentRevision, machine.compactedRevision]).toEqual([7, 3]);
   expect([...machine.members.values()].map(({ name }) => name)).toEqual(["a", "b"]);
   expect(machine.alarms).toEqual([]);
   const found = machine.range(rangeRequest({ key: "a", rangeEnd: OPEN }));
   if (!found.ok) throw new Error(found.fault.message);
   expect(found.response.kvs.map(({ key, value }) => `${text(key)}=${text(value)}`)).toEqual(["k=three", "z=last"]);
-  expect([...machine.snapshot()]).toEqual([piece]);
+  expect([...machine.snapshot()]).toEqual([chunk]);
 });

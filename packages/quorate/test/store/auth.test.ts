@@ -52,10 +52,10 @@ class AuthStore extends TestStore {
       { kind: "userAdd", name: "root", hash: bytes("hash") },
       { kind: "userGrantRole", name: "root", roles: ["root"] },
       { kind: "userAdd", name: "alice", flag: true },
-      ...roles.flatMap((permissions, place): AuthRecordFields[] => [
-        { kind: "roleAdd", name: `role${place}` },
-        { kind: "userGrantRole", name: "alice", roles: [`role${place}`] },
-        ...permissions.map((each) => ({ kind: "roleGrantPermission", name: `role${place}`, permissions: [each] }) as const),
+      ...roles.flatMap((permissions, index): AuthRecordFields[] => [
+        { kind: "roleAdd", name: `role${index}` },
+        { kind: "userGrantRole", name: "alice", roles: [`role${index}`] },
+        ...permissions.map((each) => ({ kind: "roleGrantPermission", name: `role${index}`, permissions: [each] }) as const),
       ]),
       { kind: "enable" },
     ];
@@ -67,7 +67,7 @@ class AuthStore extends TestStore {
 function restored(machine: KvMachine): KvMachine {
   const copy = new KvMachine();
   const chunks = [...machine.snapshot()];
-  for (const [place, chunk] of chunks.entries()) copy.restore(chunk, place === chunks.length - 1);
+  for (const [index, chunk] of chunks.entries()) copy.restore(chunk, index === chunks.length - 1);
   return copy;
 }
 
@@ -176,12 +176,12 @@ test("permission for a lease is rechecked when its keys or the user's permission
 test("repeated requests for a large lease do not check all of its keys again", () => {
   const { store, alice } = AuthStore.with([permission(2, "a", "b"), permission(2, "c", "d")]);
   store.run(SYSTEM, encodeCommand("leaseGrant", encodeLeaseGrant({ id: 1n, ttl: 60 })));
-  for (let place = 0; place < 20_000; place += 1) store.run(SYSTEM, put(`a${place}`, 1n));
+  for (let index = 0; index < 20_000; index += 1) store.run(SYSTEM, put(`a${index}`, 1n));
   // With a scan for each request, this takes tens of seconds.
   const before = process.cpuUsage();
-  for (let place = 0; place < 2000; place += 1) expect(store.run(alice, put(`c${place}`, 1n))).toBe("ok");
+  for (let index = 0; index < 2000; index += 1) expect(store.run(alice, put(`c${index}`, 1n))).toBe("ok");
   store.run(SYSTEM, put("b", 1n));
-  for (let place = 0; place < 2000; place += 1) expect(store.run(alice, put("c", 1n))).toBe(DENIED);
+  for (let index = 0; index < 2000; index += 1) expect(store.run(alice, put("c", 1n))).toBe(DENIED);
   expect(process.cpuUsage(before).user).toBeLessThan(2_000_000);
 });
 
@@ -220,9 +220,9 @@ test("imported data is in effect, unless it is empty or invalid", () => {
 test("names and the total size are limited", () => {
   const { store } = AuthStore.with([]);
   expect(store.change({ kind: "userAdd", name: "é".repeat(513) })).toContain("the user name has 1026 bytes");
-  const grant = (place: number): string =>
-    store.change({ kind: "roleGrantPermission", name: "role0", permissions: [permission(0, String(place).padEnd(1 << 20))] });
-  const outcomes = Array.from({ length: AuthLimits.totalBytes >> 20 }, (_, place) => grant(place));
+  const grant = (index: number): string =>
+    store.change({ kind: "roleGrantPermission", name: "role0", permissions: [permission(0, String(index).padEnd(1 << 20))] });
+  const outcomes = Array.from({ length: AuthLimits.totalBytes >> 20 }, (_, index) => grant(index));
   expect(outcomes.slice(-2)).toEqual(["ok", expect.stringContaining("bytes for users and roles is reached")]);
   expect(store.change({ kind: "roleDelete", name: "role0" })).toBe("ok");
   expect(store.machine.auth.bytes).toBeLessThan(1000);

@@ -137,7 +137,7 @@ export class TestStore {
   /** The time to live of each; 0 where there is no such lease. */
   renew(...ids: readonly bigint[]): readonly number[] {
     const result = decodeResult(this.command(encodeCommand("leaseRenew", encodeLeaseIds(ids))));
-    if (!result.ok) throw new Error(said(result.fault));
+    if (!result.ok) throw new Error(describeFault(result.fault));
     return decodeRenewedTtls(result.body);
   }
 
@@ -148,7 +148,7 @@ export class TestStore {
   /** What the words of the store are, or the answer. */
   range(fields: Texts<RangeRequest>): Answer<RangeResponse> | string {
     const result = this.machine.range(rangeRequest(fields));
-    return result.ok ? { revision: result.revision, response: result.response } : said(result.fault);
+    return result.ok ? { revision: result.revision, response: result.response } : describeFault(result.fault);
   }
 
   /** `key=value@modRevision` of a range, in the order it came. */
@@ -162,14 +162,14 @@ export class TestStore {
   restored(): TestStore {
     const copy = new TestStore(this.options);
     copy.index = this.index;
-    const pieces = [...this.machine.snapshot()];
-    for (const [place, piece] of pieces.entries()) copy.machine.restore(piece, place === pieces.length - 1);
+    const chunks = [...this.machine.snapshot()];
+    for (const [index, chunk] of chunks.entries()) copy.machine.restore(chunk, index === chunks.length - 1);
     return copy;
   }
 
   private answer<Response>(command: Uint8Array, decode: (whole: Uint8Array) => Response): Answer<Response> | string {
     const result = decodeResult(this.command(command));
-    if (!result.ok) return said(result.fault);
+    if (!result.ok) return describeFault(result.fault);
     return { revision: result.revision, response: decode(encodeResponseWithHeader(ORIGIN, result)) };
   }
 }
@@ -186,4 +186,4 @@ function decodeGranted(whole: Uint8Array): { readonly id: bigint; readonly ttl: 
   return granted;
 }
 
-export const said = (fault: StoreFault): string => `${fault.code}: ${fault.message}`;
+export const describeFault = (fault: StoreFault): string => `${fault.code}: ${fault.message}`;

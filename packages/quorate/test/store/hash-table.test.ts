@@ -4,7 +4,7 @@ import { HashTable } from "../../src/store/mvcc/hash-table.js";
 test("the hash table agrees with a Map while it grows and shrinks", () => {
   const table = new HashTable();
   const model = new Map<number, number>();
-  const hashes = Array.from({ length: 3000 }, (_, place) => Math.imul(place * place, 0x0100_0193) >>> 2);
+  const hashes = Array.from({ length: 3000 }, (_, index) => Math.imul(index * index, 0x0100_0193) >>> 2);
   let random = 1;
   for (const percentPresent of [5, 90, 40, 1, 70, 0]) {
     for (const [slot, hash] of hashes.entries()) {

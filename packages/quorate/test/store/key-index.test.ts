@@ -35,11 +35,11 @@ function found({ index }: MvccStore, key: string): string | null {
   return slot === NO_SLOT ? null : index.keyAt(slot);
 }
 
-function expectRange({ index }: MvccStore, model: string[], low: string, high: string, closed: boolean, most: number): void {
+function expectRange({ index }: MvccStore, model: string[], low: string, high: string, closed: boolean, max: number): void {
   const expected = model.filter((key) => key >= low && (closed ? key <= high : key < high));
-  const { slots, length, next } = index.page(low, high, closed, most);
-  expect(slots.slice(0, length).map((slot) => index.keyAt(slot))).toEqual(expected.slice(0, most));
-  expect([next, index.count(low, high, closed)]).toEqual([expected[most] ?? null, expected.length]);
+  const { slots, length, next } = index.page(low, high, closed, max);
+  expect(slots.slice(0, length).map((slot) => index.keyAt(slot))).toEqual(expected.slice(0, max));
+  expect([next, index.count(low, high, closed)]).toEqual([expected[max] ?? null, expected.length]);
 }
 
 describe("the key index", () => {

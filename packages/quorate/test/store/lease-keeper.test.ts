@@ -11,10 +11,10 @@ class Watched {
   now = 5e9 + 0.25;
 
   constructor() {
-    this.look();
+    this.check();
   }
 
-  look(): string[] {
+  check(): string[] {
     const leader = { quorumContactMs: this.quorumContactMs, limit: Number.POSITIVE_INFINITY };
     return this.keeper
       .check(this.now, this.store.machine.leases, this.term, { checkpoint: null, leader })
@@ -26,7 +26,7 @@ class Watched {
     const named: Record<string, number> = {};
     for (let passed = LEASE_POLL_MS; passed <= ms; passed += LEASE_POLL_MS) {
       this.now += LEASE_POLL_MS;
-      for (const id of this.look()) named[id] ??= passed;
+      for (const id of this.check()) named[id] ??= passed;
     }
     return named;
   }
@@ -107,11 +107,11 @@ describe("a lease keeper", () => {
     watched.run(1900);
     const left = watched.left(1n);
     watched.now += 60_000;
-    expect([watched.look(), watched.left(1n)]).toEqual([[], left]);
+    expect([watched.check(), watched.left(1n)]).toEqual([[], left]);
     // Without a pause it would be named now.
     watched.run(300);
     watched.now += 60_000;
-    expect(watched.look()).toEqual([]);
+    expect(watched.check()).toEqual([]);
     watched.store.renew(1n);
     expect(watched.run(1900)).toEqual({});
   });
@@ -145,7 +145,7 @@ describe("a lease keeper", () => {
     watched.store.grant(2n, 2);
     for (let second = 0; second < 20_000; second += 1) {
       watched.now += 400;
-      watched.look();
+      watched.check();
       watched.store.renew(2n);
     }
     const exact = 40_000_000 - 20_000 * 400;

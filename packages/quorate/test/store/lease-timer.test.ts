@@ -20,7 +20,7 @@ class Member {
     return new LeaseTimer({
       nowMs: () => this.nowMs,
       status: () => this.state,
-      read: (look, done) => done(look(this.store.machine.leases)),
+      read: (select, done) => done(select(this.store.machine.leases)),
       propose: (command, _term, settled) => {
         if (command[0] === CommandKind.attributes) this.checkpoints.push(command);
         this.store.command(command);
@@ -86,9 +86,9 @@ it("expires a lease only in the term in which its time was counted, because the 
   const timer = new LeaseTimer({
     nowMs: () => nowMs,
     status: () => ({ ...LEADS, currentTerm }),
-    read: (look, done) => {
+    read: (select, done) => {
       currentTerm = 1;
-      const seen = look(store.machine.leases);
+      const seen = select(store.machine.leases);
       // Leadership was lost and won again before it is told what the look has found.
       currentTerm = 3;
       done(seen);
@@ -217,7 +217,7 @@ it("expires a backlog as fast as the log commits, with a bounded number of propo
   const timer = new LeaseTimer({
     nowMs: () => nowMs,
     status: () => LEADS,
-    read: (look, done) => done(look(store.machine.leases)),
+    read: (select, done) => done(select(store.machine.leases)),
     propose: (command, _term, settled) => {
       if (command[0] !== CommandKind.leaseExpire) return settled();
       inFlight.push(() => {
@@ -229,10 +229,10 @@ it("expires a backlog as fast as the log commits, with a bounded number of propo
   for (let id = 1n; id <= 10_000n; id += 1n) store.grant(id, 2);
   for (; nowMs <= 2300; nowMs += LEASE_POLL_MS) timer.poll();
   // No time passes and no regular check runs from here on.
-  let mostInFlight = 0;
+  let maxInFlight = 0;
   while (inFlight.length > 0) {
-    mostInFlight = Math.max(mostInFlight, inFlight.length);
+    maxInFlight = Math.max(maxInFlight, inFlight.length);
     inFlight.shift()?.();
   }
-  expect([store.machine.leases.size, mostInFlight]).toEqual([0, 4000]);
+  expect([store.machine.leases.size, maxInFlight]).toEqual([0, 4000]);
 });

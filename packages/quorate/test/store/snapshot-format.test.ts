@@ -58,10 +58,10 @@ function snapshot(parts: Parts): Uint8Array {
   writer.byte(255);
   writer.uint64(parts.count ?? parts.records?.length ?? 0);
   writer.raw(bytes(parts.tail ?? ""));
-  const piece = new WireWriter();
-  piece.uint32(crc32c(writer.finish()));
-  piece.raw(writer.finish());
-  return piece.finish();
+  const chunk = new WireWriter();
+  chunk.uint32(crc32c(writer.finish()));
+  chunk.raw(writer.finish());
+  return chunk.finish();
 }
 
 function restored(parts: Parts): KvMachine {

@@ -18,11 +18,11 @@ function filled(): TestStore {
   return store;
 }
 
-const join = (pieces: Iterable<Uint8Array>): string => Buffer.concat([...pieces]).toString("latin1");
+const join = (chunks: Iterable<Uint8Array>): string => Buffer.concat([...chunks]).toString("latin1");
 
-function restore(pieces: readonly Uint8Array[]): KvMachine {
+function restore(chunks: readonly Uint8Array[]): KvMachine {
   const machine = new KvMachine();
-  for (const [place, piece] of pieces.entries()) machine.restore(piece, place === pieces.length - 1);
+  for (const [index, chunk] of chunks.entries()) machine.restore(chunk, index === chunks.length - 1);
   return machine;
 }
 
@@ -51,10 +51,10 @@ describe("a snapshot", () => {
   it("is unaffected by later writes, compactions and garbage collection", () => {
     const store = filled();
     const before = join(store.machine.snapshot());
-    const pieces = store.machine.snapshot()[Symbol.iterator]();
+    const chunks = store.machine.snapshot()[Symbol.iterator]();
     const taken: Uint8Array[] = [];
     for (let round = 0; ; round += 1) {
-      const next: IteratorResult<Uint8Array, unknown> = pieces.next();
+      const next: IteratorResult<Uint8Array, unknown> = chunks.next();
       if (next.done === true) break;
       taken.push(next.value);
       for (let at = 0; at < 200; at += 1) store.put({ key: `k${at % 60}`, value: `${round}`.repeat(300) });
@@ -80,9 +80,9 @@ describe("a snapshot", () => {
     store.put({ key: "small", value: "1" });
     store.put({ key: "large", value: large });
     store.put({ key: "after", value: "2" });
-    const pieces = [...store.machine.snapshot()];
-    expect(pieces.length).toBe(13);
-    expect(Math.max(...pieces.map((piece) => piece.length))).toBe(CHUNK_BYTES);
+    const chunks = [...store.machine.snapshot()];
+    expect(chunks.length).toBe(13);
+    expect(Math.max(...chunks.map((chunk) => chunk.length))).toBe(CHUNK_BYTES);
     expect(store.restored().list(ALL)).toBe(`after=2@4 large=${large}@3 small=1@2`);
   });
 
@@ -120,33 +120,33 @@ describe("attributes", () => {
 });
 
 describe("an invalid snapshot", () => {
-  const pieces = [...filled().machine.snapshot()];
+  const chunks = [...filled().machine.snapshot()];
 
   it("is derived from a valid fixture of several chunks", () => {
-    expect(pieces.length).toBeGreaterThan(1);
-    expect(() => restore(pieces)).not.toThrow();
+    expect(chunks.length).toBeGreaterThan(1);
+    expect(() => restore(chunks)).not.toThrow();
   });
 
   it.each([
-    ["with its end truncated", (): Uint8Array[] => pieces.slice(0, -1)],
-    ["without its first chunk", (): Uint8Array[] => pieces.slice(1)],
-    ["out of order", (): Uint8Array[] => pieces.toReversed()],
-    ["with a duplicate chunk", (): Uint8Array[] => pieces.flatMap((piece) => [piece, piece])],
-    ["with an empty chunk", (): Uint8Array[] => [new Uint8Array(0), ...pieces]],
+    ["with its end truncated", (): Uint8Array[] => chunks.slice(0, -1)],
+    ["without its first chunk", (): Uint8Array[] => chunks.slice(1)],
+    ["out of order", (): Uint8Array[] => chunks.toReversed()],
+    ["with a duplicate chunk", (): Uint8Array[] => chunks.flatMap((chunk) => [chunk, chunk])],
+    ["with an empty chunk", (): Uint8Array[] => [new Uint8Array(0), ...chunks]],
     ["with no data", (): Uint8Array[] => [new Uint8Array(0)]],
-    ["with a chunk after its end", (): Uint8Array[] => [...pieces, pieces[0] ?? new Uint8Array(0)]],
+    ["with a chunk after its end", (): Uint8Array[] => [...chunks, chunks[0] ?? new Uint8Array(0)]],
     ["in a foreign format", (): Uint8Array[] => [new TextEncoder().encode("not a snapshot at all, whatever it is")]],
   ])("is rejected: %s", (_what, wrong) => {
     expect(() => restore(wrong())).toThrow(SnapshotError);
   });
 
   it("is rejected whichever byte is changed", () => {
-    const any = fc.tuple(fc.nat({ max: pieces.length - 1 }), fc.nat(), fc.integer({ min: 1, max: 255 }));
+    const any = fc.tuple(fc.nat({ max: chunks.length - 1 }), fc.nat(), fc.integer({ min: 1, max: 255 }));
     fc.assert(
-      fc.property(any, ([place, at, difference]) => {
-        const wrong = pieces.map((piece) => piece.slice());
-        const piece = wrong[place] ?? new Uint8Array(1);
-        piece[at % piece.length] = (piece[at % piece.length] ?? 0) ^ difference;
+      fc.property(any, ([index, at, difference]) => {
+        const wrong = chunks.map((chunk) => chunk.slice());
+        const chunk = wrong[index] ?? new Uint8Array(1);
+        chunk[at % chunk.length] = (chunk[at % chunk.length] ?? 0) ^ difference;
         expect(() => restore(wrong)).toThrow(SnapshotError);
       }),
       { numRuns: 60 },
@@ -156,6 +156,6 @@ describe("an invalid snapshot", () => {
   it("is rejected by a store that is in use", () => {
     const store = new TestStore();
     store.put({ key: "a", value: "1" });
-    expect(() => store.machine.restore(pieces[0] ?? new Uint8Array(0), false)).toThrow(SnapshotError);
+    expect(() => store.machine.restore(chunks[0] ?? new Uint8Array(0), false)).toThrow(SnapshotError);
   });
 });

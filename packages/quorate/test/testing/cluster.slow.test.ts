@@ -75,14 +75,14 @@ test("a paused leader accepts connections without responding, and catches up whe
 
   const socket = connectSocket({ host: "127.0.0.1", port: Number(leader.endpoint.split(":")[1]) });
   await new Promise((resolve) => socket.once("connect", resolve));
-  const heard: unknown[] = [];
-  socket.on("data", (data) => heard.push(data));
+  const received: unknown[] = [];
+  socket.on("data", (data) => received.push(data));
   socket.write("GET /version HTTP/1.1\r\nhost: a\r\n\r\n");
 
   const next = await cluster.waitForLeader();
   expect(next).not.toBe(leader);
   await put(follower.endpoint, "written", "during the pause");
-  expect(heard).toEqual([]);
+  expect(received).toEqual([]);
 
   leader.resume();
   await new Promise((resolve) => socket.once("data", resolve));

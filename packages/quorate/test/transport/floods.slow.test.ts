@@ -59,9 +59,9 @@ function memory(): number {
 }
 
 /** Sends the chunks until the server closes the connection or stops reading. */
-async function send(client: RawClient, pieces: Iterable<Buffer>): Promise<void> {
-  for (const piece of pieces) {
-    const isStuck = await Promise.race([client.write(piece).then(() => false), setTimeout(500, true)]);
+async function send(client: RawClient, chunks: Iterable<Buffer>): Promise<void> {
+  for (const chunk of chunks) {
+    const isStuck = await Promise.race([client.write(chunk).then(() => false), setTimeout(500, true)]);
     if (isStuck || client.isClosed) return;
   }
 }
@@ -75,8 +75,8 @@ function* repeated(frame: Buffer, bytes: number): Generator<Buffer> {
 /** Requests, each on a stream of its own. */
 function* requests(client: RawClient, method: string, count: number, after?: (streamId: number) => Buffer): Generator<Buffer> {
   const parts: Buffer[] = [];
-  for (let place = 0; place < count; place++) {
-    const streamId = 2 * place + 1;
+  for (let index = 0; index < count; index++) {
+    const streamId = 2 * index + 1;
     parts.push(client.request(streamId, `/test.Test/${method}`), frameOf(FrameType.DATA, 1, streamId, message(10)));
     if (after !== undefined) parts.push(after(streamId));
     if (parts.length > 1000) yield Buffer.concat(parts.splice(0));
@@ -174,8 +174,8 @@ describe("floods", () => {
           const block = Buffer.concat([client.request(streamId, "/test.Test/Never").subarray(9), large]);
           // More than one frame may have.
           const parts = [0, 1, 2, 3].map((part) => block.subarray(part * 16_000, (part + 1) * 16_000));
-          const frames = parts.map((part, place) =>
-            frameOf(place === 0 ? FrameType.HEADERS : FrameType.CONTINUATION, place === 3 ? 4 : 0, streamId, part),
+          const frames = parts.map((part, index) =>
+            frameOf(index === 0 ? FrameType.HEADERS : FrameType.CONTINUATION, index === 3 ? 4 : 0, streamId, part),
           );
           await client.write(Buffer.concat(frames));
         }

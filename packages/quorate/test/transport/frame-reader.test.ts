@@ -22,11 +22,11 @@ test("the same frames are read however the bytes are split", () => {
       const reader = new FrameReader({
         frame: (buffer, at, length) => got.push(buffer.toString("hex", at, at + 9 + length)),
       });
-      const frames = sent.map((payload, place) => frameOf(payload, place));
+      const frames = sent.map((payload, index) => frameOf(payload, index));
       const whole = Buffer.concat([PREFACE, ...frames]);
-      for (let at = 0, place = 0; at < whole.length; place++) {
+      for (let at = 0, index = 0; at < whole.length; index++) {
         // At the end all that is left, so that it does end.
-        const length = lengths[place] ?? whole.length;
+        const length = lengths[index] ?? whole.length;
         reader.push(Buffer.from(whole.subarray(at, at + length)));
         at += length;
       }

@@ -71,14 +71,14 @@ const anyFrame = fc
   .tuple(fc.integer({ min: 0, max: 11 }), fc.integer({ min: 0, max: 255 }), fc.integer({ min: 0, max: 12 }), payload)
   .map(([type, flags, streamId, bytes]) => frameOf(type, flags, streamId, bytes));
 const goodFrame = fc.oneof(
-  fc.integer({ min: 0, max: 6 }).map((place) => {
+  fc.integer({ min: 0, max: 6 }).map((index) => {
     const block = new HeaderWriter().block([
       [":method", "POST"],
       [":scheme", "http"],
       [":path", "/"],
       ["x-some", "thing"],
     ]);
-    return frameOf(FrameType.HEADERS, 5, 2 * place + 1, block);
+    return frameOf(FrameType.HEADERS, 5, 2 * index + 1, block);
   }),
   fc
     .tuple(fc.integer({ min: 0, max: 13 }), fc.integer({ min: 1, max: 2 ** 31 - 1 }))
@@ -96,7 +96,7 @@ const spoiled = fc
   )
   .map(([headers, changes]) => {
     const block = new HeaderWriter().block(headers);
-    for (const [place, byte] of changes) if (block.length > 0) block[place % block.length] = byte;
+    for (const [offset, byte] of changes) if (block.length > 0) block[offset % block.length] = byte;
     return block;
   });
 
@@ -126,9 +126,9 @@ test.each([
     "valid frames with a corrupt byte",
     fc
       .tuple(fc.array(goodFrame, { minLength: 1, maxLength: 12 }), fc.nat(), fc.integer({ min: 0, max: 255 }))
-      .map(([frames, place, byte]) => {
+      .map(([frames, offset, byte]) => {
         const whole = Buffer.concat(frames);
-        whole[place % whole.length] = byte;
+        whole[offset % whole.length] = byte;
         return [PREFACE, whole];
       }),
   ],

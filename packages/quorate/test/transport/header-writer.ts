@@ -34,10 +34,10 @@ export class HeaderWriter {
   #find(matches: (field: HeaderField) => boolean): number {
     const fixed = STATIC_TABLE.findIndex(matches) + 1;
     if (fixed > 0) return fixed;
-    for (let place = 0; ; place++) {
-      const field = this.#table.get(place);
+    for (let index = 0; ; index++) {
+      const field = this.#table.get(index);
       if (field === undefined) return 0;
-      if (matches(field)) return STATIC_TABLE.length + 1 + place;
+      if (matches(field)) return STATIC_TABLE.length + 1 + index;
     }
   }
 }

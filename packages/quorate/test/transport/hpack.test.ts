@@ -203,10 +203,10 @@ describe("the server's header encoder", () => {
     const decoder = new HeaderDecoder();
     const all = Array.from(
       { length: 120 },
-      (_, place) => new PreparedHeaders([{ name: `n${place}`, value: "v", isCommon: true }]),
+      (_, index) => new PreparedHeaders([{ name: `n${index}`, value: "v", isCommon: true }]),
     );
     for (let round = 0; round < 2; round++)
-      for (const [place, headers] of all.entries()) expect(read(decoder, write(encoder, headers))).toEqual([[`n${place}`, "v"]]);
+      for (const [index, headers] of all.entries()) expect(read(decoder, write(encoder, headers))).toEqual([[`n${index}`, "v"]]);
   });
 
   test("empties the table and sends all headers as literals if a client requests a smaller table", () => {

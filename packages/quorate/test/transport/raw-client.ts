@@ -46,7 +46,7 @@ export class RawClient {
     socket.on("error", () => {});
     socket.on("close", () => {
       this.isClosed = true;
-      this.#look();
+      this.#wakeWaiters();
     });
   }
 
@@ -110,10 +110,10 @@ export class RawClient {
       this.frames.push({ type, flags, streamId, payload: this.#rest.subarray(9, end) });
       this.#rest = this.#rest.subarray(end);
     }
-    this.#look();
+    this.#wakeWaiters();
   }
 
-  #look(): void {
+  #wakeWaiters(): void {
     for (const wake of this.#wake.splice(0)) wake();
   }
 }

@@ -3,14 +3,14 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { HeldData, UnsentData } from "../../src/transport/http2/stream-data.js";
 
-const pieces = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 300 });
+const chunks = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 300 });
 
 test("unsent data is taken in order, in chunks of any size", () => {
   fc.assert(
-    fc.property(pieces, fc.array(fc.integer({ min: 1, max: 200 })), (sent, portions) => {
+    fc.property(chunks, fc.array(fc.integer({ min: 1, max: 200 })), (sent, portions) => {
       const data = new UnsentData();
       const whole = Buffer.concat(sent);
-      for (const piece of sent) data.add(piece);
+      for (const chunk of sent) data.add(chunk);
       const taken = Buffer.alloc(whole.length);
       for (let at = 0, turn = 0; at < whole.length; turn++) {
         const length = Math.min(portions[turn] ?? whole.length, whole.length - at);
@@ -40,12 +40,12 @@ test("held data is delivered in order, even if more arrives in between", () => {
       (steps) => {
         const held = new HeldData();
         const given: Uint8Array[] = [];
-        for (const [piece, isTaken] of steps) {
-          held.add(piece);
+        for (const [chunk, isTaken] of steps) {
+          held.add(chunk);
           if (isTaken && held.bytes > 0) given.push(held.next());
         }
         while (held.bytes > 0) given.push(held.next());
-        expect(Buffer.concat(given).equals(Buffer.concat(steps.map(([piece]) => piece)))).toBe(true);
+        expect(Buffer.concat(given).equals(Buffer.concat(steps.map(([chunk]) => chunk)))).toBe(true);
       },
     ),
     { numRuns: 50 },

@@ -76,8 +76,8 @@ export function compareStates<Machine extends StateMachine>(
     const digest = digestOfSessions(host.sessions);
     sessions ??= digest;
     if (digest !== sessions) fail(`the session table of ${member.name} differs from another node's after the same log`);
-    if (machine.place !== applyOrder.order.length)
-      fail(`${member.name} has applied ${machine.place} of ${applyOrder.order.length} commands`);
+    if (machine.position !== applyOrder.order.length)
+      fail(`${member.name} has applied ${machine.position} of ${applyOrder.order.length} commands`);
     machine.compareState();
   }
 }

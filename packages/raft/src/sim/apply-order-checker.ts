@@ -92,7 +92,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
       surroundings,
       position,
       blame: (operation) => this.blame(operation),
-      contains: (operation) => this.placeOf(operation) >= 0 && this.placeOf(operation) < position(),
+      contains: (operation) => this.positionOf(operation) >= 0 && this.positionOf(operation) < position(),
       computed: (entry, at) => {
         const digest = crc32c(entry);
         // Two entries may have the same checksum, and the later position is the weaker claim.
@@ -119,7 +119,7 @@ export class ApplyOrderChecker<Machine extends StateMachine> {
   }
 
   /** The position of an operation in the order, or -1 if no node has applied it. */
-  placeOf(operation: number): number {
+  positionOf(operation: number): number {
     return this.#positions.get(operation) ?? -1;
   }
 
@@ -242,7 +242,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
   readonly #name: string;
   readonly #applyOrder: ApplyOrderChecker<Machine>;
   /** How many commands the state contains. */
-  place = 0;
+  position = 0;
   /** Index of the newest command that was applied or restored. */
   appliedIndex: Index = 0;
   chain = 0;
@@ -260,7 +260,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     this.#inner = newInner();
     this.#applyOrder = applyOrder;
     const executor = executorOf(this.#inner);
-    this[EXECUTOR] = executor == null ? executor : applyOrder.executorFor(name, executor, surroundings, () => this.place);
+    this[EXECUTOR] = executor == null ? executor : applyOrder.executorFor(name, executor, surroundings, () => this.position);
     if (slices !== null) this.applyInSteps = (entries) => this.#applySliced(entries, slices);
     if (disk === null) return;
     const state = {
@@ -303,7 +303,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     const { evidence } = this.#applyOrder;
     evidence?.applying(
       this.#name,
-      this.place,
+      this.position,
       entries.map(({ index, data }) => ({ index, operation: numberOf(data), command: data.slice(NUMBER_BYTES) })),
     );
     const before = this.#stateVersion;
@@ -311,8 +311,8 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     if (before > 0 && this.#stateVersion > before) this.#applyOrder.onMigrated?.(this.#stateVersion);
     evidence?.applied(this.#name, this.inner, results);
     for (const [at, entry] of entries.entries()) {
-      this.chain = this.#applyOrder.applied(this.#name, this.place, entry, results[at]);
-      this.place += 1;
+      this.chain = this.#applyOrder.applied(this.#name, this.position, entry, results[at]);
+      this.position += 1;
       this.appliedIndex = entry.index;
     }
     this.#applyOrder.checkInvariant(this.#name, this.inner);
@@ -325,14 +325,14 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
 
   snapshot(): Iterable<Uint8Array> {
     const head = new ByteWriter();
-    head.u64(this.place);
+    head.u64(this.position);
     head.u64(this.appliedIndex);
     head.u32(this.chain);
     const first = head.finish();
-    const { place } = this;
+    const { position } = this;
     this.#showState();
     const chunks = this.inner.snapshot();
-    const done = (digest: number): void => this.#applyOrder.sawState(this.#name, place, digest);
+    const done = (digest: number): void => this.#applyOrder.sawState(this.#name, position, digest);
     return (function* () {
       yield first;
       let digest = 0;
@@ -352,7 +352,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     this.#staged = null;
     if (this.#isBetweenSlices) this.#applyOrder.sawPart(this.#name);
     this.#inner = aside.inner;
-    this.place = aside.place;
+    this.position = aside.position;
     this.appliedIndex = aside.appliedIndex;
     this.chain = aside.chain;
   }
@@ -364,7 +364,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     } else {
       this.#hasHead = true;
       const reader = new ByteReader(chunk);
-      this.place = reader.u64();
+      this.position = reader.u64();
       this.appliedIndex = reader.u64();
       this.chain = reader.u32();
       // For a snapshot without chunks, StateMachine.restore is called once with an empty chunk.
@@ -372,8 +372,8 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     }
     if (last) {
       this.#showState();
-      this.#applyOrder.restored(this.#name, this.place, this.appliedIndex, this.chain);
-      this.#applyOrder.sawState(this.#name, this.place, this.#digest);
+      this.#applyOrder.restored(this.#name, this.position, this.appliedIndex, this.chain);
+      this.#applyOrder.sawState(this.#name, this.position, this.#digest);
       this.#applyOrder.checkInvariant(this.#name, this.inner);
     }
   }
@@ -383,10 +383,10 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     this.#showState();
     let digest = 0;
     for (const chunk of this.inner.snapshot()) digest = crc32c(chunk, 0, chunk.length, digest);
-    this.#applyOrder.sawState(this.#name, this.place, digest);
+    this.#applyOrder.sawState(this.#name, this.position, digest);
   }
 
   #showState(): void {
-    this.#applyOrder.evidence?.sawState(this.#name, this.place, this.inner);
+    this.#applyOrder.evidence?.sawState(this.#name, this.position, this.inner);
   }
 }

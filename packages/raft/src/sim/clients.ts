@@ -194,7 +194,7 @@ export class Clients<Machine extends StateMachine, State> {
   #refused(number: number, reason: string): void {
     const { applyOrder, complain } = this.#options;
     this.#notExecuted.add(number);
-    if (applyOrder.placeOf(number) >= 0)
+    if (applyOrder.positionOf(number) >= 0)
       complain(`${applyOrder.blame(number)} was applied, but a client is told that it was not executed (${reason})`);
   }
 
@@ -204,9 +204,9 @@ export class Clients<Machine extends StateMachine, State> {
   check(): void {
     const { applyOrder, coverage, complain } = this.#options;
     for (const operation of this.#unknown)
-      coverage.note(applyOrder.placeOf(operation) >= 0 ? "writeUnknownExecuted" : "writeUnknownLost");
+      coverage.note(applyOrder.positionOf(operation) >= 0 ? "writeUnknownExecuted" : "writeUnknownLost");
     for (const [operation, index] of this.acknowledged) {
-      const position = applyOrder.placeOf(operation);
+      const position = applyOrder.positionOf(operation);
       if (position < 0 || applyOrder.order[position]?.index !== index)
         complain(`${applyOrder.blame(operation)} was acknowledged at index ${index}, but is missing`);
     }
@@ -346,7 +346,7 @@ export class Clients<Machine extends StateMachine, State> {
     return {
       command,
       done: ({ index, result }) => {
-        const position = applyOrder.placeOf(number);
+        const position = applyOrder.positionOf(number);
         if (applyOrder.order[position]?.index !== index)
           complain(
             `${applyOrder.blame(number)} was acknowledged at index ${index}, but another operation was applied at that index`,
@@ -378,7 +378,7 @@ export class Clients<Machine extends StateMachine, State> {
         record(null, null);
       },
       executed: () => {
-        if (applyOrder.placeOf(number) < 0)
+        if (applyOrder.positionOf(number) < 0)
           complain(`${applyOrder.blame(number)} was never applied, but a client is told that it was executed`);
       },
     };
@@ -398,7 +398,7 @@ export class Clients<Machine extends StateMachine, State> {
         complain(`${node.name} served a read, although its code is older than the state`);
       // The client of a versioned machine does not read its local `initial`, because the leader may log a different one.
       if ("isPristine" in machine.inner && machine.inner.isPristine === true) return null;
-      return { position: machine.place, appliedIndex: machine.appliedIndex, output: read.query(machine.inner) };
+      return { position: machine.position, appliedIndex: machine.appliedIndex, output: read.query(machine.inner) };
     };
     if (node.host.running?.host.isBusy === true) coverage.note("readWaitedForSlices");
     submitQuery(node.host, consistency, plan.timeoutMs, query, (error, response) => {

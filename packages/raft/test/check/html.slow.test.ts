@@ -92,7 +92,7 @@ describe("the HTML report for a non-linearizable history", () => {
 
   test("shows only a window around the failure, so it is no longer for 5,000 operations than for 50", () => {
     const history = randomHistory(11, { kind: "cas-register", operations: 5000, clients: 8, openPerMille: 10, values: 0 });
-    const at = history.findIndex(({ f, output }, place) => place > 3000 && f === "read" && output !== null);
+    const at = history.findIndex(({ f, output }, index) => index > 3000 && f === "read" && output !== null);
     const wrong = {
       ...(history[at] as Operation),
       output: history.find(({ f, output }) => f === "read" && output !== null)?.output,

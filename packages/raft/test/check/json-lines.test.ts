@@ -119,7 +119,7 @@ describe("other event layouts", () => {
       { call: 1, return: 3 },
       { call: 2, return: 5 },
     ];
-    expect(parseJsonLines(text)).toEqual(operations.map((operation, place) => ({ ...operation, ...times[place] })));
+    expect(parseJsonLines(text)).toEqual(operations.map((operation, index) => ({ ...operation, ...times[index] })));
     expect(parseHistory(text)).toEqual(parseJsonLines(text));
   });
 

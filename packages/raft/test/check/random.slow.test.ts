@@ -65,7 +65,7 @@ describe.each(subjects)("$kind", ({ kind, legal, check }) => {
     let found = 0;
     for (let seed = 1; seed <= 60; seed += 1) {
       const operations = randomHistory(seed, { kind, operations: 300, clients: 4, openPerMille: 0, values: 0 });
-      const at = operations.findIndex((operation, place) => place >= 150 && operation.f === "read" && operation.output !== null);
+      const at = operations.findIndex((operation, index) => index >= 150 && operation.f === "read" && operation.output !== null);
       const read = operations[at];
       const old = operations.find((operation) => operation.f === "read" && operation.output !== null);
       if (read === undefined || old === undefined || read.output === old.output) continue;

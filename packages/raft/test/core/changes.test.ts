@@ -99,10 +99,10 @@ test("a leader that removes itself keeps leading until the others have committed
   expect(raft.role).toBe("leader");
   const { lastLogIndex: matchIndex } = raft;
   const answer = { type: "AppendEntriesResponse", term: 1, success: true, prevLogIndex: 0, hintIndex: 0, hintTerm: 0 } as const;
-  const told = messagesIn(hears(raft, "c", { ...answer, matchIndex }));
+  const reported = messagesIn(hears(raft, "c", { ...answer, matchIndex }));
   expect([raft.role, raft.commitIndex]).toEqual(["follower", matchIndex]);
-  for (const to of ["b", "c"]) expect(told).toContainEqual([to, "AppendEntries", matchIndex]);
-  expect(told.filter(([, type]) => type === "TimeoutNow")).toHaveLength(1);
+  for (const to of ["b", "c"]) expect(reported).toContainEqual([to, "AppendEntries", matchIndex]);
+  expect(reported.filter(([, type]) => type === "TimeoutNow")).toHaveLength(1);
 });
 
 test("a leader that removes itself waits until another member has its whole log", () => {

@@ -73,7 +73,7 @@ test("committing entries frees capacity for new commands", () => {
 describe("log backtracking", () => {
   test("a follower hints at its last entry that may match the leader's log", () => {
     const terms = [1, 1, 2, 2, 4, 4];
-    const entries = terms.map((term, place) => command(place + 1, term));
+    const entries = terms.map((term, position) => command(position + 1, term));
     const raft = startCore({ hardState: { currentTerm: 4, votedFor: null, commitIndex: 0 }, entries });
     const hint = (prevLogIndex: number, prevLogTerm: number): unknown => {
       const append = { type: "AppendEntries", term: 5, prevLogIndex, prevLogTerm, entries: [], leaderCommit: 0 } as const;
@@ -87,7 +87,7 @@ describe("log backtracking", () => {
   });
 
   test("a leader jumps to the hint in one step, and ignores a duplicate rejection", () => {
-    const entries = [noop(1, 1), ...Array.from({ length: 199 }, (_, place) => command(place + 2, 1))];
+    const entries = [noop(1, 1), ...Array.from({ length: 199 }, (_, position) => command(position + 2, 1))];
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries });
     becomeLeader(raft);
     const refusal = { type: "AppendEntriesResponse", term: 2, success: false, prevLogIndex: 200, matchIndex: 0 } as const;

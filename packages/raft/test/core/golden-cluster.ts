@@ -300,11 +300,11 @@ export class GoldenCluster {
     const voters = named.get("conf-voters")?.split(",");
     const configuration = voters === undefined ? known : configurationOf(voters, named.get("conf-learners")?.split(",") ?? []);
     const entries = terms.map(
-      (term, place): Entry => ({
-        index: snapshotIndex + place + 1,
+      (term, position): Entry => ({
+        index: snapshotIndex + position + 1,
         term,
         type: "command",
-        data: bytes(`${term}.${snapshotIndex + place + 1}`),
+        data: bytes(`${term}.${snapshotIndex + position + 1}`),
       }),
     );
     const hardState = {
@@ -376,8 +376,8 @@ export class GoldenCluster {
   #wentBack(id: MemberId, last: number, named: Map<string, string>): void {
     const node = this.#node(id);
     if (!node.crashed) throw new Error(`${id} is up`);
-    const tail = (named.get("tail")?.split(",") ?? []).map((term, place): Entry => {
-      const index = last + place + 1;
+    const tail = (named.get("tail")?.split(",") ?? []).map((term, position): Entry => {
+      const index = last + position + 1;
       return { index, term: Number(term), type: "command", data: bytes(`${term}.${index}`) };
     });
     node.entries = [...node.entries.filter(({ index }) => index <= last), ...tail];

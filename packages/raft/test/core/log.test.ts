@@ -25,7 +25,7 @@ const shown = (entries: readonly (Entry | null | undefined)[]): string =>
 test("the log behaves like a plain list under packing, truncation, compaction and resets", () => {
   for (let seed = 1; seed <= 10; seed += 1) {
     const random = new SeededRandom(seed);
-    const below = (most: number): number => (most <= 0 ? 0 : random.nextUint32() % most);
+    const below = (max: number): number => (max <= 0 ? 0 : random.nextUint32() % max);
     const makeEntry = entryMaker(random);
     const log = new RaftLog(NO_POSITION, []);
     let start = NO_POSITION;
@@ -36,7 +36,7 @@ test("the log behaves like a plain list under packing, truncation, compaction an
       const last = start.index + plain.length;
       const action = below(10);
       if (action < 5) {
-        const entries = Array.from({ length: below(500) }, (_, place) => makeEntry(last + 1 + place, term));
+        const entries = Array.from({ length: below(500) }, (_, position) => makeEntry(last + 1 + position, term));
         log.append(entries, step + 1);
         log.completed(step + 1);
         plain.push(...entries);
@@ -62,15 +62,15 @@ test("the log behaves like a plain list under packing, truncation, compaction an
       expect(log.lastIndex).toBe(start.index + plain.length);
       expect(log.lastTerm).toBe(plain.at(-1)?.term ?? start.term);
       expect(log.bytes).toBe(plain.reduce((sum, { data }) => sum + data.length, 0));
-      for (let looks = 0; looks < 3; looks += 1) {
+      for (let checks = 0; checks < 3; checks += 1) {
         const index = start.index + 1 + below(plain.length + 1);
         const there = plain[index - start.index - 1] ?? null;
         expect(shown([log.entryAt(index)])).toBe(shown([there]));
         expect(log.termAt(index)).toBe(there?.term ?? null);
         expect(log.bytesAt(index)).toBe(there?.data.length ?? 0);
-        const most = 1 + below(20);
-        const slice = log.slice(index, Number.MAX_SAFE_INTEGER, most);
-        expect(shown(slice)).toBe(shown(plain.slice(index - start.index - 1, index - start.index - 1 + most)));
+        const max = 1 + below(20);
+        const slice = log.slice(index, Number.MAX_SAFE_INTEGER, max);
+        expect(shown(slice)).toBe(shown(plain.slice(index - start.index - 1, index - start.index - 1 + max)));
       }
       expect(log.entryAt(start.index)).toBeNull();
       expect(log.termAt(start.index)).toBe(start.term);
@@ -82,7 +82,7 @@ test("applied entries are never truncated", () => {
   const log = new RaftLog(NO_POSITION, []);
   const makeEntry = entryMaker(new SeededRandom(1));
   log.append(
-    Array.from({ length: 1000 }, (_, place) => makeEntry(place + 1, 1)),
+    Array.from({ length: 1000 }, (_, position) => makeEntry(position + 1, 1)),
     1,
   );
   log.pack(600);

@@ -140,7 +140,7 @@ describe("a peer's claim that a committed configuration omits this node", () => 
   const start = (commitIndex: number, ...configurations: readonly (readonly string[])[]) =>
     startCore({
       hardState: { currentTerm: 1, votedFor: null, commitIndex },
-      entries: configurations.map((voters, place) => configurationEntry(place + 1, 1, voters)),
+      entries: configurations.map((voters, position) => configurationEntry(position + 1, 1, voters)),
       snapshot: snapshotAt(0, 0, configurationOf(["b", "c"])),
     });
 

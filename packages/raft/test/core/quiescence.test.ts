@@ -187,7 +187,7 @@ it("a quiescent leader resumes heartbeats as soon as a member suspects it", () =
   rounds(raft, 20, ["b", "c"]);
   expect(raft.quiescent).toBe(true);
   const question = { type: "RequestPreVote", term: 1, proposedTerm: 2, lastLogIndex: 1, lastLogTerm: 1 } as const;
-  const said = hears(raft, "b", question).flatMap(({ messages }) => messages);
-  expect(said.filter(({ message }) => message.type === "Heartbeat").map(({ to }) => to)).toEqual(["b", "c"]);
+  const reported = hears(raft, "b", question).flatMap(({ messages }) => messages);
+  expect(reported.filter(({ message }) => message.type === "Heartbeat").map(({ to }) => to)).toEqual(["b", "c"]);
   expect(raft.quiescent).toBe(false);
 });

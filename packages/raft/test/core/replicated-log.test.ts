@@ -38,7 +38,7 @@ const appliedIn = (outputs: readonly Output[]): readonly number[] =>
 
 /** A follower in term 1 with the entries 1 to `last` of that term on its disk, of which `commitIndex` are committed. */
 function follower(last: number, commitIndex = 0): Raft {
-  const entries = Array.from({ length: last }, (_, place) => command(place + 1, 1));
+  const entries = Array.from({ length: last }, (_, position) => command(position + 1, 1));
   const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex }, entries });
   settle(raft);
   return raft;
@@ -232,10 +232,10 @@ describe("a leader commits", () => {
     hears(raft, "b", acknowledged(2, 3));
     hears(raft, "c", acknowledged(2, 1));
     raft.advance(raft.take().deadline ?? 0);
-    const told = settle(raft).flatMap(({ messages }) =>
+    const reported = settle(raft).flatMap(({ messages }) =>
       messages.flatMap(({ to, message }) => (message.type === "Heartbeat" ? [[to, message.leaderCommit]] : [])),
     );
-    expect(told).toEqual([
+    expect(reported).toEqual([
       ["b", 3],
       ["c", 1],
     ]);

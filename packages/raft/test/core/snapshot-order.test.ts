@@ -93,12 +93,14 @@ test("a follower repeats its snapshot offset on reconnecting, because the respon
   hears(raft, "b", CHUNK);
   raft.snapshotChunkWritten(0, 3, 1);
   settle(raft);
-  const said = (member: string): readonly unknown[] => {
+  const reported = (member: string): readonly unknown[] => {
     raft.peerConnected(0, member);
     return settle(raft).flatMap(({ messages }) => messages);
   };
-  expect(said("c")).toEqual([]);
-  expect(said("b")).toMatchObject([{ to: "b", message: { type: "InstallSnapshotResponse", status: "continue", offset: 10 } }]);
+  expect(reported("c")).toEqual([]);
+  expect(reported("b")).toMatchObject([
+    { to: "b", message: { type: "InstallSnapshotResponse", status: "continue", offset: 10 } },
+  ]);
 });
 
 test("a follower stops requesting chunks while eight are unwritten", () => {
@@ -107,7 +109,7 @@ test("a follower stops requesting chunks while eight are unwritten", () => {
     outputs
       .flatMap(({ messages }) => messages)
       .flatMap(({ message }) => (message.type === "InstallSnapshotResponse" ? [message.offset] : []));
-  const outputs = Array.from({ length: 9 }, (_, place) => hears(raft, "b", { ...CHUNK, offset: 10 * place })).flat();
+  const outputs = Array.from({ length: 9 }, (_, position) => hears(raft, "b", { ...CHUNK, offset: 10 * position })).flat();
   expect(outputs.flatMap(({ snapshotWrites }) => snapshotWrites)).toHaveLength(8);
   expect(requested(outputs)).toEqual([10, 20, 30, 40, 50, 60, 70]);
   raft.snapshotChunkWritten(0, 3, 1);
@@ -121,8 +123,8 @@ test("a partial snapshot is discarded when another snapshot at the same index is
   const installed = settle(raft);
   expect(dropped(installed)).toEqual([3]);
   // Whoever sends the other one need not go on.
-  const said = installed.flatMap(({ messages }) => messages);
-  expect(said).toMatchObject([{ to: "c", message: { type: "InstallSnapshotResponse", status: "installed" } }]);
+  const reported = installed.flatMap(({ messages }) => messages);
+  expect(reported).toMatchObject([{ to: "c", message: { type: "InstallSnapshotResponse", status: "installed" } }]);
 });
 
 test("a snapshot file that is rewritten during a transfer is sent again from the start", () => {

@@ -29,15 +29,15 @@ test("leadership is not transferred to a member that has lost entries and cannot
 });
 
 test("a voter campaigns at once on TimeoutNow, but only from its leader, and a learner never does", () => {
-  const told = (from: string, voters: readonly string[], learners: readonly string[] = []): string => {
+  const reported = (from: string, voters: readonly string[], learners: readonly string[] = []): string => {
     const raft = startCore({ snapshot: snapshotAt(0, 0, configurationOf(voters, learners)) });
     hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
     hears(raft, from, { type: "TimeoutNow", term: 1 });
     return raft.role;
   };
-  expect(told("b", ["a", "b", "c"])).toBe("candidate");
-  expect(told("c", ["a", "b", "c"])).toBe("follower");
-  expect(told("b", ["b", "c"], ["a"])).toBe("follower");
+  expect(reported("b", ["a", "b", "c"])).toBe("candidate");
+  expect(reported("c", ["a", "b", "c"])).toBe("follower");
+  expect(reported("b", ["b", "c"], ["a"])).toBe("follower");
 });
 
 const TIMEOUT = 1_000_000;

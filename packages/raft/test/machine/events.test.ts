@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { defineMachine, type EventContext, type HandleOptions } from "../../src/index.js";
 import { LocalLeader, localNode } from "./local.js";
 
-const eventually = <Value>(look: () => Value) => expect.poll(look, { timeout: GENEROUS_MS, interval: 5 });
+const eventually = <Value>(read: () => Value) => expect.poll(read, { timeout: GENEROUS_MS, interval: 5 });
 
 const post = defineMachine({
   version: 1,

@@ -132,7 +132,7 @@ describe.each(["constructor", "__proto__"])("the key %s from a closure", (word) 
     const { client } = start(({ indexes, baskets }) => {
       const isKnown = dequal(baskets[0], [1, 2]);
       const lists = indexes.map((index) => index[word] ?? []);
-      for (const [place, index] of indexes.entries()) index[word] = [...(lists[place] as number[]), 7];
+      for (const [position, index] of indexes.entries()) index[word] = [...(lists[position] as number[]), 7];
       return [isKnown, dequal(baskets[0], [1, 2]), indexes[0]?.[word]];
     });
     expect(await client.run()).toEqual([true, true, [7]]);

@@ -43,7 +43,7 @@ function initialState() {
 }
 
 const KINDS = Object.keys(valuesOf(0)) as Kind[];
-const placesOf = (state: State) => [state.small, state.long, state.rows[0]?.nested, state.byId.get("a")] as Values[];
+const containersOf = (state: State) => [state.small, state.long, state.rows[0]?.nested, state.byId.get("a")] as Values[];
 
 /** Makes more than the 20,000 reads after which a query counts as long. */
 function scan(state: State): void {
@@ -53,7 +53,7 @@ function scan(state: State): void {
 const commands = {
   /** Changes every value in place, and stores new ones. */
   change(state: State, given: Values) {
-    for (const values of placesOf(state)) {
+    for (const values of containersOf(state)) {
       values.map.set("k2", { n: 3, bytes: Buffer.from("pooled") });
       values.set.add("new");
       values.array.push({ n: 3 });
@@ -67,7 +67,7 @@ const commands = {
     state.rows[0] = { nested: valuesOf(8) };
     return [state, given];
   },
-  get: (state: State) => [state, placesOf(state).map((values) => ({ ...values }))],
+  get: (state: State) => [state, containersOf(state).map((values) => ({ ...values }))],
 };
 
 async function start(type: string, isChanged: boolean) {
@@ -219,7 +219,7 @@ describe.each(SETTINGS)("a %s query on the %s state of a %s machine", (length, p
     for (const [key, method] of methods)
       for (const isBorrowed of [false, true]) {
         const query = (state: State): void => {
-          for (const { [kind]: value } of placesOf(state))
+          for (const { [kind]: value } of containersOf(state))
             for (const args of argumentLists())
               if (attempt(() => scribble((isBorrowed ? method : (Reflect.get(value, key) as Method)).apply(value, args))))
                 succeeded.add(key);
@@ -241,7 +241,7 @@ describe.each(SETTINGS)("a %s query on the %s state of a %s machine", (length, p
     const tried = new Set<Kind>();
     for (const kind of KINDS) {
       const query = (state: State): void => {
-        for (const values of placesOf(state)) attempt(() => write(values[kind] as never));
+        for (const values of containersOf(state)) attempt(() => write(values[kind] as never));
         tried.add(kind);
         // A refusal that the query does not catch may lead to a second call.
         write(state.small[kind] as never);
@@ -254,9 +254,9 @@ describe.each(SETTINGS)("a %s query on the %s state of a %s machine", (length, p
 
   test.each<[string, (state: State) => unknown]>([
     ["the state", (state) => state],
-    ["each value", (state) => placesOf(state).map((values) => ({ ...values }))],
-    ["members", (state) => placesOf(state).map(({ map, array, record }) => [[...map], array.slice(), Object.values(record)])],
-    ["views of bytes", (state) => placesOf(state).map(({ bytes, buffer }) => [bytes.subarray(1), buffer.subarray(1)])],
+    ["each value", (state) => containersOf(state).map((values) => ({ ...values }))],
+    ["members", (state) => containersOf(state).map(({ map, array, record }) => [[...map], array.slice(), Object.values(record)])],
+    ["views of bytes", (state) => containersOf(state).map(({ bytes, buffer }) => [bytes.subarray(1), buffer.subarray(1)])],
   ])("shares no memory with it when it returns or keeps %s", async (_name, select) => {
     const { machine, watch } = await start(type, phase === "changed");
     const { check } = unchanged(machine);

@@ -47,7 +47,7 @@ function resumed(iterator) {
 }
 
 function arrayOperations({ target, value, index, other }) {
-  const keeps = (each, place) => (rank(each) + place) % 5 !== index % 5;
+  const keeps = (each, position) => (rank(each) + position) % 5 !== index % 5;
   return {
     push: () => target.push(value),
     pop: () => target.pop(),
@@ -65,7 +65,7 @@ function arrayOperations({ target, value, index, other }) {
     sort: () => target.sort((one, two) => rank(one) - rank(two)).length,
     fill: () => target.fill(3, index, index + 70).length,
     genericShift: () => Array.prototype.shift.call(target),
-    remove: () => _.remove(target, (each, place) => !keeps(each, place)).length,
+    remove: () => _.remove(target, (each, position) => !keeps(each, position)).length,
     pull: () => _.pull(target, 1, "x").length,
     search: () => [
       target.find((each) => rank(each) > 2),
@@ -119,7 +119,8 @@ function objectOperations({ target, value, key, index }) {
     delete: () => delete target[key],
     spread: () => [key in target, { ...target }],
     descriptors: () => Object.values(Object.getOwnPropertyDescriptors(target)).map((each) => !isLeaf(each.value)),
-    filter: () => list && (target[list] = target[list].filter((each, place) => (rank(each) + place) % 7 !== index % 7)).length,
+    filter: () =>
+      list && (target[list] = target[list].filter((each, position) => (rank(each) + position) % 7 !== index % 7)).length,
     prepend: () => list && (target[list] = [value, ...target[list]]).length,
     archive: () => list && ([target.old, target[list]] = [target[list], target[list].slice(1)]).length,
     lodashSet: () => _.set(target, ["made", `_${key}`], 1).made,

@@ -3,7 +3,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { createSimdFolder } from "../../src/platform/crc32c-simd.js";
 import { accelerateCrc32c, type Crc32cFolder, crc32c } from "../../src/runtime/crc32c.js";
 
-const bytes = Uint8Array.from({ length: 300_000 }, (_, place) => Math.imul(place ^ (place >>> 7), 0x9e3779b1) >>> 24);
+const bytes = Uint8Array.from({ length: 300_000 }, (_, index) => Math.imul(index ^ (index >>> 7), 0x9e3779b1) >>> 24);
 
 /** Parts of this size are never folded. */
 function withTables(input: Uint8Array, seed: number): number {
@@ -18,9 +18,9 @@ test("the SIMD path matches the tables at any length, alignment and seed", () =>
   const folder = vi.fn<Crc32cFolder>(createSimdFolder() ?? expect.unreachable("WebAssembly SIMD is unavailable"));
   accelerateCrc32c(() => folder);
   const lengths = [8192, 32_750, 65_530, 290_000].flatMap((from) => Array.from({ length: 36 }, (_, more) => from + more));
-  for (const [place, length] of lengths.entries()) {
-    const start = place % 19;
-    const seed = Math.imul(place, 0x85ebca6b) >>> 0;
+  for (const [index, length] of lengths.entries()) {
+    const start = index % 19;
+    const seed = Math.imul(index, 0x85ebca6b) >>> 0;
     const expected = withTables(bytes.subarray(3 + start, 3 + start + length), seed);
     expect(crc32c(bytes.subarray(3), start, start + length, seed), `${length} bytes`).toBe(expected);
   }

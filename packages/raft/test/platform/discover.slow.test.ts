@@ -22,7 +22,7 @@ function lookUp(discover: Discover): Promise<readonly string[] | null> {
 describe("lookups", () => {
   dns.records.set("both.test", { A: ["127.0.0.2", "127.0.0.3"], AAAA: ["0:0:0:0:0:0:0:1"] });
   dns.records.set("six.test", { AAAA: ["0:0:0:0:0:0:0:1"] });
-  const service = (...targets: string[]) => ({ SRV: targets.map((target, place) => ({ target, port: 7000 + place })) });
+  const service = (...targets: string[]) => ({ SRV: targets.map((target, index) => ({ target, port: 7000 + index })) });
   dns.records.set("_peer._tcp.app.test", service("both.test", "six.test"));
   dns.records.set("_peer._tcp.partial.test", service("both.test", "missing.test"));
 
@@ -44,7 +44,7 @@ describe("lookups", () => {
     ["a function that rejects", () => Promise.reject(new Error("the registry is down")), "the registry is down"],
     ["a function that returns nothing", () => undefined, "must be an array"],
     ["an address without a port", () => ["one"], "host:port"],
-    ["too many addresses", () => Array.from({ length: 257 }, (_, place) => `host${place}:1`), "the limit is 256"],
+    ["too many addresses", () => Array.from({ length: 257 }, (_, index) => `host${index}:1`), "the limit is 256"],
   ])("%s is a failure, not an empty or partial result", async (_what, discover, message) => {
     await expect(lookUp(discover as Discover)).rejects.toThrow(message);
   });

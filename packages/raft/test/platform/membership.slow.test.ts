@@ -54,7 +54,7 @@ beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), "quorate-members-"));
   const names = ["a", "b", "c", "d", "e", "f"];
   const free = await freeAddresses(names.length);
-  addresses = new Map(names.map((name, place) => [name, free[place] ?? ""]));
+  addresses = new Map(names.map((name, index) => [name, free[index] ?? ""]));
 });
 
 afterEach(async () => {
@@ -106,7 +106,7 @@ function get(name: string): RaftNode<Journal> {
 
 test("all three initial members are replaced in one change without data loss", async () => {
   for (const name of FOUNDERS) await start(name);
-  const lines = Array.from({ length: 60 }, (_, place) => `line ${place}`);
+  const lines = Array.from({ length: 60 }, (_, index) => `line ${index}`);
   await write(get("b"), ...lines);
   for (const name of ["d", "e", "f"]) await start(name);
   expect(get("d").status()).toMatchObject({ state: "joining", voters: [], members: [] });

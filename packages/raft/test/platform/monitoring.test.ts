@@ -6,7 +6,7 @@ import { freePorts } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { defineMachine, type NodeLogger, openRaftHost, openRaftNode, openReplica } from "../../src/index.js";
 
-const PATIENCE = { timeout: 30_000 };
+const LONG_TIMEOUT = { timeout: 30_000 };
 const counter = defineMachine({ initial: { count: 0 }, commands: { add: (state) => (state.count += 1) } });
 
 let root: string;
@@ -29,8 +29,8 @@ async function closedLater<Closable extends (typeof opened)[number]>(opening: Pr
 
 async function optionsOf(...names: string[]) {
   const ports = await freePorts(names.length);
-  const cluster = names.map((name, place) => ({ name, address: `127.0.0.1:${ports[place]}` }));
-  return (place = 0) => ({ id: names[place] ?? "", cluster, directory: join(root, String(place)), stateMachine: counter });
+  const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${ports[index]}` }));
+  return (index = 0) => ({ id: names[index] ?? "", cluster, directory: join(root, String(index)), stateMachine: counter });
 }
 
 /** Records its calls. Its methods need their receiver, as those of real loggers do. */
@@ -145,14 +145,14 @@ test("a random number that no result shows is reported in the log and the metric
   const options = await optionsOf("a", "b");
   const loggers = [new Recorder(), new Recorder()];
   const nodes = await Promise.all(
-    loggers.map((logger, place) => closedLater(openRaftNode({ ...options(place), stateMachine: lottery, logger }))),
+    loggers.map((logger, index) => closedLater(openRaftNode({ ...options(index), stateMachine: lottery, logger }))),
   );
-  await lottery.client(nodes[0] ?? expect.unreachable(), { timeoutMs: PATIENCE.timeout }).draw();
-  for (const [place, node] of nodes.entries()) {
-    await expect.poll(() => node.status().divergences, PATIENCE).toHaveLength(1);
+  await lottery.client(nodes[0] ?? expect.unreachable(), { timeoutMs: LONG_TIMEOUT.timeout }).draw();
+  for (const [position, node] of nodes.entries()) {
+    await expect.poll(() => node.status().divergences, LONG_TIMEOUT).toHaveLength(1);
     const { id, divergences, peers } = node.status();
     const index = divergences[0]?.index;
-    expect(loggers[place]?.calls).toContainEqual([
+    expect(loggers[position]?.calls).toContainEqual([
       "warn",
       expect.stringContaining(`index ${index} had different effects on [a] and [b]`),
     ]);

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { openRaftNode, openReplica, type RaftNode } from "../../src/index.js";
 import { Tally } from "../runtime/virtual-nodes.js";
 
-const PATIENCE = { timeout: 20_000 };
+const LONG_TIMEOUT = { timeout: 20_000 };
 const stateMachine = () => new Tally();
 
 let folder: string;
@@ -29,7 +29,7 @@ async function addresses(count: number): Promise<string[]> {
 }
 
 async function open(directory: string, id: string, peers: readonly string[]): Promise<RaftNode<Tally>> {
-  const cluster = peers.map((address, place) => ({ name: "abc".charAt(place), address }));
+  const cluster = peers.map((address, index) => ({ name: "abc".charAt(index), address }));
   const node = await openRaftNode({ id, cluster, directory, stateMachine });
   opened.push(node);
   return node;
@@ -67,7 +67,7 @@ test.each(Object.keys(MISTAKES))("a node acknowledges no write after its directo
 test.each(Object.keys(MISTAKES))("an idle node stops after its directory %s", async (mistake) => {
   const node = await openAlone();
   MISTAKES[mistake]?.();
-  await vi.waitFor(() => expect(node.readiness().reason).toMatch("was deleted, renamed or replaced"), PATIENCE);
+  await vi.waitFor(() => expect(node.readiness().reason).toMatch("was deleted, renamed or replaced"), LONG_TIMEOUT);
   await expect(node.read(() => null)).rejects.toMatchObject({ code: "failed" });
 });
 
@@ -109,7 +109,7 @@ test("a copy of a member is told to stop over TCP and cannot restart, and the me
   await nodes[0]?.propose(Uint8Array.of(1));
   copy(join(folder, "c"), data);
   const twin = await open(data, "c", [a, b, elsewhere]);
-  await vi.waitFor(() => expect(twin.status().failure).toMatch(`c is already running at ${c}`), PATIENCE);
+  await vi.waitFor(() => expect(twin.status().failure).toMatch(`c is already running at ${c}`), LONG_TIMEOUT);
   await twin.close();
   await nodes[2]?.close();
   await expect(open(data, "c", [a, b, elsewhere])).rejects.toThrow(/must not be started \(copy: /);

@@ -69,7 +69,7 @@ async function start(name: string, founders: readonly string[], directory: strin
 test("the last survivor of three is recovered, two nodes join it, and a returning old member is rejected", async () => {
   const founders = ["a", "b", "c"];
   for (const name of founders) await start(name, founders, name);
-  const lines = Array.from({ length: 50 }, (_, place) => `line ${place}`);
+  const lines = Array.from({ length: 50 }, (_, index) => `line ${index}`);
   for (const line of lines) await open.get("a")?.propose(Buffer.from(line));
   for (const node of open.values()) await node.close();
   open.clear();
@@ -159,7 +159,7 @@ test.each([
 ])("a rewrite of %s sees every command once, and the new cluster starts from its result", async (_, count) => {
   const old = await start("a", ["a"], "old");
   const session = await old.openSession({ keepAlive: false });
-  const lines = Array.from({ length: count }, (_, place) => `line ${place}`);
+  const lines = Array.from({ length: count }, (_, index) => `line ${index}`);
   for (const line of lines) await session.propose(Buffer.from(line));
   await old.close();
   const request = { name: "b", address: addressOf("b"), token: "new", dropAfter: null };

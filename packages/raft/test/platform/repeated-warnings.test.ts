@@ -9,20 +9,20 @@ afterEach(() => void vi.useRealTimers());
 const late = (ms: number): EventLine => ({ level: "warning", text: `was held up for ${ms} ms`, weight: ms });
 
 it("the first warning of a kind is logged at once, and the most severe repeat after a delay", () => {
-  const told: string[] = [];
-  const warnings = new RepeatedWarnings(({ text }) => told.push(text));
+  const reported: string[] = [];
+  const warnings = new RepeatedWarnings(({ text }) => reported.push(text));
   for (const ms of [200, 300, 4000, 250]) warnings.say(late(ms));
   warnings.say({ level: "warning", text: "another kind" });
   warnings.say({ level: "info", text: "news" });
   warnings.say({ level: "info", text: "news" });
-  expect(told.splice(0)).toEqual(["was held up for 200 ms", "another kind", "news", "news"]);
+  expect(reported.splice(0)).toEqual(["was held up for 200 ms", "another kind", "news", "news"]);
   vi.advanceTimersByTime(60_000);
-  expect(told.splice(0)).toEqual(["was held up for 4000 ms (3 similar warnings since the last report)"]);
+  expect(reported.splice(0)).toEqual(["was held up for 4000 ms (3 similar warnings since the last report)"]);
   vi.advanceTimersByTime(120_000);
   warnings.say(late(210));
   warnings.say(late(220));
-  expect(told.splice(0)).toEqual(["was held up for 210 ms"]);
+  expect(reported.splice(0)).toEqual(["was held up for 210 ms"]);
   warnings.close();
-  expect(told).toEqual(["was held up for 220 ms"]);
+  expect(reported).toEqual(["was held up for 220 ms"]);
   expect(vi.getTimerCount()).toBe(0);
 });

@@ -67,7 +67,7 @@ describe("warnings", () => {
     now = 60_000;
     expect([limiter.allow("a"), limiter.allow("a")]).toEqual([true, false]);
     now = 200_000;
-    const allowed = Array.from({ length: 1000 }, (_, place) => limiter.allow(`key ${place}`)).filter((each) => each);
+    const allowed = Array.from({ length: 1000 }, (_, index) => limiter.allow(`key ${index}`)).filter((each) => each);
     expect(allowed.length).toBe(256);
     now = 260_000;
     expect(limiter.allow("key 999")).toBe(true);

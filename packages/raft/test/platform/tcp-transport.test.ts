@@ -48,10 +48,10 @@ describe("sending messages", () => {
     const [a, b] = [await endpoint("a"), await endpoint("b")];
     introduce(a, b);
     await a.connected("b");
-    const sizes = Array.from({ length: 600 }, (_, place) => (place % 50 === 7 ? 300_000 : place % 9 === 0 ? 20_000 : 1 + place));
-    for (const [place, size] of sizes.entries()) {
-      expect(a.transport.send("b", "main", filled(size, place & 255))).toBe(true);
-      if (place % 60 === 0) {
+    const sizes = Array.from({ length: 600 }, (_, index) => (index % 50 === 7 ? 300_000 : index % 9 === 0 ? 20_000 : 1 + index));
+    for (const [index, size] of sizes.entries()) {
+      expect(a.transport.send("b", "main", filled(size, index & 255))).toBe(true);
+      if (index % 60 === 0) {
         a.transport.flush();
         await turn();
       }
@@ -59,7 +59,7 @@ describe("sending messages", () => {
     a.transport.flush();
     await b.until("all messages", () => b.received_.length === sizes.length);
     expect(b.received_.map(({ payload }) => payload.length)).toEqual(sizes);
-    expect(b.received_.map(({ payload }) => payload.at(-1))).toEqual(sizes.map((_, place) => place & 255));
+    expect(b.received_.map(({ payload }) => payload.at(-1))).toEqual(sizes.map((_, index) => index & 255));
   });
 
   test("a released payload is freed, but only after the socket has written it", async () => {
@@ -99,16 +99,16 @@ describe("sending messages", () => {
 
   test("nothing is sent before flush, and one flush of small frames is one write", async () => {
     const chunks: number[] = [];
-    let heard: () => void = () => undefined;
+    let received: () => void = () => undefined;
     const server = await rawServer(helloOf("b"), (chunk) => {
       chunks.push(chunk.length);
-      heard();
+      received();
     });
     const a = await endpoint("a");
     a.transport.setPeers([{ name: "b", address: server.address }]);
     await a.connected("b");
     const arrived = new Promise<void>((resolve) => {
-      heard = resolve;
+      received = resolve;
     });
     for (let count = 0; count < 200; count += 1) a.transport.send("b", "main", filled(100, count));
     // Anything sent would arrive while another connection makes a round trip.
@@ -188,7 +188,7 @@ describe("send queue limits", () => {
     });
     socket.resume();
     await deadline("all frames", drained);
-    expect(seen).toEqual(Array.from({ length: taken }, (_, place) => place));
+    expect(seen).toEqual(Array.from({ length: taken }, (_, index) => index));
     while (!a.say("b", "again")) await turn();
   });
 });

@@ -306,11 +306,11 @@ export class RawServer {
   }
 
   /** The main connection with this number, as soon as it exists. */
-  async connection(place: number): Promise<Socket> {
+  async connection(index: number): Promise<Socket> {
     for (;;) {
-      const socket = this.sockets[place];
+      const socket = this.sockets[index];
       if (socket !== undefined) return socket;
-      await deadline(`connection ${place}`, new Promise<void>((resolve) => this.#waiting.push(resolve)));
+      await deadline(`connection ${index}`, new Promise<void>((resolve) => this.#waiting.push(resolve)));
     }
   }
 

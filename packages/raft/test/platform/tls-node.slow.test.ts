@@ -32,13 +32,13 @@ afterEach(async () => {
 afterAll(() => folder.remove());
 
 /** Generous, because the machine may be busy. */
-const PATIENCE = { timeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000 };
 
 type Cluster = RaftNodeOptions["cluster"];
 
 async function clusterOf(directory: string): Promise<{ readonly cluster: Cluster; readonly directory: string }> {
   const ports = await freePorts(3);
-  const cluster = ports.map((port, place) => ({ name: "abc"[place] ?? "", address: `127.0.0.1:${port}` }));
+  const cluster = ports.map((port, index) => ({ name: "abc"[index] ?? "", address: `127.0.0.1:${port}` }));
   return { cluster, directory: join(folder.path, directory) };
 }
 
@@ -55,29 +55,29 @@ async function openNode(
 
 describe.skipIf(!hasOpenssl)("a cluster with TLS", () => {
   test("elects a leader, replicates, and survives the loss of its leader", async () => {
-    const place = await clusterOf("data");
-    const nodes = await Promise.all(place.cluster.map(({ name }) => openNode(name, place, ours.issue(name))));
+    const setup = await clusterOf("data");
+    const nodes = await Promise.all(setup.cluster.map(({ name }) => openNode(name, setup, ours.issue(name))));
     const [first] = nodes;
-    await first?.propose(Buffer.from("one"), PATIENCE);
+    await first?.propose(Buffer.from("one"), LONG_TIMEOUT);
     const leader = nodes.find((node) => node.status().role === "leader");
     expect(leader).toBeDefined();
     await leader?.close();
     const [left, other] = nodes.filter((node) => node !== leader);
-    await left?.propose(Buffer.from("two"), PATIENCE);
-    expect(await other?.read(({ all }) => all, PATIENCE)).toEqual(["one", "two"]);
+    await left?.propose(Buffer.from("two"), LONG_TIMEOUT);
+    expect(await other?.read(({ all }) => all, LONG_TIMEOUT)).toEqual(["one", "two"]);
     expect(nodes.flatMap((node) => node.status().warnings)).toEqual([]);
   });
 
   test("rotates its CA while running, and a node can restart at every step", async () => {
     const next = folder.authority("next");
-    const place = await clusterOf("renewed");
+    const setup = await clusterOf("renewed");
     const nodes = new Map<string, { node: RaftNode<Words>; readonly files: Certificate }>();
     const own = async ({ name }: Cluster[number]): Promise<void> => {
       const { certFile, keyFile } = ours.issue(`renewed-${name}`);
       const files = { certFile, keyFile, trustedCaFile: folder.join(`renewed-${name}-ca.crt`, ours.certFile) };
-      nodes.set(name, { node: await openNode(name, place, files), files });
+      nodes.set(name, { node: await openNode(name, setup, files), files });
     };
-    await Promise.all(place.cluster.map(own));
+    await Promise.all(setup.cluster.map(own));
     const both = folder.join("old-and-next.crt", ours.certFile, next.certFile);
     const steps: readonly ((name: string, files: Certificate) => void)[] = [
       (_, { trustedCaFile }) => replaceFile(trustedCaFile, both),
@@ -93,10 +93,10 @@ describe.skipIf(!hasOpenssl)("a cluster with TLS", () => {
       const entry = nodes.get("abc"[number] ?? "");
       if (entry === undefined) throw new Error("there is no node for this step");
       await entry.node.close();
-      entry.node = await openNode("abc"[number] ?? "", place, entry.files);
-      await entry.node.propose(Buffer.from(String(number)), PATIENCE);
+      entry.node = await openNode("abc"[number] ?? "", setup, entry.files);
+      await entry.node.propose(Buffer.from(String(number)), LONG_TIMEOUT);
     }
-    expect(await nodes.get("a")?.node.read(({ all }) => all, PATIENCE)).toEqual(["0", "1", "2"]);
+    expect(await nodes.get("a")?.node.read(({ all }) => all, LONG_TIMEOUT)).toEqual(["0", "1", "2"]);
   });
 });
 

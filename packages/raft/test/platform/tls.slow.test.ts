@@ -50,7 +50,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
     const [one, two] = [await endpoint("a", { tls: a }), await endpoint("b", { tls: b })];
     introduce(one, two);
     await talk(one, two);
-    const large = new Uint8Array(5_000_000).map((_, place) => place % 251);
+    const large = new Uint8Array(5_000_000).map((_, index) => index % 251);
     expect(one.transport.send("b", "bulk", large)).toBe(true);
     one.transport.flush();
     await two.until("the large message", () => two.received_.at(-1)?.channel === "bulk");

@@ -18,8 +18,8 @@ import { NO_LIMIT } from "../../src/runtime/api/time-limit.js";
 import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
 import type { Ports } from "../../src/runtime/index.js";
 
-const PATIENT = { timeoutMs: GENEROUS_MS };
-const eventually = <Value>(look: () => Value) => expect.poll(look, { timeout: GENEROUS_MS });
+const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
+const eventually = <Value>(read: () => Value) => expect.poll(read, { timeout: GENEROUS_MS });
 
 type Node<State> = RaftNode<DefinedMachine<State>>;
 
@@ -86,10 +86,10 @@ describe("commands", () => {
     const machine = counter({ version: 1 }, onRun);
     const nodes = await deployAll(machine);
     const results = await Promise.all(
-      nodes.flatMap((node) => Array.from({ length: 300 }, () => machine.client(node, PATIENT).add(1))),
+      nodes.flatMap((node) => Array.from({ length: 300 }, () => machine.client(node, LONG_TIMEOUT).add(1))),
     );
     expect(new Set(results).size).toBe(900);
-    expect(await machine.client(await deploy("b", machine), PATIENT).read(({ count }) => count)).toBe(900);
+    expect(await machine.client(await deploy("b", machine), LONG_TIMEOUT).read(({ count }) => count)).toBe(900);
     expect(onRun).toHaveBeenCalledTimes(900);
   });
 
@@ -98,12 +98,12 @@ describe("commands", () => {
     const onRun = vi.fn<() => void>();
     const machine = counter({ version: 1 }, onRun);
     const [a, b] = await deployAll(machine);
-    const { id } = await b.openSession({ keepAlive: false, ...PATIENT });
-    const expired = await b.openSession({ keepAlive: false, expireAfterMs: 1, ...PATIENT });
-    await machine.client(b, PATIENT).read(() => null);
+    const { id } = await b.openSession({ keepAlive: false, ...LONG_TIMEOUT });
+    const expired = await b.openSession({ keepAlive: false, expireAfterMs: 1, ...LONG_TIMEOUT });
+    await machine.client(b, LONG_TIMEOUT).read(() => null);
     const { command, decode } = machine.prepare("add", 1);
     const attempt = async (node: RaftNode, session: number, sequence: number): Promise<number> =>
-      decode((await node.propose(command, { session: { id: session, sequence, lowestWaiting: 1 }, ...PATIENT })).result);
+      decode((await node.propose(command, { session: { id: session, sequence, lowestWaiting: 1 }, ...LONG_TIMEOUT })).result);
     const openedAt = performance.now();
     await eventually(() => performance.now() - openedAt).toBeGreaterThan(100);
     const batch = await Promise.allSettled([attempt(b, expired.id, 1), attempt(b, id, 1), attempt(b, id, 1), attempt(b, id, 2)]);
@@ -116,7 +116,7 @@ describe("commands", () => {
     const { deployAll } = await startCluster(3, { electionTimeoutMs: 3000 });
     const machine = counter({ version: 1 });
     const [a, b, c] = await deployAll(machine);
-    await machine.client(a, PATIENT).add(1);
+    await machine.client(a, LONG_TIMEOUT).add(1);
     await Promise.all([b.close(), c.close()]);
     const impatient = machine.client(a, { timeoutMs: 200 });
     const outcomes = await Promise.allSettled([impatient.add(-1), impatient.add(5)]);
@@ -135,7 +135,7 @@ describe("commands", () => {
     const [node] = await deployAll(machine);
     const ticker = setInterval(() => (turns += 1), 1);
     onTestFinished(() => clearInterval(ticker));
-    await Promise.all(Array.from({ length: 10 }, () => machine.client(node, PATIENT).add(1)));
+    await Promise.all(Array.from({ length: 10 }, () => machine.client(node, LONG_TIMEOUT).add(1)));
     // The node can run twice in one iteration of the event loop: from a timer, and from setImmediate.
     expect(seenAt.size).toBeGreaterThanOrEqual(5);
   });
@@ -147,7 +147,7 @@ describe("commands", () => {
       initial: [] as string[],
       commands: { grow: (list) => list.push("x".repeat(3000)) },
     });
-    const client = machine.client((await deployAll(machine))[0], PATIENT);
+    const client = machine.client((await deployAll(machine))[0], LONG_TIMEOUT);
     const outcomes = await Promise.allSettled([client.grow(), client.grow(), client.grow()]);
     expect(outcomes).toMatchObject([{ value: 1 }, { value: 2 }, { reason: { code: "overloaded", outcome: "not-executed" } }]);
   });
@@ -156,7 +156,7 @@ describe("commands", () => {
     const { deploy } = await startCluster(3);
     const machines = ["a", "b", "c"].map((name) => defineMachine({ version: 1, initial: { name }, commands: { noop() {} } }));
     const reads = machines.map(async (machine) =>
-      machine.client(await deploy(machine().state.name, machine), PATIENT).read(({ name }) => name),
+      machine.client(await deploy(machine().state.name, machine), LONG_TIMEOUT).read(({ name }) => name),
     );
     expect(new Set(await Promise.all(reads)).size).toBe(1);
   });
@@ -175,7 +175,7 @@ describe("time limits", () => {
   test("a single member has no default limit", async () => {
     const { deployAll } = await startCluster(1, { electionTimeoutMs: 200, heartbeatIntervalMs: 20 });
     const machine = counter({ version: 1 }, () => block(300));
-    const client = machine.client((await deployAll(machine))[0], PATIENT);
+    const client = machine.client((await deployAll(machine))[0], LONG_TIMEOUT);
     expect(await client.add(1)).toBe(1);
     expect(await client.read(({ count }) => block(300) ?? count)).toBe(1);
   });
@@ -183,7 +183,7 @@ describe("time limits", () => {
   test.each([undefined, 1])("with version %s, a slow query or watch fails alone", async (version) => {
     const machine = defineMachine({ version, timeLimitMs: 250, initial: { count: 7 }, commands: { noop() {} } });
     const [node] = await (await startCluster(1)).deployAll(machine);
-    const { read } = machine.client(node, PATIENT);
+    const { read } = machine.client(node, LONG_TIMEOUT);
     const report = (): void => block(GENEROUS_MS);
     const message = expect.stringContaining("the query report failed: it was stopped after 250 ms (timeLimitMs)");
     for (const consistency of ["linearizable", "lease", "stale"] as const) {
@@ -200,7 +200,7 @@ describe("time limits", () => {
   test("a batch that is stopped between commands is discarded, and its commands take effect once", async () => {
     const machine = counter({ version: 1 });
     const nodes = await (await startCluster(3)).deployAll(machine);
-    await machine.client(nodes[0], PATIENT).add(0);
+    await machine.client(nodes[0], LONG_TIMEOUT).add(0);
     const run = vi.spyOn(TimeSlices.prototype, "run");
     onTestFinished(() => run.mockRestore());
     for (const [index, node] of nodes.entries()) {
@@ -208,7 +208,7 @@ describe("time limits", () => {
         step(NO_LIMIT);
         return { kind: "interrupted", limitMs: limit.ms };
       });
-      expect(await machine.client(node, PATIENT).add(1)).toBe(index + 1);
+      expect(await machine.client(node, LONG_TIMEOUT).add(1)).toBe(index + 1);
     }
     expect(run).toHaveBeenCalledTimes(6);
   });
@@ -216,18 +216,18 @@ describe("time limits", () => {
   test("a classic command is never stopped, because every member must finish it", async () => {
     const machine = defineMachine({ timeLimitMs: 1, initial: {}, commands: { slow: () => block(100) ?? "done" } });
     const [node] = await (await startCluster(1)).deployAll(machine);
-    expect(await machine.client(node, PATIENT).slow()).toBe("done");
+    expect(await machine.client(node, LONG_TIMEOUT).slow()).toBe("done");
   });
 
   test("a repair runs on the leader, reaches every member, and is refused elsewhere", async () => {
     const machine = counter({ version: 1 });
     const [a, b] = await (await startCluster(3)).deployAll(machine);
-    expect(await machine.admin(a, PATIENT).repair((state) => (state.count = 5))).toBe(5);
-    await expect(machine.admin(b, PATIENT).repair((state) => (state.count = 6))).rejects.toMatchObject({
+    expect(await machine.admin(a, LONG_TIMEOUT).repair((state) => (state.count = 5))).toBe(5);
+    await expect(machine.admin(b, LONG_TIMEOUT).repair((state) => (state.count = 6))).rejects.toMatchObject({
       code: "notLeader",
       leader: { name: "a" },
     });
-    expect(await machine.client(b, PATIENT).read(({ count }) => count)).toBe(5);
+    expect(await machine.client(b, LONG_TIMEOUT).read(({ count }) => count)).toBe(5);
   });
 });
 
@@ -237,7 +237,7 @@ test("a classic machine's divergence is printed without a logger", async () => {
   let calls = 0;
   const machine = defineMachine({ initial: { last: 0 }, commands: { draw: (state) => (state.last = ++calls) } });
   const [a] = await (await startCluster(3)).deployAll(machine);
-  await machine.client(a, PATIENT).draw();
+  await machine.client(a, LONG_TIMEOUT).draw();
   await eventually(() => warn.mock.calls).toContainEqual([expect.stringContaining("have diverged"), "QuorateWarning"]);
 });
 
@@ -245,11 +245,11 @@ describe("deploys", () => {
   test("a member that is rolled back after the migration refuses calls, says why, and does not keep leading", async () => {
     const { deploy, deployAll } = await startCluster(3);
     const [v1, v2] = [counter({ version: 1 }), counter({ version: 2 })];
-    await v1.client((await deployAll(v1))[0], PATIENT).add(1);
+    await v1.client((await deployAll(v1))[0], LONG_TIMEOUT).add(1);
     const a = await deploy("a", v2);
     await deploy("b", counter({ version: 2, holdAtVersion: 1 }));
     await lead(a);
-    await v2.client(a, PATIENT).add(1);
+    await v2.client(a, LONG_TIMEOUT).add(1);
     await eventually(() => a.status().machine).toEqual({
       version: 2,
       stateVersion: 1,
@@ -263,30 +263,30 @@ describe("deploys", () => {
 
     const old = await deploy("c", v1);
     const outdated = { code: "outdated", outcome: "not-executed", message: expect.stringContaining("deploy version 2 or later") };
-    await expect(v1.client(old, PATIENT).read(({ count }) => count)).rejects.toMatchObject(outdated);
-    await expect(v1.client(old, PATIENT).add(1)).rejects.toMatchObject(outdated);
+    await expect(v1.client(old, LONG_TIMEOUT).read(({ count }) => count)).rejects.toMatchObject(outdated);
+    await expect(v1.client(old, LONG_TIMEOUT).add(1)).rejects.toMatchObject(outdated);
     expect(old.readiness()).toEqual({ ready: false, reason: outdated.message });
     expect(old.status().warnings).toContainEqual(outdated.message);
     await lead(old);
     await eventually(() => old.status().role).toBe("follower");
-    expect(await v2.client(a, { session: await a.openSession(PATIENT), ...PATIENT }).add(1)).toBe(3);
+    expect(await v2.client(a, { session: await a.openSession(LONG_TIMEOUT), ...LONG_TIMEOUT }).add(1)).toBe(3);
   });
 
   test("an unversioned cluster is converted one member at a time, and its old log is dropped", async () => {
     const { deploy, deployAll } = await startCluster(3);
     const [classic, versioned] = [counter(), counter({ version: 1 })];
     const [, , c] = await deployAll(classic);
-    await classic.client(c, PATIENT).add(1);
+    await classic.client(c, LONG_TIMEOUT).add(1);
     const a = await deploy("a", versioned);
     await deploy("b", versioned);
     await lead(a);
-    expect(await classic.client(c, PATIENT).add(1)).toBe(2);
+    expect(await classic.client(c, LONG_TIMEOUT).add(1)).toBe(2);
     expect(a.status().machine).toMatchObject({ stateVersion: 0, waitingFor: ["c"] });
     const { lastLogIndex } = a.status();
     const converted = await deploy("c", versioned);
     await eventually(() => converted.status().firstLogIndex).toBeGreaterThan(lastLogIndex);
     expect(converted.status().machine?.stateVersion).toBe(1);
-    expect(await versioned.client(converted, PATIENT).add(1)).toBe(3);
+    expect(await versioned.client(converted, LONG_TIMEOUT).add(1)).toBe(3);
     await expect(deploy("c", classic)).rejects.toThrow("deploy the definition with version");
   });
 });
@@ -298,7 +298,7 @@ test("a cluster that is imported from a versioned machine starts with that machi
     await importDirectory(join(directory, name), { name, cluster, token: "imported" }, async () => imported());
   const machine = counter({ version: 2 });
   const [, b] = await deployAll(machine);
-  expect(await machine.client(b, PATIENT).add(1)).toBe(42);
+  expect(await machine.client(b, LONG_TIMEOUT).add(1)).toBe(42);
   expect(b.status().machine?.stateVersion).toBe(2);
 });
 
@@ -309,13 +309,13 @@ describe("watch", () => {
       const { deployAll } = await startCluster(3);
       const machine = counter(options);
       const [a, b] = await deployAll(machine);
-      await machine.client(a, PATIENT).add(10);
+      await machine.client(a, LONG_TIMEOUT).add(10);
       const tens = machine.watch(b, ({ count }) => ({ tens: Math.floor(count / 10) }));
       expect((await tens.next()).value).toEqual({ tens: 1 });
       const next = tens.next();
-      for (const by of [1, 1, 8]) await machine.client(a, PATIENT).add(by);
+      for (const by of [1, 1, 8]) await machine.client(a, LONG_TIMEOUT).add(by);
       expect((await next).value).toEqual({ tens: 2 });
-      for (const by of [10, 10]) await machine.client(b, PATIENT).add(by);
+      for (const by of [10, 10]) await machine.client(b, LONG_TIMEOUT).add(by);
       expect((await tens.next()).value).toEqual({ tens: 4 });
       const last = tens.next();
       await b.close();
@@ -333,13 +333,13 @@ describe("watch", () => {
       for await (const count of machine.watch(c, (state) => state.count, { signal: stop.signal })) seen.push(count);
     })();
     await eventually(() => seen).toEqual([0]);
-    const before = await c.read((instance) => instance, PATIENT);
+    const before = await c.read((instance) => instance, LONG_TIMEOUT);
     deaf.add("c");
     let count = 0;
-    while (a.status().firstLogIndex < 20) count = await machine.client(a, PATIENT).add(1);
+    while (a.status().firstLogIndex < 20) count = await machine.client(a, LONG_TIMEOUT).add(1);
     deaf.clear();
     await eventually(() => seen.at(-1)).toBe(count);
-    expect(await c.read((instance) => instance, PATIENT)).not.toBe(before);
+    expect(await c.read((instance) => instance, LONG_TIMEOUT)).not.toBe(before);
     stop.abort();
     await watching;
   });
@@ -368,15 +368,15 @@ describe("timers and events", () => {
     const handled: [string, string][] = [];
     post.handle(a, { letter: (_, context) => new Promise(() => started.push(context)) });
     for (const node of [b, c]) post.handle(node, { letter: ({ to }, { key }) => handled.push([to, key]) });
-    await post.client(b, PATIENT).send("ada");
+    await post.client(b, LONG_TIMEOUT).send("ada");
     await eventually(() => started.length).toBe(1);
-    await post.client(b, PATIENT).sendLater("bob", 500);
+    await post.client(b, LONG_TIMEOUT).sendLater("bob", 500);
     await a.close({ handOver: false });
     await eventually(() => b.status().machine).toMatchObject({ timers: 0, events: 0 });
     expect(new Map(handled).get("ada")).toBe(started[0]?.key);
     expect([...new Map(handled).keys()]).toEqual(["ada", "bob"]);
     expect(started[0]?.signal.aborted).toBe(true);
-    expect(await post.client(c, PATIENT).read(({ sent }) => sent)).toBe(2);
+    expect(await post.client(c, LONG_TIMEOUT).read(({ sent }) => sent)).toBe(2);
   });
 
   test("a handler that throws or times out is retried, and does not delay other events", async () => {
@@ -388,7 +388,7 @@ describe("timers and events", () => {
       if (to === "flaky" && attempt === 2) await new Promise(() => undefined);
       handled.push(to);
     };
-    await Promise.all(["flaky", "fine"].map((to) => post.client(node, PATIENT).send(to)));
+    await Promise.all(["flaky", "fine"].map((to) => post.client(node, LONG_TIMEOUT).send(to)));
     const onError = (error: unknown): number => errors.push((error as Error).message);
     post.handle(node, { letter }, { retryDelayMs: 5, timeoutMs: 50, onError });
     await eventually(() => node.status().machine?.events).toBe(0);
@@ -399,7 +399,7 @@ describe("timers and events", () => {
 
   test("concurrency is limited, and close waits for the running handlers and records their success", async () => {
     const [node] = await (await startCluster(1)).deployAll(post);
-    await Promise.all(["a", "b", "c", "d", "e"].map((to) => post.client(node, PATIENT).send(to)));
+    await Promise.all(["a", "b", "c", "d", "e"].map((to) => post.client(node, LONG_TIMEOUT).send(to)));
     const letter = vi.fn<(payload: unknown, context: EventContext) => unknown>(
       (_, { signal }) => new Promise((done) => signal.addEventListener("abort", done)),
     );

@@ -48,7 +48,7 @@ export class Cluster {
   }
 
   get addresses(): string {
-    return this.names.map((name, place) => `${name}=127.0.0.1:${this.ports[place]}`).join(",");
+    return this.names.map((name, index) => `${name}=127.0.0.1:${this.ports[index]}`).join(",");
   }
 
   directory(name: string): string {

@@ -23,11 +23,12 @@ function flipBit(directory: string): number {
   const commands = paths.sort().flatMap((name) => {
     const path = join(folder, name);
     const bytes = readFileSync(path);
-    const places: { readonly path: string; readonly at: number }[] = [];
+    const locations: { readonly path: string; readonly at: number }[] = [];
     // An entry that is a command: magic, type 2, entry type 1 (docs/internals/disk-format.md); its content follows 64 bytes of header.
     for (let at = 4096; at + 72 <= bytes.length; at += 8)
-      if (bytes.readUInt32LE(at) === 0x4c455251 && bytes[at + 8] === 2 && bytes[at + 9] === 1) places.push({ path, at: at + 64 });
-    return places;
+      if (bytes.readUInt32LE(at) === 0x4c455251 && bytes[at + 8] === 2 && bytes[at + 9] === 1)
+        locations.push({ path, at: at + 64 });
+    return locations;
   });
   const middle = commands[Math.floor(commands.length / 2)];
   if (middle === undefined) throw new Error("there is no command in the log");

@@ -23,7 +23,7 @@ afterEach(async () => {
 });
 
 function readTrace(cluster: Cluster, name: string, file: string): TraceReader {
-  const peers = new Map(cluster.names.map((each, place) => [cluster.ports[place] ?? 0, each]));
+  const peers = new Map(cluster.names.map((each, index) => [cluster.ports[index] ?? 0, each]));
   const reader = new TraceReader(name, cluster.directory(name), peers);
   reader.read(readFileSync(file, "utf8"));
   return reader;

@@ -140,10 +140,10 @@ export class TraceReader {
 
   /** What the system took of a write leaves where the write began. */
   #sent(text: string, id: number, result: number): void {
-    const place = this.#sending.get(id);
+    const slot = this.#sending.get(id);
     this.#sending.delete(id);
     const peer = this.#peer(text);
-    if (place === undefined || peer === null || result <= 0) return;
+    if (slot === undefined || peer === null || result <= 0) return;
     const socket = descriptor(text);
     const bytes = Buffer.concat(strings(text)).subarray(0, result);
     if (!this.#connections.has(socket) && bytes.toString("latin1", 0, 4) === "QUOR") return;
@@ -151,7 +151,7 @@ export class TraceReader {
     this.#connections.set(socket, decoder);
     const payloads = decoder.push(bytes);
     if (decoder.failure !== null) throw new Error(`line ${this.#line} of the trace: ${decoder.failure}`);
-    for (const payload of payloads) place.push({ to: peer, data: Buffer.from(payload).toString("base64") });
+    for (const payload of payloads) slot.push({ to: peer, data: Buffer.from(payload).toString("base64") });
   }
 
   /** The path of the call's descriptor inside the data directory. */

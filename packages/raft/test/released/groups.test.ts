@@ -31,7 +31,7 @@ class Lines implements StateMachine {
   }
 }
 
-const numbered = (what: string, count: number): string[] => Array.from({ length: count }, (_, place) => `${what} ${place + 1}`);
+const numbered = (what: string, count: number): string[] => Array.from({ length: count }, (_, index) => `${what} ${index + 1}`);
 
 test("a released version's groups open with their snapshots, logs and session", async () => {
   unpackDirectory(FILES, directory);

@@ -39,7 +39,7 @@ test("a released version's maps, sets, dates, bytes and bigints are restored", a
   const cluster = [{ name: "a", address: `127.0.0.1:${port}` }];
   await using node = await openRaftNode({ id: "a", cluster, directory, stateMachine: seats });
   expect(await seats.client(node).read((state) => state)).toEqual({
-    seats: new Map(Array.from({ length: 25 }, (_, place) => [`s${place + 1}`, booking(place + 1)])),
+    seats: new Map(Array.from({ length: 25 }, (_, index) => [`s${index + 1}`, booking(index + 1)])),
     tags: new Set(["t0", "t1", "t2"]),
     total: 325n,
   });

@@ -14,7 +14,7 @@ const entry = (index: number, term = 1): Entry => ({
   data: Uint8Array.of(index & 255, index >> 8),
 });
 const entries = (first: number, last: number): Entry[] =>
-  Array.from({ length: last - first + 1 }, (_, place) => entry(first + place));
+  Array.from({ length: last - first + 1 }, (_, index) => entry(first + index));
 
 describe("block checksums", () => {
   test("do not depend on batching, and are omitted for a block whose start is missing", () => {

@@ -58,14 +58,14 @@ class SlowDurableList extends SlowList {
 
 /** The values of a node in which the second of two commands is under way. */
 function inTheMiddle(bench: NodeBench): string[] {
-  const told: string[] = [];
-  bench.propose(1, told);
+  const reported: string[] = [];
+  bench.propose(1, reported);
   bench.clock.run();
-  expect(told).toEqual(["done 2"]);
-  bench.propose(2, told);
+  expect(reported).toEqual(["done 2"]);
+  bench.propose(2, reported);
   bench.until(() => bench.values.length >= STEPS + 2);
-  expect(told).toEqual(["done 2"]);
-  return told;
+  expect(reported).toEqual(["done 2"]);
+  return reported;
 }
 
 describe.each([
@@ -109,10 +109,10 @@ describe.each([
     };
     const bench = open(new BytesDisk(), stateMachine, 3);
     inTheMiddle(bench);
-    const told: string[] = [];
-    bench.host.openBackup("2030-01-01T00:00:00Z", (error) => told.push(error?.message ?? "open"));
+    const reported: string[] = [];
+    bench.host.openBackup("2030-01-01T00:00:00Z", (error) => reported.push(error?.message ?? "open"));
     bench.clock.run();
-    expect(told).toEqual(["open"]);
+    expect(reported).toEqual(["open"]);
     expect(bench.host.status()).toMatchObject({ state: "running", failure: null });
     expect(bench.host.status().snapshotIndex).toBeGreaterThanOrEqual(3);
   });
@@ -121,10 +121,10 @@ describe.each([
     const disk = new BytesDisk();
     const make = kind();
     const first = open(disk, make);
-    const told = inTheMiddle(first);
+    const reported = inTheMiddle(first);
     first.close();
     expect(first.values).toHaveLength(STEPS + 2);
-    expect(told.at(-1)).toBe("closed, unknown");
+    expect(reported.at(-1)).toBe("closed, unknown");
     const second = open(disk, make);
     second.clock.run();
     expect(second.values).toEqual([1, 1, 1, 1, 1, 2, 2, 2, 2, 2]);

@@ -66,30 +66,30 @@ test("both a follower and the leader reject commands while their state machine l
     prevLogTerm: from === 1 ? 0 : 1,
     entries: Array.from(
       { length: to - from + 1 },
-      (_, place): Entry => ({ index: from + place, term: 1, type: "command", data: Uint8Array.of(1) }),
+      (_, position): Entry => ({ index: from + position, term: 1, type: "command", data: Uint8Array.of(1) }),
     ),
     leaderCommit: commit,
     leases: false,
   });
-  const told: string[] = [];
+  const reported: string[] = [];
   const submit = (): unknown =>
     submitProposal(bench.host, Uint8Array.of(1), undefined, (error: RaftError | null) =>
-      told.push(`${error?.code}, ${error?.outcome}`),
+      reported.push(`${error?.code}, ${error?.outcome}`),
     );
   // Committed by the others; this node's own disk is slow, and nothing is applied before it is durable here.
   bench.syncs.holds = true;
   bench.hears("b", append(1, 4, 3));
   submit();
-  expect(told).toEqual([]);
+  expect(reported).toEqual([]);
   bench.hears("b", append(5, 6, 6));
   expect(bench.host.status()).toMatchObject({ commitIndex: 6, lastApplied: 0 });
   submit();
-  expect(told).toEqual(["overloaded, not-executed"]);
+  expect(reported).toEqual(["overloaded, not-executed"]);
   bench.syncs.release();
   bench.clock.run();
   expect(bench.host.status()).toMatchObject({ commitIndex: 6, lastApplied: 6 });
   submit();
-  expect(told.length).toBe(1);
+  expect(reported.length).toBe(1);
 });
 
 /** The total size of the commands that a core holds in memory. */
@@ -161,9 +161,9 @@ test("logs and disks stay bounded while a follower is down for an hour, and the 
 
   const command = new Uint8Array(4 * KIB);
   let written = 0;
-  let most = 0;
-  let mostOnDisk = 0;
-  let mostSnapshots = 0;
+  let max = 0;
+  let maxOnDisk = 0;
+  let maxSnapshots = 0;
   const HOUR_SECONDS = 3600;
   for (let second = 0; second < HOUR_SECONDS; second += 1) {
     const host = leader();
@@ -177,22 +177,22 @@ test("logs and disks stay bounded while a follower is down for an hour, and the 
       if (node.running !== null) {
         const inMemory = bytesInMemory(node.running.raft);
         expect(node.status().logBytesInMemory).toBe(inMemory);
-        most = Math.max(most, inMemory);
+        max = Math.max(max, inMemory);
       }
       const virtualDisk = virtualDisks.get(name);
       const sizes = virtualDisk?.paths.filter((path) => path.endsWith(".segment") || path.endsWith(".tmp")).length ?? 0;
-      mostSnapshots = Math.max(mostSnapshots, virtualDisk?.paths.filter((path) => path.endsWith(".snapshot")).length ?? 0);
-      mostOnDisk = Math.max(mostOnDisk, sizes * limits.segmentBytes);
+      maxSnapshots = Math.max(maxSnapshots, virtualDisk?.paths.filter((path) => path.endsWith(".snapshot")).length ?? 0);
+      maxOnDisk = Math.max(maxOnDisk, sizes * limits.segmentBytes);
     }
   }
   // Far more went through than may stay.
   expect(written).toBeGreaterThan(25 * 1024 * KIB);
   const bound = limits.maxTrailingBytes + limits.snapshotLogBytes + 64 * KIB;
-  expect(most).toBeGreaterThan(limits.maxTrailingBytes);
-  expect(most).toBeLessThanOrEqual(bound);
+  expect(max).toBeGreaterThan(limits.maxTrailingBytes);
+  expect(max).toBeLessThanOrEqual(bound);
   // On disk the log reaches back to the older of two snapshots, in whole segments that are never quite full.
-  expect(mostOnDisk).toBeLessThanOrEqual(2 * (2 * limits.snapshotLogBytes + limits.maxTrailingBytes) + 3 * limits.segmentBytes);
-  expect(mostSnapshots).toBeLessThanOrEqual(3);
+  expect(maxOnDisk).toBeLessThanOrEqual(2 * (2 * limits.snapshotLogBytes + limits.maxTrailingBytes) + 3 * limits.segmentBytes);
+  expect(maxSnapshots).toBeLessThanOrEqual(3);
   nodes.set(dead, start(dead));
   const caughtUp = (): boolean => {
     const [back, ahead] = [nodes.get(dead)?.host.status(), leader()?.status()];
@@ -204,21 +204,21 @@ test("logs and disks stay bounded while a follower is down for an hour, and the 
 test("reads whose request or response was lost free their slots, even without a leader change", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxPendingReads: 2 });
   bench.found();
-  const told: string[] = [];
+  const reported: string[] = [];
   const readsWithin = (millis: number): void => {
-    submitRead(bench.host, "linearizable", millis, (error) => told.push(error?.code ?? "look"));
+    submitRead(bench.host, "linearizable", millis, (error) => reported.push(error?.code ?? "look"));
     for (let passed = 0; passed < millis; passed += 100) {
       bench.hears("b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
       bench.clock.advance(100);
     }
   };
   for (let count = 0; count < 4; count += 1) readsWithin(700);
-  expect(told).toEqual(["timeout", "timeout", "timeout", "timeout"]);
+  expect(reported).toEqual(["timeout", "timeout", "timeout", "timeout"]);
   bench.said("ReadIndexRequest");
-  submitRead(bench.host, "linearizable", 700, (error) => told.push(error?.code ?? "look"));
+  submitRead(bench.host, "linearizable", 700, (error) => reported.push(error?.code ?? "look"));
   bench.clock.run();
   const [asked] = bench.said("ReadIndexRequest");
   if (asked?.type !== "ReadIndexRequest") throw new Error("the leader is not asked any more");
   bench.hears("b", { type: "ReadIndexResponse", term: 1, requestId: asked.requestId, readIndex: 0 });
-  expect(told.at(-1)).toBe("look");
+  expect(reported.at(-1)).toBe("look");
 });

@@ -34,10 +34,10 @@ test("a machine that fails during a leadership transfer gets no more entries", (
   nodes.run(300);
   // Whoever should take over stands still, so the closing takes its time.
   nodes.node("c").clock.pause();
-  const told: string[] = [];
+  const reported: string[] = [];
   const propose = (): void => {
     submitProposal(nodes.node("a").host, Uint8Array.of(1), 5000, (error, result) =>
-      told.push(error === null ? `done at ${result?.index}` : `${error.code}, ${error.outcome}`),
+      reported.push(error === null ? `done at ${result?.index}` : `${error.code}, ${error.outcome}`),
     );
   };
   // Each comes a little later than the one before, so that they are not committed all together.
@@ -51,9 +51,9 @@ test("a machine that fails during a leadership transfer gets no more entries", (
   host.close(() => {
     done = true;
   }, true);
-  expect([machine?.count, told]).toEqual([1, []]);
+  expect([machine?.count, reported]).toEqual([1, []]);
   nodes.until("the node is closed", () => done);
-  expect(told).toEqual(Array.from({ length: 6 }, () => "closed, unknown"));
+  expect(reported).toEqual(Array.from({ length: 6 }, () => "closed, unknown"));
   expect(machine?.count).toBe(1);
   // Otherwise nothing was left to be given.
   expect((machine as Breaking).seen).toBeLessThan(7);
@@ -67,11 +67,11 @@ test("a closed node leaves no timer that would keep its process alive, whatever 
   const leads = new NodeBench(new BytesDisk(), ["a"]);
   leads.lead();
   for (const bench of [waits, follows, leads]) {
-    const told: string[] = [];
-    submitProposal(bench.host, new Uint8Array(1), 86_400_000, (error) => told.push(error?.code ?? "done"));
-    submitRead(bench.host, { atLeast: 1000 }, 86_400_000, (error) => told.push(error?.code ?? "done"));
+    const reported: string[] = [];
+    submitProposal(bench.host, new Uint8Array(1), 86_400_000, (error) => reported.push(error?.code ?? "done"));
+    submitRead(bench.host, { atLeast: 1000 }, 86_400_000, (error) => reported.push(error?.code ?? "done"));
     bench.close();
-    expect([told.length, bench.clock.timers]).toEqual([2, 0]);
+    expect([reported.length, bench.clock.timers]).toEqual([2, 0]);
   }
 });
 
@@ -165,15 +165,15 @@ test("closing a node that is already closing, or has failed, completes when its 
   );
   expect(nodes.lead()).toBe("a");
   nodes.run(300);
-  const told: string[] = [];
+  const reported: string[] = [];
   const { host } = nodes.node("a");
-  host.close(() => told.push("first"), true);
-  host.close(() => told.push("second"));
-  expect(told).toEqual([]);
-  nodes.until("both are told", () => told.length === 2);
-  expect(told).toEqual(["first", "second"]);
-  host.close(() => told.push("third"));
-  expect(told.length).toBe(3);
+  host.close(() => reported.push("first"), true);
+  host.close(() => reported.push("second"));
+  expect(reported).toEqual([]);
+  nodes.until("both are told", () => reported.length === 2);
+  expect(reported).toEqual(["first", "second"]);
+  host.close(() => reported.push("third"));
+  expect(reported.length).toBe(3);
 
   const failing = nodes.node("b").host;
   let isFree = false;

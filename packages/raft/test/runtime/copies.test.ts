@@ -79,8 +79,8 @@ test.each([
     for (const node of world.nodes.nodes) node.events.length = 0;
     const copies = names.map((name) => world.startElsewhere(name, founders(hasOwnAddress ? names : [])));
     world.nodes.run(20_000);
-    for (const [place, { host, disk }] of copies.entries()) {
-      expect(host.failure).toMatch(`(${names[place]} is already running at`);
+    for (const [index, { host, disk }] of copies.entries()) {
+      expect(host.failure).toMatch(`(${names[index]} is already running at`);
       expect(disk.paths).toContain("do-not-start");
     }
     const disturbances = ["leaderChanged", "peerDisconnected", "configurationChanged"];

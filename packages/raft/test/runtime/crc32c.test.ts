@@ -17,12 +17,12 @@ test("matches the test vectors of RFC 3720, appendix B.4", () => {
   expect(crc32c(ascii("123456789"))).toBe(0xe3069283);
   expect(crc32c(new Uint8Array(32))).toBe(0x8a9136aa);
   expect(crc32c(new Uint8Array(32).fill(0xff))).toBe(0x62a8ab43);
-  expect(crc32c(Uint8Array.from({ length: 32 }, (_, place) => place))).toBe(0x46dd794e);
+  expect(crc32c(Uint8Array.from({ length: 32 }, (_, index) => index))).toBe(0x46dd794e);
   expect(crc32c(new Uint8Array(0))).toBe(0);
 });
 
 test("long inputs, which are read four bytes at a time, are correct at any alignment", () => {
-  const bytes = Uint8Array.from({ length: 3000 }, (_, place) => (place * 167 + (place >> 3) * 13) & 255);
+  const bytes = Uint8Array.from({ length: 3000 }, (_, index) => (index * 167 + (index >> 3) * 13) & 255);
   for (const [start, end] of [
     [0, 1023],
     [0, 1024],
@@ -38,7 +38,7 @@ test("long inputs, which are read four bytes at a time, are correct at any align
 });
 
 test("matches a bitwise implementation for every length and offset, in one part or two", () => {
-  const bytes = Uint8Array.from({ length: 100 }, (_, place) => (place * 167 + 13) & 255);
+  const bytes = Uint8Array.from({ length: 100 }, (_, index) => (index * 167 + 13) & 255);
   for (let start = 0; start < 20; start += 1) {
     for (let end = start; end <= 100; end += 1) {
       const whole = crc32c(bytes, start, end);
@@ -50,7 +50,7 @@ test("matches a bitwise implementation for every length and offset, in one part 
 });
 
 test("the checksums of two chunks can be combined into that of their concatenation", () => {
-  const bytes = Uint8Array.from({ length: 70_000 }, (_, place) => (place * 167 + (place >> 5) * 13) & 255);
+  const bytes = Uint8Array.from({ length: 70_000 }, (_, index) => (index * 167 + (index >> 5) * 13) & 255);
   for (const [middle, end] of [
     [0, 0],
     [0, 5],

@@ -299,8 +299,8 @@ describe("checksums", () => {
 
   test("cover every byte of a short result, and the length and both ends of a long one", () => {
     for (const length of [1, 15, 16, 17, 67, 127, 128, 10_001]) {
-      const places = Array.from({ length }, (_, place) => place).filter((place) => place < 64 || place >= length - 64);
-      const variants = places.map((place) => new Uint8Array(length).fill(1, place, place + 1));
+      const offsets = Array.from({ length }, (_, offset) => offset).filter((offset) => offset < 64 || offset >= length - 64);
+      const variants = offsets.map((offset) => new Uint8Array(length).fill(1, offset, offset + 1));
       const all = [new Uint8Array(length), new Uint8Array(length + 1), ...variants];
       expect(new Set(all.map(of)).size).toBe(all.length);
     }
@@ -310,7 +310,7 @@ describe("checksums", () => {
     const checksums = new ResultChecksums();
     const add = (block: number, logStart: number): void =>
       checksums.add([{ index: block * BLOCK_ENTRIES, term: 1, data: new Uint8Array() }], [undefined], logStart);
-    const blocks = Array.from({ length: 3 * REMEMBERED_BLOCKS }, (_, place) => place + 1);
+    const blocks = Array.from({ length: 3 * REMEMBERED_BLOCKS }, (_, index) => index + 1);
     const kept = (): number => blocks.filter((block) => checksums.at(block * BLOCK_ENTRIES) !== UNKNOWN).length;
     for (const block of blocks.slice(0, -1)) add(block, 0);
     expect(kept()).toBe(blocks.length - 1);

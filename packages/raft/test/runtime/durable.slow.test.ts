@@ -61,7 +61,7 @@ class DurableList extends ListMachine {
 }
 
 const OPTIONS = { snapshotLogEntries: 5, trailingEntries: 0 };
-const sequence = (count: number): readonly number[] => Array.from({ length: count }, (_, place) => place + 1);
+const sequence = (count: number): readonly number[] => Array.from({ length: count }, (_, index) => index + 1);
 
 function start(log: BytesDisk, machine: DurableList): NodeBench {
   const bench = new NodeBench(log, ["a"], { ...OPTIONS, stateMachine: () => machine });
@@ -210,13 +210,13 @@ describe("a durable state machine", () => {
   ])("that %s fails its node, and no command is reported as executed", (_what, transaction, failure) => {
     const machine = new DurableList(new StateMachineDisk());
     const bench = start(new BytesDisk(), machine);
-    const told: string[] = [];
+    const reported: string[] = [];
     const { transaction: right } = machine.durable;
     machine.durable.transaction = transaction({ ...machine.durable, transaction: right });
-    bench.propose(1, told);
+    bench.propose(1, reported);
     bench.clock.run();
     expect(bench.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining(failure) });
-    expect(told).toEqual(["failed, unknown"]);
+    expect(reported).toEqual(["failed, unknown"]);
   });
 
   test("can be backed up when it has no snapshot file", () => {
@@ -225,19 +225,19 @@ describe("a durable state machine", () => {
     for (let value = 1; value < 5 || bench.host.status().snapshotIndex < bench.host.status().lastApplied; value += 1)
       write(bench, [value]);
     expect(snapshotFiles(log)).toEqual([]);
-    const told: (string | null)[] = [];
+    const reported: (string | null)[] = [];
     bench.host.openBackup("2030-01-01T00:00:00Z", (error, source) => {
-      told.push(error?.message ?? null);
+      reported.push(error?.message ?? null);
       const next = (): void =>
         source?.next((failure, bytes) => {
-          told.push(failure?.message ?? null);
+          reported.push(failure?.message ?? null);
           if (bytes !== null) next();
         });
       next();
     });
     bench.clock.run();
-    expect(told.length).toBeGreaterThan(2);
-    expect(told.filter((each) => each !== null)).toEqual([]);
+    expect(reported.length).toBeGreaterThan(2);
+    expect(reported.filter((each) => each !== null)).toEqual([]);
   });
 
   test("is closed with its node", () => {
@@ -450,9 +450,9 @@ describe("a durable machine that installs snapshots", () => {
       const bench = memberWith(log, new DurableList(disk, syncs.later));
       bench.found();
       syncs.holds = true;
-      const entries = Array.from({ length: 80 }, (_, place): Entry => {
-        const data = new Uint8Array(place === 0 ? size : 1);
-        return { index: place + 1, term: 1, type: "command", data };
+      const entries = Array.from({ length: 80 }, (_, position): Entry => {
+        const data = new Uint8Array(position === 0 ? size : 1);
+        return { index: position + 1, term: 1, type: "command", data };
       });
       const first = { prevLogIndex: 0, prevLogTerm: 0 };
       bench.hears("b", { type: "AppendEntries", term: 1, ...first, entries, leaderCommit: 6, leases: false });

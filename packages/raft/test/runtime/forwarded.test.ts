@@ -7,22 +7,22 @@ import { NodeBench } from "./node-bench.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
 function submitAll(nodes: VirtualNodes, at: string, sizes: readonly number[]): readonly string[] {
-  const told = sizes.map(() => "waits");
-  for (const [place, size] of sizes.entries())
+  const reported = sizes.map(() => "waits");
+  for (const [index, size] of sizes.entries())
     submitProposal(nodes.node(at).host, new Uint8Array(size), 5000, (error) => {
-      told[place] = error === null ? "done" : `${error.code}, ${error.outcome}, ${error.retry}`;
+      reported[index] = error === null ? "done" : `${error.code}, ${error.outcome}, ${error.retry}`;
     });
-  return told;
+  return reported;
 }
 
 test("a forwarded command that is too large for the leader does not fail the others in its request", () => {
   // The limit is being raised, node by node; the leader comes last.
   const nodes = new VirtualNodes(["a", "b", "c"], {}, (name) => ({ maxEntryBytes: name === "a" ? 100 : 1000 }));
   expect(nodes.lead()).toBe("a");
-  const told = submitAll(nodes, "b", [10, 500, 100, 101, 0, 500, 20]);
+  const reported = submitAll(nodes, "b", [10, 500, 100, 101, 0, 500, 20]);
   nodes.run(300);
   const refused = "tooLarge, not-executed, never";
-  expect(told).toEqual(["done", refused, "done", refused, "done", refused, "done"]);
+  expect(reported).toEqual(["done", refused, "done", refused, "done", refused, "done"]);
 });
 
 test("a command that is bound to a term is appended only in that term, and is rejected otherwise", () => {
@@ -30,11 +30,11 @@ test("a command that is bound to a term is appended only in that term, and is re
   const leader = nodes.lead();
   const follower = leader === "a" ? "b" : "a";
   const { currentTerm } = nodes.node(leader).host.status();
-  const told: string[] = [];
+  const reported: string[] = [];
   const submit = (at: string, onlyInTerm: number): void => {
-    const place = told.push("waits") - 1;
+    const index = reported.push("waits") - 1;
     const note = (error: RaftError | null): void => {
-      told[place] = error === null ? "done" : `${error.code}, ${error.outcome}`;
+      reported[index] = error === null ? "done" : `${error.code}, ${error.outcome}`;
     };
     submitProposal(nodes.node(at).host, Uint8Array.of(1), 5000, note, "", onlyInTerm);
   };
@@ -43,13 +43,13 @@ test("a command that is bound to a term is appended only in that term, and is re
   submit(leader, currentTerm + 1);
   submit(follower, currentTerm);
   nodes.run(300);
-  expect(told.splice(0)).toEqual(["done", refused, refused]);
+  expect(reported.splice(0)).toEqual(["done", refused, refused]);
   // Others wait for the next leader.
   submitTransfer(nodes.node(leader).host, follower, 5000, () => undefined);
   submit(leader, currentTerm);
   submit(leader, 0);
   nodes.run(1000);
-  expect([nodes.leader, told]).toEqual([follower, [refused, "done"]]);
+  expect([nodes.leader, reported]).toEqual([follower, [refused, "done"]]);
 });
 
 test("a follower limits forwarded commands to leave capacity for acknowledgements, and resumes after a response or its loss", () => {
@@ -65,8 +65,8 @@ test("a follower limits forwarded commands to leave capacity for acknowledgement
   const first = requests();
   expect(first.length).toBe(8);
   const answer = { type: "ProposeResponse", term: 1, entryTerm: 1, refusal: null } as const;
-  for (const [place, requestId] of first.slice(0, 3).entries())
-    bench.hears("b", { ...answer, requestId, firstIndex: 10 + place });
+  for (const [index, requestId] of first.slice(0, 3).entries())
+    bench.hears("b", { ...answer, requestId, firstIndex: 10 + index });
   expect(requests().length).toBe(3);
   // The rest of the responses never comes, and the leader goes on.
   for (let beat = 0; beat < 11; beat += 1) {

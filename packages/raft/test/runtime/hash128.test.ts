@@ -9,14 +9,14 @@ const hex = (bytes: Uint8Array): string => [...bytes].map((byte) => byte.toStrin
 test("matches the published verification value of MurmurHash3_x86_128", () => {
   const hashes = new Uint8Array(16 * 256);
   for (let length = 0; length < 256; length += 1) {
-    const key = Uint8Array.from({ length }, (_, place) => place);
+    const key = Uint8Array.from({ length }, (_, index) => index);
     hashes.set(hash128(key, 256 - length), 16 * length);
   }
   expect(new DataView(hash128(hashes).buffer).getUint32(0, true)).toBe(0xb3ece62a);
 });
 
 test("a view into a larger buffer hashes only its own bytes, at any offset", () => {
-  const bytes = Uint8Array.from({ length: 100 }, (_, place) => (place * 167 + 13) & 255);
+  const bytes = Uint8Array.from({ length: 100 }, (_, index) => (index * 167 + 13) & 255);
   for (let start = 0; start < 20; start += 1)
     expect(hex(hash128(bytes.subarray(start, start + 70)))).toBe(hex(hash128(bytes.slice(start, start + 70))));
 });
@@ -26,9 +26,9 @@ test("bytes that have the same CRC-32C have different hashes", () => {
   const one = new Uint8Array(64);
   const other = new Uint8Array(64);
   // The polynomial itself, bit by bit in the order in which the checksum takes them: 1, then 0x1EDC6F41.
-  const bits = [1, ...Array.from({ length: 32 }, (_, place) => (0x1edc6f41 >>> (31 - place)) & 1)];
-  for (const [place, bit] of bits.entries()) {
-    const at = 80 + place;
+  const bits = [1, ...Array.from({ length: 32 }, (_, index) => (0x1edc6f41 >>> (31 - index)) & 1)];
+  for (const [index, bit] of bits.entries()) {
+    const at = 80 + index;
     other[at >> 3] = (other[at >> 3] ?? 0) | (bit << (at & 7));
   }
   expect(hex(other)).not.toBe(hex(one));

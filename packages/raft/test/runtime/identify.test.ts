@@ -36,7 +36,7 @@ function alone(connected: () => string | null) {
   const work = new MembershipWork({
     group: { clock: new StillClock(), leader: () => null, mayReturn: false, warning: (message) => warnings.push(message) },
     raft,
-    driver: { leadership: "a in 2", newRequestId: () => 1, tell: (input) => input(raft, 0) },
+    driver: { leadership: "a in 2", newRequestId: () => 1, feed: (input) => input(raft, 0) },
     connectedAs: ({ name }) => (name === "c" ? connected() : null),
     moved: () => [],
   });

@@ -39,10 +39,10 @@ describe("per-caller queues", () => {
 
   test("restore the call order when several requests are put back", () => {
     const lanes = new Lanes();
-    const given = Array.from({ length: 9 }, (_, place) => proposal(place % 3 === 0 ? "a" : ""));
+    const given = Array.from({ length: 9 }, (_, index) => proposal(index % 3 === 0 ? "a" : ""));
     for (const each of given) lanes.add(each);
     const requests = [lanes.take(3, 1000), lanes.take(3, 1000)];
-    for (const request of requests) lanes.putBack(request);
+    for (const request of requests) lanes.requeue(request);
     for (const caller of ["", "a"])
       expect([...lanes].filter((each) => each.caller === caller)).toEqual(given.filter((each) => each.caller === caller));
   });
@@ -100,7 +100,7 @@ describe("per-caller queues", () => {
               const mine = taken.filter((other) => other.caller === caller);
               expect(waiting.filter((other) => other.caller === caller).slice(0, mine.length)).toEqual(mine);
             }
-            if (each.back) lanes.putBack(taken);
+            if (each.back) lanes.requeue(taken);
             else waiting = waiting.filter((other) => !taken.includes(other));
           }
           expect(lanes.isEmpty).toBe(waiting.length === 0);
@@ -114,20 +114,20 @@ describe("per-caller queues", () => {
 
 describe("a caller's share of the pending limit", () => {
   function submit(bench: NodeBench, caller: string, bytes = 1): string {
-    let told = "waits";
+    let reported = "waits";
     const note = (error: RaftError | null): void => {
-      told = error === null ? "done" : `${error.code}, ${error.outcome}`;
+      reported = error === null ? "done" : `${error.code}, ${error.outcome}`;
     };
     submitProposal(bench.host, new Uint8Array(bytes), undefined, note, caller);
-    return told;
+    return reported;
   }
 
   test("equals the capacity that is left for all other callers, in commands and in bytes", () => {
     // Nobody leads: all of it waits.
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxPendingProposals: 16, maxPendingBytes: 1000 });
-    const told = Array.from({ length: 20 }, () => submit(bench, "flood"));
-    expect(told.filter((each) => each === "waits").length).toBe(9);
-    expect(told.at(-1)).toBe("overloaded, not-executed");
+    const reported = Array.from({ length: 20 }, () => submit(bench, "flood"));
+    expect(reported.filter((each) => each === "waits").length).toBe(9);
+    expect(reported.at(-1)).toBe("overloaded, not-executed");
     for (const caller of ["a", "b", "c"]) expect(submit(bench, caller), caller).toBe("waits");
     expect(submit(bench, "flood")).toBe("overloaded, not-executed");
     bench.close();

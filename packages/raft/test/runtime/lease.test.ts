@@ -128,7 +128,7 @@ test("a stale read is as old as the last contact with the leader, which the stat
     nodes.run(200);
     ages.push(Math.round((other?.host.status().leaderHeardMs ?? -1) / 200));
   }
-  expect(ages.map((age, place) => age - place)).toEqual(Array.from({ length: 4 }, () => ages[0]));
+  expect(ages.map((age, index) => age - index)).toEqual(Array.from({ length: 4 }, () => ages[0]));
   nodes.until("nobody that it follows", () => other?.host.status().leader === null);
   expect(other?.host.status().leaderHeardMs).toBeNull();
 });

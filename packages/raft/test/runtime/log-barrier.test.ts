@@ -29,9 +29,9 @@ test("a barrier causes one snapshot, and the log before it is never sent again",
   };
   const bench = start();
   const commit = (value: number): number => {
-    const told: string[] = [];
-    bench.propose(value, told);
-    bench.until(() => told.length > 0);
+    const reported: string[] = [];
+    bench.propose(value, reported);
+    bench.until(() => reported.length > 0);
     bench.clock.run();
     return bench.host.status().lastApplied;
   };

@@ -310,12 +310,12 @@ export class NodeBench {
     if (this.role !== "leader") throw new Error(`it is ${this.role}`);
   }
 
-  /** Proposes without a turn; what the caller is told is added to `told`. */
-  propose(value: number, told: string[] = [], then: () => void = () => undefined, bytes = 1): void {
+  /** Proposes without a turn; the outcome is added to `reported`. */
+  propose(value: number, reported: string[] = [], then: () => void = () => undefined, bytes = 1): void {
     const command = new Uint8Array(bytes);
     command[0] = value;
     submitProposal(this.host, command, undefined, (error, result) => {
-      told.push(error === null ? `done ${result?.index}` : `${error.code}, ${error.outcome}`);
+      reported.push(error === null ? `done ${result?.index}` : `${error.code}, ${error.outcome}`);
       then();
     });
   }

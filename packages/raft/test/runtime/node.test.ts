@@ -8,7 +8,7 @@ import { runTask, type Task } from "../../src/runtime/task.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { ListMachine, NodeBench, POISON } from "./node-bench.js";
 
-const sequence = (count: number): readonly number[] => Array.from({ length: count }, (_, place) => place + 1);
+const sequence = (count: number): readonly number[] => Array.from({ length: count }, (_, index) => index + 1);
 
 const entry = (index: number, value: number): Entry => ({ index, term: 1, type: "command", data: Uint8Array.of(value) });
 
@@ -292,8 +292,8 @@ describe("a snapshot from the leader", () => {
 
   test("replaces the state, and at once settles the proposals that it covers", () => {
     const bench = follower();
-    const told: string[] = [];
-    bench.propose(3, told);
+    const reported: string[] = [];
+    bench.propose(3, reported);
     bench.clock.run();
     const [request] = bench.said("ProposeRequest");
     if (request?.type !== "ProposeRequest") throw new Error("nothing was handed on");
@@ -305,11 +305,11 @@ describe("a snapshot from the leader", () => {
       entryTerm: 1,
       refusal: null,
     });
-    expect(told).toEqual([]);
+    expect(reported).toEqual([]);
     install(bench, [1, 2, 3, 4, 5]);
     bench.clock.run();
     expect(bench.values).toEqual([1, 2, 3, 4, 5]);
-    expect(told).toEqual(["resultUnavailable, unknown"]);
+    expect(reported).toEqual(["resultUnavailable, unknown"]);
     expect(bench.said("InstallSnapshotResponse")).toMatchObject([{ status: "installed", lastIncludedIndex: 5 }]);
   });
 
@@ -532,16 +532,16 @@ describe("requests", () => {
   test("a command beyond the pending limit is rejected, and not executed", async () => {
     const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxPendingProposals: 2 });
     const face = createNodeApi(bench.host);
-    const told: string[][] = [1, 2, 3].map((value) => {
+    const reported: string[][] = [1, 2, 3].map((value) => {
       const codes: string[] = [];
       face.propose(Uint8Array.of(value)).catch((error: RaftError) => codes.push(`${error.code}, ${error.outcome}`));
       return codes;
     });
     await settled();
-    expect(told).toEqual([[], [], ["overloaded, not-executed"]]);
+    expect(reported).toEqual([[], [], ["overloaded, not-executed"]]);
     bench.close();
     await settled();
-    expect(told).toEqual([["closed, not-executed"], ["closed, not-executed"], ["overloaded, not-executed"]]);
+    expect(reported).toEqual([["closed, not-executed"], ["closed, not-executed"], ["overloaded, not-executed"]]);
   });
 
   test("a string as a command, and a read without a function, are rejected with a remedy", async () => {
@@ -557,13 +557,13 @@ describe("requests", () => {
   test("an error in the state machine stops the node, and fails every pending request", () => {
     const bench = new NodeBench(new BytesDisk());
     bench.lead();
-    const told: string[] = [];
-    bench.propose(1, told);
-    bench.propose(POISON, told);
+    const reported: string[] = [];
+    bench.propose(1, reported);
+    bench.propose(POISON, reported);
     bench.clock.run();
-    bench.propose(2, told);
+    bench.propose(2, reported);
     expect(bench.host.state).toBe("failed");
     expect(bench.host.failure).toContain("poison");
-    expect(told).toEqual(["failed, unknown", "failed, unknown", "failed, not-executed"]);
+    expect(reported).toEqual(["failed, unknown", "failed, unknown", "failed, not-executed"]);
   });
 });

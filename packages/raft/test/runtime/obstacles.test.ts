@@ -15,12 +15,12 @@ describe("an initial member that has lost its disk", () => {
     nodes.node("a").virtualDisk.wipe();
     nodes.start("a");
     const { host, events } = nodes.node("a");
-    const said = (): string | undefined =>
+    const reported = (): string | undefined =>
       events
         .flatMap((event) => (event.type === "warning" ? [event.message] : []))
         .find((message) => message.includes("disk was lost"));
-    nodes.until("it says so", () => said() !== undefined);
-    const cause = said() ?? "";
+    nodes.until("it says so", () => reported() !== undefined);
+    const cause = reported() ?? "";
     expect(host.status()).toMatchObject({ state: "founding", obstacles: [cause], warnings: [cause] });
     const errors: (string | undefined)[] = [];
     const settle = (error: Error | null): void => void errors.push(error?.message);

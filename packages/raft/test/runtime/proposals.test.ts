@@ -131,10 +131,10 @@ test("a settled command is not requeued with the rest of its request, and is not
   proposals.forwarded(1, proposals.takeWaiting(2, 1000), "a", "1 a", 0);
   proposals.expire(500);
   // The leader answers that it does not lead: what is left of the request waits for the next one.
-  proposals.putBack(proposals.takeForwarded(1));
+  proposals.requeue(proposals.takeForwarded(1));
   expect(impatient.told).toEqual(["timeout, unknown"]);
   expect(proposals.takeWaiting(2, 1000)).toEqual([patient.proposal]);
-  proposals.putBack([patient.proposal]);
+  proposals.requeue([patient.proposal]);
   proposals.settleAll("closed", "the node was closed");
   expect([impatient.told, patient.told]).toEqual([["timeout, unknown"], ["closed, not-executed"]]);
   expect([proposals.count, proposals.bytes]).toEqual([0, 0]);

@@ -52,11 +52,11 @@ describe("many groups in one process", () => {
   it("invalid names, unknown members and too many groups are rejected with an explanation", () => {
     const world = new VirtualHosts(three, { options: { maxGroups: 1 } });
     const refusal = (name: string, members: readonly string[] | null): string => {
-      let said: RaftError | null = null;
+      let reported: RaftError | null = null;
       world.at("a").host.create(name, members, undefined, (error) => {
-        said = error;
+        reported = error;
       });
-      const settled = said as RaftError | null;
+      const settled = reported as RaftError | null;
       return settled === null ? "" : `${settled.code}: ${settled.message}`;
     };
     world.create("a", "first");
@@ -64,11 +64,11 @@ describe("many groups in one process", () => {
     expect(refusal("second", ["a", "x"])).toMatch(/^overloaded: there are already 1 groups/);
     const roomy = new VirtualHosts(three);
     roomy.create("a", "first");
-    let said: RaftError | null = null;
+    let reported: RaftError | null = null;
     roomy.at("a").host.create("second", ["a", "x"], undefined, (error) => {
-      said = error;
+      reported = error;
     });
-    expect(said).toMatchObject({ code: "unknownMember", outcome: "not-executed" });
+    expect(reported).toMatchObject({ code: "unknownMember", outcome: "not-executed" });
   });
 
   it("idle groups quiesce and use no CPU time or messages, and a write wakes only its own group", () => {
@@ -268,7 +268,7 @@ describe("many groups in one process", () => {
     const world = new VirtualHosts(["a"], { options: { stateMachine, snapshotLogEntries: 5, trailingEntries: 0 } });
     world.create("a", "good");
     world.create("a", "bad");
-    const values = Array.from({ length: 13 }, (_, place) => place);
+    const values = Array.from({ length: 13 }, (_, index) => index);
     for (const value of values) world.write("a", "bad", value);
     for (isBroken of [true, true, false]) {
       world.kill("a");
@@ -364,13 +364,13 @@ describe("many groups in one process", () => {
     world.write("a", "still", 1);
     const segments = (name: string): number =>
       world.at(name).virtualDisk.paths.filter((path) => path.endsWith(".segment")).length;
-    let most = 0;
+    let max = 0;
     for (let value = 0; value < 600; value += 1) {
       world.write("a", "busy", value, 8000);
-      most = Math.max(most, segments("a"));
+      max = Math.max(max, segments("a"));
     }
     // 600 x 8 kB are some 75 segments of 64 KiB.
-    expect(most).toBeLessThan(40);
+    expect(max).toBeLessThan(40);
     for (const name of three) world.kill(name);
     for (const name of three) world.start(name);
     world.write("b", "still", 2);
@@ -432,13 +432,13 @@ describe("many groups in one process", () => {
     const world = new VirtualHosts(three);
     world.create("a", "one");
     const { host } = world.at("a");
-    let said: RaftError | null = null;
+    let reported: RaftError | null = null;
     host.create("two", null, 5000, (error) => {
-      said = error;
+      reported = error;
     });
     host.remove("two", 5000, () => undefined);
     world.run(10_000);
-    expect(said).toMatchObject({ code: "failed", outcome: "executed" });
+    expect(reported).toMatchObject({ code: "failed", outcome: "executed" });
   });
 
   it("a process that was added by name and has never connected cannot be an initial member of a group", () => {

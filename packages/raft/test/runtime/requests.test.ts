@@ -55,9 +55,9 @@ test("commands and reads time out on a node that is waiting for the initial memb
 });
 
 test("an invalid consistency is named in the error, and not mistaken for an index", () => {
-  const said: (string | undefined)[] = [];
-  submitRead(lonelyFounder().host, "strong" as "stale", undefined, (error) => said.push(error?.message));
-  expect(said).toEqual(['consistency is "strong": it must be "linearizable", "lease", "stale" or { atLeast: index }']);
+  const reported: (string | undefined)[] = [];
+  submitRead(lonelyFounder().host, "strong" as "stale", undefined, (error) => reported.push(error?.message));
+  expect(reported).toEqual(['consistency is "strong": it must be "linearizable", "lease", "stale" or { atLeast: index }']);
 });
 
 test("a restarted node uses higher request IDs, so a late response to an old request matches nothing", () => {
@@ -103,20 +103,20 @@ test("a timeout does not scan all of ten thousand pending requests", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   bench.found();
   const { proposals } = bench.host;
-  let looks = 0;
+  let checks = 0;
   const expire = proposals.expire.bind(proposals);
   proposals.expire = (now) => {
-    looks += 1;
+    checks += 1;
     expire(now);
   };
-  const told: string[] = [];
-  for (let place = 0; place < 10_000; place += 1)
-    submitProposal(bench.host, new Uint8Array(1), 50 + place / 1000, (error) => told.push(error?.code ?? "done"));
+  const reported: string[] = [];
+  for (let index = 0; index < 10_000; index += 1)
+    submitProposal(bench.host, new Uint8Array(1), 50 + index / 1000, (error) => reported.push(error?.code ?? "done"));
   bench.clock.run();
   bench.clock.advance(70);
-  expect(told).toEqual(told.map(() => "timeout"));
-  expect([told.length, proposals.count]).toEqual([10_000, 0]);
-  expect(looks).toBeLessThan(100);
+  expect(reported).toEqual(reported.map(() => "timeout"));
+  expect([reported.length, proposals.count]).toEqual([10_000, 0]);
+  expect(checks).toBeLessThan(100);
 });
 
 test("a long-lived signal retains no listeners for settled requests, even those that were rejected at once", async () => {
@@ -146,13 +146,13 @@ test("a long-lived signal retains no listeners for settled requests, even those 
 test("a command's timeout starts when it is proposed, however long the program has been busy", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   bench.found();
-  const told: string[] = [];
+  const reported: string[] = [];
   bench.propose(1);
   bench.clock.work(2000);
-  submitProposal(bench.host, Uint8Array.of(2), 1000, (error) => told.push(error?.code ?? "done"));
+  submitProposal(bench.host, Uint8Array.of(2), 1000, (error) => reported.push(error?.code ?? "done"));
   bench.clock.run();
   bench.clock.advance(900);
-  expect(told).toEqual([]);
+  expect(reported).toEqual([]);
   bench.clock.advance(200);
-  expect(told).toEqual(["timeout"]);
+  expect(reported).toEqual(["timeout"]);
 });

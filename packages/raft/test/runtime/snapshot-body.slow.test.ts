@@ -26,10 +26,10 @@ function bodyWith(below: (limit: number) => number): Uint8Array {
 /** A reader's verdict on a body that is split into chunks, some of which may be empty. */
 function verdict(body: Uint8Array, returnsChunks: boolean, below: (limit: number) => number): string {
   const reader = new BodyReader(returnsChunks);
-  const most = [2, 100, 3000, 70_000][below(4)] ?? 2;
+  const max = [2, 100, 3000, 70_000][below(4)] ?? 2;
   try {
     for (let at = 0; at < body.length; ) {
-      const length = below(most);
+      const length = below(max);
       reader.push(body.subarray(at, at + length));
       at += length;
     }
@@ -45,8 +45,8 @@ test("both snapshot readers agree on which bodies are valid", () => {
     const below = randomFrom(seed);
     const body = bodyWith(below);
     const damage = below(3);
-    const place = below(body.length);
-    if (damage === 1) body[place] = (body[place] ?? 0) ^ (1 << below(8));
+    const offset = below(body.length);
+    if (damage === 1) body[offset] = (body[offset] ?? 0) ^ (1 << below(8));
     const read = damage === 2 ? body.subarray(0, below(body.length)) : body;
     const full = verdict(read, true, below);
     expect([seed, verdict(read, false, below)]).toEqual([seed, full]);

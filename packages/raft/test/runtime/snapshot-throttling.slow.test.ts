@@ -79,17 +79,17 @@ test("a snapshot is not throttled if the log must stay small, because frozen sta
 /** How many bytes the log grows by until there is another snapshot, with 1 MiB every few milliseconds. */
 function growthUntilTaken(bench: NodeBench): number {
   const before = taken(bench);
-  let most = 0;
+  let max = 0;
   bench.until(
     () => taken(bench) > before,
     () => {
-      most = Math.max(most, bench.host.running?.host.bytesSinceSnapshot ?? 0);
+      max = Math.max(max, bench.host.running?.host.bytesSinceSnapshot ?? 0);
       bench.clock.advance(8);
       bench.propose(1, [], undefined, MEBIBYTE);
       bench.clock.run();
     },
   );
-  return most;
+  return max;
 }
 
 test("the log stays within its limit during a throttled snapshot, even after a slow chunk", () => {

@@ -144,11 +144,11 @@ test("all nodes take snapshots at the same indexes, whatever batches they apply"
     for (let each = 0; each < 11; each += 1) nodes.propose(leader);
     nodes.run(100);
   }
-  const places = nodes.nodes.map(({ name }) => happened(nodes, name, "snapshotTaken").map((event) => event.lastIncludedIndex));
+  const indexes = nodes.nodes.map(({ name }) => happened(nodes, name, "snapshotTaken").map((event) => event.lastIncludedIndex));
   // In the middle of a burst, which is applied as one.
-  expect(places[0]?.slice(0, 2)).toEqual([7, 14]);
-  expect(places[0]?.length).toBeGreaterThan(5);
-  for (const each of places) expect(each).toEqual(places[0]);
+  expect(indexes[0]?.slice(0, 2)).toEqual([7, 14]);
+  expect(indexes[0]?.length).toBeGreaterThan(5);
+  for (const each of indexes) expect(each).toEqual(indexes[0]);
 });
 
 describe("a long snapshot transfer", () => {
@@ -221,12 +221,12 @@ test("a read that waits for an index is served once a snapshot covers it, even w
   nodes.until("a snapshot of all there is", () => raft?.logStart.index === raft?.commitIndex);
   nodes.start(late);
   nodes.until("a leader", () => nodes.node(late).host.running?.raft.leaderId !== null);
-  const told: (string | number)[] = [];
+  const reported: (string | number)[] = [];
   for (const consistency of ["linearizable", { atLeast: 20 }] as const)
     submitRead(nodes.node(late).host, consistency, 5000, (error, machine) =>
-      told.push(error?.code ?? machine?.count ?? "nothing"),
+      reported.push(error?.code ?? machine?.count ?? "nothing"),
     );
   nodes.until("the snapshot", () => happened(nodes, late, "snapshotRestored").length > 0);
   nodes.run(10);
-  expect(told).toEqual([19, 19]);
+  expect(reported).toEqual([19, 19]);
 });

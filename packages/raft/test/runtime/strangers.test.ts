@@ -112,13 +112,13 @@ test("a removed member is not readmitted on its report from before it joined, ev
 
 test("the progress of adding a voter explains why it cannot join, and omits unrelated learners", () => {
   change({ kind: "members", addLearners: [{ address: "e:1" }] });
-  const told: MembershipProgress[] = [];
-  change({ kind: "members", add: [{ address: "d:1" }] }, (progress) => told.push(progress));
-  expect(told.at(-1)).toMatchObject({ waitingFor: ["d:1"], obstacles: [] });
+  const reported: MembershipProgress[] = [];
+  change({ kind: "members", add: [{ address: "d:1" }] }, (progress) => reported.push(progress));
+  expect(reported.at(-1)).toMatchObject({ waitingFor: ["d:1"], obstacles: [] });
   const d = hello("d", 4n);
   dialled("d:1", d);
   hears(d, log(7));
-  expect(told.at(-1)?.obstacles).toEqual([
+  expect(reported.at(-1)?.obstacles).toEqual([
     expect.stringMatching(/^d at d:1 cannot join: .* delete the directory, and restart the node$/),
   ]);
 });
@@ -181,20 +181,20 @@ test("a member that has moved is dialed at its new address indefinitely, because
     founders: [],
     version: 5,
   });
-  const looksFor = (name: string): readonly string[] =>
+  const dialTargets = (name: string): readonly string[] =>
     three.transport.peers.filter((peer) => peer.name.startsWith(name)).map(({ address }) => address);
   three.handler.closed("c", "main", "it is not there any more", true);
   hearsAt(three, life(1), encodeNote(0, { kind: "address", address: "c:2" }));
   hearsAt(three, { ...life(1), name: "d" }, encodeNote(0, { kind: "address", address: "d:1" }));
-  expect([looksFor("c"), looksFor("d")]).toEqual([["c:1", "c:2"], ["d:1"]]);
+  expect([dialTargets("c"), dialTargets("d")]).toEqual([["c:1", "c:2"], ["d:1"]]);
   three.clock.advance(60_000);
-  expect([looksFor("c"), looksFor("d")]).toEqual([["c:1", "c:2"], []]);
+  expect([dialTargets("c"), dialTargets("d")]).toEqual([["c:1", "c:2"], []]);
   // Strangers, however many, do not drive it out.
   for (let stranger = 0; stranger < 40; stranger += 1)
     hearsAt(three, { ...life(1), name: `s${stranger}` }, encodeNote(0, { kind: "address", address: `s${stranger}:1` }));
-  expect([looksFor("c").length, looksFor("s").length]).toEqual([2, 16]);
+  expect([dialTargets("c").length, dialTargets("s").length]).toEqual([2, 16]);
   hearsAt(three, life(2), encodeNote(0, { kind: "address", address: "c:1" }));
-  expect(looksFor("c")).toEqual(["c:1"]);
+  expect(dialTargets("c")).toEqual(["c:1"]);
 });
 
 test("a non-member that connects is told which configuration excludes it", () => {
@@ -235,17 +235,17 @@ test("a member accepts a removal notice only for a configuration at least as new
 });
 
 test("a sole voter that bootstrapped a duplicate of an existing cluster stops acknowledging once a peer says so", () => {
-  const told: string[] = [];
-  bench.propose(1, told);
+  const reported: string[] = [];
+  bench.propose(1, reported);
   bench.clock.run();
-  expect(told).toHaveLength(1);
+  expect(reported).toHaveLength(1);
   hears(hello("e", 5n), encodeNote(0, { kind: "notAMember", configurationIndex: 9 }));
-  bench.propose(2, told);
+  bench.propose(2, reported);
   bench.clock.advance(2 * bench.options.heartbeatIntervalMs);
   expect([bench.host.state, bench.role]).toEqual(["running", "follower"]);
-  expect(told).toHaveLength(1);
+  expect(reported).toHaveLength(1);
   bench.clock.advance(2 * bench.options.heartbeatIntervalMs);
-  expect(told.at(-1)).toBe("removed, not-executed");
+  expect(reported.at(-1)).toBe("removed, not-executed");
 });
 
 describe("restarting a node that joined", () => {

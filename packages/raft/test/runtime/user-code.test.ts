@@ -27,12 +27,12 @@ test("a machine that cannot be frozen for a backup stops its node, and fails the
   bench.propose(1);
   bench.clock.run();
   machine.isBroken = true;
-  const told: string[] = [];
-  bench.host.openBackup("2030-01-01T00:00:00Z", (error) => told.push(`backup: ${error?.message}`));
-  submitRead(bench.host, "linearizable", undefined, (error) => told.push(`read: ${error?.code ?? "answered"}`));
+  const reported: string[] = [];
+  bench.host.openBackup("2030-01-01T00:00:00Z", (error) => reported.push(`backup: ${error?.message}`));
+  submitRead(bench.host, "linearizable", undefined, (error) => reported.push(`read: ${error?.code ?? "answered"}`));
   bench.clock.run();
   expect(bench.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining("too many keys") });
-  expect(told.sort()).toEqual([expect.stringContaining("backup: "), expect.stringContaining("read: ")]);
+  expect(reported.sort()).toEqual([expect.stringContaining("backup: "), expect.stringContaining("read: ")]);
 });
 
 test("a machine that cannot be frozen to replace a corrupt snapshot stops its node", () => {
@@ -48,12 +48,12 @@ test("a machine that cannot be frozen to replace a corrupt snapshot stops its no
   machine.isBroken = true;
   const path = [...disk.files.keys()].findLast((each) => each.endsWith(".snapshot")) ?? "";
   flip(disk.bytesOf(path), 4096 + 50);
-  const told: string[] = [];
+  const reported: string[] = [];
   bench.host.openBackup("2030-01-01T00:00:00Z", (_error, source) => {
-    source?.next(() => source.next((error) => told.push(error?.message ?? "read")));
+    source?.next(() => source.next((error) => reported.push(error?.message ?? "read")));
   });
   bench.clock.run();
-  expect(told).toEqual([expect.stringContaining("take the backup again")]);
+  expect(reported).toEqual([expect.stringContaining("take the backup again")]);
   expect(bench.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining("too many keys") });
 });
 
@@ -100,14 +100,14 @@ function heardOf(apply: (this: ListMachine, entries: readonly CommittedEntry[]) 
   const stateMachine = (): ListMachine => Object.assign(new ListMachine(), { apply });
   const bench = new NodeBench(new BytesDisk(), ["a"], { stateMachine });
   bench.lead();
-  const heard: (RaftError | null)[] = [];
+  const received: (RaftError | null)[] = [];
   for (let each = 0; each < commands; each += 1)
-    submitProposal(bench.host, Uint8Array.of(7, 8, 9), undefined, (error) => heard.push(error));
+    submitProposal(bench.host, Uint8Array.of(7, 8, 9), undefined, (error) => received.push(error));
   bench.clock.run();
   expect(bench.host.status().state).toBe("failed");
-  expect(heard).toHaveLength(commands);
+  expect(received).toHaveLength(commands);
   expect(bench.host.status().failure).toContain("restart every member");
-  return heard[0] ?? null;
+  return received[0] ?? null;
 }
 
 describe("an apply method", () => {

@@ -33,7 +33,7 @@ function acknowledge(bench: NodeBench, matchIndex: number, name = "b"): void {
   });
 }
 
-const told = (bench: NodeBench): readonly (readonly [number, number])[] =>
+const reported = (bench: NodeBench): readonly (readonly [number, number])[] =>
   (bench.said("AppendEntries") as AppendEntries[]).map(({ entries, leaderCommit }) => [entries.length, leaderCommit] as const);
 
 test("the commit index is piggybacked on the next command if one follows at once", () => {
@@ -44,10 +44,10 @@ test("the commit index is piggybacked on the next command if one follows at once
   bench.clock.run();
   const first = bench.host.status().commitIndex + 1;
   // To b, which has answered; c is still asked about its log.
-  expect(told(bench)).toEqual([[1, first - 1]]);
+  expect(reported(bench)).toEqual([[1, first - 1]]);
   acknowledge(bench, first);
   bench.clock.run();
-  expect(told(bench)).toEqual([[1, first]]);
+  expect(reported(bench)).toEqual([[1, first]]);
   bench.close();
 });
 
@@ -58,21 +58,21 @@ test("the commit index is sent separately if no command follows", () => {
   bench.propose(1);
   bench.clock.run();
   const first = bench.host.status().commitIndex + 1;
-  expect(told(bench)).toEqual([[1, first - 1]]);
+  expect(reported(bench)).toEqual([[1, first - 1]]);
   acknowledge(bench, first);
   bench.clock.run();
-  expect(told(bench)).toEqual([[0, first]]);
+  expect(reported(bench)).toEqual([[0, first]]);
   bench.close();
 });
 
 /** Commits one command, and returns what the leader sends once it is committed. */
-function commitOne(bench: NodeBench, propose = (): unknown => bench.propose(1)): ReturnType<typeof told> {
+function commitOne(bench: NodeBench, propose = (): unknown => bench.propose(1)): ReturnType<typeof reported> {
   propose();
   bench.clock.run();
-  told(bench);
+  reported(bench);
   acknowledge(bench, bench.host.status().lastLogIndex);
   bench.clock.run();
-  return told(bench);
+  return reported(bench);
 }
 
 function steadyBench(): NodeBench {
@@ -85,7 +85,7 @@ test("in a steady stream, a commit notice waits up to four milliseconds for the 
   const bench = steadyBench();
   expect(commitOne(bench)).toEqual([]);
   bench.clock.advance(5);
-  expect(told(bench)).toEqual([[0, bench.host.status().commitIndex]]);
+  expect(reported(bench)).toEqual([[0, bench.host.status().commitIndex]]);
   // No command followed, so the next one may depend on the notice.
   expect(commitOne(bench)).toEqual([[0, bench.host.status().commitIndex]]);
   bench.close();
@@ -96,11 +96,11 @@ test("in a slower stream, a commit notice waits longer, but at most ten millisec
   for (const pause of [3, 5, 9]) {
     expect(commitOne(bench)).toEqual([]);
     bench.clock.advance(pause);
-    expect(told(bench)).toEqual([]);
+    expect(reported(bench)).toEqual([]);
   }
   expect(commitOne(bench)).toEqual([]);
   bench.clock.advance(11);
-  expect(told(bench)).toEqual([[0, bench.host.status().commitIndex]]);
+  expect(reported(bench)).toEqual([[0, bench.host.status().commitIndex]]);
   bench.close();
 });
 
@@ -108,11 +108,11 @@ test("a follower with a waiting caller learns of the commit before the leader ap
   const bench = leadingBench();
   const term = bench.host.status().currentTerm;
   bench.hears("b", { type: "ProposeRequest", term, requestId: 1, entryType: "command", commands: [Uint8Array.of(1)] });
-  told(bench);
+  reported(bench);
   const { host } = bench.host.running ?? expect.unreachable();
   let toldBeforeApplying: unknown;
   host.onResults = () => {
-    toldBeforeApplying = told(bench);
+    toldBeforeApplying = reported(bench);
   };
   acknowledge(bench, bench.host.status().lastLogIndex);
   bench.clock.run();
@@ -175,7 +175,7 @@ function committedElsewhere(propose: (bench: NodeBench) => void): { readonly ben
   propose(bench);
   bench.clock.run();
   const first = bench.host.status().commitIndex + 1;
-  expect(told(bench)).toEqual([
+  expect(reported(bench)).toEqual([
     [1, first - 1],
     [1, first - 1],
   ]);
@@ -187,10 +187,10 @@ function committedElsewhere(propose: (bench: NodeBench) => void): { readonly ben
 
 test("the commit index is also piggybacked on a command that follows the leader's own sync", () => {
   const { bench, first } = committedElsewhere((leader) => leader.propose(1, [], () => leader.propose(2)));
-  expect(told(bench)).toEqual([]);
+  expect(reported(bench)).toEqual([]);
   bench.syncs.release();
   bench.clock.run();
-  expect(told(bench)).toEqual([
+  expect(reported(bench)).toEqual([
     [1, first],
     [1, first],
   ]);
@@ -199,9 +199,9 @@ test("the commit index is also piggybacked on a command that follows the leader'
 
 test("if the leader's sync is slow, followers get the commit index after two milliseconds", () => {
   const { bench, first } = committedElsewhere((leader) => leader.propose(1));
-  expect(told(bench)).toEqual([]);
+  expect(reported(bench)).toEqual([]);
   bench.clock.advance(3);
-  expect(told(bench)).toEqual([
+  expect(reported(bench)).toEqual([
     [0, first],
     [0, first],
   ]);
@@ -217,7 +217,7 @@ test("a leader that has stepped down sends no delayed commit notice", () => {
   bench.clock.advance(3);
   bench.syncs.release();
   bench.clock.run();
-  expect(told(bench)).toEqual([]);
+  expect(reported(bench)).toEqual([]);
   bench.close();
 });
 
@@ -226,7 +226,7 @@ test("the commit notice for a forwarded command does not wait for the leader's d
     const term = leader.host.status().currentTerm;
     leader.hears("b", { type: "ProposeRequest", term, requestId: 1, entryType: "command", commands: [Uint8Array.of(1)] });
   });
-  expect(told(bench)).toEqual([
+  expect(reported(bench)).toEqual([
     [0, first],
     [0, first],
   ]);
@@ -242,7 +242,7 @@ test("the commit notice for a removed member does not wait for the leader's disk
   for (const name of names.slice(1)) acknowledge(bench, 1, name);
   bench.clock.run();
   bench.syncs.holds = true;
-  bench.host.running?.driver.tell((raft, now) => {
+  bench.host.running?.driver.feed((raft, now) => {
     const remove = raft.configuration.members.flatMap(({ id, name }) => (name === "e" ? [id] : []));
     raft.changeMembership(now, { kind: "members", add: [], addLearners: [], promote: [], demote: [], remove });
   });
@@ -251,12 +251,12 @@ test("the commit notice for a removed member does not wait for the leader's disk
   // The joint configuration and the command, and then the new configuration.
   const last = bench.host.status().commitIndex + 3;
   for (const index of [last - 1, last]) {
-    told(bench);
+    reported(bench);
     for (const name of names.slice(1)) acknowledge(bench, index, name);
     bench.clock.run();
     expect(bench.host.status().commitIndex).toBe(index);
   }
-  expect(told(bench)).toContainEqual([0, last]);
+  expect(reported(bench)).toContainEqual([0, last]);
   bench.syncs.release();
   // Its next response shows that it has been told, even if it is only the response to a heartbeat.
   bench.clock.advance(1);
@@ -270,8 +270,8 @@ test("the commit notice for a removed member does not wait for the leader's disk
 test("a follower reports its applied index with its next response, not in a separate message", () => {
   const bench = new NodeBench(new BytesDisk(), FOUNDERS);
   bench.found();
-  const entries = Array.from({ length: BLOCK_ENTRIES }, (_, place) => {
-    return { index: place + 1, term: 1, type: "command", data: Uint8Array.of(1) } as const;
+  const entries = Array.from({ length: BLOCK_ENTRIES }, (_, position) => {
+    return { index: position + 1, term: 1, type: "command", data: Uint8Array.of(1) } as const;
   });
   bench.transport.kinds.length = 0;
   const append = { type: "AppendEntries", term: 1, leases: false } as const;

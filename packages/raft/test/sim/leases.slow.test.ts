@@ -27,7 +27,7 @@ const atTheBound = (plan: Plan): Plan => ({
 });
 
 function runs(seeds: number, plan: (seed: number) => Plan): readonly (RunReport | Finding)[] {
-  return Array.from({ length: seeds }, (_, place) => runPlan(plan(1 + place), registers));
+  return Array.from({ length: seeds }, (_, index) => runPlan(plan(1 + index), registers));
 }
 
 test(`with clock drift at the bound, no read at ${FIRST}, is stale`, () => {

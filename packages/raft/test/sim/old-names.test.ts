@@ -50,7 +50,7 @@ test("`owed`, `told`, `tellPlan` and `story` work like `eventually`, `report`, `
   expect(story.at(-1)).toContain("a miracle");
   const failure = explainFinding(finding, workload, 1);
   expect(failure.story).toEqual(failure.timeline);
-  const told: string[] = [];
-  new World({ plan, workload: registers, told: (_at, text) => told.push(text) }).run();
-  expect(told).toContain("all nodes lose power for the last time");
+  const reported: string[] = [];
+  new World({ plan, workload: registers, told: (_at, text) => reported.push(text) }).run();
+  expect(reported).toContain("all nodes lose power for the last time");
 });

@@ -7,9 +7,9 @@ test("a leader that was paused, for less or more than an election timeout, serve
   for (let seed = 1; seed <= 3; seed += 1) {
     const drawn = drawPlan(seed, { nodes: 3, leases: true, clocks: "within", stormMicros: 8_000_000, kinds: [], standby: 0 });
     const election = drawn.options.electionTimeoutMs * 1000;
-    const incidents = Array.from({ length: 12 }, (_, place): Incident => {
-      const lasts = Math.floor(election * (place % 2 === 0 ? 0.7 : 2.5));
-      return { at: 1_000_000 + place * 500_000, kind: "pause", node: place % 3, lasts };
+    const incidents = Array.from({ length: 12 }, (_, index): Incident => {
+      const lasts = Math.floor(election * (index % 2 === 0 ? 0.7 : 2.5));
+      return { at: 1_000_000 + index * 500_000, kind: "pause", node: index % 3, lasts };
     });
     const clients = { ...drawn.clients, count: 8, timeoutMs: 300, restlessPerMille: 1000, leasePerMille: 500 };
     const run = runPlan({ ...drawn, incidents, clients }, registers);

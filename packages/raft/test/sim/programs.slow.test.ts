@@ -56,8 +56,8 @@ test("a program starts with each process of its node, pauses with it, and propos
       const act = (): void => {
         times.push(clock.now());
         if (status().role === "leader") propose(OF_PROGRAM, () => undefined);
-        const look = ({ counts }: Counter): number => counts[2] ?? 0;
-        query("stale", look, (count) => {
+        const select = ({ counts }: Counter): number => counts[2] ?? 0;
+        query("stale", select, (count) => {
           seen = Math.max(seen, count);
         });
         clock.setTimer(clock.now() + SECOND / 10, act);
@@ -71,7 +71,7 @@ test("a program starts with each process of its node, pauses with it, and propos
   // At the end, all nodes lose their power once more.
   expect(starts.map(({ node }) => node).sort()).toEqual(["n0", "n0", "n1", "n1", "n1", "n2", "n2"]);
   const [first] = starts.filter(({ node }) => node === "n0");
-  const gaps = first?.times.map((time, place, times) => time - (times[place - 1] ?? time)) ?? [];
+  const gaps = first?.times.map((time, index, times) => time - (times[index - 1] ?? time)) ?? [];
   expect(gaps.filter((gap) => gap > SECOND)).toHaveLength(1);
 });
 

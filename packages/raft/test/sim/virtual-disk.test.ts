@@ -156,14 +156,14 @@ test("a full disk rejects writes and new files, and a short read returns fewer b
 test("a synchronous disk completes a write before the call returns, and a sync too if the node may block", () => {
   const scheduler = new Scheduler();
   const virtualDisk = new VirtualDisk({ scheduler, random: new SeededRandom(1), location: "/disk", answersAtOnce: true });
-  const told: string[] = [];
+  const reported: string[] = [];
   virtualDisk.mount().open("a", "create", (_error, file) => {
-    file?.write(0, new Uint8Array(SECTOR).fill(1), () => told.push("written"));
-    file?.sync(() => told.push("synced"), true);
-    expect([told, virtualDisk.isDirty]).toEqual([["written", "synced"], false]);
-    file?.sync(() => told.push("synced later"));
-    expect(told.length).toBe(2);
+    file?.write(0, new Uint8Array(SECTOR).fill(1), () => reported.push("written"));
+    file?.sync(() => reported.push("synced"), true);
+    expect([reported, virtualDisk.isDirty]).toEqual([["written", "synced"], false]);
+    file?.sync(() => reported.push("synced later"));
+    expect(reported.length).toBe(2);
   });
   scheduler.runUntil(() => false, 1_000_000);
-  expect(told).toEqual(["written", "synced", "synced later"]);
+  expect(reported).toEqual(["written", "synced", "synced later"]);
 });

@@ -9,13 +9,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM01",
       title: "a function whose signal was aborted counts as finished",
-      find: 'else signal.addEventListener("abort", () => this.tell(signal.reason));',
+      find: 'else signal.addEventListener("abort", () => this.notify(signal.reason));',
       replace: "",
     },
     {
       id: "CM02",
       title: "a signal that is taken after its abort does not tell the function",
-      find: "if (signal.aborted) this.tell(signal.reason);",
+      find: "if (signal.aborted) this.notify(signal.reason);",
       replace: "if (signal.aborted) return signal;",
     },
     {
@@ -33,7 +33,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM05",
       title: "a check() that throws does not tell the function",
-      find: "this.tell(reason);\n      throw reason;",
+      find: "this.notify(reason);\n      throw reason;",
       replace: "throw reason;",
     },
     {
@@ -75,7 +75,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM13",
       title: "a function that outlasts the drain counts as finished",
-      find: "if (closing.aborted) this.tell(drain.signal.reason);",
+      find: "if (closing.aborted) this.notify(drain.signal.reason);",
       replace: "void [closing, drain];",
     },
     {
@@ -281,8 +281,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM78",
       title: "a call that close has ended tells its caller while a once is running",
-      find: "afterGraces(this.#nestedGraces, () => this.running?.tell(reason));",
-      replace: "this.running?.tell(reason);",
+      find: "afterGraces(this.#nestedGraces, () => this.running?.notify(reason));",
+      replace: "this.running?.notify(reason);",
     },
     {
       id: "CM79",

@@ -124,9 +124,9 @@ export const MEMBERS: readonly Mutant[] = [
     {
       id: "MB45",
       title: "a node that hears that it is no member acknowledges commands until it stops",
-      find: `      this.#started?.driver.tell((raft, now) => raft.dismiss(now));
+      find: `      this.#started?.driver.feed((raft, now) => raft.dismiss(now));
       if (this.mayReturn) return;`,
-      replace: "      if (this.mayReturn) return this.#started?.driver.tell((raft, now) => raft.dismiss(now));",
+      replace: "      if (this.mayReturn) return this.#started?.driver.feed((raft, now) => raft.dismiss(now));",
     },
   ]),
   ...bugsIn("packages/raft/src/core/election/campaign.ts", "core/changes", [

@@ -32,7 +32,7 @@ export const NODE: readonly Mutant[] = [
       title: "a command whose outcome is unknown is proposed again",
       find: "  leaderLost(leadership: string, until: Micros): void {\n",
       replace:
-        '  leaderLost(leadership: string, until: Micros): void {\n    for (const { proposals } of this.#forwarded.values()) this.putBack(proposals.filter((each) => each.state !== "settled"));\n    this.#forwarded.clear();\n',
+        '  leaderLost(leadership: string, until: Micros): void {\n    for (const { proposals } of this.#forwarded.values()) this.requeue(proposals.filter((each) => each.state !== "settled"));\n    this.#forwarded.clear();\n',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/proposals/proposal-dispatcher.ts", "runtime/group/sessions/client-session", [

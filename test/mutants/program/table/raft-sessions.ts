@@ -115,7 +115,7 @@ export const SESSIONS: readonly Mutant[] = [
     {
       id: "SE24",
       title: "sessions from a snapshot never expire",
-      find: "    this.table.lookForNextExpiry();\n",
+      find: "    this.table.updateNextExpiry();\n",
       replace: "",
     },
   ]),

@@ -124,7 +124,7 @@ export class Sandbox {
   }
 
   endCampaign(name: string): void {
-    this.node(name).instance?.host.running?.driver.tell((raft, now) => raft.stepDown(now, "the script ended its campaign"));
+    this.node(name).instance?.host.running?.driver.feed((raft, now) => raft.stepDown(now, "the script ended its campaign"));
   }
 
   record(node: string | null, explanation: Explanation): void {

@@ -78,7 +78,7 @@ export class Callers {
    * because a loop that catches the refusal and tries again would otherwise starve the drain.
    */
   async endedByClose(reason: unknown, caller = this.current): Promise<void> {
-    caller?.tellOfClose(reason);
+    caller?.notifyOfClose(reason);
     await caller?.nestedOncesEnded();
     await nextTurn(this.#calls.clock);
   }

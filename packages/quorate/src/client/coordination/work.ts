@@ -161,7 +161,7 @@ export class Work {
       if (signal.aborted && !delaysShutdown(this.#gracesBeforeClose())) signal.throwIfAborted();
       this.#timeout?.throwIfAborted();
     } catch (reason) {
-      this.tell(reason);
+      this.notify(reason);
       throw reason;
     }
   };
@@ -171,7 +171,7 @@ export class Work {
   };
 
   /** `holder` is the nested work that was lost, if that is the reason. */
-  tell(reason: unknown, holder: Holder | null = null): void {
+  notify(reason: unknown, holder: Holder | null = null): void {
     // A `once` passes an inherited stop back to its caller, where it must not count as a new one.
     const isNew = !this.#stops.has(reason);
     this.#stops.add(reason);
@@ -183,8 +183,8 @@ export class Work {
   }
 
   /** Tells the innermost running function that `close` has ended one of its calls, once its `once` functions allow that. */
-  tellOfClose(reason: unknown): void {
-    afterGraces(this.#nestedGraces, () => this.running?.tell(reason));
+  notifyOfClose(reason: unknown): void {
+    afterGraces(this.#nestedGraces, () => this.running?.notify(reason));
   }
 
   /** Resolves when the innermost running function may learn of `close`. A refusal must not reach it before its own signal fires. */
@@ -198,8 +198,8 @@ export class Work {
 
   /** Only the stops that come from the store count, from any depth of nesting. A release by the holder is not one. */
   #notifyCaller(reason: unknown): void {
-    if (hasCode(reason, "closed")) this.tellOfClose(reason);
-    else if (hasCode(reason, "lost") && !this.claim.isRelease(reason)) this.running?.tell(reason, this.claim);
+    if (hasCode(reason, "closed")) this.notifyOfClose(reason);
+    else if (hasCode(reason, "lost") && !this.claim.isRelease(reason)) this.running?.notify(reason, this.claim);
   }
 
   /** Returns the result of a function that has finished, and otherwise throws what its caller should get. */
@@ -273,7 +273,7 @@ export class Work {
     // Otherwise, the result after a blocked event loop would depend on whether the runtime has pause checks.
     deadlines.fireExpired();
     // After the drain, the store refuses every call.
-    if (closing.aborted) this.tell(drain.signal.reason);
+    if (closing.aborted) this.notify(drain.signal.reason);
     this.#phase = "ended";
     const stop = this.#onces.stops.find(({ reason }) => !this.claim.isRelease(reason));
     if (stop !== undefined) this.#endedBy = { ...stop, graces: () => [] };
@@ -341,8 +341,8 @@ export class Work {
     if (this.#taken.has(signal)) return signal;
     this.#taken.add(signal);
     this.#callers.signals.add(signal);
-    if (signal.aborted) this.tell(signal.reason);
-    else signal.addEventListener("abort", () => this.tell(signal.reason));
+    if (signal.aborted) this.notify(signal.reason);
+    else signal.addEventListener("abort", () => this.notify(signal.reason));
     return signal;
   }
 }

@@ -90,7 +90,7 @@ describe("listeners", () => {
     const files = { "cert-file": certFile, "key-file": keyFile, "trusted-ca-file": trustedCaFile };
     await open({ "listen-client-urls": `unixs://${socketPath}`, ...files });
     const identity = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
-    const expected = Array.from({ length: 20 }, (_, place) => (place % 2 === 0 ? "200" : "ECONNRESET"));
+    const expected = Array.from({ length: 20 }, (_, index) => (index % 2 === 0 ? "200" : "ECONNRESET"));
     const results = expected.map((status) =>
       health({ socketPath, ca: readFileSync(trustedCaFile), ...(status === "200" && identity) }, httpsRequest),
     );

@@ -21,7 +21,7 @@ export interface Stream<M extends DescMethod> {
   readonly ended: Promise<string>;
   send(request: MessageInitShape<M["input"]>): void;
   /** Waits for the response at this position. */
-  response(place: number): Promise<MessageShape<M["output"]>>;
+  response(index: number): Promise<MessageShape<M["output"]>>;
   finish(): void;
   close(): void;
 }
@@ -79,12 +79,12 @@ export class Caller {
       responses,
       ended,
       send: (request) => void stream.write(frame(encode<M["input"]>(method.input, request))),
-      async response(place) {
+      async response(index) {
         await until(
-          () => responses.length > place,
-          () => `response ${place} of ${method.name}; the status is: ${status}`,
+          () => responses.length > index,
+          () => `response ${index} of ${method.name}; the status is: ${status}`,
         );
-        return responses[place] as MessageShape<M["output"]>;
+        return responses[index] as MessageShape<M["output"]>;
       },
       finish: () => void stream.end(),
       close: () => session.destroy(),

@@ -62,9 +62,9 @@ async function members(
 test("a member that was partitioned enforces the changes that it missed", async () => {
   await using cluster = await startCluster({ nodes: 3 });
   const leader = await cluster.waitForLeader();
-  const place = cluster.nodes.findIndex((node) => node !== leader);
-  const lagging = cluster.nodes[place] ?? leader;
-  const port = portOf(cluster.endpoints[place] ?? "");
+  const index = cluster.nodes.findIndex((node) => node !== leader);
+  const lagging = cluster.nodes[index] ?? leader;
+  const port = portOf(cluster.endpoints[index] ?? "");
   const anonymous = new Caller(portOf(cluster.endpoints[cluster.nodes.indexOf(leader)] ?? ""));
   let root = await anonymous.enable();
   const alice = await root.addUser("alice", { "own/": "readwrite" });

@@ -151,7 +151,7 @@ test("invalid JWTs take only one of the threads that also write the log", async 
     });
   });
   onTestFinished(() => spy.mockRestore());
-  const invalid = Array.from({ length: 50 }, (_, place) => `${head}.${1000 + place}.${signature}`);
+  const invalid = Array.from({ length: 50 }, (_, index) => `${head}.${1000 + index}.${signature}`);
   const identities = await Promise.all([...invalid, valid, other].map(async (token) => tokens.identify(token)));
   expect(identities.map(({ user }) => user).slice(-3)).toEqual(["", "alice", "bob"]);
   expect(counts.most).toBe(1);

@@ -91,7 +91,7 @@ test.for(["range", "txn"] as const)("a long %s returns nothing that was written 
   const start = `long-${kind}/`;
   const reader = await root.addUser(kind, { [start]: "read" });
   for (let batch = 0; batch < 40; batch += 1) {
-    const keys = Array.from({ length: 128 }, (_, place) => bytes(`${start}${batch}-${place}`));
+    const keys = Array.from({ length: 128 }, (_, index) => bytes(`${start}${batch}-${index}`));
     await root.call(txn, { success: keys.map((key) => ({ request: { case: "requestPut", value: { key } } as const })) });
   }
   // A compaction makes the read start again at the latest revision.

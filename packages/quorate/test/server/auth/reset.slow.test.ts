@@ -47,8 +47,8 @@ test.each([
   ["recover with a revision bump", ["recover", join(folder, "survivor"), "--yes", ...BUMP, "--to"]],
 ])("%s keeps users, and keeps new members from replaying the log", async (name, words) => {
   const directory = join(folder, name);
-  const place = words[0] === "restore" ? ["--cluster", `a=${address}`] : ["--peer-address", address];
-  await quorate(...words, directory, "--name", "a", ...place, "--cluster-token", name);
+  const flags = words[0] === "restore" ? ["--cluster", `a=${address}`] : ["--peer-address", address];
+  await quorate(...words, directory, "--name", "a", ...flags, "--cluster-token", name);
   const [server, anonymous] = await open(directory, name);
   onTestFinished(() => server.close());
   const alice = await anonymous.logIn("alice");

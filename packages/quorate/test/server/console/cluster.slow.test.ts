@@ -30,7 +30,7 @@ async function open(options: ServerOptions): Promise<QuorateServer> {
 }
 
 async function openThree(optionsOf: (name: string) => Partial<ServerOptions>): Promise<QuorateServer[]> {
-  const cluster = (await freePorts(3)).map((port, place) => ({ name: "abc".charAt(place), address: `127.0.0.1:${port}` }));
+  const cluster = (await freePorts(3)).map((port, index) => ({ name: "abc".charAt(index), address: `127.0.0.1:${port}` }));
   return await Promise.all(
     cluster.map(({ name }) => open({ name, cluster, directory: temporaryDirectory(), ...optionsOf(name) })),
   );

@@ -12,7 +12,7 @@ const namesOf = ({ rows }: KeyPage): string[] => rows.map(({ key }) => fromBase6
 
 test("pages cover a prefix exactly once, and a refresh counts only after a deletion", async () => {
   const { port, store } = await open();
-  const keys = Array.from({ length: 120 }, (_, place) => `u/${1000 + place}`);
+  const keys = Array.from({ length: 120 }, (_, index) => `u/${1000 + index}`);
   await Promise.all([...keys, "u", "u0"].map((key) => store.put(key, key)));
   const page = (from: string | null, through: string | null = null) =>
     query(port, "keys", { prefix: base64("u/"), from, through });
@@ -53,7 +53,7 @@ test("history goes back to the key's creation, or to the compacted revision", as
     return found && { values: found.versions.map(({ value }) => fromBase64(value.bytes)), end: found.end };
   };
   const at = (version: number): number => present(revisions[version - 1], "revision");
-  expect(await history(0)).toEqual({ values: Array.from({ length: 20 }, (_, place) => `v${25 - place}`), end: "more" });
+  expect(await history(0)).toEqual({ values: Array.from({ length: 20 }, (_, index) => `v${25 - index}`), end: "more" });
   expect(await history(at(6) - 1)).toEqual({ values: ["v5", "v4", "v3", "v2", "v1"], end: "created" });
   expect(await history(0, at(25))).toBeNull();
   await server.node.propose(encodeCommand("compact", encodeCompactionRequest({ revision: at(24), physical: false })));
@@ -111,7 +111,7 @@ test("locks are listed with their holders and waiters, in order", async () => {
 
 test("if there are too many locks to list, the contended ones are listed", async () => {
   const { port, store } = await open();
-  await Promise.all([...Array.from({ length: 110 }, (_, place) => `a${place}`), "z"].map((name) => store.lock(name)));
+  await Promise.all([...Array.from({ length: 110 }, (_, index) => `a${index}`), "z"].map((name) => store.lock(name)));
   store.lock("z").catch(() => undefined);
   const list = async () => (await query(port, "holders", { filter: "" })).locks;
   await until(

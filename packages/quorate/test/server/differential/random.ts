@@ -10,7 +10,7 @@ export function seeded(seed: number) {
   return {
     random,
     one: <T>(...choices: readonly T[]): T => choices[random(choices.length)] as T,
-    some: <T>(most: number, make: () => T): T[] => Array.from({ length: random(most + 1) }, make),
+    some: <T>(max: number, make: () => T): T[] => Array.from({ length: random(max + 1) }, make),
   };
 }
 

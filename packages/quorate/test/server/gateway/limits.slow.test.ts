@@ -58,10 +58,10 @@ async function openGateway(limits: Partial<GrpcLimits> = {}, options: Partial<Cl
     expect(streams.map(({ ended }) => ended)).toEqual(streams.map(() => 1));
   });
   const watch = async (headers = {}, isPaused = false) => {
-    const place = streams.length;
+    const index = streams.length;
     const exchange = new Exchange(port, "/v3/watch", headers, { isPaused }).send({});
-    await eventually(() => streams[place]?.messages === 1);
-    return { exchange, stream: present(streams[place], "stream") };
+    await eventually(() => streams[index]?.messages === 1);
+    return { exchange, stream: present(streams[index], "stream") };
   };
   return { port, grpc, gateway, streams, puts, watch };
 }

@@ -78,7 +78,7 @@ const write = async (keys: readonly string[], deletes: boolean): Promise<void> =
 };
 
 /** The events that a watcher received, in order, however they were split into responses. */
-function told(client: WatchClient, id: bigint): string[] {
+function reported(client: WatchClient, id: bigint): string[] {
   return client.responses
     .filter(({ watchId }) => watchId === id)
     .flatMap((response) => {
@@ -91,20 +91,20 @@ function told(client: WatchClient, id: bigint): string[] {
     });
 }
 
-const placeOf = new Map<WatchClient, number>();
+const positions = new Map<WatchClient, number>();
 /** The words of the next answer to a request for a watcher. */
 async function created(client: WatchClient): Promise<string> {
-  const from = placeOf.get(client) ?? 0;
-  let place = -1;
+  const from = positions.get(client) ?? 0;
+  let position = -1;
   await until(
     () => {
-      place = client.responses.findIndex((each, at) => at >= from && each.created);
-      return place !== -1;
+      position = client.responses.findIndex((each, at) => at >= from && each.created);
+      return position !== -1;
     },
     () => "a watcher to be created",
   );
-  placeOf.set(client, place + 1);
-  return words(client.responses[place] as WatchResponse);
+  positions.set(client, position + 1);
+  return words(client.responses[position] as WatchResponse);
 }
 
 /** Everybody who watches history has it: both servers serve who is behind in the order in which they came, or together. */
@@ -113,7 +113,7 @@ async function allHaveHistory(clients: readonly WatchClient[]): Promise<void> {
   for (const client of clients) client.create({ key: "barrier", startRevision: revision });
   const ids = await Promise.all(clients.map(async (client) => BigInt((await created(client)).split("@")[0] ?? "")));
   await until(
-    () => clients.every((client, at) => told(client, ids[at] ?? 0n).length > 1),
+    () => clients.every((client, at) => reported(client, ids[at] ?? 0n).length > 1),
     () => "the history of the barrier",
   );
 }
@@ -158,7 +158,7 @@ test.skipIf(missing)("watchers get the same events from this server as from a re
   await write(["\0", ...KEYS], false);
   await write(["\0", ...KEYS], true);
   const isOver = (client: WatchClient, [id, last]: readonly [bigint, number]): boolean => {
-    const end = told(client, id).at(-1) ?? "";
+    const end = reported(client, id).at(-1) ?? "";
     return cancelled.has(id) || end.includes("canceled") || end.includes(`@${revision - 1 + last}`);
   };
   await until(
@@ -166,7 +166,7 @@ test.skipIf(missing)("watchers get the same events from this server as from a re
     () => `the last events, ${where}`,
   );
   for (const [id] of watchers) {
-    const [theirs = [], ours = []] = clients.map((client) => told(client, id));
+    const [theirs = [], ours = []] = clients.map((client) => reported(client, id));
     // How much it saw before it was cancelled is chance.
     const length = cancelled.has(id) ? Math.min(theirs.length, ours.length) - 1 : theirs.length;
     expect(ours.slice(0, length), `${where}, watcher ${id}`).toEqual(theirs.slice(0, length));

@@ -31,16 +31,16 @@ afterEach(() => {
 async function watched(options: readonly string[], last: string, input = ""): Promise<string> {
   const child = spawn("etcdctl", [`--endpoints=127.0.0.1:${single.port}`, "watch", ...options], { env });
   children.push(child);
-  let said = "";
+  let output = "";
   child.stdout.on("data", (chunk: Buffer) => {
-    said += chunk.toString("latin1");
+    output += chunk.toString("latin1");
   });
   child.stdin.write(input);
   await until(
-    () => said.includes(last),
-    () => `etcdctl watch ${options.join(" ")} to say ${last}; it said ${said}`,
+    () => output.includes(last),
+    () => `etcdctl watch ${options.join(" ")} to say ${last}; it said ${output}`,
   );
-  return said;
+  return output;
 }
 
 const HISTORY = ["w/", "--prefix", "--rev=2", "--prev-kv"];
@@ -63,6 +63,6 @@ test.skipIf(missing)("watch prints history and previous values, as text, JSON, f
 });
 
 test.skipIf(missing)("watch -i accepts watch and progress commands", async () => {
-  const said = await watched(["-i"], "progress notify: ", "watch w/a --rev=4\nprogress\n");
-  expect(said).toMatch(/progress notify: 4/);
+  const output = await watched(["-i"], "progress notify: ", "watch w/a --rev=4\nprogress\n");
+  expect(output).toMatch(/progress notify: 4/);
 });

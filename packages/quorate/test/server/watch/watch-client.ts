@@ -120,7 +120,7 @@ export class WatchClient {
 /** Formats a response as its watch ID, header revision, flags and events: `0@5 created`, or `0@6 PUT a=1@6 DELETE b@6`. */
 export function words(response: WatchResponse): string {
   const { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events } = response;
-  const said = [
+  const reported = [
     `${watchId}@${header.revision}`,
     ...(created ? ["created"] : []),
     ...(canceled ? ["canceled"] : []),
@@ -131,7 +131,7 @@ export function words(response: WatchResponse): string {
   for (const { type, kv, prevKv } of events) {
     const value = type === 0 ? `=${text(kv.value)}` : "";
     const was = prevKv === null ? "" : `[${text(prevKv.value)}@${prevKv.modRevision}]`;
-    said.push(`${type === 0 ? "PUT" : "DELETE"} ${text(kv.key)}${value}@${kv.modRevision}${was}`);
+    reported.push(`${type === 0 ? "PUT" : "DELETE"} ${text(kv.key)}${value}@${kv.modRevision}${was}`);
   }
-  return said.join(" ");
+  return reported.join(" ");
 }

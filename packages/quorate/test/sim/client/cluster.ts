@@ -17,7 +17,7 @@ const ELECTION_TIMEOUT_MS = 1000;
 const TIMING = { electionTimeoutMs: ELECTION_TIMEOUT_MS, heartbeatIntervalMs: 330 };
 const MEBIBYTE = 1024 * 1024;
 const SPACE = { quotaBytes: 256 * MEBIBYTE, autoCompaction: null, maxLogBytes: 256 * MEBIBYTE, maxWaitingBytes: 256 * MEBIBYTE };
-const PEERS = ["a", "b", "c"].map((name, place) => ({ name, address: `10.0.0.${place + 1}:2380` }));
+const PEERS = ["a", "b", "c"].map((name, index) => ({ name, address: `10.0.0.${index + 1}:2380` }));
 
 /** A member's process, once it accepts clients. */
 export interface Server {

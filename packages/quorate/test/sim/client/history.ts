@@ -66,8 +66,8 @@ export class History implements HistoryObserver {
     for (const event of this.events) this.#apply(event);
   }
 
-  #add(pieces: readonly Uint8Array[]): boolean {
-    for (const { type, kv } of pieces.flatMap((piece) => decodeWatchResponse(piece).events)) {
+  #add(chunks: readonly Uint8Array[]): boolean {
+    for (const { type, kv } of chunks.flatMap((chunk) => decodeWatchResponse(chunk).events)) {
       const event: KeyEvent = {
         key: Buffer.from(kv.key).toString(),
         value: type === 0 ? Buffer.from(kv.value).toString() : null,

@@ -121,17 +121,17 @@ export class Job {
     const settled = await settle(store.jobRuns(this.name, { timeoutMs: 2000 }));
     if ("error" in settled || history.epoch > 0) return;
     const listed = settled.result.map(({ runner, startedAt, state }) => {
-      const place = this.#attempts.findLastIndex(
+      const index = this.#attempts.findLastIndex(
         ({ record }) => record.runner === runner && record.startedAt === startedAt.toISOString(),
       );
-      const attempt = this.#attempts[place];
+      const attempt = this.#attempts[index];
       const verdict = attempt?.isRecorded === true ? attempt.started?.run.end?.verdict : undefined;
       const wasOpen = attempt !== undefined && !recorded.includes(attempt);
       const isTrue = (verdict !== undefined && state === STATES[verdict]) || (wasOpen && /running|interrupted/.test(state));
       this.#require(isTrue, `jobRuns lists the attempt of ${runner} at ${startedAt.toISOString()} as ${state}`);
-      return place;
+      return index;
     });
-    const isNewestFirst = listed.every((place, index) => place < (listed[index - 1] ?? Number.POSITIVE_INFINITY));
+    const isNewestFirst = listed.every((position, index) => position < (listed[index - 1] ?? Number.POSITIVE_INFINITY));
     this.#require(isNewestFirst, "jobRuns lists an attempt twice, or out of order");
     const isComplete = recorded.every((each) => listed.includes(this.#attempts.indexOf(each)));
     this.#require(isComplete, "jobRuns omits a recorded attempt");
@@ -174,7 +174,7 @@ export class Job {
     // The pending retry of a paused job runs first, although its tick is outside the period.
     const ticks = runs
       .map(({ tick }) => tick.getTime())
-      .filter((tick, place) => place > 0 || tick === from || runs[0]?.attempt === 1);
+      .filter((tick, index) => index > 0 || tick === from || runs[0]?.attempt === 1);
     const own = this.#attempts.filter(
       ({ record }) => from <= Date.parse(record.manualTick ?? "") && Date.parse(record.manualTick ?? "") <= to,
     );
@@ -182,7 +182,7 @@ export class Job {
     this.#require(claimed.join() === ticks.join(), "a backfill reports other ticks than were claimed");
     const isComplete = runs.at(-1)?.state === "succeeded";
     const fits = ({ periodMs }: Scheduling): boolean =>
-      ticks.every((tick, place) => tick === from + place * periodMs) && (!isComplete || from + ticks.length * periodMs > to);
+      ticks.every((tick, index) => tick === from + index * periodMs) && (!isComplete || from + ticks.length * periodMs > to);
     this.#require(this.#schedulings.some(fits), "a backfill has left out a tick");
     this.#require(
       runs.slice(0, -1).every(({ state }) => state === "succeeded"),

@@ -89,7 +89,7 @@ class Run {
     const world = this.#world;
     for (const member of this.#cluster.members) member.start();
     disturb(this.#cluster, -RECOVERY_MS / 2);
-    const hosts = Array.from({ length: world.random.between(1, 3) }, (_, place) => this.#createHost(`app-${place + 1}`));
+    const hosts = Array.from({ length: world.random.between(1, 3) }, (_, index) => this.#createHost(`app-${index + 1}`));
     for (const host of hosts) this.#startApp(host);
     if (this.#weather !== "calm") this.#planFaults();
     if (this.#weather === "storm" && world.random.chance(200)) this.#planRestore();
@@ -197,8 +197,8 @@ class Run {
   }
 
   #startScripts(name: string, writes: number): App[] {
-    return Array.from({ length: SCRIPTS }, (_, place) => {
-      const app = new App(this.#cluster, this.#createHost(`${name}-script-${place + 1}`), this.#habits);
+    return Array.from({ length: SCRIPTS }, (_, index) => {
+      const app = new App(this.#cluster, this.#createHost(`${name}-script-${index + 1}`), this.#habits);
       app.run("put", () => Promise.all(Array.from({ length: writes }, () => this.#data.write(app))));
       return app;
     });

@@ -20,7 +20,7 @@ function entries(count: number, keyBytes: number, valueBytes: number): BoltEntry
 function flat(contents: Contents): readonly string[] {
   const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
   return Object.entries(contents)
-    .flatMap(([name, all]) => [name, ...all.map(({ key, value }, place) => `${name}/${place}/${latin1(key)}=${latin1(value)}`)])
+    .flatMap(([name, all]) => [name, ...all.map(({ key, value }, index) => `${name}/${index}/${latin1(key)}=${latin1(value)}`)])
     .sort();
 }
 
@@ -63,7 +63,7 @@ describe("a corrupt file", () => {
   const intact = write({ key: entries(60, 500, 200), meta: entries(2, 8, 8) });
   const [branch = 0] = nodes(intact, PageFlag.branch);
   const [leaf = 0] = nodes(intact, PageFlag.leaf);
-  const child = (place: number): number => branch + 16 + 16 * place + 8;
+  const child = (index: number): number => branch + 16 + 16 * index + 8;
 
   test.each<[string, (file: Buffer) => unknown, string]>([
     ["a branch that contains itself", (file) => file.writeUInt32LE(branch / PAGE, child(0)), "is referenced twice"],

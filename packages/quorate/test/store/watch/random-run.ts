@@ -110,8 +110,8 @@ export class Run {
     return this.watches.flatMap(({ recorder, from, wants, over }) => {
       const { seen, lost, watcher } = recorder;
       const expected = this.happened.filter((each) => each.revision >= from && isWanted(each, wants));
-      const wrong = seen.filter((line, place) => {
-        const { line: event, was } = expected[place] ?? { line: "nothing", was: "" };
+      const wrong = seen.filter((line, index) => {
+        const { line: event, was } = expected[index] ?? { line: "nothing", was: "" };
         // What was before may be compacted, and is then left out.
         return line !== event && line !== event + was;
       });

@@ -5,8 +5,8 @@ import { bytes, TestStore, text } from "../harness.js";
 
 /** `PUT a=1@2 was 0@1`, `DELETE a@3` */
 const wordsOf = (batch: EventBatch): { revision: number; line: string }[] =>
-  batch.chunks.flatMap((piece) =>
-    decodeWatchResponse(piece).events.map(({ type, kv, prevKv }) => {
+  batch.chunks.flatMap((chunk) =>
+    decodeWatchResponse(chunk).events.map(({ type, kv, prevKv }) => {
       const was = prevKv === null ? "" : ` was ${text(prevKv.value)}@${prevKv.modRevision}`;
       const line = type === 0 ? `PUT ${text(kv.key)}=${text(kv.value)}` : `DELETE ${text(kv.key)}`;
       return { revision: kv.modRevision, line: `${line}@${kv.modRevision}${was}` };

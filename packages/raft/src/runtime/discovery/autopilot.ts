@@ -55,7 +55,7 @@ export class Autopilot {
     const view = this.view();
     const change = view === null || !this.#isCommitted ? null : planMembership(view, policy);
     if (view === null || change === null) return;
-    driver.tell((raft, now) => {
+    driver.feed((raft, now) => {
       if ("index" in raft.changeMembership(now, change, raft.configurationIndex)) info(describe(change, view));
     });
   }

@@ -125,7 +125,7 @@ export class Member {
     const text = JSON.stringify(addresses);
     if (text === this.#seedAddresses) return;
     this.#seedAddresses = text;
-    group.hostProcess.places = addresses;
+    group.hostProcess.seeds = addresses;
     running.notes.updatePeers();
   }
 

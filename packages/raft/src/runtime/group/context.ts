@@ -33,7 +33,7 @@ export interface ProcessServices {
   readonly random: Random;
   readonly slices: TimeSlices;
   readonly peers: GroupPeers;
-  readonly places: readonly PeerAddress[];
+  readonly seeds: readonly PeerAddress[];
   readonly idleHeartbeatMicros: Micros;
   readonly isInitialMember: boolean;
   initialConfigurationOf(incarnation: bigint, initialMembers: readonly FounderRecord[]): Configuration | null;

@@ -179,17 +179,17 @@ export class Driver implements GroupLogHandler {
   /** The connection to a member is lost. */
   disconnected(member: MemberId): void {
     this.#parts.proposals.memberLost(member);
-    this.tell((raft, now) => raft.peerUnreachable(now, member));
+    this.feed((raft, now) => raft.peerUnreachable(now, member));
   }
 
   /** A connection to a member is open. */
   connected(member: MemberId): void {
     this.#dispatcher.unblock();
-    this.tell((raft, now) => raft.peerConnected(now, member));
+    this.feed((raft, now) => raft.peerConnected(now, member));
   }
 
   /** Passes any other input to the core. */
-  tell(input: (raft: Raft, now: Micros) => void): void {
+  feed(input: (raft: Raft, now: Micros) => void): void {
     input(this.#raft, this.#clock.now());
     this.schedule();
   }
@@ -230,7 +230,7 @@ export class Driver implements GroupLogHandler {
     const message = `the log cannot be written until space is freed: ${error.message}`;
     if (this.#outOfSpace === null) this.#parts.group.publish({ type: "warning", message });
     this.#outOfSpace = message;
-    this.tell((raft, now) => raft.stepDown(now, STEP_DOWN.noSpace, true));
+    this.feed((raft, now) => raft.stepDown(now, STEP_DOWN.noSpace, true));
   }
 
   onPinning(): void {
@@ -473,7 +473,7 @@ export class Driver implements GroupLogHandler {
    * down would only stall the cluster.
    */
   #stepDownIfReplaceable(reason: string): void {
-    this.tell((raft, now) => {
+    this.feed((raft, now) => {
       const { voters, votersOutgoing } = raft.configuration;
       if (raft.role === "leader" && voters.length + votersOutgoing.length > 1) raft.stepDown(now, reason, true);
     });

@@ -56,7 +56,7 @@ const CONCERNS_MEMBERS: ReadonlySet<NodeEvent["type"]> = new Set([...REACHES_OTH
 export interface GroupProcess extends ProcessServices {
   readonly options: NodeOptions;
   readonly clock: Clock;
-  places: readonly PeerAddress[];
+  seeds: readonly PeerAddress[];
   readonly diskShortage: string | null;
   storageOf(group: StoredGroup): Task<NodeStorage>;
   giveUpDirectory(group: Group, done: () => void): void;
@@ -218,7 +218,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     // A sole voter has no leader to wait for. It campaigns here rather than in `start`, so that a program that subscribes to events
     // as soon as the node is open still sees the election.
     const started = this.#started;
-    if (started !== null && canLeadAlone(started.raft)) started.driver.tell((raft, now) => raft.campaign(now));
+    if (started !== null && canLeadAlone(started.raft)) started.driver.feed((raft, now) => raft.campaign(now));
     opened?.(null);
   }
 
@@ -374,7 +374,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       this.#started?.membership.left(configurationIndex);
       // Do this immediately. Otherwise a sole initial member that restarted with an empty disk would keep acknowledging commands
       // that no other member has.
-      this.#started?.driver.tell((raft, now) => raft.dismiss(now));
+      this.#started?.driver.feed((raft, now) => raft.dismiss(now));
       if (this.mayReturn) return;
       const stays = FINAL_HEARTBEATS * this.options.heartbeatIntervalMs * 1000;
       this.clock.setTimer(this.clock.now() + stays, () => this.#left(configurationIndex));
@@ -423,7 +423,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   }
 
   stepDown(): void {
-    this.#started?.driver.tell((raft, now) => raft.role === "leader" && raft.stepDown(now, "this node was asked to step down"));
+    this.#started?.driver.feed((raft, now) => raft.role === "leader" && raft.stepDown(now, "this node was asked to step down"));
   }
 
   /** Callbacks to run once the directory and the address are released. Null unless the node is shutting down. */

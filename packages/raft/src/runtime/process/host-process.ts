@@ -47,7 +47,7 @@ export class HostProcess implements TransportHandler {
   readonly slices: TimeSlices;
   readonly vetting: Vetting;
   /** Addresses to try while there is no leader, in addition to those in the log. */
-  places: readonly PeerAddress[];
+  seeds: readonly PeerAddress[];
   /** Null until it is open. */
   directory: Directory | null = null;
   readonly #ports: Ports;
@@ -79,7 +79,7 @@ export class HostProcess implements TransportHandler {
     const known = discovered?.clusterId ?? options.clusterId;
     this.clusterId =
       known === undefined ? clusterIdOf(names, clusterToken, leases ? electionTimeoutMs : 0) : fromHexadecimal(known);
-    this.places = cluster;
+    this.seeds = cluster;
     this.slices = new TimeSlices(ports.clock, options);
     this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
     this.vetting = new Vetting(this, ports.transport);
@@ -267,7 +267,7 @@ export class HostProcess implements TransportHandler {
       else this.#finishImport(root, configuration);
     }
     if (cluster[0]?.name === id && founding.allBootstrapped && root.running?.raft.currentTerm === 0)
-      root.running.driver.tell((raft, now) => raft.campaign(now));
+      root.running.driver.feed((raft, now) => raft.campaign(now));
   }
 
   #finishImport(root: Group, configuration: Configuration): void {
@@ -365,7 +365,7 @@ export class HostProcess implements TransportHandler {
   }
 
   #notifyCores(input: (raft: Raft, now: Micros) => void): void {
-    for (const { running } of this.#allGroups) running?.driver.tell(input);
+    for (const { running } of this.#allGroups) running?.driver.feed(input);
   }
 
   opened(name: string, channel: Channel, hello: PeerHello): void {

@@ -270,18 +270,18 @@ test("a static member is converted to discovery although discovery lists the oth
   const { fleet, scheduler } = replicas;
   replicas.listAliases();
   const pods = [1, 2, 3].map(() => fleet.create());
-  const founders = pods.map(({ address }, place) => ({ name: `n${place}`, address }));
+  const founders = pods.map(({ address }, index) => ({ name: `n${index}`, address }));
   const stateMachine = () => new NumberList();
-  const [clock] = pods.map(({ disk, address }, place) => {
+  const [clock] = pods.map(({ disk, address }, index) => {
     const clock = new VirtualClock(scheduler);
     const options = checkNodeOptions({
-      id: `n${place}`,
+      id: `n${index}`,
       cluster: founders,
       directory: "data",
       stateMachine,
       segmentBytes: 65_536,
     });
-    const ports = { clock, random: new SeededRandom(5, place), disk: disk.mount((body) => clock.asNode(body)) };
+    const ports = { clock, random: new SeededRandom(5, index), disk: disk.mount((body) => clock.asNode(body)) };
     new NodeHost(options, { ...ports, transport: fleet.network.attach(address, clock) }, stateMachine).open(() => undefined);
     return clock;
   });

@@ -144,7 +144,7 @@ export function methodsOf(disk: Disk): Disk {
 }
 
 /** Flips a bit in the entry with this place among the commands of the disk's newest segment; from the end if negative. */
-export function flipEntry(disk: BytesDisk, place: number): void {
+export function flipEntry(disk: BytesDisk, index: number): void {
   const segment =
     [...disk.files.keys()]
       .filter((path) => path.endsWith(".segment"))
@@ -155,7 +155,7 @@ export function flipEntry(disk: BytesDisk, place: number): void {
   const found: number[] = [];
   for (let at = 4096; at + 64 <= bytes.length; at += 8)
     if (view.getUint32(at, true) === 0x4c455251 && bytes[at + 8] === 2 && bytes[at + 9] === 1) found.push(at + 64);
-  const at = found.at(place);
+  const at = found.at(index);
   if (at === undefined) throw new Error("there is no such entry");
   bytes[at] = (bytes[at] ?? 0) ^ 1;
 }

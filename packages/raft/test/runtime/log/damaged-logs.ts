@@ -130,19 +130,19 @@ export function* damageOf({ disk, path, ends }: Log, step: number, cuts: number)
   for (let at = 0; at < end; at += step)
     if (whole[at] !== 0)
       yield damaged(at < last ? "D5" : "D6", `a flipped bit in byte ${at}`, (bytes) => flip(bytes, at, 1 << (at & 7)));
-  for (const [place, from] of ends.slice(0, -1).entries()) {
-    const to = ends[place + 1] ?? end;
-    const until = ends[place + 2] ?? to;
-    yield damaged("D9", `batch ${place} is zeros`, (bytes) => bytes.fill(0, from, to));
+  for (const [index, from] of ends.slice(0, -1).entries()) {
+    const to = ends[index + 1] ?? end;
+    const until = ends[index + 2] ?? to;
+    yield damaged("D9", `batch ${index} is zeros`, (bytes) => bytes.fill(0, from, to));
     // Of the end of a log nobody can tell that it was there: docs/internals/disk-faults.md, outside the model.
-    if (until < end) yield damaged("D9", `batches ${place} and ${place + 1} are zeros`, (bytes) => bytes.fill(0, from, until));
-    yield damaged("D8", `batch ${place} is noise`, (bytes) => bytes.fill(0x77, from, to));
-    yield damaged("D8", `batches ${place} and ${place + 1} are noise`, (bytes) => bytes.fill(0x77, from, until));
-    yield damaged("D8", `batch ${place} has no first record`, (bytes) => bytes.fill(0x77, from, from + 64));
-    yield damaged("D8", `batch ${place} has nothing but its first sector`, (bytes) => bytes.fill(0x77, from + SECTOR, to));
-    yield damaged("D8", `the first batch is in place of batch ${place}`, (bytes) => bytes.copyWithin(from, FIRST_BATCH, ends[1]));
-    yield damaged("D10", `batch ${place} is behind the end too`, (bytes) => bytes.copyWithin(end, from, to));
-    yield damaged("D10", `a part of batch ${place} is behind the end too`, (bytes) => bytes.copyWithin(end, from + SECTOR, to));
+    if (until < end) yield damaged("D9", `batches ${index} and ${index + 1} are zeros`, (bytes) => bytes.fill(0, from, until));
+    yield damaged("D8", `batch ${index} is noise`, (bytes) => bytes.fill(0x77, from, to));
+    yield damaged("D8", `batches ${index} and ${index + 1} are noise`, (bytes) => bytes.fill(0x77, from, until));
+    yield damaged("D8", `batch ${index} has no first record`, (bytes) => bytes.fill(0x77, from, from + 64));
+    yield damaged("D8", `batch ${index} has nothing but its first sector`, (bytes) => bytes.fill(0x77, from + SECTOR, to));
+    yield damaged("D8", `the first batch is in place of batch ${index}`, (bytes) => bytes.copyWithin(from, FIRST_BATCH, ends[1]));
+    yield damaged("D10", `batch ${index} is behind the end too`, (bytes) => bytes.copyWithin(end, from, to));
+    yield damaged("D10", `a part of batch ${index} is behind the end too`, (bytes) => bytes.copyWithin(end, from + SECTOR, to));
   }
   const decoded = decodeSegmentHeader(whole);
   if (decoded.ok && decoded.value.header.durableThrough >= decoded.value.header.firstSequence)

@@ -355,9 +355,9 @@ function blackout(
     for (const effect of recording.effects) applyEffect(state, effect);
     const images = [...imagesOf(state, { tears: 0 })];
     unsynced += images.length - 1;
-    const [least] = images;
-    if (least === undefined) throw new Error("a crash leaves something");
-    after.start(name, new RecordingDisk<never>(stateOf(least.image)).mount());
+    const [first] = images;
+    if (first === undefined) throw new Error("a crash leaves something");
+    after.start(name, new RecordingDisk<never>(stateOf(first.image)).mount());
   }
   // Nodes that never agree again have lost everything.
   const there = new Set(after.areEqual() ? after.operationsOf(after.untilLeader()) : []);
@@ -385,9 +385,9 @@ function tornTails(seed: number): { readonly torn: number; readonly lost: number
   const cluster = new VirtualCluster(NAMES, seed);
   const { scheduler } = cluster;
   const virtualDisks = new Map(
-    NAMES.map((name, place) => [
+    NAMES.map((name, index) => [
       name,
-      new VirtualDisk({ scheduler, random: new SeededRandom(seed, 20 + place), location: name, syncMicros: 4000 }),
+      new VirtualDisk({ scheduler, random: new SeededRandom(seed, 20 + index), location: name, syncMicros: 4000 }),
     ]),
   );
   for (const [name, virtualDisk] of virtualDisks) cluster.start(name, virtualDisk.mount());

@@ -148,7 +148,7 @@ interface Found {
   readonly damaged: number;
 }
 
-function look(disk: BytesDisk): Found {
+function inspect(disk: BytesDisk): Found {
   const { newest, damaged, cleanUp } = runSync(() => openSnapshots(disk, OWNER));
   const before = [...disk.files.keys()];
   runSync(cleanUp);
@@ -166,7 +166,7 @@ describe("snapshot files", () => {
       if (at >= end && at < 4096) continue;
       const damaged = disk.copy();
       flip(damaged.bytesOf(pathOf(20)), at, at % 8);
-      expect(look(damaged), `byte ${at}`).toEqual({ newest: 10, damaged: 1 });
+      expect(inspect(damaged), `byte ${at}`).toEqual({ newest: 10, damaged: 1 });
       expect([...damaged.files.keys()].sort()).toEqual([pathOf(10), `${pathOf(20)}.damaged`]);
       // The next start finds nothing to complain of.
       expect(runSync(() => openSnapshots(damaged, OWNER)).damaged).toEqual([]);
@@ -179,17 +179,17 @@ describe("snapshot files", () => {
     for (let length = 0; length < whole.length; length += length < 4096 ? 101 : 1) {
       const cut = disk.copy();
       cut.files.set(pathOf(20), whole.slice(0, length));
-      expect(look(cut), `${length} bytes`).toEqual({ newest: 10, damaged: 1 });
+      expect(inspect(cut), `${length} bytes`).toEqual({ newest: 10, damaged: 1 });
     }
     const longer = disk.copy();
     longer.files.set(pathOf(20), Uint8Array.of(...whole, 0));
-    expect(look(longer)).toEqual({ newest: 10, damaged: 1 });
+    expect(inspect(longer)).toEqual({ newest: 10, damaged: 1 });
   });
 
   test("D8 a snapshot under another snapshot's name is not used", () => {
     const { disk } = withSnapshots();
     disk.files.set(pathOf(30), disk.bytesOf(pathOf(10)).slice());
-    expect(look(disk)).toEqual({ newest: 20, damaged: 1 });
+    expect(inspect(disk)).toEqual({ newest: 20, damaged: 1 });
   });
 
   test("D7 a four-gigabyte value in any length field is rejected", () => {
@@ -200,7 +200,7 @@ describe("snapshot files", () => {
       const damaged = disk.copy();
       // The largest but one: the largest is how the end begins.
       new DataView(damaged.bytesOf(pathOf(20)).buffer).setUint32(at, 0xfffffffe, true);
-      expect(look(damaged), `the length at ${at}`).toEqual({ newest: 10, damaged: 1 });
+      expect(inspect(damaged), `the length at ${at}`).toEqual({ newest: 10, damaged: 1 });
     }
   });
 
@@ -210,14 +210,14 @@ describe("snapshot files", () => {
     const open = (): unknown => runSync(() => openSnapshots(withReads(disk, pathOf(20), short), OWNER));
     expect(open).toThrow(/bytes at offset \d+, but expected \d+; check the disk and restart/);
     expect([...disk.files.keys()]).toEqual(files);
-    expect(look(disk)).toEqual({ newest: 20, damaged: 0 });
+    expect(inspect(disk)).toEqual({ newest: 20, damaged: 0 });
   });
 
   test("D17 unfinished files are removed, and nothing else is", () => {
     const { disk } = withSnapshots();
     disk.files.set("snapshots/taking-1.tmp", new Uint8Array(5000));
     disk.files.set("snapshots/receiving-7.tmp", new Uint8Array(0));
-    expect(look(disk)).toEqual({ newest: 20, damaged: 0 });
+    expect(inspect(disk)).toEqual({ newest: 20, damaged: 0 });
     expect([...disk.files.keys()].sort()).toEqual([pathOf(10), pathOf(20)]);
   });
 

@@ -93,9 +93,9 @@ test("D6 a flipped bit is not mistaken for a torn write if the last command ends
 describe("D7 a corrupt length field", () => {
   test("D7 is detected in any record, in the middle of the log and at its end", () => {
     const { disk, path, ends } = threeBatches();
-    const places = records(disk.bytesOf(path), ends[0] ?? 0, ends[3] ?? 0);
-    expect(places.length).toBe(11);
-    for (const at of places) {
+    const offsets = records(disk.bytesOf(path), ends[0] ?? 0, ends[3] ?? 0);
+    expect(offsets.length).toBe(11);
+    for (const at of offsets) {
       for (let bit = 0; bit < 32; bit += 1) {
         const damaged = disk.copy();
         const bytes = damaged.bytesOf(path);

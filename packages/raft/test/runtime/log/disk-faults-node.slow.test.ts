@@ -396,13 +396,13 @@ describe("on a real disk", () => {
   });
 
   /** The files of a virtual disk in a real folder, each with a time of its own. */
-  function real(disk: BytesDisk, timeOf: (place: number) => Date): string {
+  function real(disk: BytesDisk, timeOf: (index: number) => Date): string {
     const folder = mkdtempSync(join(tmpdir(), "disk-faults-"));
     folders.push(folder);
-    [...disk.files].forEach(([path, bytes], place) => {
+    [...disk.files].forEach(([path, bytes], index) => {
       mkdirSync(dirname(join(folder, path)), { recursive: true });
       writeFileSync(join(folder, path), bytes);
-      utimesSync(join(folder, path), timeOf(place), timeOf(place));
+      utimesSync(join(folder, path), timeOf(index), timeOf(index));
     });
     return folder;
   }
@@ -424,8 +424,8 @@ describe("on a real disk", () => {
     const { disk } = pastOf(30, 10);
     const digests: string[] = [];
     for (const timeOf of [
-      (place: number): Date => new Date(1e12 + place * 1000),
-      (place: number): Date => new Date(2e12 - place * 1000),
+      (index: number): Date => new Date(1e12 + index * 1000),
+      (index: number): Date => new Date(2e12 - index * 1000),
       (): Date => new Date(0),
     ]) {
       const storage = await storageIn(real(disk, timeOf));

@@ -8,11 +8,11 @@ test.each([2 ** 31 - 1, 2 ** 32 - 1, 2 ** 40 + 5, 2 ** 53 - 10])("a batch preser
   const entries = names.map((name) => ({ ...name, type: "command" as const, data: Uint8Array.of(7) }));
   const hardState = { currentTerm: first + 1, votedFor: "a", commitIndex: first + 2 };
   const writes = [{ group: 0, batch: { hardState, logStart: null, entries } }];
-  const place = { segment: first + 1, sequence: first, durableThrough: first - 1, prevChecksum: 0 };
+  const location = { segment: first + 1, sequence: first, durableThrough: first - 1, prevChecksum: 0 };
   const bytes = new Uint8Array(batchBytes(writes));
-  encodeBatch(bytes, 0, place, writes);
+  encodeBatch(bytes, 0, location, writes);
 
-  expect(readBatch(bytes, 0, place)).toMatchObject({
+  expect(readBatch(bytes, 0, location)).toMatchObject({
     ok: true,
     batch: {
       durableThrough: first - 1,

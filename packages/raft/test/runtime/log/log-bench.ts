@@ -145,8 +145,8 @@ export function honest(disk: BytesDisk, truth: RecoveredGroup, what: string): Ve
   expect(recovering === true, what).toBe(found.recovering !== undefined);
   expect(found.start, what).toEqual(truth.start);
   const items = [...found.entries, ...(found.recovering?.remaining ?? [])];
-  for (const [place, item] of items.entries()) {
-    const is = truth.entries[place];
+  for (const [position, item] of items.entries()) {
+    const is = truth.entries[position];
     expect([item.index, item.term], what).toEqual([is?.index, is?.term]);
     if (item.type !== "lost") expect(item, what).toEqual(is);
   }

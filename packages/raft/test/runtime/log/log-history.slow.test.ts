@@ -21,11 +21,11 @@ describe("an intact record is valid only at its own position in its own log", ()
     const disk = written();
     const [one, other] = [disk.copy(), disk];
     const segment = segmentPath(2);
-    const ends = [one, other].map((fork, place) => {
+    const ends = [one, other].map((fork, index) => {
       const log = open(fork);
-      log.append(state(2 + place), [entry(2, 2 + place, `history ${place}`)]);
+      log.append(state(2 + index), [entry(2, 2 + index, `history ${index}`)]);
       const end = lastByte(fork.bytesOf(segment));
-      log.append(state(2 + place), [entry(3, 2 + place, `history ${place}`)]);
+      log.append(state(2 + index), [entry(3, 2 + index, `history ${index}`)]);
       return Math.ceil(end / SECTOR) * SECTOR;
     });
     expect(ends[0]).toBe(ends[1]);

@@ -16,8 +16,8 @@ import { entry, OWNER, open, SEGMENT_BYTES, state } from "./log-bench.js";
 
 const COMMIT_FILE = "log/001fffffffffffff.segment";
 const COUNT = 14;
-const all: readonly Entry[] = Array.from({ length: COUNT }, (_, place) =>
-  entry(place + 1, 1, new Uint8Array(8000).fill(place + 1)),
+const all: readonly Entry[] = Array.from({ length: COUNT }, (_, index) =>
+  entry(index + 1, 1, new Uint8Array(8000).fill(index + 1)),
 );
 const ANEW = { position: { index: 0, term: 0 }, keepSuffix: false };
 

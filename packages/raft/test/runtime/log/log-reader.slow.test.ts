@@ -72,10 +72,10 @@ function expectTrue(found: RecoveredGroup, verdict: Verdict, truth: Truth, name:
       (isAll
         ? found.start.index === written.start.index && items.length === was.length
         : found.start.index <= written.start.index) &&
-      items.every((item, place) => {
-        const { index, term } = was[place] ?? { index: 0, term: 0 };
+      items.every((item, position) => {
+        const { index, term } = was[position] ?? { index: 0, term: 0 };
         const isLost = verdict === "damaged" && item.type === "lost" && item.index === index && item.term === term;
-        return isLost || ofStart(item) === ofStart(was[place] ?? item);
+        return isLost || ofStart(item) === ofStart(was[position] ?? item);
       })
     );
   });
@@ -84,13 +84,13 @@ function expectTrue(found: RecoveredGroup, verdict: Verdict, truth: Truth, name:
 
 /** Compares both, and says what they say. `truth` null: it is not looked at. */
 function compare({ name, disk }: Pick<DamagedLog, "name" | "disk">, truth: Truth | null = null): Verdict | "refused" {
-  const looked = runSync(() => scanLog(disk, OWNER, () => true));
+  const scanned = runSync(() => scanLog(disk, OWNER, () => true));
   // Afterwards: a start changes the disk.
   const { verdict, found } = start(disk);
-  expect(VERDICTS[worstOf(looked.findings)], name).toBe(verdict);
+  expect(VERDICTS[worstOf(scanned.findings)], name).toBe(verdict);
   if (found === null) return "refused";
   if (truth !== null) expectTrue(found, verdict, truth, name);
-  const { log } = looked;
+  const { log } = scanned;
   const { currentTerm, votedFor } = found.hardState;
   expect(log.hardState, name).toMatchObject({ currentTerm, votedFor });
   expect(log.start, name).toEqual(found.start);
@@ -100,7 +100,7 @@ function compare({ name, disk }: Pick<DamagedLog, "name" | "disk">, truth: Truth
     log.entries.map(({ index, term, type, data }) => named(index, term, type === null ? null : data)),
     name,
   ).toEqual(itemsOf(found).map(ofStart));
-  expect(knowsAll(looked), name).toBe(true);
+  expect(knowsAll(scanned), name).toBe(true);
   return verdict;
 }
 

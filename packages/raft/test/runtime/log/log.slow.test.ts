@@ -64,22 +64,22 @@ describe("writing and reading back", () => {
 
   test("a crash-looping process does not fill the disk, and one that writes soon gets full-size segments", () => {
     const disk = new BytesDisk();
-    const usual = 8 * 1024 * 1024;
+    const defaultSize = 8 * 1024 * 1024;
     const sizes = (): readonly number[] =>
       [...disk.files].filter(([path]) => path.endsWith(".segment")).map(([, { length }]) => length);
-    for (let start = 1; start <= 10; start += 1) open(disk, OWNER, usual).append(state(start), [entry(start, start)]);
-    expect(sizes().reduce((sum, size) => sum + size, 0)).toBeLessThan(usual / 2);
-    const log = open(disk, OWNER, usual);
+    for (let start = 1; start <= 10; start += 1) open(disk, OWNER, defaultSize).append(state(start), [entry(start, start)]);
+    expect(sizes().reduce((sum, size) => sum + size, 0)).toBeLessThan(defaultSize / 2);
+    const log = open(disk, OWNER, defaultSize);
     for (let index = 11; index < 30; index += 1) log.append(state(10), [entry(index, 10, new Uint8Array(500_000))]);
-    expect(sizes().at(-1)).toBe(usual);
-    expect(open(disk, OWNER, usual).found.entries.length).toBe(29);
+    expect(sizes().at(-1)).toBe(defaultSize);
+    expect(open(disk, OWNER, defaultSize).found.entries.length).toBe(29);
   });
 
   test("entries share a few buffers when read, because a buffer per entry more than doubles the startup time", () => {
     const disk = new BytesDisk();
     const log = open(disk);
     const large = new Uint8Array(20_000).fill(7);
-    const small = Array.from({ length: 400 }, (_, place) => entry(place + 1, 1));
+    const small = Array.from({ length: 400 }, (_, index) => entry(index + 1, 1));
     log.append(state(1), [...small, entry(401, 1, large)]);
     const { entries } = open(disk).found;
     expect(entries).toEqual([...small, entry(401, 1, large)]);
@@ -179,8 +179,8 @@ describe("a torn write is discarded, and nothing else is", () => {
     expect(used.length).toBeGreaterThan(4);
     for (let set = 1; set < 2 ** used.length; set += 1) {
       const damaged = disk.copy();
-      used.forEach((at, place) => {
-        if ((set >> place) % 2 === 1) damaged.bytesOf(path).fill(0, at, at + SECTOR);
+      used.forEach((at, index) => {
+        if ((set >> index) % 2 === 1) damaged.bytesOf(path).fill(0, at, at + SECTOR);
       });
       const log = open(damaged);
       expect(terms(log.found.entries)).toBe(without);
@@ -330,11 +330,11 @@ describe("corruption is never mistaken for a torn write: lost entries are report
     const [, , start = 0, end = 0] = ends;
     const whole = disk.bytesOf(path);
     const view = new DataView(whole.buffer, whole.byteOffset, whole.byteLength);
-    const places: { readonly at: number; readonly length: number }[] = [];
+    const extents: { readonly at: number; readonly length: number }[] = [];
     for (let at = start; at < end; at += 8)
       if (view.getUint32(at, true) === 0x4c455251 && (whole[at + 8] === 1 || whole[at + 8] === 4))
-        places.push({ at, length: 64 + view.getUint32(at + 12, true) });
-    const [first, last] = places;
+        extents.push({ at, length: 64 + view.getUint32(at + 12, true) });
+    const [first, last] = extents;
     if (first === undefined || last === undefined) throw new Error("there is no vote");
     for (let step = 0; step < 40; step += 1) {
       const damaged = disk.copy();
@@ -392,12 +392,12 @@ describe("corruption is never mistaken for a torn write: lost entries are report
     log.append(state(1), truth.entries.slice(1));
     const bytes = disk.bytesOf(segmentPath(1));
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    const places: number[] = [];
+    const offsets: number[] = [];
     for (let at = 4096; at + 64 <= bytes.length; at += 8)
-      if (view.getUint32(at, true) === 0x4c455251 && view.getUint32(at + 60, true) === 1) places.push(at);
+      if (view.getUint32(at, true) === 0x4c455251 && view.getUint32(at + 60, true) === 1) offsets.push(at);
     // The first batch's, the second's, and the false one in its payload.
-    expect(places.length).toBe(3);
-    bytes[(places[1] ?? 0) + 5] = (bytes[(places[1] ?? 0) + 5] ?? 0) ^ 1;
+    expect(offsets.length).toBe(3);
+    bytes[(offsets[1] ?? 0) + 5] = (bytes[(offsets[1] ?? 0) + 5] ?? 0) ^ 1;
     expect(honest(disk, truth, "the header before the false one")).toBe("recovering");
   });
 
@@ -667,7 +667,7 @@ describe("obsolete segments", () => {
     expect([...removed].sort()).toEqual(removed);
     const found = open(disk).found;
     expect(found.start).toEqual({ index: 35, term: 1 });
-    expect(found.entries.map(({ index }) => index)).toEqual(Array.from({ length: last - 35 }, (_, place) => 36 + place));
+    expect(found.entries.map(({ index }) => index)).toEqual(Array.from({ length: last - 35 }, (_, index) => 36 + index));
   });
 
   test("D20 may reappear after a crash without harm", () => {
@@ -687,8 +687,8 @@ describe("obsolete segments", () => {
     expect(paths.length).toBeGreaterThan(2);
     for (let set = 0; set < 2 ** Math.min(6, paths.length); set += 1) {
       const crashed = disk.copy();
-      paths.forEach((path, place) => {
-        if ((set >> place) % 2 === 1) crashed.files.set(path, (before.get(path) ?? new Uint8Array(0)).slice());
+      paths.forEach((path, index) => {
+        if ((set >> index) % 2 === 1) crashed.files.set(path, (before.get(path) ?? new Uint8Array(0)).slice());
       });
       const again = open(crashed);
       expect(digest(again.found)).toBe(digest(expected));

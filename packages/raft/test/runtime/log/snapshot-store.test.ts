@@ -37,8 +37,8 @@ function take(disk: BytesDisk, indexes: readonly number[]): FoundSnapshots {
   const found = openedAt(disk);
   for (const index of indexes) {
     const writing = found.store.begin(metadata(index));
-    for (const [place, chunk] of CHUNKS.entries())
-      writing.add(chunk, (error) => expect(error).toBeNull(), place === 0 ? "sessions" : "machine");
+    for (const [position, chunk] of CHUNKS.entries())
+      writing.add(chunk, (error) => expect(error).toBeNull(), position === 0 ? "sessions" : "machine");
     writing.finish((error) => expect(error).toBeNull());
   }
   return found;
@@ -67,20 +67,20 @@ describe("an invalid snapshot file is not used", () => {
     expect(openedAt(disk.copy()).newest).toEqual(metadata(9));
     const damages: [string, (bytes: Uint8Array) => Uint8Array][] = [];
     for (let at = OWNER_BYTES; at < whole.length; at += 3)
-      damages.push([`bit flip at ${at}`, (bytes) => bytes.map((byte, place) => (place === at ? byte ^ 16 : byte))]);
+      damages.push([`bit flip at ${at}`, (bytes) => bytes.map((byte, offset) => (offset === at ? byte ^ 16 : byte))]);
     // The bit that says whose a chunk is.
     const lengths = [...whole.keys()].filter((at) => whole[at] === 0xe8 && whole[at + 1] === 3 && at > OWNER_BYTES);
     expect(lengths.length).toBe(CHUNKS.length);
     for (const at of lengths)
-      damages.push([`whose ${at} is`, (bytes) => bytes.map((byte, place) => (place === at + 3 ? byte ^ 128 : byte))]);
+      damages.push([`whose ${at} is`, (bytes) => bytes.map((byte, offset) => (offset === at + 3 ? byte ^ 128 : byte))]);
     for (const length of [0, 1, OWNER_BYTES, OWNER_BYTES + 100, whole.length - 1000, whole.length - 16, whole.length - 1])
       damages.push([`cut to ${length}`, (bytes) => bytes.slice(0, length)]);
     for (const [what, damage] of damages) {
       const damaged = disk.copy();
       damaged.files.set(path, damage(whole));
-      const { newest, damaged: said, cleanUp } = openedAt(damaged);
+      const { newest, damaged: reported, cleanUp } = openedAt(damaged);
       expect(newest, what).toEqual(metadata(5));
-      expect(said.length, what).toBe(1);
+      expect(reported.length, what).toBe(1);
       runTask(cleanUp, (error) => expect(error).toBeNull());
       expect([...damaged.files.keys()], what).toContain(`${path}.damaged`);
     }
@@ -108,19 +108,19 @@ describe("a received snapshot", () => {
   }
 
   function write(receiving: SnapshotReceiving, offset: number, data: Uint8Array): string | null {
-    let said: string | null = null;
+    let reported: string | null = null;
     receiving.write(offset, data, (error) => {
-      said = error?.message ?? null;
+      reported = error?.message ?? null;
     });
-    return said;
+    return reported;
   }
 
   function finish(receiving: SnapshotReceiving): SnapshotMetadata | string | null {
-    let said: SnapshotMetadata | string | null = null;
+    let reported: SnapshotMetadata | string | null = null;
     receiving.finish((error, got) => {
-      said = error?.message ?? got;
+      reported = error?.message ?? got;
     });
-    return said;
+    return reported;
   }
 
   test("is reassembled from its chunks into an identical file", () => {
@@ -192,9 +192,9 @@ describe("a received snapshot", () => {
       const disk = new BytesDisk();
       const receiving = openedAt(disk).store.receive({ index: 9, term: 1 }, promised);
       write(receiving, 0, one.bytes);
-      const said = finish(receiving);
-      expect([...disk.files.keys()].length).toBe(typeof said === "string" ? 0 : 1);
-      return said;
+      const reported = finish(receiving);
+      expect([...disk.files.keys()].length).toBe(typeof reported === "string" ? 0 : 1);
+      return reported;
     };
     expect(received(one.content)).toEqual(metadata(9));
     expect(received(other.content)).toBe("the snapshot is intact, but differs from the leader's");
@@ -323,11 +323,11 @@ test("a snapshot that could not be removed is pruned the next time, unless a new
   const disk = new BytesDisk();
   const { store } = take(disk, [5, 9, 14, 20]);
   const prune = (): string | null => {
-    let said: string | null = null;
+    let reported: string | null = null;
     store.prune((error) => {
-      said = error?.message ?? null;
+      reported = error?.message ?? null;
     });
-    return said;
+    return reported;
   };
   disk.before = ({ kind }) => (kind === "remove" ? "ENOSPC" : null);
   expect(prune()).toContain("ENOSPC");

@@ -51,7 +51,7 @@ export function live(chance: SeededRandom, snapshots = false): History {
     if (snapshots && chance.chance(150)) {
       term += 1;
       snapshot = committed + chance.between(1, 3);
-      const fromThere = Array.from({ length: snapshot - committed }, (_, place) => entry(committed + place + 1, term));
+      const fromThere = Array.from({ length: snapshot - committed }, (_, index) => entry(committed + index + 1, term));
       entries = [...entries.slice(0, committed), ...fromThere];
       committed = snapshot;
       putSnapshot(disk, snapshot, term);

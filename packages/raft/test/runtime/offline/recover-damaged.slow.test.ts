@@ -36,9 +36,9 @@ test.each([
         if (error.message.includes("may have been overwritten")) seen.mayBeReplaced += 1;
         else seen.refused += 1;
         // What it says can be kept is the beginning of the true log.
-        const said = /--drop-after (\d+)/.exec(error.message);
-        if (said === null) continue;
-        const kept = Number(said[1]);
+        const match = /--drop-after (\d+)/.exec(error.message);
+        if (match === null) continue;
+        const kept = Number(match[1]);
         const { last } = planRecovery(found, { ...NEW, dropAfter: kept });
         expect([...stateOf(disk, found, last.index).entries], `seed ${seed}, up to ${kept}`).toEqual(
           entries.slice(0, kept - snapshot),

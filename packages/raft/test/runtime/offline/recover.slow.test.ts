@@ -85,9 +85,9 @@ describe("recover", () => {
       expect(() => again.open(name, disk)).toThrow(
         /must not be started \(recovered: this directory's cluster was recovered as cluster [0-9a-f]{32}, with the token "new", in/,
       );
-      const looked = runSync(() => scanDirectory(target));
-      expect(worstOf(looked.findings)).toBe("note");
-      expect(looked.identity?.incarnation).toBe(made.incarnation);
+      const scanned = runSync(() => scanDirectory(target));
+      expect(worstOf(scanned.findings)).toBe("note");
+      expect(scanned.identity?.incarnation).toBe(made.incarnation);
       expect(hexadecimal(made.clusterId)).toBe(made.plan.newClusterId);
       const plain = new BytesDisk();
       runSync(() => recoverDirectory(disk, plain, portsOf(3), NEW));
@@ -272,8 +272,8 @@ describe("recover", () => {
     const last = new RecordingDisk<never>(state);
     const expected = wholeOf(last.mount());
     const step = Math.max(1, Math.floor(images.length / 400));
-    for (const [place, { keeps, files }] of images.entries()) {
-      if (place % step !== 0 && place < images.length - 40) continue;
+    for (const [index, { keeps, files }] of images.entries()) {
+      if (index % step !== 0 && index < images.length - 40) continue;
       const image = { files, folders: new Set(["", "log", "snapshots"]) };
       const found = startOf(new RecordingDisk<never>(stateOf(image)).mount());
       outcomes.set(found, (outcomes.get(found) ?? 0) + 1);

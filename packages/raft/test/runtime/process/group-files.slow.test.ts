@@ -101,17 +101,17 @@ it("creating a group that cannot be persisted times out, and a retry finds the g
   world.run(3000);
   const { virtualDisk, host } = world.at("b");
   virtualDisk.before = (kind, path) => (kind === "open" && path.endsWith(".group.tmp") ? "ENOSPC" : null);
-  const said: (string | null)[] = [];
+  const reported: (string | null)[] = [];
   const create = (): void => {
-    host.create("one", null, 2000, (error) => said.push(error === null ? null : `${error.code}, ${error.outcome}`));
+    host.create("one", null, 2000, (error) => reported.push(error === null ? null : `${error.code}, ${error.outcome}`));
   };
   create();
   world.run(2500);
-  expect(said).toEqual(["timeout, executed"]);
+  expect(reported).toEqual(["timeout, executed"]);
   virtualDisk.before = null;
   create();
-  world.until("it is open", () => said.length === 2);
-  expect(said[1]).toBeNull();
+  world.until("it is open", () => reported.length === 2);
+  expect(reported[1]).toBeNull();
 });
 
 it("a group's file that a killed process left unsynced is made durable before the group resumes", () => {

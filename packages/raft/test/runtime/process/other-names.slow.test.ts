@@ -25,7 +25,7 @@ function lead(world: VirtualHosts, hosts: readonly string[], group: string, who:
       for (const host of hosts) {
         const raft = raftOf(world, host, group);
         if (host !== who && raft.role === "leader" && !raft.transferring)
-          world.node(host, group).running?.driver.tell((core, now) => core.transferLeadership(now, target.id));
+          world.node(host, group).running?.driver.feed((core, now) => core.transferLeadership(now, target.id));
       }
       return target.role === "leader";
     },

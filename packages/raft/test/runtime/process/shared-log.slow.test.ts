@@ -35,7 +35,7 @@ it.each([8, 9, 10, 11, 12])(
     world.until("it is open", () => world.at("a").opened || world.at("a").refusal !== null);
     expect(world.at("a").refusal).toBeNull();
     world.write("a", "still", 100);
-    expect(world.read("a", "still")).toEqual([...Array.from({ length: writes }, (_, place) => place + 1), 100]);
+    expect(world.read("a", "still")).toEqual([...Array.from({ length: writes }, (_, index) => index + 1), 100]);
   },
 );
 

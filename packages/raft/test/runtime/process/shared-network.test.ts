@@ -63,7 +63,7 @@ it("a stall is detected in a leader that has moved and is dialed by address", ()
   for (let attempt = 0; attempt < 20 && leads(world, "one") !== "a"; attempt += 1) {
     const { raft } = world.node("a", "one").running ?? {};
     const { driver } = world.node(leads(world, "one") ?? "b", "one").running ?? {};
-    if (raft !== undefined) driver?.tell((core, now) => core.transferLeadership(now, raft.id));
+    if (raft !== undefined) driver?.feed((core, now) => core.transferLeadership(now, raft.id));
     world.run(1000);
   }
   expect(leads(world, "one")).toBe("a");

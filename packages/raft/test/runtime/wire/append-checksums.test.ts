@@ -11,11 +11,11 @@ const HEADER = 8;
 
 function append(lengths: readonly number[]): AppendEntries {
   const entries = lengths.map(
-    (length, place): Entry => ({
-      index: 8 + place,
+    (length, position): Entry => ({
+      index: 8 + position,
       term: 3,
       type: "command",
-      data: new Uint8Array(length).map((_, at) => at * 31 + place),
+      data: new Uint8Array(length).map((_, at) => at * 31 + position),
     }),
   );
   return { type: "AppendEntries", term: 3, prevLogIndex: 7, prevLogTerm: 2, entries, leaderCommit: 6, leases: false };
@@ -29,7 +29,7 @@ function frameOf(payload: Uint8Array): Uint8Array {
 }
 
 test("the frame checksum covers the whole payload, and sender and receiver both get each command's checksum", () => {
-  for (const lengths of [[5000], [0, 1, 4096, 0], Array.from({ length: 300 }, (_, place) => place)]) {
+  for (const lengths of [[5000], [0, 1, 4096, 0], Array.from({ length: 300 }, (_, index) => index)]) {
     const message = append(lengths);
     const payload = encodeMessage(1, message);
     const frame = frameOf(payload);
@@ -45,14 +45,14 @@ test("the frame checksum covers the whole payload, and sender and receiver both 
 
 test("corruption is detected anywhere, including in the entry count and lengths", () => {
   const frame = frameOf(encodeMessage(1, append([2000, 0, 3000])));
-  const places = [
+  const offsets = [
     ...Array.from({ length: HEADER + 60 }, (_, at) => at).filter((at) => at >= HEADER),
     2064,
     2068,
     2080,
     frame.length - 1,
   ];
-  for (const at of places)
+  for (const at of offsets)
     for (const bit of [1, 128]) {
       const damaged = frame.slice();
       damaged[at] = (damaged[at] ?? 0) ^ bit;

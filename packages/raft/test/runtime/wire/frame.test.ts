@@ -17,8 +17,8 @@ describe("frames", () => {
 
   test("frames are decoded intact and in order, however the stream is split", () => {
     const random = seededRandom(1);
-    const payloads = Array.from({ length: 40 }, (_, place) =>
-      randomBytes(random, place % 7 === 0 ? 1 + (random() % 200_000) : 1 + (random() % 60)),
+    const payloads = Array.from({ length: 40 }, (_, index) =>
+      randomBytes(random, index % 7 === 0 ? 1 + (random() % 200_000) : 1 + (random() % 60)),
     );
     const stream = bytesOf(...payloads.map(frame));
     for (const largest of [1, 7, 8, 9, 1000, 65_536, stream.length]) {

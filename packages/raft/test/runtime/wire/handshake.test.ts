@@ -17,7 +17,7 @@ import {
 import { bytesOf, flipBit, randomBytes, seededRandom } from "./bytes.js";
 
 const HELLO: Hello = {
-  clusterId: Uint8Array.from({ length: 16 }, (_, place) => place + 1),
+  clusterId: Uint8Array.from({ length: 16 }, (_, index) => index + 1),
   name: "anna",
   incarnation: 0xfedc_ba98_7654_3210n,
   boot: 7,
@@ -129,9 +129,9 @@ describe("the handshake", () => {
   });
 
   test("the largest hello fits", () => {
-    const founders = Array.from({ length: 15 }, (_, place) => ({
-      name: String.fromCharCode(97 + place).repeat(64),
-      incarnation: BigInt(place),
+    const founders = Array.from({ length: 15 }, (_, index) => ({
+      name: String.fromCharCode(97 + index).repeat(64),
+      incarnation: BigInt(index),
     }));
     const bytes = encodeOpening("main", { ...HELLO, name: "n".repeat(64), founders });
     expect(bytes.length).toBeLessThan(MAX_HANDSHAKE_BYTES);
@@ -195,23 +195,23 @@ describe("versions", () => {
 });
 
 describe("rejections", () => {
-  const said = (bytes: Uint8Array): string => {
+  const reported = (bytes: Uint8Array): string => {
     const answered = answer(bytes);
     return answered.ok ? "" : answered.reason.replace("it rejected this node: ", "");
   };
 
   test("the reason is truncated to 1 KiB at a character boundary, and a lone surrogate is replaced", () => {
-    expect(said(encodeRefused("€".repeat(2000)))).toBe("€".repeat(341));
-    expect(said(encodeRefused("a\ud800b"))).toBe("a\ufffdb");
+    expect(reported(encodeRefused("€".repeat(2000)))).toBe("€".repeat(341));
+    expect(reported(encodeRefused("a\ud800b"))).toBe("a\ufffdb");
   });
 
   test("a reason cannot inject terminal control sequences", () => {
-    expect(said(encodeRefused("a\u001b[2Jb\n\u202ec"))).toBe("a [2Jb  c");
+    expect(reported(encodeRefused("a\u001b[2Jb\n\u202ec"))).toBe("a [2Jb  c");
   });
 
   test("a reason that is not valid text, or is too long, is rejected", () => {
-    expect(said(envelope(3, 1, 1, Uint8Array.of(0xff)))).toContain("is malformed");
-    expect(said(envelope(3, 1, 1, new Uint8Array(1025).fill(97)))).toContain("is malformed");
+    expect(reported(envelope(3, 1, 1, Uint8Array.of(0xff)))).toContain("is malformed");
+    expect(reported(envelope(3, 1, 1, new Uint8Array(1025).fill(97)))).toContain("is malformed");
   });
 });
 
@@ -265,7 +265,7 @@ describe("invalid input", () => {
         bytesOf(
           body.subarray(0, 39),
           Uint8Array.of(16),
-          ...Array.from({ length: 16 }, (_, place) => Uint8Array.of(1, 0, 97 + place, 0, 0, 0, 0, 0, 0, 0, 0)),
+          ...Array.from({ length: 16 }, (_, index) => Uint8Array.of(1, 0, 97 + index, 0, 0, 0, 0, 0, 0, 0, 0)),
         ),
     ],
   ])("a body with %s is rejected, and the caller is told why", (_, change) => {

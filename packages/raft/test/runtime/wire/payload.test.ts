@@ -26,7 +26,7 @@ const entriesAfter = (prevLogIndex: number): fc.Arbitrary<Entry[]> =>
       }),
       { maxLength: 8 },
     )
-    .map((list) => list.map((entry, place) => ({ index: prevLogIndex + 1 + place, ...entry })));
+    .map((list) => list.map((entry, position) => ({ index: prevLogIndex + 1 + position, ...entry })));
 
 const message: fc.Arbitrary<Message> = fc.oneof(
   fc.record({
@@ -188,8 +188,8 @@ test("garbage and flipped bits never throw, and an accepted payload re-encodes t
   fc.assert(fc.property(fc.uint8Array({ maxLength: 120 }), check), { numRuns: 5000 });
   const flipped = fc.tuple(message, fc.nat(), fc.integer({ min: 0, max: 7 })).map(([sent, where, bit]) => {
     const whole = encodeMessage(0, sent).slice();
-    const place = where % whole.length;
-    whole[place] = (whole[place] ?? 0) ^ (1 << bit);
+    const offset = where % whole.length;
+    whole[offset] = (whole[offset] ?? 0) ^ (1 << bit);
     return whole;
   });
   fc.assert(

@@ -7,7 +7,7 @@ const COUNT = Number(process.env["DEPLOYMENT_SEEDS"] ?? 20);
 
 const operations = new Set<string>();
 
-test.each(Array.from({ length: COUNT }, (_, place) => FIRST + place))("seed %i", (seed) => {
+test.each(Array.from({ length: COUNT }, (_, index) => FIRST + index))("seed %i", (seed) => {
   const report = simulateDeployment(seed);
   expect(report.violation, `seed ${seed}: ${report.violation}\n${report.log.slice(-40).join("\n")}\n`).toBeNull();
   expect(report.acknowledgedWrites).toBeGreaterThan(10);

@@ -64,7 +64,7 @@ export class RandomHosts {
   readonly #acknowledged = new Map<number, number>();
   readonly #leaders = new Map<string, string>();
   /** Where each command was first applied. It may never be in two places. */
-  readonly #places = new Map<number, string>();
+  readonly #keys = new Map<number, string>();
   #command = 0;
   #heals: (() => void)[] = [];
 
@@ -96,9 +96,10 @@ export class RandomHosts {
         if (before !== undefined && before !== command)
           throw new Error(`${host} applies ${command} at ${index} of ${group}, where ${before} was committed`);
         this.#committed.set(key, command);
-        const place = this.#places.get(command);
-        if (place !== undefined && place !== key) throw new Error(`${command} is applied at ${place} and at ${key}`);
-        this.#places.set(command, key);
+        const previousKey = this.#keys.get(command);
+        if (previousKey !== undefined && previousKey !== key)
+          throw new Error(`${command} is applied at ${previousKey} and at ${key}`);
+        this.#keys.set(command, key);
       },
     });
   }
@@ -210,23 +211,23 @@ export class RandomHosts {
     this.#mend();
     const path = this.#pick(virtualDisk.paths.filter((each) => each.endsWith(".segment")));
     const bytes = path === undefined ? undefined : virtualDisk.files.get(path);
-    const places = [...(bytes?.keys() ?? [])].filter((place) => bytes?.[place] !== 0);
-    if (path === undefined || places.length === 0) return;
+    const offsets = [...(bytes?.keys() ?? [])].filter((offset) => bytes?.[offset] !== 0);
+    if (path === undefined || offsets.length === 0) return;
     this.counters.flips += 1;
-    this.#flipped = { name, path, place: this.#pick(places), bit: 1 << this.#below(8) };
+    this.#flipped = { name, path, offset: this.#pick(offsets), bit: 1 << this.#below(8) };
     this.#flipBit();
     this.world.start(name);
   }
 
-  #flipped: { readonly name: string; readonly path: string; readonly place: number; readonly bit: number } | null = null;
+  #flipped: { readonly name: string; readonly path: string; readonly offset: number; readonly bit: number } | null = null;
 
   #flipBit(): void {
     if (this.#flipped === null) return;
-    const { name, path, place, bit } = this.#flipped;
+    const { name, path, offset, bit } = this.#flipped;
     const { virtualDisk } = this.world.at(name);
     if (virtualDisk.paths.includes(path))
       virtualDisk.damage(path, (bytes) => {
-        bytes[place] = (bytes[place] ?? 0) ^ bit;
+        bytes[offset] = (bytes[offset] ?? 0) ^ bit;
       });
   }
 

@@ -1,10 +1,10 @@
 /** Corruptions of disks, restarts and snapshots. */
 import type { MessageOf, TraceRecord } from "../../../src/sim/reference/index.js";
-import { at, atMessage, type Corruption, lastOf, nextOf, type Place, restOfTurn } from "./corruption.js";
+import { at, atMessage, type Corruption, lastOf, nextOf, restOfTurn, type Site } from "./corruption.js";
 
 export const DISKS: readonly Corruption[] = [
-  at("persisted", "a vote is sent before it is durable", ["voteIsDurable", "termIsDurable"], (record, place) =>
-    restOfTurn(place, record.node).some(
+  at("persisted", "a vote is sent before it is durable", ["voteIsDurable", "termIsDurable"], (record, site) =>
+    restOfTurn(site, record.node).some(
       (each) => each.type === "send" && each.message.type === "RequestVoteResponse" && each.message.voteGranted,
     )
       ? []
@@ -14,15 +14,15 @@ export const DISKS: readonly Corruption[] = [
     "persisted",
     "a candidate requests votes before its own vote is durable",
     ["voteIsDurable", "termIsDurable"],
-    (record, place) =>
-      restOfTurn(place, record.node).some((each) => each.type === "send" && each.message.type === "RequestVote") ? [] : null,
+    (record, site) =>
+      restOfTurn(site, record.node).some((each) => each.type === "send" && each.message.type === "RequestVote") ? [] : null,
   ),
   at(
     "persisted",
     "an acknowledgement is sent before its entries are durable",
     ["ackIsDurable", "durableInOrder", "termIsDurable"],
-    (record, place) => {
-      const turn = restOfTurn(place, record.node);
+    (record, site) => {
+      const turn = restOfTurn(site, record.node);
       return turn.some((each) => each.type === "send" && each.message.type === "AppendEntriesResponse" && each.message.success)
         ? []
         : null;
@@ -123,7 +123,7 @@ export const DISKS: readonly Corruption[] = [
 ];
 
 /** A chunk that arrived only once, and that a complete snapshot needed. */
-function isNeeded(message: MessageOf<"InstallSnapshot">, node: string, { trace, at: here }: Place): boolean {
+function isNeeded(message: MessageOf<"InstallSnapshot">, node: string, { trace, at: here }: Site): boolean {
   if (message.offset === 0 || message.done) return false;
   const isSame = (each: TraceRecord | undefined): boolean =>
     each?.type === "receive" &&
@@ -131,12 +131,14 @@ function isNeeded(message: MessageOf<"InstallSnapshot">, node: string, { trace, 
     each.message.type === "InstallSnapshot" &&
     each.message.lastIncludedIndex === message.lastIncludedIndex &&
     each.message.offset === message.offset;
-  const whole = trace.findIndex((each, place) => place > here && each.node === node && each.type === "snapshot" && each.received);
+  const whole = trace.findIndex(
+    (each, position) => position > here && each.node === node && each.type === "snapshot" && each.received,
+  );
   const made = trace[whole];
   return (
     made?.type === "snapshot" &&
     made.lastIncludedIndex === message.lastIncludedIndex &&
-    !trace.some((each, place) => place !== here && place < whole && isSame(each))
+    !trace.some((each, position) => position !== here && position < whole && isSame(each))
   );
 }
 
@@ -172,11 +174,11 @@ export const SNAPSHOTS: readonly Corruption[] = [
     "InstallSnapshot",
     "the last chunk of a snapshot never arrives",
     ["snapshotFromLeader"],
-    (message, record, place) => {
+    (message, record, site) => {
       const isWhole = (each: TraceRecord): boolean =>
         each.type === "receive" && each.message.type === "InstallSnapshot" && each.message.done;
-      const before = lastOf(place, record.node, isWhole);
-      return message.done && before === null && nextOf(place, record.node)?.type === "snapshot" ? [] : null;
+      const before = lastOf(site, record.node, isWhole);
+      return message.done && before === null && nextOf(site, record.node)?.type === "snapshot" ? [] : null;
     },
   ),
   atMessage(
@@ -184,15 +186,15 @@ export const SNAPSHOTS: readonly Corruption[] = [
     "InstallSnapshot",
     "a middle chunk of a snapshot never arrives",
     ["snapshotFromLeader"],
-    (message, record, place) => (isNeeded(message, record.node, place) ? [] : null),
+    (message, record, site) => (isNeeded(message, record.node, site) ? [] : null),
   ),
   atMessage(
     "receive",
     "InstallSnapshot",
     "a middle chunk of a snapshot belongs to another snapshot",
     ["snapshotFromLeader"],
-    (message, record, place) =>
-      isNeeded(message, record.node, place)
+    (message, record, site) =>
+      isNeeded(message, record.node, site)
         ? [{ ...record, message: { ...message, content: { length: 20, hash: "another" } } }]
         : null,
   ),

@@ -22,9 +22,9 @@ export const ELECTIONS: readonly Corruption[] = [
       ? [record, { ...record, role: "leader", previous: "candidate" }]
       : null,
   ),
-  at("roleChanged", "a second candidate becomes leader in the same term", ["electionSafety"], (record, place) => {
-    const leader = place.view.leaders.get(record.term);
-    const campaign = lastOf(place, record.node, ({ type }) => type === "roleChanged");
+  at("roleChanged", "a second candidate becomes leader in the same term", ["electionSafety"], (record, site) => {
+    const leader = site.view.leaders.get(record.term);
+    const campaign = lastOf(site, record.node, ({ type }) => type === "roleChanged");
     const ranInThisTerm = campaign?.type === "roleChanged" && campaign.role === "candidate" && campaign.term === record.term;
     return ranInThisTerm && record.role !== "leader" && leader !== undefined && leader.id !== record.node
       ? [{ ...record, role: "leader" }]
@@ -57,9 +57,9 @@ export const ELECTIONS: readonly Corruption[] = [
     const other = view.other(record.candidate);
     return other === null ? null : [record, { ...record, candidate: other }];
   }),
-  at("voteCast", "a vote is cast for a candidate that did not ask", ["voteAnswers"], (record, { view, trace, at: place }) => {
+  at("voteCast", "a vote is cast for a candidate that did not ask", ["voteAnswers"], (record, { view, trace, at: position }) => {
     const asked = new Set(
-      trace.slice(0, place).flatMap((each) => (each.type === "receive" && each.node === record.node ? [each.from] : [])),
+      trace.slice(0, position).flatMap((each) => (each.type === "receive" && each.node === record.node ? [each.from] : [])),
     );
     const stranger = [...view.nodes.keys()].find((id) => id !== record.node && !asked.has(id));
     return stranger === undefined ? null : [{ ...record, candidate: stranger }];
@@ -67,9 +67,9 @@ export const ELECTIONS: readonly Corruption[] = [
   at("voteCast", "a vote is cast by a leader for itself without a campaign", ["campaign"], (record) =>
     record.candidate === record.node ? null : [{ ...record, candidate: record.node }],
   ),
-  at("receive", "a node receives a higher term and keeps its own", ["higherTermDeposes"], (record, place) => {
-    const answers = nextOf(place, record.node)?.type === "send";
-    const higher = { type: "RequestVoteResponse", term: place.node.term + 1, voteGranted: false } as const;
+  at("receive", "a node receives a higher term and keeps its own", ["higherTermDeposes"], (record, site) => {
+    const answers = nextOf(site, record.node)?.type === "send";
+    const higher = { type: "RequestVoteResponse", term: site.node.term + 1, voteGranted: false } as const;
     return answers ? [{ ...record, message: higher }] : null;
   }),
   at("start", "a node is still leader after a restart", ["onlyTheLeader"], (record, { view }) => {
@@ -81,9 +81,9 @@ export const ELECTIONS: readonly Corruption[] = [
       { type: "send", node, to, message: { type: "Heartbeat", term, leaderCommit: 0, readRound: 0, leases: false } },
     ];
   }),
-  at("receive", "a leader receives a higher term and stays leader", ["higherTermDeposes"], (record, place) => {
-    const { role, term } = place.node;
-    if (role !== "leader" || nextOf(place, record.node)?.type !== "receive") return null;
+  at("receive", "a leader receives a higher term and stays leader", ["higherTermDeposes"], (record, site) => {
+    const { role, term } = site.node;
+    if (role !== "leader" || nextOf(site, record.node)?.type !== "receive") return null;
     return [
       { ...record, message: { type: "RequestVoteResponse", term: term + 1, voteGranted: false } },
       { type: "termChanged", node: record.node, term: term + 1, previous: term },
@@ -142,12 +142,12 @@ export const ELECTIONS: readonly Corruption[] = [
     "TimeoutNow",
     "a leadership transfer arrives that nobody sent",
     ["networkInvents"],
-    (_message, record, { view, trace, at: place }) => {
+    (_message, record, { view, trace, at: position }) => {
       const other = view.other(record.node, record.from);
-      const said = trace
-        .slice(0, place)
+      const reported = trace
+        .slice(0, position)
         .some((each) => each.type === "send" && each.message.type === "TimeoutNow" && each.to === other);
-      return other === null || said || !runsInTerm(view.node(other), view.node(record.node).term)
+      return other === null || reported || !runsInTerm(view.node(other), view.node(record.node).term)
         ? null
         : [{ ...record, node: other }];
     },
@@ -171,30 +171,18 @@ export const ELECTIONS: readonly Corruption[] = [
         ? null
         : [{ ...record, message: { ...message, voteGranted: true } }],
   ),
-  atMessage(
-    "receive",
-    "RequestVoteResponse",
-    "the deciding vote never arrives",
-    ["electionQuorum"],
-    (_message, record, place) => {
-      const next = nextOf(place, record.node);
-      return next?.type === "roleChanged" && next.role === "leader" ? [] : null;
-    },
-  ),
-  atMessage(
-    "receive",
-    "RequestPreVoteResponse",
-    "the deciding pre-vote never arrives",
-    ["preVote"],
-    (_message, record, place) => {
-      // If the network delivers it twice, only the first one decides.
-      const known = lastOf(place, record.node, (each) => JSON.stringify(each) === JSON.stringify(record)) !== null;
-      const decides = restOfTurn(place, record.node).some(
-        (each) => each.type === "roleChanged" && each.role === "candidate" && each.previous === "preCandidate",
-      );
-      return decides && !known ? [] : null;
-    },
-  ),
+  atMessage("receive", "RequestVoteResponse", "the deciding vote never arrives", ["electionQuorum"], (_message, record, site) => {
+    const next = nextOf(site, record.node);
+    return next?.type === "roleChanged" && next.role === "leader" ? [] : null;
+  }),
+  atMessage("receive", "RequestPreVoteResponse", "the deciding pre-vote never arrives", ["preVote"], (_message, record, site) => {
+    // If the network delivers it twice, only the first one decides.
+    const known = lastOf(site, record.node, (each) => JSON.stringify(each) === JSON.stringify(record)) !== null;
+    const decides = restOfTurn(site, record.node).some(
+      (each) => each.type === "roleChanged" && each.role === "candidate" && each.previous === "preCandidate",
+    );
+    return decides && !known ? [] : null;
+  }),
   atMessage(
     "receive",
     "RequestVote",

@@ -5,11 +5,11 @@ import { at, atMessage, type Corruption, lastOf, nextOf } from "./corruption.js"
 const other = (entry: TraceEntry): TraceEntry => ({ ...entry, digest: entry.digest + 1 });
 
 export const REPLICATION: readonly Corruption[] = [
-  at("persist", "the time of a session's entry goes back", ["clusterTime"], (record, { trace, at: place, node }) => {
+  at("persist", "the time of a session's entry goes back", ["clusterTime"], (record, { trace, at: position, node }) => {
     const { currentTerm: term } = record;
     const isOwn = (entry: TraceEntry): boolean => entry.term === term && entry.stamp !== undefined;
     const earlier = trace
-      .slice(0, place)
+      .slice(0, position)
       .flatMap((each) => (each.type === "persist" && each.node === record.node ? each.entries.filter(isOwn) : []))
       .at(-1);
     if (node.role !== "leader" || earlier?.stamp === undefined || earlier.stamp === 0) return null;
@@ -132,9 +132,9 @@ export const REPLICATION: readonly Corruption[] = [
     "AppendEntriesResponse",
     "a refusal is sent as an acknowledgement",
     ["ackWhatCame", "ackIsDurable"],
-    (message, record, place) => {
+    (message, record, site) => {
       const request = lastOf(
-        place,
+        site,
         record.node,
         (each) => each.type === "receive" && each.from === record.to && each.message.type === "AppendEntries",
       );
@@ -162,16 +162,16 @@ export const COMMITMENT: readonly Corruption[] = [
     "AppendEntriesResponse",
     "the deciding acknowledgement never arrives",
     ["commitQuorum"],
-    (_message, record, place) => {
-      const next = nextOf(place, record.node);
+    (_message, record, site) => {
+      const next = nextOf(site, record.node);
       return next?.type === "commitAdvanced" ? [] : null;
     },
   ),
   at("commitAdvanced", "a leader commits entries that no quorum has acknowledged", ["commitQuorum"], (record, { node }) =>
     node.role === "leader" && record.commitIndex < node.last ? [{ ...record, commitIndex: node.last }] : null,
   ),
-  at("persisted", "a leader counts itself before its own log is durable", ["commitQuorum", "durableInOrder"], (record, place) =>
-    place.node.role === "leader" && nextOf(place, record.node)?.type === "entriesDurable" ? [] : null,
+  at("persisted", "a leader counts itself before its own log is durable", ["commitQuorum", "durableInOrder"], (record, site) =>
+    site.node.role === "leader" && nextOf(site, record.node)?.type === "entriesDurable" ? [] : null,
   ),
   at(
     "entriesAppended",
@@ -199,20 +199,20 @@ export const COMMITMENT: readonly Corruption[] = [
     "entriesAppended",
     "a follower commits what it has appended without the leader's word",
     ["commitAsTold", "stateMachineSafety"],
-    (record, place) => {
-      const told = place.trace.slice(place.at).find((each) => each.node === record.node && each.type === "commitAdvanced");
-      const free = place.node.role === "follower" && (told?.type !== "commitAdvanced" || told.commitIndex < record.last);
+    (record, site) => {
+      const reported = site.trace.slice(site.at).find((each) => each.node === record.node && each.type === "commitAdvanced");
+      const free = site.node.role === "follower" && (reported?.type !== "commitAdvanced" || reported.commitIndex < record.last);
       return free
-        ? [record, { type: "commitAdvanced", node: record.node, commitIndex: record.last, term: place.node.term }]
+        ? [record, { type: "commitAdvanced", node: record.node, commitIndex: record.last, term: site.node.term }]
         : null;
     },
   ),
   at("apply", "an entry is applied twice", ["applyInOrder"], (record) => [record, record]),
-  at("apply", "a command is skipped", ["applyInOrder"], (record, place) =>
-    record.entry.type === "command" && nextOf(place, record.node)?.type === "apply" ? [] : null,
+  at("apply", "a command is skipped", ["applyInOrder"], (record, site) =>
+    record.entry.type === "command" && nextOf(site, record.node)?.type === "apply" ? [] : null,
   ),
-  at("apply", "commands are applied in the wrong order", ["applyInOrder"], (record, place) => {
-    const next = place.trace[place.at + 1];
+  at("apply", "commands are applied in the wrong order", ["applyInOrder"], (record, site) => {
+    const next = site.trace[site.at + 1];
     return record.entry.type === "command" && next?.type === "apply" && next.node === record.node ? [next, record] : null;
   }),
   at("apply", "a command is applied with wrong content", ["logMatching"], (record) => [

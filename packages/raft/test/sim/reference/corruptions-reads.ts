@@ -17,9 +17,9 @@ export const READS: readonly Corruption[] = [
   at("readConfirmed", "a leader confirms a read beyond what it has committed", ["readOwnTerm"], (record, { node }) =>
     node.role === "leader" ? [{ ...record, readIndex: node.commit + 1 }] : null,
   ),
-  at("readConfirmed", "a read is confirmed by a heartbeat round that started before it", ["readRound"], (record, place) => {
+  at("readConfirmed", "a read is confirmed by a heartbeat round that started before it", ["readRound"], (record, site) => {
     const id = record.id + 100_000;
-    return place.node.role === "leader" && place.view.founding.voters.length > 1 && !record.lease
+    return site.node.role === "leader" && site.view.founding.voters.length > 1 && !record.lease
       ? [
           { type: "read", node: record.node, id },
           { ...record, id },
@@ -72,10 +72,10 @@ export const READS: readonly Corruption[] = [
     "HeartbeatResponse",
     "the deciding answer for a read never arrives",
     ["readRound"],
-    (_message, record, place) =>
-      restOfTurn(place, record.node).some(
+    (_message, record, site) =>
+      restOfTurn(site, record.node).some(
         (each) =>
-          (each.type === "readConfirmed" && place.node.role === "leader") ||
+          (each.type === "readConfirmed" && site.node.role === "leader") ||
           (each.type === "send" && each.message.type === "ReadIndexResponse" && each.message.readIndex !== null),
       )
         ? []
@@ -107,9 +107,9 @@ export const READS: readonly Corruption[] = [
   atMessage("send", "ReadIndexResponse", "a leader answers a read that nobody requested", ["readAnswer"], (message, record) =>
     message.readIndex === null ? null : [{ ...record, message: { ...message, requestId: message.requestId + 100_000 } }],
   ),
-  atMessage("receive", "ReadIndexResponse", "a read index is changed on its way", ["readAnswer"], (message, record, place) => {
+  atMessage("receive", "ReadIndexResponse", "a read index is changed on its way", ["readAnswer"], (message, record, site) => {
     const { readIndex, requestId } = message;
-    const confirms = restOfTurn(place, record.node).some((each) => each.type === "readConfirmed" && each.id === requestId);
+    const confirms = restOfTurn(site, record.node).some((each) => each.type === "readConfirmed" && each.id === requestId);
     return readIndex === null || !confirms ? null : [{ ...record, message: { ...message, readIndex: readIndex + 1 } }];
   }),
   atMessage(

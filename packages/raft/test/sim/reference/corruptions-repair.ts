@@ -1,8 +1,8 @@
 /** Corruptions of the repair of lost entries. */
-import { at, atMessage, type Corruption, type Place, restOfTurn } from "./corruption.js";
+import { at, atMessage, type Corruption, restOfTurn, type Site } from "./corruption.js";
 
 /** Whether the record's node has lost entries that are not repaired yet. */
-function isRecovering({ trace, at: here }: Place, id: string): boolean {
+function isRecovering({ trace, at: here }: Site, id: string): boolean {
   for (let before = here - 1; before >= 0; before -= 1) {
     const record = trace[before];
     if (record?.node !== id) continue;
@@ -27,8 +27,8 @@ export const REPAIR: readonly Corruption[] = [
     "RequestVoteResponse",
     "a node that has lost entries votes",
     ["recoveringIsSilent", "oneVote"],
-    (message, record, place) =>
-      isRecovering(place, record.node) && message.term === place.node.term
+    (message, record, site) =>
+      isRecovering(site, record.node) && message.term === site.node.term
         ? [{ ...record, message: { ...message, voteGranted: true } }]
         : null,
   ),
@@ -37,8 +37,8 @@ export const REPAIR: readonly Corruption[] = [
     "RequestPreVoteResponse",
     "a node that has lost entries grants a pre-vote",
     ["recoveringIsSilent"],
-    (message, record, place) =>
-      isRecovering(place, record.node) && !message.voteGranted
+    (message, record, site) =>
+      isRecovering(site, record.node) && !message.voteGranted
         ? [{ ...record, message: { ...message, voteGranted: true } }]
         : null,
   ),
@@ -47,11 +47,11 @@ export const REPAIR: readonly Corruption[] = [
     "EntryStatusRequest",
     "a node that has lost entries reports that it never had one",
     ["entryStatus"],
-    ({ term, requestId, index, entryTerm }, record, place) => {
+    ({ term, requestId, index, entryTerm }, record, site) => {
       // Two nodes seldom recover at once, so the response is added: it denies the entry that the node itself asks for.
-      const about = { term, requestId, index, entryTerm, lastLogIndex: place.node.last };
+      const about = { term, requestId, index, entryTerm, lastLogIndex: site.node.last };
       const denial = { type: "EntryStatusResponse", ...about, status: "dontHave", leading: false, entry: null } as const;
-      return isRecovering(place, record.node) && index > 0 ? [record, { ...record, message: denial }] : null;
+      return isRecovering(site, record.node) && index > 0 ? [record, { ...record, message: denial }] : null;
     },
   ),
   atMessage(
@@ -59,8 +59,8 @@ export const REPAIR: readonly Corruption[] = [
     "EntryStatusResponse",
     "a node that has an entry reports that it does not",
     ["entryStatus"],
-    (message, record, place) =>
-      message.status === "have" && message.index > place.node.logStart && message.index <= place.node.last
+    (message, record, site) =>
+      message.status === "have" && message.index > site.node.logStart && message.index <= site.node.last
         ? [{ ...record, message: { ...message, status: "dontHave", entry: null } }]
         : null,
   ),
@@ -75,9 +75,9 @@ export const REPAIR: readonly Corruption[] = [
   atMessage("send", "EntryStatusResponse", "a node that is not the leader claims to be", ["onlyTheLeader"], (message, record) =>
     message.leading ? null : [{ ...record, message: { ...message, leading: true } }],
   ),
-  at("recovered", "a repair from copies is recorded as one from the leader", ["repairByLeader"], (record, place) => {
-    const heard = place.trace
-      .slice(0, place.at)
+  at("recovered", "a repair from copies is recorded as one from the leader", ["repairByLeader"], (record, site) => {
+    const received = site.trace
+      .slice(0, site.at)
       .some(
         (each) =>
           each.type === "receive" &&
@@ -85,13 +85,13 @@ export const REPAIR: readonly Corruption[] = [
           each.message.type === "EntryStatusResponse" &&
           each.message.leading,
       );
-    return record.how === "copied" && !heard ? [{ ...record, how: "led" }] : null;
+    return record.how === "copied" && !received ? [{ ...record, how: "led" }] : null;
   }),
   at("recovered", "a repair from the leader is recorded as a discard", ["discardMajority"], (record) =>
     record.how === "led" ? [{ ...record, how: "discarded" }] : null,
   ),
-  at("entriesRestored", "fewer entries are restored than were lost", ["repairKeeps"], (record, place) =>
-    record.last > record.first && restOfTurn(place, record.node).some(({ type }) => type === "recovered")
+  at("entriesRestored", "fewer entries are restored than were lost", ["repairKeeps"], (record, site) =>
+    record.last > record.first && restOfTurn(site, record.node).some(({ type }) => type === "recovered")
       ? [{ ...record, last: record.last - 1 }]
       : null,
   ),
@@ -104,8 +104,8 @@ export const DISCARDS: readonly Corruption[] = [
     "EntryStatusResponse",
     "the deciding answer for a discard never arrives",
     ["discardMajority"],
-    (_message, record, place) =>
-      restOfTurn(place, record.node).some((each) => each.type === "recovered" && each.how === "discarded") ? [] : null,
+    (_message, record, site) =>
+      restOfTurn(site, record.node).some((each) => each.type === "recovered" && each.how === "discarded") ? [] : null,
   ),
   at("recovered", "a discard is recorded as a repair from copies", ["repairKeeps"], (record) =>
     record.how === "discarded" ? [{ ...record, how: "copied" }] : null,

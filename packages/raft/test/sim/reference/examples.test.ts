@@ -6,15 +6,15 @@ import { around, check } from "./traces.js";
 const FIVE = ["a", "b", "c", "d", "e"] as const;
 
 function expectAccepted({ records }: HandTrace): void {
-  const { refusal, place } = check(records);
-  expect(refusal, around(records, place)).toBeNull();
+  const { refusal, position } = check(records);
+  expect(refusal, around(records, position)).toBeNull();
 }
 
 /** The last record must be the first that is refused. */
 function expectRefused({ records }: HandTrace, rule: string): void {
-  const { refusal, place } = check(records);
-  expect(refusal, around(records, place)).toMatch(new RegExp(`^${rule}: `));
-  expect(place, refusal ?? "").toBe(records.length - 1);
+  const { refusal, position } = check(records);
+  expect(refusal, around(records, position)).toMatch(new RegExp(`^${rule}: `));
+  expect(position, refusal ?? "").toBe(records.length - 1);
 }
 
 describe("figure 8 of the paper", () => {

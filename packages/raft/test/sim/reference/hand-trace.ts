@@ -179,7 +179,7 @@ export class HandTrace {
     const leader = this.#node(id);
     const follower = this.#node(to);
     const offered = leader.log.slice(0, upTo);
-    const differs = offered.findIndex((entry, place) => follower.log[place]?.term !== entry.term);
+    const differs = offered.findIndex((entry, position) => follower.log[position]?.term !== entry.term);
     const prevLogIndex = differs === -1 ? offered.length : differs;
     const prevLogTerm = offered[prevLogIndex - 1]?.term ?? 0;
     const entries = offered.slice(prevLogIndex);

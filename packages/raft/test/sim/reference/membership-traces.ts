@@ -89,7 +89,7 @@ export const MEMBERSHIP: readonly Corruption[] = [
     "configurationChanged",
     "a configuration that was cut off stays in force",
     ["configurationInLog"],
-    (_record, { trace, at: place }) => (trace[place - 1]?.type === "logTruncated" ? [] : null),
+    (_record, { trace, at: position }) => (trace[position - 1]?.type === "logTruncated" ? [] : null),
   ),
   at(
     "configurationChanged",

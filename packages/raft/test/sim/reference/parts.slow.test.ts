@@ -58,10 +58,11 @@ describe("ranges", () => {
         for (let index = first; index <= last; index += 1) there.add(index);
         const from = 1 + random.below(40);
         const to = from + random.below(8);
-        const all = Array.from({ length: to - from + 1 }, (_, place) => from + place).every((index) => there.has(index));
+        const all = Array.from({ length: to - from + 1 }, (_, position) => from + position).every((index) => there.has(index));
         expect(covers(ranges, from, to)).toBe(all);
       }
-      for (const [place, range] of ranges.entries()) expect(range.first).toBeGreaterThan((ranges[place - 1]?.last ?? -1) + 1);
+      for (const [position, range] of ranges.entries())
+        expect(range.first).toBeGreaterThan((ranges[position - 1]?.last ?? -1) + 1);
     }
   });
 });

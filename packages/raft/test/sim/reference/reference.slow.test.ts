@@ -31,8 +31,8 @@ describe("the reference model and the core", () => {
     const kinds = new Map<string, number>();
     for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
       const trace = simulatedTrace(planOf(seed));
-      const { refusal, place } = check(trace);
-      if (refusal !== null) throw new Error(`seed ${seed}, record ${place}: ${refusal}\n${around(trace, place)}`);
+      const { refusal, position } = check(trace);
+      if (refusal !== null) throw new Error(`seed ${seed}, record ${position}: ${refusal}\n${around(trace, position)}`);
       for (const { type } of trace) kinds.set(type, (kinds.get(type) ?? 0) + 1);
     }
     // Without these events, the test would prove nothing.
@@ -68,7 +68,7 @@ describe("the reference model's memory", () => {
   it("holds only the entries and terms that some node still has", () => {
     const reference = new Reference();
     const view = new View();
-    let most = 0;
+    let max = 0;
     let terms = 0;
     const plan = drawPlan(3, { nodes: 3, standby: 0, stormMicros: 60_000_000, kinds: ["isolate", "transfer", "kill"] });
     const options = { ...plan.options, snapshotLogEntries: 10, trailingEntries: 0 };
@@ -76,13 +76,13 @@ describe("the reference model's memory", () => {
       expect(reference.accept(record)).toBeNull();
       view.follow(record);
       const nodes = [...view.nodes.values()];
-      most = Math.max(most, ...nodes.map(({ last }) => last));
+      max = Math.max(max, ...nodes.map(({ last }) => last));
       // Truncated entries count too, because they may still be on some disk.
-      expect(reference.remembered.entries).toBeLessThanOrEqual(most - Math.min(...nodes.map(({ logStart }) => logStart)));
+      expect(reference.remembered.entries).toBeLessThanOrEqual(max - Math.min(...nodes.map(({ logStart }) => logStart)));
       terms = Math.max(terms, ...nodes.map(({ term }) => term));
     }
     // Many entries came and went.
-    expect(most).toBeGreaterThan(2 * reference.remembered.entries);
+    expect(max).toBeGreaterThan(2 * reference.remembered.entries);
     expect(terms).toBeGreaterThan(2 * reference.remembered.terms);
   });
 });
@@ -90,8 +90,8 @@ describe("the reference model's memory", () => {
 describe("the reference model and scripted membership changes", () => {
   it.each([0, 3])("agree after %d lost elections", (lost) => {
     for (const { records } of [throughJoint(lost), rolledBack(lost), oneByOne(lost)]) {
-      const { refusal, place } = check(records);
-      expect(refusal, around(records, place)).toBeNull();
+      const { refusal, position } = check(records);
+      expect(refusal, around(records, position)).toBeNull();
     }
   });
 });
@@ -99,7 +99,7 @@ describe("the reference model and scripted membership changes", () => {
 // ---- Corruptions ----
 
 /** Two positions per trace, so that no single trace supplies all of them. */
-const PLACES = 2;
+const MAX_SITES = 2;
 const TRACES = 3;
 
 const MAX_RUNS = 200;
@@ -109,9 +109,9 @@ function lazyTraces(planOf: (seed: number) => Plan): Iterable<Trace> {
   const traces: Trace[] = [];
   return {
     *[Symbol.iterator]() {
-      for (let place = 0; place < MAX_RUNS; place += 1) {
-        const trace = traces[place] ?? simulatedTrace(planOf(5000 + place));
-        traces[place] = trace;
+      for (let index = 0; index < MAX_RUNS; index += 1) {
+        const trace = traces[index] ?? simulatedTrace(planOf(5000 + index));
+        traces[index] = trace;
         yield trace;
       }
     },
@@ -130,13 +130,13 @@ function* corrupted(
   trace: Trace,
 ): Generator<{ readonly records: readonly TraceRecord[]; readonly at: number }> {
   const view = new View();
-  let places = 0;
+  let sites = 0;
   for (const [at, record] of trace.entries()) {
     const instead = change(record, { trace, at, view, node: view.node(record.node) });
     if (instead !== null) {
       yield { records: [...trace.slice(0, at), ...instead, ...trace.slice(at + 1)], at };
-      places += 1;
-      if (places === PLACES) return;
+      sites += 1;
+      if (sites === MAX_SITES) return;
     }
     view.follow(record);
   }
@@ -148,9 +148,9 @@ function expectRefused(corruption: Corruption, traces: Iterable<Trace>, enough: 
     let found = false;
     for (const { records, at } of corrupted(corruption, trace)) {
       found = true;
-      const { refusal, place } = check(records);
+      const { refusal, position } = check(records);
       if (refusal === null) throw new Error(`accepted, with the corruption at ${at}:\n${around(records, at)}`);
-      expect(corruption.rules, `${refusal}\n${around(records, place)}`).toContain(refusal.slice(0, refusal.indexOf(":")));
+      expect(corruption.rules, `${refusal}\n${around(records, position)}`).toContain(refusal.slice(0, refusal.indexOf(":")));
     }
     if (found) tried += 1;
     if (tried === enough) return;

@@ -41,22 +41,22 @@ export interface Verdict {
   /** Null: accepted to the end. */
   readonly refusal: string | null;
   /** Which record was refused. */
-  readonly place: number;
+  readonly position: number;
 }
 
 export function check(trace: Trace): Verdict {
   const reference = new Reference();
-  for (const [place, record] of trace.entries()) {
+  for (const [position, record] of trace.entries()) {
     const refusal = reference.accept(record);
-    if (refusal !== null) return { refusal, place };
+    if (refusal !== null) return { refusal, position };
   }
-  return { refusal: null, place: trace.length };
+  return { refusal: null, position: trace.length };
 }
 
 /** The records around a place, for error messages. */
-export function around(trace: Trace, place: number): string {
+export function around(trace: Trace, position: number): string {
   return trace
-    .slice(Math.max(0, place - 20), place + 3)
+    .slice(Math.max(0, position - 20), position + 3)
     .map((record) => JSON.stringify(record))
     .join("\n");
 }

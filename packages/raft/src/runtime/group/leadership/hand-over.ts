@@ -16,11 +16,11 @@ const MAX_MICROS = 5_000_000;
 export function handOver(
   { clock, options }: Pick<GroupContext, "clock" | "options">,
   proposals: { readonly count: number },
-  { raft, driver }: { readonly raft: Raft; readonly driver: Pick<Driver, "afterTurn" | "tell"> },
+  { raft, driver }: { readonly raft: Raft; readonly driver: Pick<Driver, "afterTurn" | "feed"> },
   done: () => void,
 ): (() => void) | null {
   const leads = raft.role === "leader" && !raft.failed;
-  if (leads) driver.tell((core, now) => core.transferLeadership(now, null));
+  if (leads) driver.feed((core, now) => core.transferLeadership(now, null));
   if (!leads || !raft.transferring) {
     done();
     return null;

@@ -96,7 +96,7 @@ export function readCheckpoint(owner: CheckpointOwner, records: Iterable<KeptRec
   });
   if (!decoded.ok) throw new Error(`the state machine's own storage ${decoded.reason}`);
   if (metadata === null) return null;
-  table.lookForNextExpiry();
+  table.updateNextExpiry();
   return { metadata, sessions: table };
 }
 

@@ -56,7 +56,7 @@ interface Pending {
 export interface MembershipParts {
   readonly group: Pick<GroupContext, "clock" | "leader" | "mayReturn" | "warning">;
   readonly raft: Raft;
-  readonly driver: Pick<Driver, "leadership" | "newRequestId" | "tell">;
+  readonly driver: Pick<Driver, "leadership" | "newRequestId" | "feed">;
   /** The ID of the node that answered at this member's address. */
   readonly connectedAs: (member: MemberRecord) => MemberId | null;
   /** Members that are reachable at an address they announced, which differs from the one in the log. */
@@ -110,7 +110,7 @@ export class MembershipWork {
 
   #ask(pending: Pending, change: MembershipChange, expectedIndex: Index | null): void {
     const { driver } = this.#parts;
-    driver.tell((raft, now) => {
+    driver.feed((raft, now) => {
       if (raft.role === "leader") return this.#placed(pending, raft.changeMembership(now, change, expectedIndex));
       const requestId = driver.newRequestId();
       pending.requestId = requestId;
@@ -265,7 +265,7 @@ export class MembershipWork {
       if (wasMember === undefined) continue;
       let isFormer = wasMember;
       if (!wasMember)
-        driver.tell((core, now) => {
+        driver.feed((core, now) => {
           const outcome = core.changeMembership(now, { kind: "identify", from: id, to: found, name: realName });
           isFormer = "refusal" in outcome && outcome.refusal === "formerMember";
         });
@@ -286,7 +286,7 @@ export class MembershipWork {
     const { raft, driver, moved } = this.#parts;
     if (raft.role !== "leader") return;
     for (const { id, address } of moved())
-      driver.tell((core, now) => void core.changeMembership(now, { kind: "readdress", id, address }));
+      driver.feed((core, now) => void core.changeMembership(now, { kind: "readdress", id, address }));
   }
 
   #cantJoin(name: string, about: MemberId, message: string): void {

@@ -23,7 +23,7 @@ import type { RemovalDetection } from "../membership/removal-detection.js";
 interface PeerNotesParts {
   readonly group: Pick<GroupContext, "founding" | "hostProcess" | "leave" | "number" | "options" | "publish">;
   readonly raft: Raft;
-  readonly driver: Pick<Driver, "connected" | "disconnected" | "received" | "schedule" | "tell">;
+  readonly driver: Pick<Driver, "connected" | "disconnected" | "received" | "schedule" | "feed">;
   readonly membership: Pick<MembershipWork, "consider" | "recordPastMembership">;
   readonly removal: RemovalDetection;
   readonly search: { readonly isSearching: boolean };
@@ -72,7 +72,7 @@ export class PeerNotes {
     const isStandby = (id: MemberId): boolean => isLearner(configuration, id) && !isVoter(configuration, id);
     const skipsStandbys = group.options.discovered !== undefined && isStandby(raft.id) && raft.role === "follower";
     const needed = skipsStandbys ? reachable.filter(({ id }) => id === raft.id || !isStandby(id)) : reachable;
-    group.hostProcess.peers.setNeeded(group.number, needed, isLost ? [...group.hostProcess.places, ...moved.addresses] : []);
+    group.hostProcess.peers.setNeeded(group.number, needed, isLost ? [...group.hostProcess.seeds, ...moved.addresses] : []);
   }
 
   /** A connection to another process has opened, or was already open when this group started. */
@@ -154,7 +154,7 @@ export class PeerNotes {
   }
 
   heardLog(from: MemberId, { lastIndex, lastTerm, recovering, priority }: PeerLog): void {
-    this.#parts.driver.tell((raft, now) => raft.peerLog(now, from, lastIndex, recovering, priority, lastTerm));
+    this.#parts.driver.feed((raft, now) => raft.peerLog(now, from, lastIndex, recovering, priority, lastTerm));
     this.#leadFirst();
   }
 
@@ -167,7 +167,7 @@ export class PeerNotes {
     const { group, raft, driver } = this.#parts;
     const { founding, number } = group;
     if (founding !== null && founding.voters[number % founding.voters.length] === raft.id)
-      driver.tell((core, now) => core.campaign(now));
+      driver.feed((core, now) => core.campaign(now));
   }
 
   /**

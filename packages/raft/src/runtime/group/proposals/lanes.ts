@@ -29,7 +29,7 @@ export class Lanes {
   }
 
   /** Returns proposals to their original positions in their lanes, even if several requests come back out of order. */
-  putBack(proposals: readonly Proposal[]): void {
+  requeue(proposals: readonly Proposal[]): void {
     // Each caller's proposals are in order, so the search for a position continues from the previous one.
     const before = new Map<string, Proposal | null>();
     for (const proposal of proposals) {

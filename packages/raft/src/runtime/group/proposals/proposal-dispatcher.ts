@@ -106,7 +106,7 @@ export class ProposalDispatcher {
     const requestId = newRequestId();
     const commands = batch.map((proposal) => proposal.command);
     if (leaderId === null || !raft.forward(clock.now(), requestId, commands, batch[0]?.entryType)) {
-      proposals.putBack(batch);
+      proposals.requeue(batch);
       return false;
     }
     proposals.forwarded(requestId, batch, leaderId, leadership(), clock.now());
@@ -117,7 +117,7 @@ export class ProposalDispatcher {
   notSent(requestId: number): void {
     const { proposals } = this.#parts;
     this.#isBlocked = true;
-    proposals.putBack(proposals.takeForwarded(requestId));
+    proposals.requeue(proposals.takeForwarded(requestId));
   }
 
   /** Handles the leader's response to forwarded commands. */
@@ -139,7 +139,7 @@ export class ProposalDispatcher {
     // During a leadership change, commands are held until there is a new leader or the old one resumes.
     if (refusal === "notLeader" || refusal === "transferring") {
       this.#isBlocked = true;
-      proposals.putBack(batch);
+      proposals.requeue(batch);
     } else if (refusal === "overloaded") {
       proposals.refuse(
         batch,
@@ -159,7 +159,7 @@ export class ProposalDispatcher {
         batch.filter(isLargest),
         notExecuted("tooLarge", "the command exceeds the leader's size limit (maxEntryBytes)"),
       );
-      proposals.putBack(batch.filter((proposal) => !isLargest(proposal)));
+      proposals.requeue(batch.filter((proposal) => !isLargest(proposal)));
       schedule();
     }
   }

@@ -131,10 +131,10 @@ export class Proposals {
   }
 
   /** Requeues proposals that were refused or could not be sent, unless they have been settled in the meantime. */
-  putBack(proposals: readonly Proposal[]): void {
+  requeue(proposals: readonly Proposal[]): void {
     const open = proposals.filter(({ state }) => state !== "settled");
     for (const proposal of open) proposal.state = "waiting";
-    this.#waiting.putBack(open);
+    this.#waiting.requeue(open);
   }
 
   forwarded(requestId: number, proposals: Proposal[], to: MemberId, leadership: string, at: Micros): void {

@@ -79,7 +79,7 @@ export class SessionRestore {
   }
 
   finish(): SessionTable {
-    this.table.lookForNextExpiry();
+    this.table.updateNextExpiry();
     return this.table;
   }
 }

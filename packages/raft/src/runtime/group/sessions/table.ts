@@ -157,11 +157,11 @@ export class SessionTable {
       this.#changed?.add(session.id);
       this.counts.expired += 1;
     }
-    this.lookForNextExpiry();
+    this.updateNextExpiry();
   }
 
   /** Recomputes the earliest expiry. Also call it after adding sessions to the table directly. */
-  lookForNextExpiry(): void {
+  updateNextExpiry(): void {
     this.#nothingExpiresBefore = Number.MAX_SAFE_INTEGER;
     for (const session of this.sessions.values()) this.#expiresAt(expiryOf(session));
   }

@@ -52,11 +52,11 @@ export class LogFreeing {
     const { raft, driver, host } = this.#work.parts;
     if (this.#work.isStopped || this.#securing !== null) return;
     // An on-disk state machine's storage covers all compacted entries, so no file is needed.
-    if (host.durable !== null) return driver.tell((core, now) => core.rewriteLog(now, core.logStart.index));
+    if (host.durable !== null) return driver.feed((core, now) => core.rewriteLog(now, core.logStart.index));
     this.#secure(raft.logStart.index, (older, isCopied) => {
       if (older === null) return;
       // Only entries in memory can be rewritten, and they must extend back to the older snapshot.
-      driver.tell((core, now) => core.rewriteLog(now, older));
+      driver.feed((core, now) => core.rewriteLog(now, older));
       // The snapshot before those two, and the log that follows it, are no longer needed.
       if (isCopied) this.#compact();
     });
@@ -96,7 +96,7 @@ export class LogFreeing {
   #compact(then?: () => void): void {
     const { raft, driver } = this.#work.parts;
     this.#prune((oldestKept) => {
-      driver.tell((core, now) => this.compactTo(now, core.snapshot.lastIncludedIndex));
+      driver.feed((core, now) => this.compactTo(now, core.snapshot.lastIncludedIndex));
       const start = raft.logStart;
       if (oldestKept !== null) this.release(oldestKept.index < start.index ? oldestKept : start);
       then?.();

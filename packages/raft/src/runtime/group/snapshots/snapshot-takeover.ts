@@ -54,7 +54,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
     // Another transfer has started since, possibly for the same position.
     if (receiving !== null && receiving !== from) return;
     receiving = null;
-    driver.tell((core, now) => core.snapshotRejected(now, from.position.index, from.position.term));
+    driver.feed((core, now) => core.snapshotRejected(now, from.position.index, from.position.term));
   }
 
   /**
@@ -78,7 +78,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
     if (position.index <= raft.commitIndex) {
       // The node has caught up past the snapshot in the meantime. Tell the core that the transfer is over, and keep the current
       // state.
-      driver.tell((core, now) => core.snapshotInstalled(now, metadata));
+      driver.feed((core, now) => core.snapshotInstalled(now, metadata));
       return ended();
     }
     host.isRestoring = true;
@@ -95,7 +95,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
         // A state machine may publish its state with the last chunk, so one that is about to be discarded must not get it.
         const isNeeded = position.index > raft.commitIndex && raft.role !== "leader";
         if (host.durable === null && isNeeded) lastChunk();
-        driver.tell((core, now) => {
+        driver.feed((core, now) => {
           if (!core.snapshotInstalled(now, metadata)) return;
           host.skipTo(position.index);
           if (host.durable === null) host.replace(machine, sessions);
@@ -135,7 +135,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
         return reject(current, `could not be written: ${error.message}`);
       }
       if (request.done) install(current);
-      else driver.tell((core, now) => core.snapshotChunkWritten(now, position.index, position.term));
+      else driver.feed((core, now) => core.snapshotChunkWritten(now, position.index, position.term));
     });
   }
 

@@ -33,7 +33,7 @@ export interface SnapshotParts {
   readonly group: Pick<GroupContext<StateMachine>, "clock" | "fail" | "newMachine" | "options" | "publish" | "warning">;
   readonly proposals: Pick<Proposals, "skippedTo">;
   readonly raft: Raft;
-  readonly driver: Pick<Driver, "stateReplaced" | "tell">;
+  readonly driver: Pick<Driver, "stateReplaced" | "feed">;
   readonly host: MachineHost<StateMachine>;
   readonly files: SnapshotStore;
   readonly log: GroupLog;
@@ -108,7 +108,7 @@ export class SnapshotWork {
     for (const each of this.#postponed.splice(0)) each();
     if (this.isStopped) return;
     const seen = this.observe();
-    if (mustCompactToBarrier(seen)) driver.tell((core, now) => core.compact(now, seen.barrier));
+    if (mustCompactToBarrier(seen)) driver.feed((core, now) => core.compact(now, seen.barrier));
     this.#writer?.reviewTurn();
     const action = decide(group.options, seen);
     if (action === "take") this.take();
@@ -144,7 +144,7 @@ export class SnapshotWork {
       if (isDamaged) this.replace(request.lastIncludedIndex);
       // An on-disk state machine has no file until a follower needs one. It may be ready when the transfer is retried.
       else if (chunk === null && host.durable !== null && this.#writer === null) this.take();
-      driver.tell((core, now) => core.snapshotChunkRead(now, request.to, request.lastIncludedIndex, request.offset, chunk));
+      driver.feed((core, now) => core.snapshotChunkRead(now, request.to, request.lastIncludedIndex, request.offset, chunk));
     });
   }
 
@@ -203,7 +203,7 @@ export class SnapshotWork {
       return group.warning(`a snapshot at ${index} could not be written: ${error.message}; keeping the log and retrying later`);
     }
     group.publish({ type: "snapshotTaken", lastIncludedIndex: index, bytes });
-    driver.tell((core, now) => core.snapshotTaken(now, metadata));
+    driver.feed((core, now) => core.snapshotTaken(now, metadata));
     this.#end(null);
     this.freeing.afterFile();
     // The next snapshot may already be due, and there may be no later entry to trigger it.
@@ -229,7 +229,7 @@ export class SnapshotWork {
       this.#isSyncing = false;
       if (error !== null) return group.fail(`the state machine's storage cannot be synced: ${error.message}`);
       const { lastIncludedIndex } = metadata;
-      driver.tell((core, now) => {
+      driver.feed((core, now) => {
         core.snapshotTaken(now, metadata);
         this.freeing.compactTo(now, lastIncludedIndex);
       });

@@ -116,10 +116,10 @@ describe("a command in a session", () => {
     follower.passes(1100);
     expect(follower.told).toEqual(["7: timeout, unknown"]);
     const silent = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-    const told: string[] = [];
-    openClientSession(silent.host, { timeoutMs: 300 }, (error) => told.push(`${error?.code}, ${error?.outcome}`));
+    const reported: string[] = [];
+    openClientSession(silent.host, { timeoutMs: 300 }, (error) => reported.push(`${error?.code}, ${error?.outcome}`));
     silent.clock.advance(400);
-    expect(told).toEqual(["timeout, not-executed"]);
+    expect(reported).toEqual(["timeout, not-executed"]);
   });
 
   test("keeps its unknown outcome if a later attempt is rejected", () => {
@@ -213,12 +213,12 @@ describe("a command in a session", () => {
   test("that is too large is rejected before it gets a sequence number", () => {
     const follower = new Follower({ maxEntryBytes: 10 });
     const session = follower.opens();
-    const told: string[] = [];
-    session.propose(new Uint8Array(11), undefined, (error) => told.push(`${error?.code}`));
-    expect([told, session.nextSequence]).toEqual([["tooLarge"], 1]);
-    session.propose(new Uint8Array(10), undefined, (error) => told.push(`${error?.code ?? "done"}`));
+    const reported: string[] = [];
+    session.propose(new Uint8Array(11), undefined, (error) => reported.push(`${error?.code}`));
+    expect([reported, session.nextSequence]).toEqual([["tooLarge"], 1]);
+    session.propose(new Uint8Array(10), undefined, (error) => reported.push(`${error?.code ?? "done"}`));
     follower.serves();
-    expect(told).toEqual(["tooLarge", "done"]);
+    expect(reported).toEqual(["tooLarge", "done"]);
   });
 
   test("that its node rejects at once does not use up a sequence number", () => {
@@ -313,10 +313,10 @@ describe("a session", () => {
     openClientSession(bench.host, { expireAfterMs: weekMs }, (_error, session) => sessions.push(session));
     bench.clock.run();
     bench.clock.advance(2 * weekMs);
-    const told: string[] = [];
-    sessions[0]?.propose(Uint8Array.of(1), undefined, (error) => told.push(error?.code ?? "done"));
+    const reported: string[] = [];
+    sessions[0]?.propose(Uint8Array.of(1), undefined, (error) => reported.push(error?.code ?? "done"));
     bench.clock.run();
-    expect(told).toEqual(["done"]);
+    expect(reported).toEqual(["done"]);
   });
 
   test("is rejected at the session limit", () => {

@@ -15,9 +15,9 @@ function play(sequences: readonly number[]): { readonly executed: readonly strin
     });
   };
   apply(sessionEntry(1, 1, 0, { kind: "open", ...LIMITS }));
-  for (const [place, sequence] of sequences.entries()) {
+  for (const [index, sequence] of sequences.entries()) {
     const command = Uint8Array.of(96 + sequence);
-    apply(sessionEntry(2 + place, 1, 0, { kind: "command", session: 1, sequence, lowestWaiting: 1, command }));
+    apply(sessionEntry(2 + index, 1, 0, { kind: "command", session: 1, sequence, lowestWaiting: 1, command }));
   }
   return { executed: host.machine.executed, replies: replies.slice(1) };
 }
@@ -52,8 +52,8 @@ function repliesTo(commands: readonly (readonly [ledFor: number, sequence: numbe
   const host = new MachineHost(new EchoMachine());
   const replies: string[] = [];
   const open = sessionEntry(1, 1, 0, { kind: "open", ...LIMITS });
-  const entries = commands.map(([ledFor, sequence, lowestWaiting], place) =>
-    sessionEntry(2 + place, 1, ledFor, {
+  const entries = commands.map(([ledFor, sequence, lowestWaiting], index) =>
+    sessionEntry(2 + index, 1, ledFor, {
       kind: "command",
       session: 1,
       sequence,

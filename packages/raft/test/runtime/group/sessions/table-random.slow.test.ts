@@ -42,8 +42,8 @@ const full = { maxSessions: SESSIONS, maxRequests: REQUESTS, maxResultBytes: BYT
 function logOf(steps: readonly Step[]): Entry[] {
   let term = 1;
   let ledFor = 0;
-  return steps.map(({ request: drawn, passes, newTerm }, place) => {
-    const asked = place < 2 ? { kind: "open" as const, expireAfter: 20 + 20 * place } : drawn;
+  return steps.map(({ request: drawn, passes, newTerm }, index) => {
+    const asked = index < 2 ? { kind: "open" as const, expireAfter: 20 + 20 * index } : drawn;
     if (newTerm === 0) {
       term += 1;
       ledFor = 0;
@@ -61,7 +61,7 @@ function logOf(steps: readonly Step[]): Entry[] {
               command: new Uint8Array(asked.length).fill(97),
             }
           : asked;
-    return sessionEntry(place + 1, term, ledFor, made);
+    return sessionEntry(index + 1, term, ledFor, made);
   });
 }
 
@@ -71,13 +71,13 @@ interface Outcome {
   readonly table: readonly string[];
 }
 
-function play(log: readonly Entry[], cutAfter: (place: number) => Step["cut"]): Outcome {
+function play(log: readonly Entry[], cutAfter: (index: number) => Step["cut"]): Outcome {
   let host = new MachineHost(new EchoMachine());
   const replies: string[] = [];
   let batch: Entry[] = [];
-  for (const [place, entry] of log.entries()) {
+  for (const [index, entry] of log.entries()) {
     batch.push(entry);
-    const cut = place === log.length - 1 ? "batch" : cutAfter(place);
+    const cut = index === log.length - 1 ? "batch" : cutAfter(index);
     if (cut === "goOn") continue;
     host.apply(batch, (_index, _term, _result, reply) => replies.push(reply === undefined ? "none" : replyText(reply)));
     batch = [];
@@ -105,10 +105,10 @@ test("the session table does not depend on how the log is split into batches and
     fc.property(fc.array(step, { minLength: 30, maxLength: 80 }), (steps) => {
       const log = logOf(steps);
       const one = play(log, () => "batch");
-      expect(play(log, (place) => steps[place]?.cut ?? "goOn")).toEqual(one);
+      expect(play(log, (index) => steps[index]?.cut ?? "goOn")).toEqual(one);
       expect(play(log, () => "goOn")).toEqual(one);
-      for (const [place, reply] of one.replies.entries()) {
-        if (reply.includes("of index") && !reply.includes(`of index ${place + 1}/`)) repeated += 1;
+      for (const [position, reply] of one.replies.entries()) {
+        if (reply.includes("of index") && !reply.includes(`of index ${position + 1}/`)) repeated += 1;
         if (reply === "expired") expired += 1;
       }
     }),
@@ -125,20 +125,20 @@ function openBy(log: readonly Entry[], steps: readonly Step[]): readonly (readon
   const times: number[] = [];
   let before = 0;
   let ledFor = 0;
-  for (const [place, { passes, newTerm }] of steps.entries()) {
+  for (const [index, { passes, newTerm }] of steps.entries()) {
     if (newTerm === 0) {
-      before = times[place - 1] ?? 0;
+      before = times[index - 1] ?? 0;
       ledFor = 0;
     }
     ledFor += passes;
     times.push(before + ledFor);
   }
   const open = new Map<number, { readonly expireAfter: number; usedAt: number }>();
-  return log.map(({ index }, place) => {
-    const now = times[place] ?? 0;
+  return log.map(({ index }, position) => {
+    const now = times[position] ?? 0;
     for (const [id, { expireAfter, usedAt }] of open) if (now - usedAt > expireAfter) open.delete(id);
-    const drawn = steps[place]?.request;
-    const asked = place < 2 ? { kind: "open" as const, expireAfter: 20 + 20 * place } : drawn;
+    const drawn = steps[position]?.request;
+    const asked = position < 2 ? { kind: "open" as const, expireAfter: 20 + 20 * position } : drawn;
     if (asked?.kind === "open") {
       if (open.size < SESSIONS) open.set(index, { expireAfter: asked.expireAfter, usedAt: now });
     } else if (asked !== undefined) {
@@ -157,10 +157,10 @@ test("a session expires exactly at the first entry after its deadline, even acro
       const log = logOf(steps);
       let host = new MachineHost(new EchoMachine());
       const expected = openBy(log, steps);
-      for (const [place, entry] of log.entries()) {
+      for (const [position, entry] of log.entries()) {
         host.apply([entry], () => undefined);
-        expect([...host.sessions.sessions.keys()], `after entry ${entry.index}`).toEqual(expected[place]);
-        if (steps[place]?.cut !== "snapshot") continue;
+        expect([...host.sessions.sessions.keys()], `after entry ${entry.index}`).toEqual(expected[position]);
+        if (steps[position]?.cut !== "snapshot") continue;
         expired += host.sessions.counts.expired;
         ({ host } = throughSnapshot(host));
       }

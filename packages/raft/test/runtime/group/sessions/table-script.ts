@@ -173,11 +173,11 @@ export class TableScript {
   }
 
   #applyAll(entries: readonly Entry[]): string {
-    let said = "";
+    let output = "";
     this.#host.apply(entries, (index, term, result, reply) => {
       const what = reply === undefined ? `"${text(result ?? new Uint8Array(0))}"` : replyText(reply);
-      said += `${index}/${term}: ${what}\n`;
+      output += `${index}/${term}: ${what}\n`;
     });
-    return said;
+    return output;
   }
 }

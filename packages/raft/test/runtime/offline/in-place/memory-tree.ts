@@ -128,7 +128,7 @@ export class MemoryTree {
       const code = body();
       done(code === null ? null : errorOf(code, path));
     };
-    const look = <T>(
+    const withNode = <T>(
       path: string,
       done: (error: DiskError | null, result: T | null) => void,
       body: (node: File | Folder) => T,
@@ -140,14 +140,14 @@ export class MemoryTree {
     const disk: TreeDisk = {
       location: location || "/",
       open: (path, mode, done) => {
-        const open = (): void => look(path, done, (node) => this.#open(path, node as File, step));
+        const open = (): void => withNode(path, done, (node) => this.#open(path, node as File, step));
         if (mode !== "create") return open();
         const file = { bytes: new Uint8Array(0), durable: new Uint8Array(0), writtenAt: this.#wallMs() };
         const create = () => (this.has(at(path)) ? "EEXIST" : this.#rename([at(path), file]));
         step(path, (error) => (error === null ? open() : done(error, null)), create);
       },
-      list: (path, done) => look(path, done, (node) => [...(node as Folder).entries.keys()].sort()),
-      ageOf: (path, done) => look(path, done, (node) => this.#wallMs() - (node as File).writtenAt),
+      list: (path, done) => withNode(path, done, (node) => [...(node as Folder).entries.keys()].sort()),
+      ageOf: (path, done) => withNode(path, done, (node) => this.#wallMs() - (node as File).writtenAt),
       makeDirectory: (path, done) =>
         step(path, done, () => {
           this.#makeFolder(at(path));

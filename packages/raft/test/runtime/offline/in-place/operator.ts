@@ -73,8 +73,8 @@ export class Operator {
 
   /** Throws if a promise is broken. */
   run(): void {
-    const some = (actions: readonly Action[], least: number, most: number): Action[] =>
-      Array.from({ length: this.#random.between(least, most) }, () => this.#random.pick(actions) as Action);
+    const some = (actions: readonly Action[], min: number, max: number): Action[] =>
+      Array.from({ length: this.#random.between(min, max) }, () => this.#random.pick(actions) as Action);
     for (let episode = 0; episode < EPISODES; episode += 1) {
       const host = this.#anyHost(this.#working.length > 0 ? this.#working : this.#hosts.all);
       const actions: Action[] = [

@@ -37,9 +37,9 @@ describe("a long history", () => {
   }
 
   it("is searched in few steps for any revision", () => {
-    let most = 0;
-    for (let revision = 2; revision <= versions + 1; revision += 37) most = Math.max(most, stepsTo(revision));
-    expect(most).toBeLessThan(100);
+    let max = 0;
+    for (let revision = 2; revision <= versions + 1; revision += 37) max = Math.max(max, stepsTo(revision));
+    expect(max).toBeLessThan(100);
   });
 
   it("is searched in few steps after a compaction and further writes", () => {
@@ -47,14 +47,14 @@ describe("a long history", () => {
     while (store.sweeper.busy) store.sweeper.step();
     for (let at = 0; at < 1000; at += 1) put(store, "k");
     const head = entryReference(store.index.newestAt(store.index.find("k")));
-    let most = 0;
+    let max = 0;
     for (let revision = 30_000; revision <= store.currentRevision; revision += 37) {
       const [cursor, probe] = [new CountingCursor(), new CountingCursor()];
       expect(findAt(store.records, head, revision, cursor, probe)).not.toBe(NO_RECORD);
       expect([cursor.modRevision, cursor.version]).toEqual([revision, revision - 1]);
-      most = Math.max(most, cursor.moves + probe.moves);
+      max = Math.max(max, cursor.moves + probe.moves);
     }
-    expect(most).toBeLessThan(100);
+    expect(max).toBeLessThan(100);
   });
 });
 
