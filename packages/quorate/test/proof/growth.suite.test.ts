@@ -2,11 +2,11 @@
  * Overwrites one key with 1 MB values on three real servers that have 400 MB of data memory each. No server may exit, and writes
  * must keep succeeding. MEGABYTES sets the total (`npm run suite -- growth --megabytes 10000`).
  */
-import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Child, CLI, freePorts, Processes, pause, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
+import { canLimit, dataBytesIn, limitedTo, reservedBytes } from "./data-limit.js";
 import { connect } from "./etcd.js";
 
 const MEGABYTES = Number(process.env["MEGABYTES"] ?? 0);
@@ -14,7 +14,6 @@ const MEMORY_BYTES = 400_000_000;
 const VALUE = Buffer.alloc(1_000_000, 7);
 const WRITERS = 6;
 const NAMES = ["a", "b", "c"];
-const canLimit = spawnSync("prlimit", ["--version"]).status === 0;
 
 let processes = new Processes();
 afterEach(async () => {
@@ -22,9 +21,8 @@ afterEach(async () => {
   processes = new Processes();
 });
 
-function dataMegabytes({ pid }: Child): number {
-  const [, kibibytes] = /VmData:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
-  return Math.round((Number(kibibytes) * 1024) / 1e6);
+function dataBytes({ pid }: Child): number {
+  return dataBytesIn(readFileSync(`/proc/${pid}/status`, "utf8"));
 }
 
 test.skipIf(MEGABYTES === 0 || !canLimit)(
@@ -37,7 +35,7 @@ test.skipIf(MEGABYTES === 0 || !canLimit)(
     const endpoints = NAMES.map((_, index) => `127.0.0.1:${ports[NAMES.length + index]}`);
     const children = NAMES.map((name, index) => {
       const own = ["--name", name, "--cluster", cluster, "--data", join(folder, name), "--client-listen", endpoints[index] ?? ""];
-      return processes.start(name, "prlimit", [`--data=${MEMORY_BYTES}`, process.execPath, CLI, "serve", ...own]);
+      return processes.start(name, "prlimit", limitedTo(MEMORY_BYTES, CLI, "serve", ...own));
     });
     const checkAlive = (): void => {
       for (const { name, end, errors } of children) if (end !== null) throw new Error(`${name} ended: ${errors.slice(0, 2000)}`);
@@ -65,7 +63,7 @@ test.skipIf(MEGABYTES === 0 || !canLimit)(
       await until(
         () => {
           checkAlive();
-          max = Math.max(max, ...children.map(dataMegabytes));
+          max = Math.max(max, ...children.map(dataBytes));
           return written > before || written >= MEGABYTES;
         },
         () => `another write after ${before} MB; errors: ${JSON.stringify([...errors])}`,
@@ -80,6 +78,7 @@ test.skipIf(MEGABYTES === 0 || !canLimit)(
       client.close();
     }
     expect([...errors.keys()].filter((text) => text.includes("database space exceeded"))).toEqual([]);
-    console.log(`${written} MB written; a server took ${max} MB of data memory at most; errors: ${JSON.stringify([...errors])}`);
+    const peak = Math.round((max - reservedBytes()) / 1e6);
+    console.log(`${written} MB written; a server took ${peak} MB of data memory at most; errors: ${JSON.stringify([...errors])}`);
   },
 );

@@ -60,10 +60,16 @@ export function availableMemory(limit?: number): number {
 function dataLimit(): number {
   try {
     const [, soft] = /^Max data size\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
-    return soft === undefined ? Number.POSITIVE_INFINITY : Number(soft);
+    return soft === undefined ? Number.POSITIVE_INFINITY : Number(soft) - codeBytes();
   } catch {
     return Number.POSITIVE_INFINITY;
   }
+}
+
+/** The writable mappings for compiled code count against RLIMIT_DATA even while they are unused. Node.js 24 reserves 512 MiB. */
+function codeBytes(): number {
+  const mappings = [...readFileSync("/proc/self/maps", "utf8").matchAll(/^(\w+)-(\w+) rwxp /gm)];
+  return mappings.reduce((sum, [, start, end]) => sum + Number(BigInt(`0x${end}`) - BigInt(`0x${start}`)), 0);
 }
 
 export function planMemory(available: number, heapLimit = getHeapStatistics().heap_size_limit): MemoryPlan {
