@@ -3,7 +3,9 @@ import { existsSync } from "node:fs";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
 
-const CANDIDATES = [process.env["CHROMIUM"], "/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
+/** The headless shell comes first, because it renders the same pages with less CPU time. */
+const PROGRAMS = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"];
+const CANDIDATES = [process.env["CHROMIUM"], ...PROGRAMS.map((name) => `/usr/bin/${name}`)];
 const executablePath = CANDIDATES.find((path) => path !== undefined && existsSync(path));
 
 /** For `describe.skipIf`. */
