@@ -1,4 +1,4 @@
-/** A server under RLIMIT_DATA, as `ulimit -d` and systemd's LimitDATA set it, uses only the memory that the limit really leaves. */
+/** A member under RLIMIT_DATA, as `ulimit -d` and systemd's LimitDATA set it, uses only the memory that the limit really leaves. */
 import { CLI, freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 import { quorate } from "../embedded/commands.js";
@@ -23,4 +23,16 @@ test.skipIf(!canLimit)("the quota fits into the remaining memory, and so does th
   expect(quota).toBeGreaterThan(MEMORY_BYTES / 8);
   expect(quota).toBeLessThan(MEMORY_BYTES / 4);
   expect(await quorate(`user add ann:secret --endpoints ${client}`), server.errors).toMatch(/^0 /);
+});
+
+test.skipIf(!canLimit)("a store's own thread fits into the remaining memory", async () => {
+  const program = `
+    import { openStore } from ${JSON.stringify(new URL("../../dist/index.js", import.meta.url).href)};
+    const store = await openStore({ directory: process.argv[1], singleNode: true, thread: true });
+    console.log(await store.increment("visits"));
+    await store.close();`;
+  const args = limitedTo(MEMORY_BYTES, "--input-type=module", "--eval", program, processes.folder());
+  const app = processes.start("app", "prlimit", args);
+  expect(await app.ended, app.errors).toEqual({ code: 0, signal: null });
+  expect(app.lines).toEqual(["1"]);
 });

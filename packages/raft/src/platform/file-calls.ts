@@ -14,7 +14,7 @@
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import * as timers from "node:timers";
-import { Worker, type WorkerOptions } from "node:worker_threads";
+import { Worker } from "node:worker_threads";
 import { hasSpareDescriptors } from "./descriptors.js";
 import { startWorker } from "./start-worker.js";
 
@@ -90,11 +90,9 @@ class FileWorker {
 
   constructor(onReady: () => void) {
     try {
-      // This leaves out most of the address space that V8 would reserve for code.
-      const options: WorkerOptions = { eval: true, resourceLimits: { codeRangeSizeMb: 8 } };
       // A bundler may take the first argument of `new Worker` for the path of a module.
       this.#worker = startWorker("nothing", (inherited) =>
-        Reflect.construct(Worker, [WORKER_SOURCE, { ...inherited, ...options }]),
+        Reflect.construct(Worker, [WORKER_SOURCE, { ...inherited, eval: true }]),
       );
     } catch {
       this.hasEnded = true;

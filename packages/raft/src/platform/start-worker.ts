@@ -15,7 +15,7 @@ import type { Worker, WorkerOptions } from "node:worker_threads";
  */
 export type Inheritance = "nothing" | "resolution" | "environment" | "preloads";
 
-type Inherited = Pick<WorkerOptions, "execArgv" | "env">;
+type Inherited = Pick<WorkerOptions, "execArgv" | "env" | "resourceLimits">;
 
 const PRELOADS = ["-r", "--require", "--import"];
 const RESOLUTION = ["--loader", "--experimental-loader", "-C", "--conditions", "--preserve-symlinks"];
@@ -23,12 +23,15 @@ const RESOLUTION = ["--loader", "--experimental-loader", "-C", "--conditions", "
 const PLUG_AND_PLAY = /(^|[\\/=])\.pnp\.(c?js|loader\.mjs)$/;
 
 /**
- * Starts a thread. `create` passes the given options to `new Worker`, which stays with the caller, because bundlers follow only a
+ * Starts a thread. `start` passes the given options to `new Worker`, which stays with the caller, because bundlers follow only a
  * literal URL.
  * @internal
  */
-export function startWorker(needs: Inheritance, create: (inherited: Inherited) => Worker): Worker {
-  if (needs === "preloads") return create({});
+export function startWorker(needs: Inheritance, start: (inherited: Inherited) => Worker): Worker {
+  if (needs === "preloads") return start({});
+  // By default, V8 reserves up to 512 MiB for a thread's code, and aborts the process if RLIMIT_DATA does not allow that.
+  const resourceLimits = { codeRangeSizeMb: needs === "nothing" ? 8 : 32 };
+  const create = (inherited: Inherited): Worker => start({ ...inherited, resourceLimits });
   if (needs === "nothing") return create({ execArgv: [], env: {} });
   const flags = flagsIn(wordsIn(process.env["NODE_OPTIONS"] ?? ""));
   const execArgv = flagsIn(process.execArgv).filter(isPlugAndPlay).flat();

@@ -114,11 +114,9 @@ export class Passwords {
 
   #spawn(): Worker {
     checkWorkerFile();
-    // By default, V8 reserves up to 512 MiB for a thread's code, and aborts the process if RLIMIT_DATA does not allow that.
-    const resourceLimits = { codeRangeSizeMb: 16 };
     const worker = startWorker(
       "environment",
-      (inherited) => new Worker(new URL("./password-worker.js", import.meta.url), { ...inherited, resourceLimits }),
+      (inherited) => new Worker(new URL("./password-worker.js", import.meta.url), { ...inherited }),
     );
     worker.on("message", (result: string | boolean) => {
       const state = this.#threads.get(worker);
