@@ -1,4 +1,4 @@
-// The shell commands of the two levels above `npm test`. They run in order, and do not depend on the commit or on the time left.
+// The shell commands of the two levels above `npm test`. They do not depend on the commit or on the time left.
 
 /** The releases that must stay compatible, newest first. */
 const RELEASES = ["fd1625d4", "5c6f2fc", "9c846f3", "da4d1ac", "2f13935"];
@@ -14,34 +14,46 @@ const suite = (words) => `npm run suite --silent -- ${words}`;
 /** @param {string} version of Node.js @param {string} command */
 const onNode = (version, command) => `bash test/tools/with-node.sh ${version} ${command}`;
 
-/** The steps that the release check shares with CI. On GitHub, TEST_SHARD divides the tests among several jobs. */
-const COMMON = [
+/** These steps mostly use one core, and do not depend on timing. */
+const STATIC_CHECKS = [
   "npm run lint --silent",
   "npm run generate --silent -- --check",
   "npm run site --silent",
   "if command -v actionlint >/dev/null; then actionlint; else echo 'skipped: actionlint is not installed'; fi",
-  // The count includes Node's own functions, so its limit holds for one version.
-  onNode(OLDEST_NODE, "npm run bench --silent -- calls"),
-  onNode(OLDEST_NODE, "npm test --silent"),
-  suite("contract"),
-  // Some of these tests are skipped without etcd 3.7.
-  'node test/tools/build-etcd.mjs 3.7.5; TESTS=slow WITHOUT_CONTRACT=1 npm test --silent -- --shard "$TEST_SHARD"',
-  suite(`upgrade --from ${RELEASES[0]}`),
   suite("package"),
   suite("install --from tarballs"),
 ];
 
-/** What .ci/run runs on every commit. Its last steps are samples of suites that the release check runs in full. */
-export const CI = [
-  ...COMMON,
-  "npm run simulate --silent -- --first-seed 1 --seeds 3",
-  suite("partitions --short"),
-  suite("portability --only esm,windows --scenarios embedded"),
+/** These steps often wait for timeouts and elections. */
+const COMPATIBILITY = [suite("contract"), suite(`upgrade --from ${RELEASES[0]}`)];
+
+/** On GitHub, TEST_SHARD divides the slow tests among several jobs. */
+const TESTS = [
+  // The count includes Node's own functions, so its limit holds for one version.
+  onNode(OLDEST_NODE, "npm run bench --silent -- calls"),
+  onNode(OLDEST_NODE, "npm test --silent"),
+  // Some of these tests are skipped without etcd 3.7.
+  'node test/tools/build-etcd.mjs 3.7.5; TESTS=slow WITHOUT_CONTRACT=1 npm test --silent -- --shard "$TEST_SHARD"',
 ];
 
-/** What `.ci/run --release` runs: every suite. The architecture suite is a part of `npm test`. */
+/**
+ * What .ci/run runs on every commit: one stage after another, and the lists of a stage side by side. The commands that are written
+ * here are samples of suites that the release check runs in full.
+ */
+export const CI_STAGES = [
+  [
+    [...STATIC_CHECKS, "npm run simulate --silent -- --first-seed 1 --seeds 3"],
+    [...COMPATIBILITY, suite("partitions --short"), suite("portability --only esm,windows --scenarios embedded")],
+  ],
+  [TESTS],
+];
+export const CI = CI_STAGES.flat(2);
+
+/** What `.ci/run --release` runs, in order: every suite. The architecture suite is a part of `npm test`. */
 export const RELEASE = [
-  ...COMMON,
+  ...STATIC_CHECKS,
+  ...COMPATIBILITY,
+  ...TESTS,
   ...RELEASES.slice(1).map((release) => suite(`upgrade --from ${release}`)),
   `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
 

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { CI, RELEASE } from "./levels.mjs";
+import { CI_STAGES, RELEASE } from "./levels.mjs";
 import { countsOf, onRuntime, summarize } from "./results.mjs";
 
 /** @typedef {import("./results.mjs").StepResult} StepResult */
@@ -44,9 +44,10 @@ function progressFolder() {
   return folder;
 }
 
-/** @param {string} command @param {number} limit in seconds @returns {Promise<StepResult>} */
-async function run(command, limit) {
-  const record = join(temporary, "passed-tests");
+/** @param {string} command @param {(text: string) => void} print @returns {Promise<StepResult>} */
+async function run(command, print) {
+  const limit = release ? STEP_SECONDS.release : STEP_SECONDS.ci;
+  const record = pathOf(command, temporary);
   writeFileSync(record, "");
   const began = performance.now();
   const child = spawn("timeout", ["--kill-after=20", String(limit), "bash", "-c", `exec 2>&1; ${command}`], {
@@ -60,12 +61,12 @@ async function run(command, limit) {
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (/** @type {string} */ text) => {
     output += text;
-    process.stdout.write(text);
+    print(text);
   });
   await once(child, "close");
   const status = child.exitCode;
   process.off("exit", stop);
-  if (status !== 0) console.log(status === 124 ? `FAILED: no result after ${limit} s` : `FAILED: exit code ${status}`);
+  if (status !== 0) print(status === 124 ? `FAILED: no result after ${limit} s\n` : `FAILED: exit code ${status}\n`);
   const seconds = Math.round((performance.now() - began) / 1000);
   const { skipped, ...counts } = countsOf(output, status === 0);
   const passedTests = readFileSync(record, "utf8").split("\n");
@@ -84,7 +85,7 @@ async function resume(command, folder) {
     console.log("Passed in an earlier run.");
     return earlier;
   }
-  const result = await run(command, STEP_SECONDS.release);
+  const result = await run(command, printNow);
   if (progressFolder() !== folder) refuse("the files have changed during the check: start it again");
   const path = pathOf(command, folder);
   rmSync(path, { force: true });
@@ -109,8 +110,30 @@ function recorded(command, folder) {
   return /** @type {StepResult} */ (result);
 }
 
+/** @param {string} text */
+function printNow(text) {
+  process.stdout.write(text);
+}
+
+/**
+ * Runs the steps in order. Beside another list, it prints each step's output when that step ends, so that the two do not mix.
+ * @param {readonly string[]} steps @param {boolean} isAlone
+ */
+async function runList(steps, isAlone) {
+  const results = [];
+  for (const command of steps) {
+    let held = "";
+    const print = isAlone ? printNow : (/** @type {string} */ text) => (held += text);
+    print(`\n=== ${commands.indexOf(command) + 1}/${commands.length}: ${command} ===\n`);
+    results.push(await (progress === null ? run(command, print) : resume(command, progress)));
+    printNow(held);
+  }
+  return results;
+}
+
 const { release, only } = readOptions();
-const level = release ? RELEASE : CI;
+const stages = release ? [[RELEASE]] : CI_STAGES;
+const level = stages.flat(2);
 for (const text of only)
   if (!level.some((command) => command.includes(text)))
     refuse(`--only is "${text}", but no command in test/ci/levels.mjs contains it`);
@@ -122,10 +145,10 @@ process.on("exit", () => rmSync(temporary, { recursive: true, force: true }));
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(130));
 
 const results = [];
-for (const [index, command] of commands.entries()) {
-  console.log(`\n=== ${index + 1}/${commands.length}: ${command} ===`);
-  results.push(await (progress === null ? run(command, STEP_SECONDS.ci) : resume(command, progress)));
+for (const stage of stages) {
+  const lists = stage.map((steps) => steps.filter((step) => commands.includes(step))).filter((steps) => steps.length > 0);
+  results.push(...(await Promise.all(lists.map((steps) => runList(steps, lists.length === 1)))).flat());
 }
 const { report, succeeded } = summarize(results, { skipsFail: release });
-console.log(`\n=== ${commands.length} of ${level.length} steps ===\n${report}`);
+console.log(`\n=== ${commands.length} of ${level.length} steps, after ${Math.round(process.uptime())} s ===\n${report}`);
 process.exitCode = succeeded ? 0 : 1;

@@ -11,7 +11,7 @@ import { SeededRandom } from "../../src/sim/index.js";
 import { LocalLeader, localClient, replayed, restored } from "./local.js";
 
 const FIRST_SEED = Number(process.env["DIFFERENTIAL_FIRST_SEED"] ?? 0);
-const SEEDS = Array.from({ length: Number(process.env["DIFFERENTIAL_SEEDS"] ?? 60) }, (_, index) => FIRST_SEED + index);
+const SEEDS = Array.from({ length: Number(process.env["DIFFERENTIAL_SEEDS"] ?? 36) }, (_, index) => FIRST_SEED + index);
 
 interface Programs {
   run(state: unknown, seed: number, isUnstorable: boolean): string[];

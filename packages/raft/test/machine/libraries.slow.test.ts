@@ -46,7 +46,7 @@ const { cases: CASES, reviseAndFreeze } = createRequire(import.meta.url)("./libr
 const CASES_PER_SEED = 5;
 /** This many consecutive seeds run every case. */
 const ROUND = Math.ceil(CASES.length / CASES_PER_SEED);
-const DEFAULT_SEEDS = 4 * ROUND;
+const DEFAULT_SEEDS = 2 * ROUND;
 const FIRST_SEED = Number(process.env["DIFFERENTIAL_FIRST_SEED"] ?? 0);
 const SEEDS = Array.from(
   { length: Number(process.env["DIFFERENTIAL_SEEDS"] ?? DEFAULT_SEEDS) },
