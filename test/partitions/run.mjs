@@ -1,6 +1,6 @@
 // Partitions the network between real servers:
 // `npm run suite -- partitions [--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd] [--update-docs]`.
-// Runs packages/quorate/test/cuts in its own network, mount and PID namespaces. It therefore needs no privileges on the machine's
+// Runs packages/quorate/test/partitions in its own network, mount and PID namespaces. It therefore needs no privileges on the machine's
 // network, and the kernel cleans up when the first process in the namespaces exits, for whatever reason.
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -81,7 +81,12 @@ if (missing !== null) {
   console.log("0 passed, 0 failed");
   process.exit(0);
 }
-const vitest = [process.execPath, "node_modules/vitest/vitest.mjs", "run", "packages/quorate/test/cuts/cuts.suite.test.ts"];
+const vitest = [
+  process.execPath,
+  "node_modules/vitest/vitest.mjs",
+  "run",
+  "packages/quorate/test/partitions/partitions.suite.test.ts",
+];
 // Everything that is written goes in here, the data of the servers too.
 const folder = mkdtempSync(join(tmpdir(), "quorate-cuts-"));
 const results = join(folder, "results");
@@ -98,7 +103,7 @@ try {
   });
   process.exitCode = status ?? 1;
   if (status !== null && existsSync(results)) {
-    const { reportCuts } = await import("../../bench/dist/cuts-report.js");
+    const { reportCuts } = await import("../../bench/dist/partitions-report.js");
     // Not on standard output, whose last line is the count of the tests.
     process.stderr.write(`\n${reportCuts(readFileSync(results, "utf8").trim().split("\n"), updatesDocs)}`);
   }

@@ -5,7 +5,7 @@ import type { ServerOptions } from "../server/index.js";
 export interface NodeThreadData {
   readonly server: ServerOptions;
   /** This node's index in the cluster. */
-  readonly place: number;
+  readonly index: number;
   /** The name and peer address of each node, by index. */
   readonly members: readonly { readonly name: string; readonly address: string }[];
   /** See control.ts. */

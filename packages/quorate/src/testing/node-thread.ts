@@ -13,7 +13,7 @@ import { Control } from "./control.js";
 import { CLOSE_AND_BLOCK, type FromNode, type NodeThreadData, PAUSE } from "./messages.js";
 import { testPorts } from "./test-ports.js";
 
-const { server: options, place: ownIndex, members, control: memory } = workerData as NodeThreadData;
+const { server: options, index: ownIndex, members, control: memory } = workerData as NodeThreadData;
 const control = new Control(memory, members.length);
 
 function post(message: FromNode): void {

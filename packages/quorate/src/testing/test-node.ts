@@ -67,7 +67,7 @@ export class TestNode implements ClusterNode {
     control.resume(index);
     this.failure = null;
     this.#leadership = null;
-    const workerData: NodeThreadData = { server, place: index, members, control: memory };
+    const workerData: NodeThreadData = { server, index, members, control: memory };
     const file = builtFile("testing/node-thread.js");
     // The test's environment may enable inspectors or coverage.
     const thread = startWorker(

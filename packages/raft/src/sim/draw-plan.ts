@@ -8,7 +8,7 @@ import { FAIR_WEATHER, type NetworkWeather } from "./virtual-network.js";
 const SECOND = 1_000_000;
 
 /** In percent of the planned election timeout. */
-const MAX_PATIENT = 300;
+const MAX_TIMEOUT_PERCENT = 300;
 
 /** Constraints on the plans that a simulation generates. */
 export interface PlanLimits {
@@ -51,7 +51,7 @@ export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
     weather: drawWeather(random, electionMicros),
     syncMicros: random.pick([500, 2000, 4000, 4000, 20_000]) ?? 4000,
     drift: limits.clocks === "outside" ? farApart(nodes) : drawDrift(random, nodes),
-    patience: drawPatience(new SeededRandom(seed, 55), nodes, leases),
+    patience: drawTimeoutPercentages(new SeededRandom(seed, 55), nodes, leases),
     priorities: Array.from({ length: nodes }, () => leadership.pick([1, 1, 1, 1, 0, 3]) ?? 1),
     clients: {
       ...drawClients(random, forSessions, options.maxSessions),
@@ -265,9 +265,9 @@ function drawDrift(random: SeededRandom, nodes: number): readonly number[] {
 }
 
 /** In some runs each node has its own election timeout. Leases do not allow that. */
-function drawPatience(random: SeededRandom, nodes: number, leases: boolean): readonly number[] {
+function drawTimeoutPercentages(random: SeededRandom, nodes: number, leases: boolean): readonly number[] {
   const differs = !leases && random.chance(300);
-  return Array.from({ length: nodes }, () => (differs ? random.between(100, MAX_PATIENT) : 100));
+  return Array.from({ length: nodes }, () => (differs ? random.between(100, MAX_TIMEOUT_PERCENT) : 100));
 }
 
 /** Makes one clock slow and the others fast, far beyond the configured drift bound. */
