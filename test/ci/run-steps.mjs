@@ -123,10 +123,13 @@ async function runList(steps, isAlone) {
   const results = [];
   for (const command of steps) {
     let held = "";
+    const flush = () => printNow(held);
+    process.once("exit", flush);
     const print = isAlone ? printNow : (/** @type {string} */ text) => (held += text);
     print(`\n=== ${commands.indexOf(command) + 1}/${commands.length}: ${command} ===\n`);
     results.push(await (progress === null ? run(command, print) : resume(command, progress)));
-    printNow(held);
+    process.off("exit", flush);
+    flush();
   }
   return results;
 }

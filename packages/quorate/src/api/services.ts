@@ -30,6 +30,7 @@ export interface ServicesOptions {
   readonly watch: WatchOptions;
   readonly snapshotFormat?: SnapshotFormat | undefined;
   readonly auth?: AuthSettings;
+  readonly threadLimit?: number;
   /** Additional interceptors. They see every request, before the built-in checks. */
   readonly interceptors: readonly Interceptor[];
   readonly warn: (message: string) => void;
@@ -54,7 +55,7 @@ export function createServices(options: ServicesOptions): Services {
     return current;
   };
   const authority = new Authority(options.auth ?? DEFAULT_AUTH_SETTINGS);
-  const passwords = new Passwords(authority.settings.bcryptCost);
+  const passwords = new Passwords(authority.settings.bcryptCost, options.threadLimit);
   const pipeline = new Pipeline([
     logUnexpectedErrors(warn),
     mapNodeErrors,

@@ -34,7 +34,7 @@ import { openDiscoveredMember, openStaticMember, type ServerMember } from "./mem
 import { follow, hasCaughtUpOnce, publish, untilReplayed } from "./member-tasks.js";
 import { checkFits } from "./memory/check.js";
 import { collectEarly, collectLate } from "./memory/garbage.js";
-import { availableMemory, type MemoryPlan, planMemory } from "./memory/plan.js";
+import { availableMemory, type MemoryPlan, planMemory, threadLimit } from "./memory/plan.js";
 import { ServerMetrics } from "./metrics/server-metrics.js";
 import { checkServerOptions, clientUrlsOf } from "./options/check.js";
 import { withoutForeignOptions } from "./options/foreign.js";
@@ -224,6 +224,7 @@ async function openFrontEnd(setup: Setup) {
     watch: { memoryBytes: memory.maxUnreadBytes, progressIntervalMs: options.watchProgressNotifyIntervalMs },
     snapshotFormat: options.snapshotFormat,
     auth: authSettingsOf(options.auth),
+    threadLimit: threadLimit(),
     interceptors: extras.interceptors ?? [],
     warn,
   });

@@ -34,8 +34,7 @@ interface Waiting {
 
 export class Passwords {
   readonly #cost: number;
-  /** One core is left for the event loop. */
-  readonly #maxThreads = Math.max(1, Math.min(MAX_THREADS, availableParallelism() - 1));
+  readonly #maxThreads: number;
   /** By client address, in the order of their turns. */
   readonly #queues = new Map<string | null, Waiting[]>();
   /** The job that each thread is running, or the timer that stops it if it is idle. */
@@ -43,8 +42,10 @@ export class Passwords {
   #waiting = 0;
   #isStopped = false;
 
-  constructor(cost: number) {
+  constructor(cost: number, threadLimit = MAX_THREADS) {
     this.#cost = cost;
+    // One core is left for the event loop.
+    this.#maxThreads = Math.max(1, Math.min(MAX_THREADS, threadLimit, availableParallelism() - 1));
   }
 
   async hash(password: string, context: CallContext): Promise<Uint8Array> {

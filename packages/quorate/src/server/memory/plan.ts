@@ -56,17 +56,27 @@ export function availableMemory(limit?: number): number {
   return Math.min(limit ?? Number.POSITIVE_INFINITY, totalmem(), container, cgroupMemoryLimit(), dataLimit());
 }
 
-/** RLIMIT_DATA, as `ulimit -d` and systemd's LimitDATA set it. */
+/** Each thread takes up to 64 MiB of RLIMIT_DATA for its code. Together, they may take a quarter. */
+export function threadLimit(): number {
+  return Math.floor(dataLimit() / 4 / (64 * MEBIBYTE));
+}
+
+/** Measured once, so that all plans of a member agree. */
+let reservedBytes: number | undefined;
+
+/** What remains of RLIMIT_DATA, as `ulimit -d` and systemd's LimitDATA set it. */
 function dataLimit(): number {
   try {
     const [, soft] = /^Max data size\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
-    return soft === undefined ? Number.POSITIVE_INFINITY : Number(soft) - codeBytes();
+    if (soft === undefined) return Number.POSITIVE_INFINITY;
+    reservedBytes ??= codeBytes();
+    return Number(soft) - reservedBytes;
   } catch {
     return Number.POSITIVE_INFINITY;
   }
 }
 
-/** The writable mappings for compiled code count against RLIMIT_DATA even while they are unused. Node.js 24 reserves 512 MiB. */
+/** The writable mappings for compiled code count against RLIMIT_DATA even while unused. Since Node.js 24, they are 512 MiB. */
 function codeBytes(): number {
   const mappings = [...readFileSync("/proc/self/maps", "utf8").matchAll(/^(\w+)-(\w+) rwxp /gm)];
   return mappings.reduce((sum, [, start, end]) => sum + Number(BigInt(`0x${end}`) - BigInt(`0x${start}`)), 0);
