@@ -197,3 +197,12 @@ test("a lock that is named like the keys of a semaphore does not get its permits
   }
   expect(holding(locks)).toEqual([true, false]);
 });
+
+test("a semaphore counts the holders that a lock named like its keys does not see", async () => {
+  await queueUp(2, () => acquirePermit(cluster.context, "semaphore", 3, {}));
+  const locks = await queueUp(2, () => acquireLock(cluster.context, "_quorate/semaphores/semaphore/2", {}));
+  const waiters = await queueUp(1, permit);
+  await locks[0]?.value?.release();
+  await moment();
+  expect(holding([...locks.slice(1), ...waiters])).toEqual([true, false]);
+});

@@ -99,7 +99,7 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     },
     {
       id: "HO07",
-      title: "a lock shares the followed queue of a semaphore",
+      title: "a lock and a semaphore share a followed queue",
       find: "const known = this.#queues.get(id);",
       replace: "const [known] = this.#queues.values();",
     },
