@@ -28,7 +28,9 @@ try {
       [
         "node_modules/vitest/vitest.mjs",
         "run",
-        ...["upgrade.suite", "jobs.slow", "machine-upgrade.suite"].map((name) => `packages/quorate/test/proof/${name}.test.ts`),
+        ...["upgrade.suite", "jobs-upgrade.suite", "machine-upgrade.suite"].map(
+          (name) => `packages/quorate/test/proof/${name}.test.ts`,
+        ),
         "examples/test/seats.slow.test.ts",
       ],
       { stdio: "inherit", env: { ...process.env, OLD_PROGRAM: program } },
