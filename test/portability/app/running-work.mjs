@@ -278,14 +278,13 @@ export async function checkRunningWork(root) {
   const warnings = [];
   const store = await open(join(root, "other"), warnings);
   const hasPauseChecks = !("bun" in process.versions || "deno" in process.versions);
-  const stops = Promise.all(
-    STOPS.flatMap((stop) => [false, true].map((withOnce) => checkStop(stop, withOnce, join(root, `${stop}-${withOnce}`), url))),
-  );
-  await Promise.all([
-    stops.then(() => (hasPauseChecks ? checkPause(store) : undefined)),
-    checkSelfDeadlock(store, warnings),
-    checkListenerContext(store),
-  ]);
+  // These run one at a time, because blocking or pausing the process would make the requests of the others time out.
+  const checkStops = async () => {
+    for (const stop of STOPS)
+      for (const withOnce of [false, true]) await checkStop(stop, withOnce, join(root, `${stop}-${withOnce}`), url);
+    if (hasPauseChecks) await checkPause(store);
+  };
+  await Promise.all([checkStops(), checkSelfDeadlock(store, warnings), checkListenerContext(store)]);
   server.close();
   await store.close();
 }
