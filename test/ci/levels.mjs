@@ -42,8 +42,12 @@ const TESTS = [
  */
 export const CI_STAGES = [
   [
-    [...STATIC_CHECKS, "npm run simulate --silent -- --first-seed 1 --seeds 3 --jobs 1"],
-    [...COMPATIBILITY, suite("partitions --short"), suite("portability --only esm,windows --scenarios embedded")],
+    [
+      ...STATIC_CHECKS,
+      "npm run simulate --silent -- --first-seed 1 --seeds 3 --jobs 1",
+      suite("portability --only esm,windows --scenarios embedded"),
+    ],
+    [...COMPATIBILITY, suite("partitions --short")],
   ],
   [TESTS],
 ];

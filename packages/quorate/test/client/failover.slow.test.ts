@@ -9,7 +9,7 @@ afterAll(() => processes.endAll());
 
 const TTL_MS = 3000;
 /** The `kill` suite runs more. */
-const LEADER_KILLS = Number(process.env["LEADER_KILLS"] ?? 4);
+const LEADER_KILLS = Number(process.env["LEADER_KILLS"] ?? 2);
 
 /** On any input, the process sets its clock ahead so that it wins a tick, and then stays in that run. */
 const MEMBER = `
