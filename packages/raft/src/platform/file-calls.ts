@@ -16,6 +16,7 @@ import * as fs from "node:fs";
 import * as timers from "node:timers";
 import { Worker } from "node:worker_threads";
 import { hasSpareDescriptors } from "./descriptors.js";
+import { freeBuffer } from "./free-buffer.js";
 import { startWorker } from "./start-worker.js";
 
 /** Captured now, because a test may fake the timers while a node is running, and the disk must keep working. */
@@ -63,12 +64,13 @@ const WORKER_SOURCE = `
 const fs = require("node:fs");
 const { parentPort } = require("node:worker_threads");
 parentPort.on("message", ({ name, args }) => {
+  // The bytes always go back to be freed. This thread rarely collects garbage, so it would keep up to 64 MB of them.
+  const bytes = args[1] instanceof Uint8Array ? args[1] : undefined;
+  const transfer = bytes === undefined ? [] : [bytes.buffer];
   try {
-    const result = fs[name + "Sync"](...args);
-    if (name === "read") parentPort.postMessage({ result, bytes: args[1] }, [args[1].buffer]);
-    else parentPort.postMessage({ result });
+    parentPort.postMessage({ result: fs[name + "Sync"](...args), bytes }, transfer);
   } catch ({ code, message }) {
-    parentPort.postMessage({ error: { code, message } });
+    parentPort.postMessage({ error: { code, message }, bytes }, transfer);
   }
 });
 parentPort.postMessage({});
@@ -123,7 +125,10 @@ class FileWorker {
     // A view would be sent with its whole buffer.
     const copy = args[1] instanceof Uint8Array ? new Uint8Array(args[1]) : null;
     this.#waiting.push(({ error, result, bytes }) => {
-      if (bytes !== undefined) (args[1] as Uint8Array).set(bytes);
+      if (bytes !== undefined) {
+        if (name === "read" && error === undefined) (args[1] as Uint8Array).set(bytes);
+        freeBuffer(bytes);
+      }
       done(error === undefined ? null : Object.assign(new Error(error.message), error), result);
     });
     this.#worker?.ref();

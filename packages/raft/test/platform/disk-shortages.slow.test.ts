@@ -131,6 +131,20 @@ test.runIf(IS_LINUX)("other calls run once, outside the pool, with their usual r
   expect(await promisify(disk.list.bind(disk))("")).toEqual(["a", "other"]);
 });
 
+test.runIf(IS_LINUX).each([
+  ["create", "ok"],
+  ["read", "EBADF"],
+] as const)("a write in the worker leaves no copy of its bytes in memory (mode %s: %s)", async (mode, result) => {
+  fs.writeFileSync(join(folder, "read"), "");
+  const file = (await promisify(disk.open.bind(disk))(mode, mode)) ?? expect.unreachable();
+  fillPool();
+  const data = new Uint8Array(1_000_000);
+  const before = process.memoryUsage().arrayBuffers;
+  for (let count = 0; count < 20; count += 1) expect(await outcome((done) => file.write(0, data, done, true))).toContain(result);
+  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(5 * data.length);
+  await outcome((done) => file.close(done));
+});
+
 test("a small write and its sync take a single thread pool task", async () => {
   const file = await create();
   // Only the pool's own delay could cause a probe.
