@@ -132,9 +132,9 @@ test.runIf(IS_LINUX)("other calls run once, outside the pool, with their usual r
 });
 
 test.runIf(IS_LINUX).each([
-  ["create", "ok"],
-  ["read", "EBADF"],
-] as const)("a write in the worker leaves no copy of its bytes in memory (mode %s: %s)", async (mode, result) => {
+  ["succeeds", "create", "ok"],
+  ["fails", "read", "EBADF"],
+] as const)("a write that %s in the worker leaves no copy of its bytes in memory", async (_, mode, result) => {
   fs.writeFileSync(join(folder, "read"), "");
   const file = (await promisify(disk.open.bind(disk))(mode, mode)) ?? expect.unreachable();
   fillPool();
