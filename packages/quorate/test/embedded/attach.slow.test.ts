@@ -37,11 +37,13 @@ describe.each<Partial<StoreOptions>>([{}, { thread: true }, { shared: true }])("
     const directory = join(processes.folder(), "long".repeat(40));
     const backup = join(processes.folder(), "backup");
     await using store = await open(directory, placement);
-    const results = await Promise.all([
-      quorate(`put greeting hello --data ${directory}`, { env: { QUORATE_ENDPOINTS: "overridden", QUORATE_USER: "ignored" } }),
-      quorate(`member list --data ${directory}`),
-      quorate(`backup ${directory} ${backup}`),
-    ]);
+    const env = { QUORATE_ENDPOINTS: "overridden", QUORATE_USER: "ignored" };
+    // `member list` waits only three seconds for an answer, so the commands must not compete for the CPU.
+    const results = [
+      await quorate(`put greeting hello --data ${directory}`, { env }),
+      await quorate(`member list --data ${directory}`),
+      await quorate(`backup ${directory} ${backup}`),
+    ];
     expect(results).toEqual(["0 OK", expect.stringMatching(/^0 NAME.*\na .*leader/), expect.stringMatching(/^0 .*intact/)]);
     expect(await store.get("greeting")).toBe("hello");
     expect((await checkBackup(backup)).head.name).toBe("a");
