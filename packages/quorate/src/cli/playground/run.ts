@@ -1,10 +1,10 @@
 /** `quorate playground`: serves the playground's static files until it is interrupted. */
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { pageDirectory } from "../../api/package-files.js";
 import { pageRoutes } from "../../server/http/pages.js";
+import { createServer } from "../../transport/http/node-http.js";
 import { httpRouter } from "../../transport/http/router.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import type { PlaygroundSettings } from "./commands.js";

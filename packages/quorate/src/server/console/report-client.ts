@@ -1,9 +1,10 @@
 /** Requests another member's report from its client port. */
 import { existsSync, readFileSync } from "node:fs";
-import { Agent, type IncomingMessage, request } from "node:http";
+import type { IncomingMessage } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { createSecureContext, rootCertificates } from "node:tls";
 import { z } from "zod";
+import { Agent, request } from "../../transport/http/node-http.js";
 import type { ServerOptions } from "../options/table.js";
 import { HISTORY_SECONDS } from "./samples.js";
 import type { MemberReport } from "./wire.js";

@@ -2,8 +2,9 @@
  * The gateway's error responses. They have the fields of both etcd 3.4 (`error`, `grpc_code`, `http_code`) and later versions,
  * because clients read one or the other.
  */
-import { STATUS_CODES } from "node:http";
+
 import type { GrpcError } from "../../transport/grpc/status.js";
+import { STATUS_CODES } from "../../transport/http/node-http.js";
 import { type HttpResponse, httpStatusOf, jsonResponse } from "../../transport/http/route.js";
 
 export function errorResponse(error: GrpcError): HttpResponse {
