@@ -7,7 +7,7 @@ export const CONSOLE: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/server/http/host-check.ts", GUARDS, [
     {
       id: "WC01",
-      title: "a host name only has to start with localhost",
+      title: "any host name that starts with localhost is accepted",
       find: 'host === "localhost"',
       replace: 'host.startsWith("localhost")',
     },

@@ -1,4 +1,4 @@
-/** An embedded store must stay safe while it spares its host process, and while processes share its directory. */
+/** An embedded store must stay safe when its host process is paused, and when several processes share its directory. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 const PAUSE_CHECKS = "embedded/pause-checks";
@@ -7,7 +7,7 @@ export const EMBEDDED: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/data/lease.ts", PAUSE_CHECKS, [
     {
       id: "EM01",
-      title: "a lease's signal gets no pause checks",
+      title: "a lease's signal is not checked for expiry after a process pause",
       find: "this.#leases.deadlines.holderSignal(this.ended)",
       replace: "this.ended",
     },
@@ -24,7 +24,7 @@ export const EMBEDDED: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/embedded/shared-host.ts", "embedded/discovery", [
     {
       id: "EM05",
-      title: "a member gives up its vote although another process takes it over",
+      title: "a closing member gives up its vote although another process is taking over its directory",
       find: "await host.close(ownership.successors() > 0);",
       replace: "await host.close(false);",
       caughtBy: { file: "embedded/discovery", test: "in the main thread" },
@@ -33,13 +33,13 @@ export const EMBEDDED: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/basics/expiry.ts", PAUSE_CHECKS, [
     {
       id: "EM02",
-      title: "a holder's signal gets no pause checks",
+      title: "a lock or lease holder's signal is not checked for expiry after a process pause",
       find: "this === SYSTEM_DEADLINES ?",
       replace: "this !== SYSTEM_DEADLINES ?",
     },
     {
       id: "EM03",
-      title: "a store's deadlines are not among those that the pause checks read",
+      title: "the expiry checks after a process pause miss a store's deadlines",
       find: "clock === SYSTEM_CLOCK ?",
       replace: "clock !== SYSTEM_CLOCK ?",
     },

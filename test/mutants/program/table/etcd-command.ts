@@ -31,7 +31,7 @@ export const ETCD_COMMAND: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/server/tls/revocation.ts", LISTENERS, [
     {
       id: "ET04",
-      title: "a changed revocation list is not read",
+      title: "a certificate revocation list is not reloaded after it changes",
       find: "if (version === this.#version) return;",
       replace: 'if (this.#version !== "") return;',
     },
@@ -39,7 +39,7 @@ export const ETCD_COMMAND: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/cli/etcd/membership.ts", "cli/etcd/membership", [
     {
       id: "ET05",
-      title: "a member joins the first of several clusters",
+      title: "a member whose peers report different cluster IDs joins the first cluster",
       find: "id !== undefined && other === undefined",
       replace: "id !== undefined && other !== id",
     },

@@ -1,4 +1,4 @@
-/** Web pages must not reach the JSON gateway, it must keep the limits of gRPC, and a RangeStream must show one revision. */
+/** Web pages must not reach the JSON gateway, it must enforce the gRPC limits, and a RangeStream must read one revision. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 const GUARD = "server/gateway/guard";
@@ -31,7 +31,7 @@ export const GATEWAY: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/server/gateway/gateway.ts", LIMITS, [
     {
       id: "GW04",
-      title: "connections beyond the limit get calls",
+      title: "the gateway serves calls on connections beyond the connection limit",
       find: "return isBeyondLimit || calls.size",
       replace: "return (isBeyondLimit && calls.size > 0) || calls.size",
     },
@@ -39,7 +39,7 @@ export const GATEWAY: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/server/gateway/call.ts", LIMITS, [
     {
       id: "GW05",
-      title: "unread responses are not counted",
+      title: "responses that a client has not read do not count toward the limit",
       find: "this.#host.unread.add(this, reply)",
       replace: "this.#host.unread.add(this, [])",
     },
@@ -47,7 +47,7 @@ export const GATEWAY: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/api/range-stream.ts", RANGE_STREAM, [
     {
       id: "GW06",
-      title: "a RangeStream shows later writes",
+      title: "a RangeStream returns writes made after its revision",
       find: "request.revision : header.revision",
       replace: "request.revision : header.revision + 1",
     },

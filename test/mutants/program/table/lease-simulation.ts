@@ -1,4 +1,4 @@
-/** The simulation of leases must catch each of these by itself. */
+/** The lease simulation must catch each of these bugs without the help of other tests. */
 import { bugsIn, type Mutant, type NamedTest } from "../mutant.js";
 
 const STORM: NamedTest = { file: "sim/leases", test: "no lease expires early, and each expires" };
@@ -8,7 +8,7 @@ export const LEASE_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/store/leases/keeper.ts", CHURN, [
     {
       id: "LS01",
-      title: "a new leader gives no grace period",
+      title: "a new leader gives leases no grace period",
       find: "Math.min(GRACE_MS, ttl * 1000)",
       replace: "0",
     },
@@ -28,25 +28,25 @@ export const LEASE_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/store/leases/keeper.ts", STORM, [
     {
       id: "LS04",
-      title: "a lease whose expiry was lost on its way to the log never expires",
+      title: "a lease never expires if the proposal to expire it is lost",
       find: "this.schedule(lease, AGAIN_MS);",
       replace: "",
     },
     {
       id: "LS05",
-      title: "leases that came with a snapshot never expire",
+      title: "leases restored from a snapshot never expire",
       find: "for (const lease of table.all())",
       replace: "for (const lease of [])",
     },
     {
       id: "LS06",
-      title: "a lease's time begins with the renewal before the last",
+      title: "a lease's TTL is measured from its second-to-last renewal",
       find: "this.moments[this.positionOf(renewedAt)]?.at",
       replace: "this.moments[this.positionOf(renewedAt) - 1]?.at",
     },
     {
       id: "LS07",
-      title: "a leader expires a lease as of a renewal other than the last",
+      title: "a leader's proposal to expire a lease carries the wrong renewal index",
       find: "renewedAt: lease.renewedAt });",
       replace: "renewedAt: lease.renewedAt + 1 });",
     },
@@ -54,7 +54,7 @@ export const LEASE_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/store/leases/timer.ts", CHURN, [
     {
       id: "LS08",
-      title: "a leader that has lost its quorum keeps counting",
+      title: "a leader that has lost its quorum keeps counting down lease TTLs",
       find: "leaderHeardMs ?? 0",
       replace: "0",
     },
@@ -66,7 +66,7 @@ export const LEASE_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "LS10",
-      title: "members that do not lead expire leases",
+      title: "members other than the leader expire leases",
       find: 'role === "leader" && term !== 0;',
       replace: `term !== 0;
     const self: this & { propose?: LeaseMember["propose"] } = this;
@@ -84,7 +84,7 @@ export const LEASE_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "LS12",
-      title: "a renewal that reaches the log after the expiry is confirmed",
+      title: "a renewal succeeds although it reaches the log after the lease has expired",
       find: "if (lease === undefined) return 0;",
       replace: "if (lease === undefined) return 1;",
     },

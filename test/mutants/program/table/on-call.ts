@@ -1,4 +1,4 @@
-/** The commands for an incident must not open the store to others, or destroy more than the operator has asked for. */
+/** Incident response commands must not expose the store to other users, or delete more than the operator asked for. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 const HOLDERS = "client/holders";
@@ -33,7 +33,7 @@ export const ON_CALL: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/cli/offline/backup-series.ts", "cli/backup-series", [
     {
       id: "OC04",
-      title: "the backups of a store that has started empty displace those of the lost data",
+      title: "backups of a store that restarted empty rotate out the backups of the lost data",
       find: "incarnations.get(old.name) === old.incarnation",
       replace: "true",
       caughtBy: { file: "cli/backup-series", test: "own older backups" },

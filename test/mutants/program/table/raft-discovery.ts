@@ -12,7 +12,7 @@ export const DISCOVERY: readonly Mutant[] = [
     },
     {
       id: "DS02",
-      title: "a replica bootstraps from the addresses that respond",
+      title: "a replica bootstraps with only the discovered addresses that respond",
       find: "if (silent.length > 0) {",
       replace: `neighbors.discovered = discovered.filter((address) => !silent.includes(address));
     if (silent.length < 0) {`,
@@ -20,7 +20,7 @@ export const DISCOVERY: readonly Mutant[] = [
     },
     {
       id: "DS03",
-      title: "a replica bootstraps although the lookup failed",
+      title: "a replica bootstraps although the discovery lookup failed",
       find: "if (lookupFailure !== null) return `discovery",
       replace: "if (lookupFailure !== null && discovered.length === 0) return `discovery",
     },
@@ -34,7 +34,7 @@ export const DISCOVERY: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/discovery/bootstrap.ts", "runtime/discovery/bootstrap", [
     {
       id: "DS04",
-      title: "a ballot succeeds with fewer replicas than expected",
+      title: "a bootstrap ballot succeeds with fewer replicas than expected",
       find: "quorum.length < expect ||",
       replace: "quorum.length < expect - 1 ||",
     },
@@ -52,7 +52,7 @@ export const DISCOVERY: readonly Mutant[] = [
     },
     {
       id: "DS07",
-      title: "a replica that replaced another between the phases counts toward the ballot",
+      title: "a replica that replaced another between the prepare and accept phases counts toward the ballot",
       find: "from.name === promises[index]?.from.name",
       replace: "from.address === promises[index]?.from.address",
     },
@@ -60,26 +60,26 @@ export const DISCOVERY: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/discovery/member.ts", "runtime/discovery/replicas", [
     {
       id: "DS09",
-      title: "a replica of another cluster is a candidate",
+      title: "a replica of another cluster is considered for membership",
       find: "&& report.cluster?.id === clusterId &&",
       replace: '&& report.cluster !== null && clusterId !== "" &&',
     },
     {
       id: "DS16",
-      title: "a departing voter exits before it is relieved of its vote",
+      title: "a departing voter exits before it is demoted",
       find: "if (verdict?.mustStay === false && knewOfDeparture &&",
       replace: "if (knewOfDeparture &&",
     },
     {
       id: "DS23",
-      title: "the leader records a new address without checking the move",
+      title: "the leader records a member's new address without checking that the member has moved",
       find: "return addressCheck.objectionToMove(id, recorded, address) !== null;",
       replace: "return false;",
       caughtBy: { file: "runtime/discovery/copies" },
     },
     {
       id: "DS27",
-      title: "a copy's shutdown demotes its original",
+      title: "shutting down a copy of a member demotes the original member",
       find: "if (from.isLeaving && isListed) {",
       replace: "if (from.isLeaving) {",
       caughtBy: { file: "runtime/discovery/copies" },
@@ -109,7 +109,7 @@ export const DISCOVERY: readonly Mutant[] = [
     },
     {
       id: "DS14",
-      title: "a failed voter is demoted without a substitute",
+      title: "a failed voter is demoted without a replacement",
       find: "[...failed, ...leaving].slice(0, promote.length);",
       replace: "[...failed, ...leaving].slice(0, Math.max(failed.length, promote.length));",
     },
@@ -121,7 +121,7 @@ export const DISCOVERY: readonly Mutant[] = [
     },
     {
       id: "DS17",
-      title: "a standby is ready although its vote is needed",
+      title: "a standby reports ready although the cluster needs it as a voter",
       find: "return isComplete && isStable(view, policy, id);",
       replace: "return isComplete || isStable(view, policy, id);",
     },
@@ -166,13 +166,13 @@ export const DISCOVERY: readonly Mutant[] = [
     },
     {
       id: "DS21",
-      title: "silence at a member's listed address counts as a move",
+      title: "a member counts as moved when its old address is still listed but does not respond",
       find: "if (unvacated === null) return null;",
       replace: "if (unvacated === null || !this.#neighbors.reports.has(unvacated)) return null;",
     },
     {
       id: "DS22",
-      title: "an old discovery result vouches for a caller",
+      title: "a connecting peer is accepted based on a stale discovery result",
       find: "this.#neighbors.discoveredAt <= maxAge;",
       replace: "this.#neighbors.discoveredAt <= 1e6 * maxAge;",
     },
@@ -180,13 +180,13 @@ export const DISCOVERY: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/discovery/relocation.ts", "runtime/discovery/copies", [
     {
       id: "DS24",
-      title: "a copy starts although its original responds",
+      title: "a copy of a member starts although the original member responds",
       find: "const twins = [...neighbors.reports.values()].filter((report) => isTwin(report, own));",
       replace: "const twins = [...neighbors.reports.values()].filter((report) => isTwin(report, own) && report.isLeaving);",
     },
     {
       id: "DS25",
-      title: "a copy starts while its original is partitioned",
+      title: "a copy of a member starts while the original member is partitioned",
       find: "if (unvacated === null) return null;",
       replace: "if (unvacated === null || neighbors.silent.includes(unvacated)) return null;",
     },
@@ -194,7 +194,7 @@ export const DISCOVERY: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/block.ts", "runtime/discovery/copies", [
     {
       id: "DS26",
-      title: "a known copy can restart",
+      title: "a data directory that was detected as a copy is not marked, so it can restart",
       find: "() => writeBlock(disk, `copy: ${reason}`),",
       replace: "() => readBlock(disk),",
     },
@@ -208,13 +208,13 @@ export const DISCOVERY: readonly Mutant[] = [
     },
     {
       id: "DS29",
-      title: "a static member without a quorum takes a silent member for moved",
+      title: "a member of a static cluster that cannot reach a quorum assumes that an unresponsive member has moved",
       find: "if (!mayBeCutOff && this.#isOverdue(inquiry))",
       replace: "if (!mayBeCutOff || this.#isOverdue(inquiry))",
     },
     {
       id: "DS36",
-      title: "a follower with an old log stops a member that has moved",
+      title: "a follower with a stale log mistakes a member that has moved for a copy, and stops it",
       find: 'kind: isCertain ? "copy" : "refuse"',
       replace: 'kind: isCertain || raft.leaderId === null ? "copy" : "refuse"',
     },
@@ -230,7 +230,7 @@ export const DISCOVERY: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/lock-watch.ts", "sim/deployment/deployment", [
     {
       id: "DS31",
-      title: "an idle node keeps running without its directory",
+      title: "an idle node keeps running after its data directory is deleted",
       find: "else lost(error);",
       replace: 'else if (error.code === "EIO") lost(error);',
     },
@@ -238,13 +238,13 @@ export const DISCOVERY: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/discovery/neighbors.ts", "runtime/discovery/replicas", [
     {
       id: "DS32",
-      title: "a replica with other lease settings is taken for another cluster",
+      title: "a replica with different lease settings is mistaken for a member of another cluster",
       find: "if (details.token === own.details?.token)",
       replace: 'if (details.token === "")',
     },
     {
       id: "DS35",
-      title: "one refused connection counts as a vacated address",
+      title: "a single refused connection counts as proof that a member has left its address",
       find: "return at - refusedSince >= RESTART_TIMEOUTS *",
       replace: "return at - refusedSince >= 0 * RESTART_TIMEOUTS *",
       caughtBy: { file: "runtime/discovery/copies" },
@@ -253,7 +253,7 @@ export const DISCOVERY: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/discovery/replica-host.ts", "runtime/discovery/copies", [
     {
       id: "DS34",
-      title: "the peers of a self-managing cluster accept any caller",
+      title: "a self-managing cluster accepts peer connections without checking their addresses against discovery",
       find: "vetting.addressCheck = addressCheck;",
       replace: "vetting.addressCheck = { objectionToMove: () => null, objectionToNonMember: () => null };",
     },

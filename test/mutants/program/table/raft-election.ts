@@ -5,19 +5,19 @@ export const ELECTION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/outbox.ts", "core/durability", [
     {
       id: "EL01",
-      title: "votes and their requests leave before term and vote are durable",
+      title: "votes and vote requests are sent before the term and vote are durable",
       find: "const needed = Math.max(ticket, state.persistence.hardStateTicket);",
       replace: "const needed = ticket;",
     },
     {
       id: "EL41",
-      title: "answers that were held for the disk leave after their term is over",
+      title: "responses that waited for a disk write are sent after their term has ended",
       find: "    if (message.term < state.currentTerm) continue;\n",
       replace: "",
     },
     {
       id: "EL42",
-      title: "answers that were held for the disk leave under the newer term",
+      title: "responses that waited for a disk write are sent with the newer term",
       find: `    if (message.term < state.currentTerm) continue;
     if (ticket <= persistence.completedTicket) output.messages.push({ to, message });`,
       replace:
@@ -34,7 +34,7 @@ export const ELECTION: readonly Mutant[] = [
     },
     {
       id: "EL27",
-      title: "granted pre-votes are taken over as votes",
+      title: "granted pre-votes are counted as votes",
       find: '  else if (outcome === "won") startElection(state, "a quorum granted its pre-vote", false);',
       replace: `  else if (outcome === "won") {
     const { votes } = state;
@@ -67,20 +67,20 @@ export const ELECTION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/election/vote.ts", "core/votes", [
     {
       id: "EL04",
-      title: "a vote within the present term is not written",
+      title: "a vote is not persisted unless the term also changes",
       find: "    state.votedFor = candidate;\n    markHardStateDirty(state);",
       replace: "    state.votedFor = candidate;\n    if (state.currentTerm === 0) markHardStateDirty(state);",
     },
     {
       id: "EL07",
-      title: "a follower votes for everybody who asks",
+      title: "a follower votes for several candidates in the same term",
       find: 'if (kind === "vote" && state.votedFor !== null && state.votedFor !== candidate) return "votedForOther";',
       replace:
         'if (kind === "vote" && state.votedFor !== null && state.votedFor !== candidate && state.role !== "follower") return "votedForOther";',
     },
     {
       id: "EL24",
-      title: "a vote is granted without a look at the log",
+      title: "a vote is granted without checking that the candidate's log is up to date",
       find: "  return state.log.isUpToDate(lastLogIndex, lastLogTerm) ? null :",
       replace: '  return kind === "vote" || state.log.isUpToDate(lastLogIndex, lastLogTerm) ? null :',
     },
@@ -88,7 +88,7 @@ export const ELECTION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/turn.ts", "core/votes", [
     {
       id: "EL05",
-      title: "the term is written without the vote",
+      title: "the term is persisted without the vote",
       find: "const hardState: HardState = { currentTerm, votedFor, commitIndex };",
       replace: "const hardState: HardState = { currentTerm, votedFor: votedFor === null ? votedFor : null, commitIndex };",
     },
@@ -96,26 +96,26 @@ export const ELECTION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/election/role.ts", "core/votes", [
     {
       id: "EL06",
-      title: "the vote waits for the batch before its own",
+      title: "a vote is sent once the previous batch is durable, instead of the batch that records the vote",
       find: "state.persistence.hardStateTicket = state.persistence.nextTicket;",
       replace: "state.persistence.hardStateTicket = state.persistence.nextTicket - 1;",
     },
     {
       id: "EL15",
-      title: "stepping down in the same term frees the vote",
+      title: "stepping down in the same term clears votedFor",
       find: 'const wasFollower = state.role === "follower";',
       replace: `const wasFollower = state.role === "follower";
   if (!wasFollower && term === state.currentTerm) state.votedFor = null;`,
     },
     {
       id: "EL16",
-      title: "hearing a leader sets the vote to it",
+      title: "a message from the leader sets votedFor to that leader",
       find: "  noteLeaderOfTerm(state, leader);\n  if (state.role",
       replace: "  noteLeaderOfTerm(state, leader);\n  state.votedFor = leader;\n  if (state.role",
     },
     {
       id: "EL40",
-      title: "a second leader of one term goes unnoticed",
+      title: "a second leader in the same term goes undetected",
       find: "    known === null || known === leader,\n",
       replace: "    known === null || known.length > 0,\n",
     },
@@ -131,20 +131,20 @@ export const ELECTION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/replication/log.ts", "core/votes", [
     {
       id: "EL11",
-      title: "up-to-date looks at the length of the log before its last term",
+      title: "the up-to-date check accepts a log that is at least as long but has an older last term",
       find: "return lastLogTerm > this.lastTerm || (lastLogTerm === this.lastTerm && lastLogIndex >= this.lastIndex);",
       replace: "return lastLogTerm > this.lastTerm || lastLogIndex >= this.lastIndex;",
     },
     {
       id: "EL12",
-      title: "up-to-date looks at the last term only",
+      title: "the up-to-date check compares only the last term",
       find: "return lastLogTerm > this.lastTerm || (lastLogTerm === this.lastTerm && lastLogIndex >= this.lastIndex);",
       replace: "return lastLogTerm >= this.lastTerm || lastLogIndex > Number.MAX_SAFE_INTEGER;",
       caughtBy: { file: "core/pre-votes" },
     },
     {
       id: "EL14",
-      title: "a log that is empty behind a snapshot has last term 0",
+      title: "a log with no entries after its snapshot reports 0 as its last term",
       find: "return this.termAt(this.lastIndex) ?? this.#start.term;",
       replace: "return this.#entries.at(-1)?.term ?? 0;",
     },
@@ -152,7 +152,7 @@ export const ELECTION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/membership/quorum.ts", "core/votes", [
     {
       id: "EL43",
-      title: "a majority of an even number of voters is half of them",
+      title: "half of an even number of voters counts as a majority",
       find: "return Math.floor(size / 2) + 1;",
       replace: "return Math.ceil(size / 2);",
       caughtBy: { file: "core/changes" },
@@ -166,7 +166,7 @@ export const ELECTION: readonly Mutant[] = [
     },
     {
       id: "EL45",
-      title: "an election in a joint configuration is won with one of the two majorities",
+      title: "a candidate in a joint configuration wins with only one of the two majorities",
       find: '  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
       replace:
         '  const sets = [configuration.voters, configuration.votersOutgoing].map((voters) => ({ ...configuration, voters, votersOutgoing: [] }));\n  if (sets.some((set) => quorumValue(set, (id) => (votes.get(id) === true ? 1 : 0)) === 1)) return "won";',

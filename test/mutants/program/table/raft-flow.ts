@@ -5,7 +5,7 @@ export const FLOW: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/requests.ts", "runtime/requests", [
     {
       id: "FL15",
-      title: "a command in the log changes when its caller uses the buffer again",
+      title: "a command in the log changes when its caller reuses the buffer",
       find: "node.proposals.copy(command)",
       replace: "command",
     },

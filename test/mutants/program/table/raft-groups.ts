@@ -5,7 +5,7 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/peers/message-sender.ts", "runtime/process/shared-network", [
     {
       id: "GR09",
-      title: "entries of a group are sent as if they were the first one's",
+      title: "the messages of every group are sent as messages of group 0",
       find: "const bytes = encodeMessage(this.#group, message);",
       replace: "const bytes = encodeMessage(0, message);",
     },
@@ -13,27 +13,27 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/group-host.ts", "runtime/process/group-files", [
     {
       id: "GR10",
-      title: "a list of before takes a newer group away, with its votes and its log",
+      title: "a stale group list removes a newer group, along with its votes and its log",
       find: "if (group <= list.knownThrough && list.find(name)",
       replace: "if (list.find(name)",
       caughtBy: { file: "runtime/process/shared-log" },
     },
     {
       id: "GR11",
-      title: "the log of a group is forgotten at a start because its file is not there",
+      title: "startup discards the log of a group that is still listed, because its group file is missing",
       find: "if (group <= list.knownThrough && !list.has(group))",
       replace: "if (group >= 0)",
       caughtBy: { file: "runtime/raft-host" },
     },
     {
       id: "GR25",
-      title: "a start begins a removed group anew, because its list is one of before",
+      title: "a restart recreates a removed group while it replays a stale group list",
       find: "    if (this.#marks.some((mark) => mark > list.knownThrough)) return;",
       replace: "",
     },
     {
       id: "GR42",
-      title: "a removal by an old list forgets how far the list was followed in an earlier life",
+      title: "a removal replayed from a stale group list forgets a higher removal marker from before the restart",
       find: "this.#marks.filter((mark) => mark >= through)",
       replace: "this.#marks.filter((mark) => mark === through)",
     },
@@ -41,7 +41,7 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/group-list.ts", "runtime/raft-host", [
     {
       id: "GR12",
-      title: "a group that is made anew gets the number, and the log, of the one before it",
+      title: "a recreated group reuses the number, and so the log, of a removed group",
       find: '    this.#byName.set(made.name, made);\n    return encodeOutcome("made", index);',
       replace:
         '    this.#byName.set(made.name, { ...made, group: this.#byName.size + 1 });\n    return encodeOutcome("made", this.#byName.size);',
@@ -50,7 +50,7 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/log-groups", [
     {
       id: "GR14",
-      title: "a group that was removed is named in the next segment as if it had begun anew",
+      title: "a removed group reappears in the header of the next segment",
       find: `      const state = this.#groups.get(group);
       // A group that was removed in the meantime must not be added back.
       if (state !== undefined) state.recordedStart = recordedBounds(bounds).start.index;`,
@@ -58,13 +58,13 @@ export const GROUPS: readonly Mutant[] = [
     },
     {
       id: "GR15",
-      title: "entries of a group that was removed are written into a segment that does not know it",
+      title: "entries of a removed group are written to a segment whose header does not list the group",
       find: "waiting.filter(({ group }) => this.#groups.has(group))",
       replace: "waiting.filter(({ group }) => group >= 0)",
     },
     {
       id: "GR16",
-      title: "old segments go before what is written in their place is durable",
+      title: "old segments are deleted before the rewritten log that replaces them is durable",
       find: "    for (const { group, batch } of taken) this.#note(group, batch, active.highest);",
       replace: `    for (const { group, batch } of taken) {
       this.#note(group, batch, active.highest);
@@ -75,7 +75,7 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/log/recovery.ts", "runtime/log/log-groups", [
     {
       id: "GR22",
-      title: "groups that the next segment leaves out are still there after a restart",
+      title: "a group that a later segment header omits still exists after a restart",
       find: "    for (const group of this.groups.keys()) if (!header.groups.has(group)) this.#forget(group);",
       replace: "    for (const group of this.groups.keys()) if (group < 0 && !header.groups.has(group)) this.#forget(group);",
     },
@@ -83,7 +83,7 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/group-files.ts", "runtime/process/group-files", [
     {
       id: "GR26",
-      title: "a group goes on although its name is in the cache only, where a killed process left it",
+      title: "a group resumes without syncing the directory entry of a group file that a killed process left behind",
       find: `  // A killed process may have left these names only in the cache, and groups are about to write beneath them.
   yield* perform((done) => disk.syncDirectory(FOLDER, done));`,
       replace: "",
@@ -92,7 +92,7 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/log/segment.ts", "runtime/log/log", [
     {
       id: "GR30",
-      title: "the header of a log with many groups is longer than what is read of it",
+      title: "recovery reads too few bytes for the segment header of a log with many groups",
       find: "MAX_HEADER_BYTES = 8 * 1024 * 1024",
       replace: "MAX_HEADER_BYTES = 1024 * 1024",
     },
@@ -100,7 +100,7 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-store.ts", "runtime/log/snapshot-store", [
     {
       id: "GR43",
-      title: "a group that frees the log of others is left with one snapshot that is of use",
+      title: "a group that compacts its log to free shared segments is left with only one usable snapshot",
       find: "if (newest === undefined || start <= older) {",
       replace: "if (newest === undefined || start <= newest.position.index) {",
     },
@@ -108,7 +108,7 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/turn.ts", "core/snapshot-order", [
     {
       id: "GR44",
-      title: "a log that was cut meanwhile is written anew, from after the older snapshot",
+      title: "a pending log rewrite still runs after the log was compacted past the requested index",
       find: "if (rewriteUpTo !== null && log.start.index <= rewriteUpTo) {",
       replace: "if (rewriteUpTo !== null) {",
     },
@@ -116,13 +116,13 @@ export const GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/log/open-log.ts", "runtime/process/shared-log", [
     {
       id: "GR46",
-      title: "what the log has of a group that is damaged beyond repair goes with old segments",
+      title: "old segments that hold the log of an irreparably corrupt group are deleted instead of quarantined",
       find: "if (givenUp.size > 0) yield* log.quarantine(",
       replace: "if (givenUp.size < 0) yield* log.quarantine(",
     },
     {
       id: "GR47",
-      title: "a start that ended before it had put all old segments aside leaves the rest to be removed",
+      title: "old segments that an interrupted startup had not yet quarantined are deleted after the next startup",
       find: "isAnew ? segments.length : stale.length",
       replace: "isAnew ? segments.length : 0",
     },

@@ -5,13 +5,13 @@ export const LEADERSHIP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/election/campaign.ts", "core/transfer", [
     {
       id: "LT06",
-      title: "anybody can make a member campaign",
+      title: "a member campaigns on a TimeoutNow from a peer that is not its leader",
       find: '  if (state.leaderId !== from) return ignore(state, from, message, "notExpected");\n',
       replace: "",
     },
     {
       id: "LT07",
-      title: "a member without a vote campaigns when it is told to",
+      title: "a non-voter campaigns when it receives TimeoutNow",
       find: '  if (!isVoter(configurationOf(state), state.id)) return ignore(state, from, message, "notVoter");\n',
       replace: "",
     },
@@ -19,72 +19,72 @@ export const LEADERSHIP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/reads/lease.ts", "core/lease", [
     {
       id: "LE01",
-      title: "a lease runs from when the answers came, not from when the round was sent",
+      title: "a leader lease starts when the responses arrive, not when the heartbeat round was sent",
       find: "progress.leaseFrom = acked.sentAt;",
       replace: "progress.leaseFrom = state.now;",
     },
     {
       id: "LE02",
-      title: "a lease is not shortened by the bound on the drift of clocks",
+      title: "the clock drift bound lengthens a leader lease instead of shortening it",
       find: "(electionTimeoutMicros * (1000 - clockDriftPerMille)) / (1000 + clockDriftPerMille)",
       replace: "(electionTimeoutMicros * (1000 + clockDriftPerMille)) / (1000 + clockDriftPerMille)",
     },
     {
       id: "LE04",
-      title: "a new leader answers from a lease before an entry of its term is committed",
+      title: "a new leader serves lease reads before an entry of its term is committed",
       find: '  if (state.commitIndex < leadership.firstIndexOfTerm) return "nothingCommitted";\n',
       replace: "",
     },
     {
       id: "LE09",
-      title: "whoever leads answers from a lease, however long ago it heard from a quorum",
+      title: "a leader serves lease reads after its lease has expired",
       find: '  return state.now < leaseEnd(state) ? null : "expired";',
       replace: '  return leaseEnd(state) > 0 ? null : "expired";',
     },
     {
       id: "LE11",
-      title: "answers count for a lease from followers that would forget their promise in a restart",
+      title: "a leader lease counts responses from followers that would forget their promise after a restart",
       find: "  if (leadership === null || !usesLeases(state) || progress.matchIndex < leasesSince(state, progress.id)) return;",
       replace:
         "  if (leadership === null || !usesLeases(state) || progress.matchIndex < Math.min(0, leasesSince(state, progress.id))) return;",
     },
     {
       id: "LE13",
-      title: "a promise to a lease is for half as long as the lease",
+      title: "a follower's promise not to vote lasts only half an election timeout, less than the leader lease",
       find: "until: state.now + state.options.electionTimeoutMicros }",
       replace: "until: state.now + Math.floor(state.options.electionTimeoutMicros / 2) }",
       caughtBy: { file: "core/lease-promise" },
     },
     {
       id: "LE14",
-      title: "a restart ends what was promised to a lease",
+      title: "a restarted follower votes while a lease that it granted may still be valid",
       find: '  if (state.now < state.silentUntil) return "justStarted";\n',
       replace: "",
       caughtBy: { file: "core/lease-promise" },
     },
     {
       id: "LE18",
-      title: "an answer to an older round counts for the newest",
+      title: "a response to an older heartbeat round extends the lease as if it were for the newest",
       find: "leadership.leaseRounds.findLast((each) => each.round <= round)",
       replace: "leadership.leaseRounds.findLast((each) => each.round <= round + MAX_ROUNDS)",
     },
     {
       id: "LE22",
-      title: "a single follower's answer makes a lease",
+      title: "a single follower's response grants a leader lease, without a quorum",
       find: "    id === state.id ? state.now : (leadership.progress.get(id)?.leaseFrom ?? Number.NEGATIVE_INFINITY),",
       replace:
         "    id === state.id ? state.now : Math.max(...[...leadership.progress.values()].map((progress) => progress.leaseFrom)),",
     },
     {
       id: "LE24",
-      title: "leases that are switched off by an entry which is not committed end the silence after a restart",
+      title: "an uncommitted entry that disables leases lets a restarted follower vote without waiting for them to expire",
       find: "possibleConfigurations(state).some(({ configuration }) => configuration.leases);",
       replace: "possibleConfigurations(state)\n    .slice(-1)\n    .some(({ configuration }) => configuration.leases);",
       caughtBy: { file: "core/lease-promise" },
     },
     {
       id: "LE29",
-      title: "what was promised before leases were switched off counts when they are switched on again",
+      title: "responses from before leases were disabled count toward a lease once they are enabled again",
       find: "  for (const each of progress.values()) each.leaseFrom = Number.NEGATIVE_INFINITY;\n",
       replace: "  if (progress.size === 0) leaseRounds.length = 0;\n",
     },
@@ -92,7 +92,7 @@ export const LEADERSHIP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/election/transfer.ts", "core/lease", [
     {
       id: "LE03",
-      title: "reads are answered from the lease after somebody was told to campaign",
+      title: "a leader serves lease reads after it has sent TimeoutNow",
       find: "  leadership.leasesEnded = true;\n",
       replace: "",
     },
@@ -100,7 +100,7 @@ export const LEADERSHIP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/election/vote.ts", "core/lease-promise", [
     {
       id: "LE05",
-      title: "a promise to a lease binds only against candidates of higher terms",
+      title: "a follower breaks its lease promise for a candidate in its current term",
       find: "leadershipTransfer ? null : boundByLease(state, candidate)",
       replace: "null",
     },
@@ -108,7 +108,7 @@ export const LEADERSHIP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/election/role.ts", "core/lease-promise", [
     {
       id: "LE06",
-      title: "a promise to a lease is forgotten with the term",
+      title: "a follower forgets its lease promise when the term changes",
       find: "    state.leaderHeardAt = null;\n    setLeader(state, null);\n",
       replace: "    state.leaderHeardAt = null;\n    state.leasePromise = null;\n    setLeader(state, null);\n",
     },
@@ -116,14 +116,14 @@ export const LEADERSHIP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/election/leader-gone.ts", "core/lease-promise", [
     {
       id: "LE07",
-      title: "a refused connection frees a follower from its promise to the leader's lease",
+      title: "a follower drops its lease promise when the leader refuses a connection",
       find: "  const held = boundByLease(state, state.id) !== null;",
       replace: `  state.leasePromise = null as typeof state.leasePromise;
   const held = boundByLease(state, state.id) !== null;`,
     },
     {
       id: "LE08",
-      title: "the restart of any member frees a follower from its promise",
+      title: "a follower drops its lease promise when any member restarts, not only the leader",
       find: "  if (state.leasePromise?.to === id) state.leasePromise = null;",
       replace: "  state.leasePromise = null;",
     },
@@ -131,7 +131,7 @@ export const LEADERSHIP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/requests.ts", "runtime/lease", [
     {
       id: "LE10",
-      title: "the clock is not looked at again when the state was",
+      title: "a lease read does not check the lease again after it has read the state",
       find: "result === null || node.running?.driver.leaseHolds() === true",
       replace: "result === null || node.running !== null",
     },
@@ -145,7 +145,7 @@ export const LEADERSHIP: readonly Mutant[] = [
     },
     {
       id: "LE23",
-      title: "answers of followers that promised nothing count for a lease",
+      title: "a leader lease counts responses from followers that did not grant it",
       find: "  if (message.grantsLease) countLeaseResponse(state, progress, message.readRound);",
       replace: "  countLeaseResponse(state, progress, message.readRound);",
     },
@@ -153,13 +153,13 @@ export const LEADERSHIP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/cluster-id.ts", "runtime/lease", [
     {
       id: "LE19",
-      title: "founders that do not agree on leases found a cluster",
+      title: "initial members that disagree on whether leases are enabled bootstrap a cluster",
       find: "  if (leaseMs > 0) for",
       replace: '  if (leaseMs > 0 && token === "leases") for',
     },
     {
       id: "LE27",
-      title: "founders that keep their promises for different times found a cluster with leases",
+      title: "initial members with different lease durations bootstrap a cluster",
       find: "[0xffff, leaseMs & 0xffff, leaseMs >> 16]",
       replace: "[0xffff, 0]",
       caughtBy: { file: "runtime/cluster-id" },
@@ -168,13 +168,13 @@ export const LEADERSHIP: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/peers.ts", "runtime/process/other-names", [
     {
       id: "LE20",
-      title: "another handshake of the same life is taken for a later one",
+      title: "a repeated handshake from the same process is mistaken for a restart",
       find: "known?.member === member && boot <= known.boot) return false;",
       replace: "known?.member === member && boot < known.boot) return false;",
     },
     {
       id: "LE28",
-      title: "a life that began while its member was none is noticed when it leads, and ends the promise to its lease",
+      title: "a peer's restart while it was not a member is detected once it leads, and cancels the promise to its lease",
       find: "      this.#boots.delete(name);\n",
       replace: "",
       caughtBy: { file: "runtime/members", test: "a restart between a peer's removal and its return" },

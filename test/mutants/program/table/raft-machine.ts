@@ -36,7 +36,7 @@ export const MACHINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/drafts/inherited.ts", "machine/define-machine", [
     {
       id: "TM05",
-      title: "a key from a caller leads to a built-in method",
+      title: "a caller-supplied key exposes a built-in method to modification",
       find: "return readOnlyMethods.get(value);",
       replace: "return value;",
     },
@@ -52,13 +52,13 @@ export const MACHINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/drafts/scope.ts", "machine/differential", [
     {
       id: "PD02",
-      title: "changes to a real copy are lost",
+      title: "changes to a plain copy that stands in for a proxy are lost",
       find: "for (const draft of this.#copies?.values() ?? []) writeBack(draft);",
       replace: "void writeBack;",
     },
     {
       id: "PD08",
-      title: "a caller's key modifies a built-in through a real copy",
+      title: "a caller-supplied key modifies a built-in through a plain copy that stands in for a proxy",
       find: "this.exposeBuiltIns();\n    const copy",
       replace: "const copy",
       caughtBy: { file: "machine/plain-data" },
@@ -67,7 +67,7 @@ export const MACHINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/drafts/array-draft.ts", "machine/plain-data", [
     {
       id: "PD03",
-      title: "an element that appears twice is moved twice, so that two places share it",
+      title: "an object that appears twice in an array is not copied, so both indexes share it",
       find: " || (kept[from] === 1 && isObject(original.at(from)))",
       replace: "",
     },
@@ -75,13 +75,13 @@ export const MACHINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/values/arrays.ts", "machine/differential", [
     {
       id: "PD04",
-      title: "a move reads an element that an earlier move has overwritten",
+      title: "an array move reads an element that an earlier move has overwritten",
       find: "const before = array.slice();",
       replace: "const before = array;",
     },
     {
       id: "PD10",
-      title: "elements that keep their indexes are shifted with the others",
+      title: "array elements that should keep their indexes are shifted with the others",
       find: ".length === length - count ? from : 0;",
       replace: ".length <= length - count ? from : 0;",
       caughtBy: { file: "machine/versioned-format" },
@@ -90,7 +90,7 @@ export const MACHINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/drafts/overlay.ts", "machine/differential", [
     {
       id: "PD05",
-      title: "a command does not see the moves of an earlier command in its batch",
+      title: "a command does not see the array moves of an earlier command in its batch",
       find: "[this.#array, this.#head, this.#shifted, this.#written] = [array, 0, 0, null];",
       replace: "",
     },
@@ -98,13 +98,13 @@ export const MACHINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/versioned/command-batch.ts", "machine/plain-data", [
     {
       id: "PD06",
-      title: "moves are logged while a member runs an earlier release",
+      title: "array moves are written to the log while a member runs an earlier release that cannot read them",
       find: "(code.entryFormat ?? 1) >= 2 && code.allowed",
       replace: "code.allowed",
     },
     {
       id: "PD09",
-      title: "a part of the state accepts writes after its command",
+      title: "a draft of the state still accepts writes after its command has returned",
       find: "outcome.drafts.close(AFTER_ITS_CALL);",
       replace: "void AFTER_ITS_CALL;",
     },
@@ -120,13 +120,13 @@ export const MACHINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/drafts/hidden-keys.ts", "machine/inherited-keys", [
     {
       id: "PD12",
-      title: "a hidden constructor lets a duplicate pass its check",
+      title: "an explicit read of .constructor returns undefined, so a duplicate check misses a duplicate",
       find: "NAMED_AFTER.test(after)",
       replace: "NAMED_AFTER.source === after",
     },
     {
       id: "PD13",
-      title: "a library that looks up a caller's word finds Object",
+      title: "a library that looks up the caller-supplied key 'constructor' in the state gets Object",
       find: 'site.startsWith("node:")',
       replace: "isLibrary(site)",
     },

@@ -5,32 +5,32 @@ export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/membership/membership.ts", "core/changes", [
     {
       id: "MB01",
-      title: "a change is taken before an entry of the leader's term is committed",
+      title: "a configuration change is accepted before an entry of the leader's term is committed",
       find: 'if (state.commitIndex < leadership.firstIndexOfTerm) return { refusal: "termNotCommitted" };',
       replace: 'if (state.commitIndex < 0) return { refusal: "termNotCommitted" };',
     },
     {
       id: "MB02",
-      title: "a change is taken while the last one is not committed",
+      title: "a configuration change is accepted while the previous one is uncommitted",
       find: 'if (latest.index > state.commitIndex || isJoint(latest.configuration)) return { refusal: "changePending" };',
       replace: 'if (isJoint(latest.configuration)) return { refusal: "changePending" };',
     },
     {
       id: "MB03",
-      title: "the joint configuration is left before it is committed",
+      title: "the leader leaves the joint configuration before it is committed",
       find: "if (index > state.commitIndex || state.commitIndex < leadership.firstIndexOfTerm) return;",
       replace:
         "if ((index > state.commitIndex && !isJoint(configuration)) || state.commitIndex < leadership.firstIndexOfTerm) return;",
     },
     {
       id: "MB26",
-      title: "a change is made although the configuration is not the one that was expected",
+      title: "a configuration change is accepted although the expected configuration index is stale",
       find: "if (expectedIndex !== null && expectedIndex !== latest.index)",
       replace: "if (expectedIndex !== null && expectedIndex > latest.index)",
     },
     {
       id: "MB40",
-      title: "a member that left comes back under its old id",
+      title: "a removed member rejoins under its old ID",
       find: "if (next.members.some(({ id }) => hasLeftBefore(state, id)))",
       replace: 'if (next.members.some(({ id }) => hasLeftBefore(state, id) && id === ""))',
     },
@@ -38,13 +38,13 @@ export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/membership/quorum.ts", "core/changes", [
     {
       id: "MB04",
-      title: "a majority of old and new voters taken together commits",
+      title: "an entry in a joint configuration commits with one majority of the old and new voters combined",
       find: "return Math.min(incoming, majorityValue(configuration.votersOutgoing, valueAt));",
       replace: "return majorityValue([...new Set([...configuration.voters, ...configuration.votersOutgoing])], valueAt);",
     },
     {
       id: "MB05",
-      title: "a majority of old and new voters taken together elects",
+      title: "a candidate in a joint configuration wins with one majority of the old and new voters combined",
       find: '  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
       replace:
         '  const voters = [...new Set([...configuration.voters, ...configuration.votersOutgoing])];\n  if (quorumValue({ ...configuration, voters, votersOutgoing: [] }, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
@@ -54,7 +54,7 @@ export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/replication/commit.ts", "core/changes", [
     {
       id: "MB06",
-      title: "a leader that is no voter any more counts itself",
+      title: "a leader that is no longer a voter counts itself toward the commit quorum",
       find: "const candidate = quorumValue(configurationOf(state), (id) =>",
       replace: `const now = configurationOf(state);
   const candidate = quorumValue({ ...now, voters: [...new Set([...now.voters, state.id])] }, (id) =>`,
@@ -71,13 +71,13 @@ export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/replication/log-append.ts", "core/changes", [
     {
       id: "MB11",
-      title: "a member that left and comes back keeps what the leader knew of it",
+      title: "the leader keeps its old replication progress for a removed member that rejoins",
       find: "    } else if (progress.removalNotice === null) {\n      targets.set(id, progress);",
       replace: "    } else {\n      progress.removalNotice = null;\n      targets.set(id, progress);",
     },
     {
       id: "MB13",
-      title: "of several configurations that are cut from the log only the newest goes",
+      title: "truncating several configuration entries from the log rolls back only the newest",
       find: "while (latestConfiguration(state).index >= from) {",
       replace: "if (latestConfiguration(state).index >= from) {",
     },
@@ -85,7 +85,7 @@ export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/election/vote.ts", "core/changes", [
     {
       id: "MB21",
-      title: "a member that nobody has told of any configuration votes",
+      title: "a node that has not received any configuration grants votes",
       find: "if (configurationOf(state).voters.length === 0) return",
       replace: "if (configurationOf(state).voters.length < 0) return",
     },
@@ -93,13 +93,13 @@ export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/membership/membership.ts", "runtime/strangers", [
     {
       id: "MB23",
-      title: "a directory that holds an earlier membership's log is taken in as a new member",
+      title: "a node whose data directory holds a former member's log is admitted as a new member",
       find: "let isFormer = wasMember;\n      if (!wasMember)",
       replace: "let isFormer = wasMember && name === id;\n      if (!isFormer)",
     },
     {
       id: "MB33",
-      title: "a member that was just removed is taken in again as new, by what it said before it was a member",
+      title: "a member that was just removed is readmitted as new, based on a report from before it joined",
       find: "this.#wereMembers.delete(id);\n    this.#identify();",
       replace: 'if (id === "") this.#wereMembers.delete(id);\n    this.#identify();',
     },
@@ -107,7 +107,7 @@ export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/host-process.ts", "runtime/strangers", [
     {
       id: "MB41",
-      title: "the only founder, wiped and half taken in again, founds a cluster by itself",
+      title: "a sole initial member that was wiped and partly readmitted bootstraps a cluster of its own",
       find: "storage.joined || ",
       replace: "",
     },
@@ -115,7 +115,7 @@ export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/data-directory.ts", "runtime/strangers", [
     {
       id: "MB44",
-      title: "a node that was a member may found a cluster, because its log never came to the disk",
+      title: "a node that has joined a cluster can bootstrap another if its log never reached the disk",
       find: "hasLived || owner.joined?.takenInAt != null;",
       replace: "hasLived;",
     },
@@ -123,7 +123,7 @@ export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/strangers", [
     {
       id: "MB45",
-      title: "a node that hears that it is no member acknowledges commands until it stops",
+      title: "a node that learns of its removal keeps acknowledging commands until it stops",
       find: `      this.#started?.driver.feed((raft, now) => raft.dismiss(now));
       if (this.mayReturn) return;`,
       replace: "      if (this.mayReturn) return this.#started?.driver.feed((raft, now) => raft.dismiss(now));",
