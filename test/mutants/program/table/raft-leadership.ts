@@ -25,7 +25,7 @@ export const LEADERSHIP: readonly Mutant[] = [
     },
     {
       id: "LE02",
-      title: "the clock drift bound lengthens a leader lease instead of shortening it",
+      title: "a leader lease is not shortened to allow for clock drift",
       find: "(electionTimeoutMicros * (1000 - clockDriftPerMille)) / (1000 + clockDriftPerMille)",
       replace: "(electionTimeoutMicros * (1000 + clockDriftPerMille)) / (1000 + clockDriftPerMille)",
     },
