@@ -85,7 +85,7 @@ export const CLIENT_JOBS: readonly Mutant[] = [
     },
     {
       id: "CX34",
-      title: "a run misses a deletion of its key that preceded the repetition of its claim",
+      title: "a run misses a deletion of its key that happened before its claim was retried",
       find: "claim.hold({ ...header, revision: claim.token });",
       replace: "claim.hold(header);",
     },

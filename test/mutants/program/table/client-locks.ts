@@ -29,7 +29,7 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     },
     {
       id: "CL06",
-      title: "one member's revision vouches for another member's lease list",
+      title: "a member's lease list is trusted because another member has caught up",
       find: "caughtUp.has(memberId)",
       replace: "caughtUp.size > 0",
     },
@@ -75,37 +75,37 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     },
     {
       id: "HO02",
-      title: "a turn is granted in the middle of a revision",
+      title: "a waiter is granted the lock after only some of a revision's events",
       find: "this.#revision = keyValue.modRevision;",
       replace: "this.#revision = keyValue.modRevision;\n        this.settleDue();",
     },
     {
       id: "HO03",
-      title: "a waiter waits for data that was under the lock's name before it entered",
+      title: "a waiter is blocked by ordinary data that was under the lock's name before it joined the queue",
       find: "!others.every((each) => isCandidate(keyName, each))",
       replace: "keyName.length < 0",
     },
     {
       id: "HO04",
-      title: "a waiter waits for data that is written while the queue is followed",
+      title: "a waiter is blocked by ordinary data that is written while it watches the queue",
       find: "isDelete || isCandidate(keyName, keyValue)",
       replace: "isDelete || keyValue.key.length > 0",
     },
     {
       id: "HO05",
-      title: "the watch of an old etcd proves a turn",
+      title: "a waiter takes the lock on watch events alone from etcd 3.5, whose watches can have gaps",
       find: "minor >= 6",
       replace: "minor >= 5",
     },
     {
       id: "HO07",
-      title: "a lock and a semaphore share a followed queue",
+      title: "a lock and a semaphore share one cached view of the queue",
       find: "const known = this.#queues.get(id);",
       replace: "const [known] = this.#queues.values();",
     },
     {
       id: "HO09",
-      title: "a proof that arrives after a pause is trusted",
+      title: "a waiter takes the lock on a watch event that arrives after its deadline, following a pause",
       find: "revision !== null && clock.monotonicMs() < deadline",
       replace: "revision !== null",
     },
@@ -113,7 +113,7 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/queue.ts", "client/hand-offs", [
     {
       id: "HO08",
-      title: "a short wait starts with the response to the entry",
+      title: "the deadline for trusting watch events counts from the enqueue response instead of the request",
       find: "sentAt + SHORT_WAIT_MS",
       replace: "since + SHORT_WAIT_MS",
     },

@@ -1,4 +1,4 @@
-/** Reused leases and shared transactions keep locks exclusive, and the recipes built on them keep their guarantees. */
+/** Reused leases and batched transactions keep locks exclusive, and the recipes built on them keep their guarantees. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const CLIENT_RECIPES: readonly Mutant[] = [
@@ -76,7 +76,7 @@ export const CLIENT_RECIPES: readonly Mutant[] = [
     },
     {
       id: "CX12",
-      title: "a lease is retired under its holder",
+      title: "a reusable lease is revoked while a lock holder still uses it",
       find: "if (this.#idle.delete(lease)) void",
       replace: "void",
     },
@@ -177,19 +177,19 @@ export const CLIENT_RECIPES: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/protocol/recipes/batches.ts", "client/lock-reuse", [
     {
       id: "CX09",
-      title: "two callers of one name enter at the same revision",
+      title: "two callers of one lock are enqueued at the same revision",
       find: "const { name } = each.part;",
       replace: "const name = String(batch.length);",
     },
     {
       id: "CX32",
-      title: "callers of nested names enter at the same revision",
+      title: "a lock is enqueued at the same revision as an earlier lock whose name is nested below its own",
       find: "this.#names.has(name) || this.#ancestors.has(name)",
       replace: "this.#names.has(name)",
     },
     {
       id: "CX70",
-      title: "a name enters at the same revision as an earlier name above it",
+      title: "a lock is enqueued at the same revision as an earlier lock whose name is an ancestor of its own",
       find: "this.#names.has(ancestor)",
       replace: "this.#names.has(name + ancestor)",
     },

@@ -1,7 +1,7 @@
-/** The simulation of the real client must catch each of these by itself. */
+/** The simulation of the real client must catch each of these bugs without help from other tests. */
 import { bugsIn, type Mutant, type NamedTest } from "../mutant.js";
 
-/** The file's other tests replay the seeds and count situations, which proves nothing about a bug. */
+/** The file's other tests check replay and scenario coverage, so their failure would not show that a bug was detected. */
 const TEST: NamedTest = { file: "sim/client", test: "keeps its promises" };
 
 export const CLIENT_SIMULATION: readonly Mutant[] = [
@@ -14,25 +14,25 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM02",
-      title: "a signal that is taken after its abort does not tell the function",
+      title: "a function that accesses an already aborted signal does not count as interrupted",
       find: "if (signal.aborted) this.notify(signal.reason);",
       replace: "if (signal.aborted) return signal;",
     },
     {
       id: "CM03",
-      title: "taking `lost` does not count",
+      title: "a function that accesses `lost` does not count as interrupted when that signal is aborted",
       find: "return this.#take(this.#lostSignal());",
       replace: "return this.#lostSignal();",
     },
     {
       id: "CM04",
-      title: "a function that has not taken its signal is told to stop",
+      title: "a function that never accessed its signal counts as interrupted",
       find: '    this.#phase = "running";\n',
       replace: '    this.#phase = "running";\n    this.takeSignal();\n',
     },
     {
       id: "CM05",
-      title: "a check() that throws does not tell the function",
+      title: "a function does not count as interrupted when its check() throws",
       find: "this.notify(reason);\n      throw reason;",
       replace: "throw reason;",
     },
@@ -50,13 +50,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM09",
-      title: "a nested lock without a function does not tell its caller",
+      title: "the caller of a nested lock without a function does not count as interrupted when that lock is stopped",
       find: 'if (this.#phase === "held") this.#notifyCaller(reason);',
       replace: "",
     },
     {
       id: "CM10",
-      title: "a nested function that is interrupted does not tell its caller",
+      title: "the interruption of a nested function does not propagate to its caller",
       find: 'if (end.is === "interrupted") this.#notifyCaller(end.reason);',
       replace: "",
     },
@@ -106,7 +106,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/store.ts", TEST, [
     {
       id: "CM18",
-      title: "a watch that close() ends does not tell its function",
+      title: "a function does not count as interrupted when close() ends its watch",
       find: "return callers.endedByClose(calls.drain.signal.reason);",
       replace: "return callers.endedByClose(calls.drain.signal.reason, null);",
     },
@@ -114,13 +114,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/lead.ts", TEST, [
     {
       id: "CM19",
-      title: "a campaign that close() ends does not tell its caller",
+      title: "a function does not count as interrupted when close() ends its campaign",
       find: "await context.callers.endedByClose(error);",
       replace: "",
     },
     {
       id: "CM20",
-      title: "lead passes on the result of a lost term",
+      title: "lead returns the function's result although leadership was lost",
       find: "work.claim.isOver || (isClosing",
       replace: "(isClosing",
     },
@@ -132,7 +132,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM22",
-      title: "lead passes on a result that close() has interrupted",
+      title: "lead returns the result of a function that close() has interrupted",
       find: "throw end.reason;",
       replace: 'if ("result" in end) return end;',
     },
@@ -146,7 +146,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/lock.ts", TEST, [
     {
       id: "CM24",
-      title: "a lock that was lost resolves",
+      title: "a lock call resolves although the lock was lost while its function ran",
       find: '"result" in end && work.claim.isOver',
       replace: '"result" in end && work.claim.token < 0',
     },
@@ -154,7 +154,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/callers.ts", TEST, [
     {
       id: "CM08",
-      title: "a refused call does not tell its caller",
+      title: "a function does not count as interrupted when close() rejects its call",
       find: 'if (hasCode(error, "closed")) await this.endedByClose(error, caller);',
       replace: 'if (hasCode(error, "closed")) await this.endedByClose(error, null);',
     },
@@ -204,7 +204,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM68",
-      title: "once gives up at once when its signal option is aborted after the function",
+      title: "once does not wait for its record when its signal option is aborted after the function returns",
       find: "calls.waitFor(cleanedUp, FINISH_MS)",
       replace: "calls.waitFor(Promise.resolve(), FINISH_MS)",
     },
@@ -242,13 +242,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM72",
-      title: "a record never uses the shared lease that is at hand",
+      title: "a once's record never uses a shared lease that is already available",
       find: "keepSeconds === null ? null : expiring.takeShared(keepSeconds)",
       replace: "keepSeconds === null || keepSeconds > 0 ? null : expiring.takeShared(keepSeconds)",
     },
     {
       id: "CM93",
-      title: "a once gives up its record if the try with a lease fails",
+      title: "a once fails to record its result if the first write, which uses a lease, fails",
       find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
       replace: "{ timeoutMs: FINISH_MS });",
     },
@@ -262,13 +262,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/work.ts", TEST, [
     {
       id: "CM75",
-      title: "close reaches a function while its once is running",
+      title: "close aborts a function's signal while its nested once is running",
       find: "heldBack(drain.signal, this.#gracesBeforeClose)",
       replace: "heldBack(drain.signal, () => [])",
     },
     {
       id: "CM76",
-      title: "job.stop() reaches a function while its once is running",
+      title: "job.stop() aborts a function's signal while its nested once is running",
       find: "this.#gracesBeforeClose() : this.#onces.graces;",
       replace: "this.#gracesBeforeClose() : [];",
     },
@@ -280,7 +280,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM78",
-      title: "a call that close has ended tells its caller while a once is running",
+      title: "a call that close has ended interrupts its caller while a nested once is running",
       find: "afterGraces(this.#nestedGraces, () => this.running?.notify(reason));",
       replace: "this.running?.notify(reason);",
     },
@@ -292,13 +292,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM80",
-      title: "a stop keeps discarding the results of a loop",
+      title: "a loop keeps starting onces after a stop, although their results are discarded",
       find: "stop.refusesOnce = true;",
       replace: "void stop;",
     },
     {
       id: "CM90",
-      title: "a once runs although it can only inherit a shutdown",
+      title: "a once starts although its caller is already being shut down",
       find: "isInsideOnce ? undefined : work.#shutdownOfSignal();",
       replace: "isInsideOnce || work.#request !== undefined ? undefined : work.#shutdownOfSignal();",
     },
@@ -316,7 +316,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM96",
-      title: "a job learns late of the stop of its leader, whose signal its once may obey",
+      title: "a job's signal is aborted late when its enclosing lead function is told to stop",
       find: "request?.signal, this.#owner)",
       replace: "request?.signal, this.#owner && undefined)",
     },
@@ -330,13 +330,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/nested-onces.ts", TEST, [
     {
       id: "CM82",
-      title: "the loss of nested work is never forgiven",
+      title: "the loss of a nested lock still interrupts later onces after that lock is released",
       find: "holder?.isReleased !== true",
       replace: "holder !== undefined",
     },
     {
       id: "CM83",
-      title: "the loss of a nested lock is forgiven before its release",
+      title: "a once ignores the loss of a nested lock that is not released yet",
       find: "holder?.isReleased !== true",
       replace: "holder === null",
     },
@@ -350,7 +350,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/grace.ts", TEST, [
     {
       id: "CM85",
-      title: "the delay of a shutdown shortens the time to stop",
+      title: "the time that a shutdown waits for a once is deducted from the drain timeout",
       find: "this.#postponement ??= drain.postpone();",
       replace: "this.#postponement = undefined;",
     },
@@ -370,13 +370,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/jobs/loop.ts", TEST, [
     {
       id: "CM88",
-      title: "the loop forgets a change that arrives during its read",
+      title: "the scheduler loop forgets a change that arrives during its read",
       find: "const keys = await this.#claims.read();",
       replace: "const keys = await this.#claims.read();\n    this.#changedAt = 0;",
     },
     {
       id: "CM89",
-      title: "the loop ignores the reset of a watch",
+      title: "the scheduler loop ignores the reset of a watch",
       find: "reset: () => this.wake()",
       replace: "reset: () => undefined",
     },
@@ -384,7 +384,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/record-result.ts", TEST, [
     {
       id: "CM29",
-      title: "a result is given up during an outage",
+      title: "recording a result is not retried during an outage",
       find: "const isLast = (isSuccess ? calls.closing : calls.drain.signal).aborted || calls.hasMemberFailed;",
       replace: "const isLast = true;",
     },
@@ -428,7 +428,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/protocol/recipes/entry.ts", TEST, [
     {
       id: "CM35",
-      title: "a candidate takes the lock as it enters, although the queue is not empty",
+      title: "a new candidate takes the lock immediately, although the queue is not empty",
       find: "kvs.every(",
       replace: "kvs.slice(1).every(",
     },
@@ -488,7 +488,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM44",
-      title: "a run that holds its lease is taken for dead",
+      title: "a run that still holds its lease is treated as dead",
       find: 'isHeld ? "alive" : "dead"',
       replace: 'isHeld ? "dead" : "dead"',
     },
@@ -598,7 +598,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/jobs/scheduler.ts", TEST, [
     {
       id: "CM59",
-      title: "a tick of a pause runs after the resume",
+      title: "a tick that was due while the job was paused runs after the resume",
       find: "tick <= resumedAt && resumedAt <= wallMs",
       replace: "tick <= resumedAt && resumedAt <= wallMs && tick < 0",
     },
@@ -614,13 +614,13 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/hand-offs.ts", TEST, [
     {
       id: "CM61",
-      title: "the events of a queue admit one waiter too many",
+      title: "the cached view of a queue admits one waiter too many",
       find: "    let rank = 0;",
       replace: "    let rank = -1;",
     },
     {
       id: "CM62",
-      title: "a followed queue is ordered by key instead of by age",
+      title: "the cached view of a queue is ordered by key instead of by creation revision",
       find: "a.createRevision - b.createRevision",
       replace: "Buffer.compare(a.key, b.key)",
     },

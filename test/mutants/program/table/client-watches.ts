@@ -74,7 +74,7 @@ export const CLIENT_WATCHES: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/data/watch/watch-stream.ts", "client/watch-stream", [
     {
       id: "CW12",
-      title: "progress advances a watcher whose confirmation overtook it",
+      title: "a progress notification that was requested before a watcher was created advances that watcher",
       find: "if (isCovered) this.#deliver",
       replace: "this.#deliver",
     },

@@ -5,25 +5,25 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "runtime/proposals", [
     {
       id: "ND01",
-      title: "a command that the lost leader had is reported as not executed",
+      title: "a command that is in flight when the leader is lost is reported as not executed",
       find: 'unknownOutcome("leadershipLost", "the leader was lost while this command was in flight; it may still be executed"),',
       replace: 'notExecuted("notLeader", "the leader was lost while this command was in flight"),',
     },
     {
       id: "ND02",
-      title: "a command is settled by whatever is applied at its index",
+      title: "a proposal gets the result of whichever entry is applied at its index, regardless of the term",
       find: "if (proposal.term === term) this.#settle",
       replace: "if (proposal.term >= 0) this.#settle",
     },
     {
       id: "ND03",
-      title: "a command that timed out in the log is reported as not executed",
+      title: "a command that times out after it was sent or appended is reported as not executed",
       find: '      proposal.state === "waiting"\n        ? notExecuted(code, `${why}',
       replace: '      proposal.state !== "settled"\n        ? notExecuted(code, `${why}',
     },
     {
       id: "ND04",
-      title: "a command that came inside a snapshot is reported as not executed",
+      title: "a command whose index is covered by an installed snapshot is reported as not executed",
       find: '{ outcome: "unknown", retry: "now" },',
       replace: '{ outcome: "not-executed", retry: "now" },',
     },
@@ -38,7 +38,7 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/proposals/proposal-dispatcher.ts", "runtime/group/sessions/client-session", [
     {
       id: "ND06",
-      title: "a command is reported as done when the leader has appended it",
+      title: "a command is reported as successful as soon as the leader has appended it",
       find: "      proposals.placed(batch, outcome.firstIndex, outcome.term);\n",
       replace: `      proposals.placed(batch, outcome.firstIndex, outcome.term);
       for (let offset = 0; offset < batch.length; offset += 1)
@@ -49,7 +49,7 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/member-id.ts", "runtime/members", [
     {
       id: "ND11",
-      title: "a node that lost its disk is the same member as before",
+      title: "a member ID ignores the incarnation, so a node that lost its disk keeps its identity",
       find: 'return incarnation.toString(16).padStart(16, "0");',
       replace: 'return (incarnation * 0n).toString(16).padStart(16, "0");',
     },
@@ -57,13 +57,13 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/static-bootstrap.ts", "runtime/members", [
     {
       id: "ND12",
-      title: "a founder that comes with another data directory is recorded anew",
+      title: "bootstrap accepts a new incarnation of an initial member that is already recorded",
       find: 'if (known === undefined && hasSameState) return "record";',
       replace: 'if (known !== incarnation) return "record";',
     },
     {
       id: "ND13",
-      title: "a founder takes part before the others have said the same records",
+      title: "an initial member completes bootstrap before the others have reported the same incarnations",
       find: "return isAgreed && this.#records.size === this.#others.length + 1;",
       replace: "return this.#records.size === this.#others.length + 1 && ours.length > 0;",
     },
@@ -71,7 +71,7 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/peers.ts", "runtime/members", [
     {
       id: "ND14",
-      title: "a message goes to whoever bears the member's name",
+      title: "a message is sent to another incarnation that has the member's name",
       find: "const link = this.#linkTo.get(to);",
       replace: "const link = this.#linkTo.get(to) ?? this.#links.get(memberName(to));",
     },
@@ -79,7 +79,7 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/wire/frame.ts", "runtime/wire/append-checksums", [
     {
       id: "ND15",
-      title: "the checksum of a frame is not compared",
+      title: "the checksum of a frame is not verified",
       find: "if (checksum === expected) {",
       replace: "if (checksum >= 0) {",
     },
@@ -95,7 +95,7 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/bytes.ts", "core/bytes", [
     {
       id: "ND17",
-      title: "an index above 2^32 loses its upper half when it is written",
+      title: "an index of 2^32 or more loses its upper 32 bits when it is encoded",
       find: "put32(this.#bytes, at + 4, value < HIGH ? 0 : Math.floor(value / HIGH));",
       replace: "put32(this.#bytes, at + 4, 0);",
     },
@@ -103,13 +103,13 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/driver.ts", "runtime/closing", [
     {
       id: "ND19",
-      title: "what the state machine throws stops neither it nor the node",
+      title: "an exception from the state machine causes only a warning instead of stopping the node",
       find: "this.#parts.group.fail(asError(error).message, causeOf(error));",
       replace: 'this.#parts.group.publish({ type: "warning", message: asError(error).message });',
     },
     {
       id: "ND27",
-      title: "what was committed before a snapshot came is applied after it",
+      title: "entries that were committed before a snapshot was installed are applied after it",
       find: `      if (output.committed.length > 0)
         this.#backlog = this.#backlog.length === 0 ? output.committed : this.#backlog.concat(output.committed);
       this.#draining = true;
@@ -128,7 +128,7 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/raft.ts", "core/limits", [
     {
       id: "ND20",
-      title: "a broken invariant is reported, and the core goes on",
+      title: "the core keeps running after it reports an invariant violation",
       find: "      state.failed = true;\n",
       replace: "",
     },
@@ -136,7 +136,7 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/handlers.ts", "sim/seeds", [
     {
       id: "ND22",
-      title: "a command that the network delivers twice is carried out twice",
+      title: "a forwarded request that the network delivers twice is executed twice",
       find: "if (isFirstArrival(state.arrivals, from, message.requestId)) handle(state, from, message);",
       replace: "if (isFirstArrival(state.arrivals, from, message.requestId) || message.term >= 0) handle(state, from, message);",
     },
@@ -144,7 +144,7 @@ export const NODE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/closing", [
     {
       id: "ND26",
-      title: "a node that hands over before it closes goes on with a machine that failed",
+      title: "a closing node keeps using a state machine that fails during the leadership transfer",
       find: '    if (this.#state === "closed" && this.#endHandOver !== null) {',
       replace: '    if (this.#state === "closed" && this.#endHandOver !== null && reason === "") {',
     },

@@ -5,7 +5,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/offline/scan-log.ts", "runtime/offline/scan-log", [
     {
       id: "OF01",
-      title: "entries that a lost batch may have replaced are called sure",
+      title: "a log scan trusts entries that the lost start of a damaged batch may have overwritten",
       find: `        // The lost records may precede or follow the salvaged part of the batch, so mark a gap on both sides.
         if (!isComplete) gap();
 `,
@@ -13,7 +13,7 @@ export const OFFLINE: readonly Mutant[] = [
     },
     {
       id: "OF10",
-      title: "a recovery does not see which entries its member had lost before",
+      title: "a log scan ignores the records that mark entries as lost",
       find: "else logOf(number).append(",
       replace: 'else if (item.type !== "lost") logOf(number).append(',
       caughtBy: { file: "runtime/log/log-joint" },
@@ -29,19 +29,19 @@ export const OFFLINE: readonly Mutant[] = [
     },
     {
       id: "OF04",
-      title: "the member of the new cluster has the incarnation of the old one",
+      title: "the member of a recovered cluster keeps its old incarnation",
       find: "const owner = newOwner(request, random);",
       replace: "const owner = { ...newOwner(request, random), incarnation: found.owner?.incarnation ?? 0n };",
     },
     {
       id: "OF05",
-      title: "the new cluster may have the id of the old one",
+      title: "a recovered cluster may reuse the old cluster's ID",
       find: "if (newClusterId === oldClusterId)",
       replace: 'if (newClusterId === "")',
     },
     {
       id: "OF09",
-      title: "the directory that was recovered can be started as well",
+      title: "a recovery does not block its source directory, so the old cluster can still be started",
       find: "createFresh(target, clock, member, state, mark)",
       replace: "createFresh(target, clock, member, state, mark.length > 9 ? mark : null)",
     },
@@ -49,7 +49,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/snapshots/backup-file.ts", "runtime/offline/recover", [
     {
       id: "OF06",
-      title: "a backup that is cut off counts as whole",
+      title: "a truncated backup is accepted as complete",
       find: "    this.#cutter.finish();\n    if (this.#head",
       replace: "    if (this.#head",
     },
@@ -57,7 +57,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/offline/fresh-directory.ts", "runtime/offline/recover", [
     {
       id: "OF07",
-      title: "a directory that is in use is made anew",
+      title: "a new data directory is created over one that is not empty",
       find: "if (names.length === 0) return;",
       replace: "if (names.length >= 0) return;",
     },
@@ -65,7 +65,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/data-directory.ts", "runtime/offline/recover", [
     {
       id: "OF08",
-      title: "a node starts in a directory that is not complete, or whose cluster goes on elsewhere",
+      title: "a node starts in a directory that is blocked as incomplete or as the source of a recovery",
       find: "    yield* checkNotBlocked(disk);\n",
       replace: "    void checkNotBlocked;\n",
     },
@@ -73,7 +73,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/offline/scan-directory.ts", "runtime/offline/recover", [
     {
       id: "OF11",
-      title: "the log of a member that has lost entries without their names counts as whole",
+      title: "a log scan reports no loss for a recovering member that does not know which entries it lost",
       find: "endIsLost: scanned.endIsLost || (isRecovering && lost.length === 0),",
       replace: "endIsLost: scanned.endIsLost,",
     },
@@ -81,7 +81,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/offline/backup.ts", "runtime/offline/recover", [
     {
       id: "OF12",
-      title: "a backup is made of a directory whose beginning is lost",
+      title: "a backup is taken from a directory that has lost committed data",
       find: "  checkComplete(found, committed, options);\n",
       replace: "",
     },
@@ -89,7 +89,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/offline/found-log.ts", "runtime/offline/scan-log", [
     {
       id: "OF13",
-      title: "entries that a lost write may have replaced are taken as they stand",
+      title: "a log scan trusts entries that a lost write may have overwritten",
       find: "if (index > this.#certainUpTo) this.#unsure.add(index);",
       replace: "if (index < 0) this.#unsure.add(index);",
     },
@@ -97,13 +97,13 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/offline/source-state.ts", "runtime/offline/recover-covered", [
     {
       id: "OF14",
-      title: "a recovery drops what follows a snapshot where the entry at which it ends is lost, and says nothing",
+      title: "a recovery silently drops the entries after a snapshot if the entry at the snapshot's index is lost",
       find: "return hardState.commitIndex > base.index ? true : null;",
       replace: "return false;",
     },
     {
       id: "OF17",
-      title: "a member that was restored again gets its old identity back",
+      title: "a member that is restored twice gets the same incarnation both times",
       find: "(BigInt(random.nextUint32()) << 32n) | BigInt(random.nextUint32())",
       replace: "BigInt(random.nextUint32() * 0 + 1)",
       caughtBy: { file: "runtime/offline/repeated" },
@@ -112,7 +112,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/imported.ts", "runtime/offline/repeated", [
     {
       id: "OF15",
-      title: "a member that is imported again gets its old identity back",
+      title: "a member that is imported twice gets the same incarnation both times",
       find: "BigInt(random.nextUint32())",
       replace: "BigInt(random.nextUint32() * 0)",
     },
@@ -126,7 +126,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/membership/removal-detection.ts", "runtime/offline/repeated", [
     {
       id: "OF18",
-      title: "a member of an earlier cluster with the same ID stops the members of this one",
+      title: "a member stops when a node of an earlier cluster with the same ID reports it as removed",
       find: "if (hasPeers && !this.#group.mayReturn) return false;",
       replace: "if (hasPeers && this.#group.mayReturn) return false;",
     },
@@ -148,13 +148,13 @@ export const OFFLINE: readonly Mutant[] = [
     },
     {
       id: "OF21",
-      title: "any marker is taken for that of an interrupted swap, so a blocked directory starts as a second cluster",
+      title: "any marker file is treated as an interrupted swap, so a blocked directory starts as a second cluster",
       find: 'if (marker !== null && marker !== SWAP_MARKER) return { kind: "stayBlocked" };',
       replace: 'if (marker !== null && marker !== SWAP_MARKER) return { kind: "resume" };',
     },
     {
       id: "OF22",
-      title: "a recovery in place ignores the other servers that report a leader",
+      title: "an in-place recovery ignores a server that reports a leader, unless all servers report one",
       find: "hasLeader && hexadecimal(member.clusterId).startsWith(clusterId)",
       replace: "hasLeader && hexadecimal(member.clusterId).startsWith(clusterId) && statuses.every((each) => each.hasLeader)",
     },
@@ -177,7 +177,7 @@ export const OFFLINE: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/offline/in-place.ts", "runtime/offline/in-place/interference", [
     {
       id: "OF24",
-      title: "the files of an earlier recovery pass for the commit of a cancelled one",
+      title: "files left by an earlier recovery make a cancelled recovery look committed",
       find: "  yield* deleteFolder(disk, previous);\n",
       replace: "",
     },

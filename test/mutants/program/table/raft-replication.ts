@@ -5,7 +5,7 @@ export const REPLICATION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/replication/commit.ts", "core/replicated-log", [
     {
       id: "RC01",
-      title: "an entry of an earlier term is committed by counting",
+      title: "a leader commits an entry of an earlier term by counting replicas",
       find: "  if (log.termAt(candidate) !== state.currentTerm) return;\n",
       replace: "",
     },
@@ -24,13 +24,13 @@ export const REPLICATION: readonly Mutant[] = [
     },
     {
       id: "RC37",
-      title: "entries are given to the state machine before they are durable here",
+      title: "entries are applied before they are durable locally",
       find: "Math.min(commitIndex, log.durableIndex, lastApplied",
       replace: "Math.min(commitIndex, log.lastIndex, lastApplied",
     },
     {
       id: "RC41",
-      title: "entries that did not fit into a share for the state machine are never given to it",
+      title: "committed entries that exceed the size limit of an apply batch are never applied",
       find: "state.deliveredIndex += entries.length;",
       replace: "state.deliveredIndex = upTo;",
       caughtBy: { file: "core/limits" },
@@ -39,13 +39,13 @@ export const REPLICATION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/replication/append-entries.ts", "core/replicated-log", [
     {
       id: "RC02",
-      title: "a follower commits up to the end of its log, not of what the message verified",
+      title: "a follower commits up to its last index instead of the last index that AppendEntries matched",
       find: "followCommit(state, message.leaderCommit, matchIndex);",
       replace: "followCommit(state, message.leaderCommit, log.lastIndex);",
     },
     {
       id: "RC04",
-      title: "an append cuts what follows it, also where the entries agree",
+      title: "AppendEntries truncates a follower's uncommitted entries even if they do not conflict",
       find: "index > log.start.index && !log.matches(index, term)",
       replace: "index > log.start.index && !(log.matches(index, term) && index <= state.commitIndex)",
     },
@@ -75,26 +75,26 @@ export const REPLICATION: readonly Mutant[] = [
     },
     {
       id: "RC16",
-      title: "a previous entry inside the snapshot is taken for a conflict",
+      title: "a follower treats a prevLogIndex that its snapshot covers as a conflict",
       find: "if (prevLogIndex >= log.start.index && !log.matches(prevLogIndex, prevLogTerm)) {",
       replace: "if (!log.matches(prevLogIndex, prevLogTerm)) {",
     },
     {
       id: "RC18",
-      title: "the hint of a refusal is taken for a match",
+      title: "a leader advances matchIndex to the hint of a rejected AppendEntries",
       find: 'enterProgress(state, progress, "probe", Math.min(nextIndex, message.prevLogIndex));',
       replace: `progress.matchIndex = Math.max(progress.matchIndex, agreed);
   enterProgress(state, progress, "probe", Math.min(nextIndex, message.prevLogIndex));`,
     },
     {
       id: "RC35",
-      title: "entries whose terms can't be are appended, and stop the node",
+      title: "a follower appends entries with invalid terms, which stop the node",
       find: "if (entry.index !== index + 1 || entry.term < term || entry.term > message.term) return false;",
       replace: "if (entry.index !== index + 1 || entry.term < 0 * term) return false;",
     },
     {
       id: "RC36",
-      title: "an acknowledgement beyond the leader's log is believed",
+      title: "a leader accepts an acknowledgement beyond the end of its log",
       find: "  if (message.matchIndex > state.log.lastIndex) return",
       replace: "  if (message.matchIndex > Number.MAX_SAFE_INTEGER) return",
     },
@@ -102,7 +102,7 @@ export const REPLICATION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/replication/heartbeat.ts", "core/replicated-log", [
     {
       id: "RC03",
-      title: "a heartbeat carries the commit index, however little the follower is known to have",
+      title: "a heartbeat carries a commit index that is not capped at the follower's matchIndex",
       find: "const leaderCommit = Math.min(Math.max(progress.matchIndex, progress.forgotten), state.commitIndex);",
       replace: "const leaderCommit = state.commitIndex;",
     },
@@ -110,19 +110,19 @@ export const REPLICATION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/replication/log.ts", "core/replicated-log", [
     {
       id: "RC09",
-      title: "a truncation leaves the durable index where it was",
+      title: "a log truncation does not lower the durable index",
       find: "    this.#durableIndex = Math.min(this.#durableIndex, last);\n",
       replace: "",
     },
     {
       id: "RC10",
-      title: "a completed batch also confirms the entries of the next one",
+      title: "a completed disk write also marks the entries of the next write as durable",
       find: "if (run.ticket > ticket) break;",
       replace: "if (run.ticket > ticket + 1) break;",
     },
     {
       id: "RC11",
-      title: "an entry that was cut and appended again is confirmed by the batch that wrote the old one",
+      title: "an entry appended after a truncation is marked durable by the write of the entry that it replaced",
       find: `    while (this.#runs.length > 0 && (this.#runs.at(-2)?.last ?? this.#durableIndex) >= last) this.#runs.pop();
     const run = this.#runs.at(-1);
     if (run !== undefined) run.last = Math.min(run.last, last);
@@ -131,7 +131,7 @@ export const REPLICATION: readonly Mutant[] = [
     },
     {
       id: "RC28",
-      title: "compaction forgets the term of the last entry that it takes away",
+      title: "compaction loses the term of the last compacted entry",
       find: "this.#start = { index, term: term ?? 0 };",
       replace: "this.#start = { index, term: 0 };",
       caughtBy: { file: "core/configuration" },
@@ -140,7 +140,7 @@ export const REPLICATION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/replication/log-append.ts", "core/replicated-log", [
     {
       id: "RC12",
-      title: "entries that replace others are not written again",
+      title: "entries that replace truncated entries are not written to disk",
       find: "  state.persistence.unsavedFrom = Math.min(state.persistence.unsavedFrom, from);\n",
       replace: "",
     },
@@ -148,7 +148,7 @@ export const REPLICATION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/handlers.ts", "core/replicated-log", [
     {
       id: "RC20",
-      title: "acknowledgements of an earlier term count",
+      title: "a leader counts AppendEntries responses from an earlier term",
       find: '  "RequestVote",\n  "EntryStatusRequest",',
       replace: '  "RequestVote",\n  "AppendEntriesResponse",\n  "EntryStatusRequest",',
     },
@@ -156,27 +156,27 @@ export const REPLICATION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/membership/quorum.ts", "core/membership", [
     {
       id: "RC21",
-      title: "learners count for commitment",
+      title: "learners count toward the commit quorum",
       find: "const incoming = majorityValue(configuration.voters, valueAt);",
       replace: "const incoming = majorityValue([...configuration.voters, ...configuration.learners], valueAt);",
     },
     {
       id: "RC22",
-      title: "in a joint configuration one of the two majorities commits",
+      title: "in a joint configuration, one of the two majorities is enough to commit",
       find: "return Math.min(incoming, majorityValue(configuration.votersOutgoing, valueAt));",
       replace: "return Math.max(incoming, majorityValue(configuration.votersOutgoing, valueAt));",
       caughtBy: { file: "core/check-quorum" },
     },
     {
       id: "RC23",
-      title: "what one voter less than a majority has is committed",
+      title: "an entry is committed by one voter fewer than a majority",
       find: "return values[majority(voters.length) - 1] ?? 0;",
       replace: "return values[Math.max(0, majority(voters.length) - 2)] ?? 0;",
       caughtBy: { file: "core/changes" },
     },
     {
       id: "RC24",
-      title: "indexes are put in order as texts: 9 above 10",
+      title: "match indexes are sorted as strings, so 9 ranks above 10",
       find: "voters.map(valueAt).sort((a, b) => b - a)",
       replace: "voters.map(valueAt).sort().reverse()",
       caughtBy: { file: "core/flow" },
@@ -185,13 +185,13 @@ export const REPLICATION: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/state.ts", "core/limits", [
     {
       id: "RC25",
-      title: "a restart does not apply again what it may believe committed",
+      title: "a restarted node does not reapply the committed entries after its snapshot",
       find: "    this.deliveredIndex = snapshot.lastIncludedIndex;",
       replace: "    this.deliveredIndex = this.commitIndex;",
     },
     {
       id: "RC26",
-      title: "after a restart the commit index may be below the snapshot",
+      title: "after a restart, the commit index can be below the snapshot's index",
       find: "this.commitIndex = Math.max(snapshot.lastIncludedIndex, Math.min(hardState.commitIndex, this.log.lastIndex));",
       replace: "this.commitIndex = Math.min(hardState.commitIndex, this.log.lastIndex);",
       caughtBy: { file: "core/replicated-log" },

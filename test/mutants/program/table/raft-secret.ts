@@ -5,7 +5,7 @@ export const SECRET: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/platform/tls/peer-secret.ts", "platform/secret", [
     {
       id: "PS01",
-      title: "all secrets give the same key",
+      title: "the same key is derived from every secret",
       find: 'hkdfSync("sha256", secret, ""',
       replace: 'hkdfSync("sha256", secret.slice(0, 0), ""',
     },

@@ -5,86 +5,86 @@ export const SESSIONS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/sessions/table.ts", "runtime/group/sessions/table-golden", [
     {
       id: "SE01",
-      title: "a command that is repeated is executed again",
+      title: "a retried command is executed again",
       find: "const before = executed.get(sequence);\n    if (before",
       replace: "const before = sequence === 0 ? executed.get(sequence) : undefined;\n    if (before",
       caughtBy: { file: "runtime/group/sessions/out-of-order" },
     },
     {
       id: "SE02",
-      title: "only repetitions of the same leader are found",
+      title: "a duplicate command is detected only within the same term",
       find: "    if (before !== undefined) {",
       replace: "    if (before !== undefined && before.term === term) {",
     },
     {
       id: "SE04",
-      title: "cluster time goes back where a stamp is lower",
+      title: "cluster time goes backwards when an entry has a lower timestamp",
       find: "this.time = Math.max(this.time, Math.min(this.termBegan + ledFor, Number.MAX_SAFE_INTEGER));",
       replace: "this.time = Math.min(this.termBegan + ledFor, Number.MAX_SAFE_INTEGER);",
       caughtBy: { file: "runtime/group/sessions/out-of-order" },
     },
     {
       id: "SE08",
-      title: "a session that is not known is opened again",
+      title: "a request for an unknown session opens a new session instead of failing as expired",
       find: 'if (session === undefined) return replyStep({ type: "expired" });',
       replace: `if (session === undefined)
       return this.#open(request.session, { expireAfter: 60_000_000, maxSessions: 1000, maxRequests: 64, maxResultBytes: 65_536 });`,
     },
     {
       id: "SE09",
-      title: "an answer is kept under the number from which the client waits",
+      title: "a result is cached under the client's lowest pending sequence number instead of its own",
       find: "    executed.set(sequence, now);",
       replace: "    executed.set(lowestWaiting, now);",
       caughtBy: { file: "runtime/group/sessions/out-of-order" },
     },
     {
       id: "SE10",
-      title: "an answer that is still waited for is let go",
+      title: "a cached result is evicted while the client is still waiting for it",
       find: "  session.lowestWaiting = lowestWaiting;",
       replace: "  drop(lowestWaiting);\n  session.lowestWaiting = lowestWaiting;",
       caughtBy: { file: "runtime/group/sessions/out-of-order" },
     },
     {
       id: "SE11",
-      title: "a copy that comes after its answer was let go is executed again",
+      title: "a duplicate that arrives after its result was evicted is executed again",
       find: "    if (sequence < session.lowestWaiting) {",
       replace: "    if (sequence < session.lowestWaiting - 64) {",
     },
     {
       id: "SE14",
-      title: "what is let go is still counted",
+      title: "evicted results still count toward a session's size limit",
       find: "session.keptBytes -= result?.length ?? 0;",
       replace: "session.keptBytes -= Math.min(result?.length ?? 0, 1);",
     },
     {
       id: "SE21",
-      title: "what is kept depends on where a batch ends",
+      title: "which results a session caches depends on the boundaries of apply batches",
       find: "    const freed = forget(session, lowestWaiting);",
       replace: "    const freed = forget(session, lowestWaiting);\n    release(session, freed.splice(0));",
     },
     {
       id: "SE23",
-      title: "sessions expire when the last of them does",
+      title: "no session expires until the latest expiry time of all sessions",
       find: "this.#nothingExpiresBefore = Math.min(this.#nothingExpiresBefore, time);",
       replace: "this.#nothingExpiresBefore = Math.max(time, this.#nothingExpiresBefore % Number.MAX_SAFE_INTEGER);",
     },
     {
       id: "SE28",
-      title: "a session lives on for a moment after its time",
+      title: "a session expires one microsecond late",
       find: "if (this.time <= expiryOf(session)) continue;",
       replace: "if (this.time <= expiryOf(session) + 1) continue;",
       caughtBy: { file: "runtime/group/sessions/table-random" },
     },
     {
       id: "SE30",
-      title: "a session keeps the very bytes that it gave to the caller, who may change them",
+      title: "a session caches a result without copying it, so the caller can modify the cached bytes",
       find: "now.result = new Uint8Array(result);",
       replace: "now.result = result;",
       caughtBy: { file: "runtime/group/sessions/client-session" },
     },
     {
       id: "SE31",
-      title: "a command that arrives after a later one of its session is taken for done",
+      title: "a command that arrives after a later command of its session is treated as already executed",
       find: "    const now: Executed = { index, term, result: null };",
       replace:
         '    if ([...executed.keys()].some((later) => later > sequence)) return replyStep({ type: "resultNotKept", index });\n    const now: Executed = { index, term, result: null };',
@@ -100,7 +100,7 @@ export const SESSIONS: readonly Mutant[] = [
     },
     {
       id: "SE07",
-      title: "a snapshot that is installed brings its state and not its sessions",
+      title: "installing a snapshot restores the state machine but not the session table",
       find: "    this.#sessions = sessions;\n    this.resetCounters();",
       replace: "    this.resetCounters();",
     },
@@ -108,7 +108,7 @@ export const SESSIONS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/sessions/table-codec.ts", "runtime/group/sessions/table-golden", [
     {
       id: "SE06",
-      title: "a snapshot leaves out the time",
+      title: "a snapshot leaves out the cluster time",
       find: "clusterTime.write(head, table);",
       replace: "clusterTime.write(head, { ...table, time: 0 });",
     },
@@ -122,7 +122,7 @@ export const SESSIONS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/cluster-time.ts", "core/cluster-time", [
     {
       id: "SE16",
-      title: "the leader stamps with the time of its clock, not with how long it has led",
+      title: "a leader stamps entries with its clock's time instead of the time since its election",
       find: "writer.u64(state.now - leadership.since);",
       replace: "writer.u64(state.now + 0 * leadership.since);",
     },
@@ -130,7 +130,7 @@ export const SESSIONS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/replication/log-append.ts", "core/cluster-time", [
     {
       id: "SE17",
-      title: "what a follower hands on is not stamped",
+      title: "a session request that a follower forwards is appended as a plain command, without a timestamp",
       find: "proposeCommands(state, request.commands, request.entryType)",
       replace: "proposeCommands(state, request.commands)",
     },
@@ -138,13 +138,13 @@ export const SESSIONS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/sessions/retry-until-known.ts", "runtime/group/sessions/client-session", [
     {
       id: "SE18",
-      title: "a client takes an attempt that it never heard of for not executed",
+      title: "a client treats an attempt with an unknown outcome as not executed",
       find: 'if (error.outcome !== "not-executed") inDoubt = true;',
       replace: 'if (error.outcome === "executed") inDoubt = true;',
     },
     {
       id: "SE20",
-      title: "a repetition gets another number",
+      title: "a retry gets a new sequence number",
       find: "    timer = clock.setTimer(again, attempt);",
       replace: `    if (request[0] === 2) request[9] = ((request[9] ?? 0) + 1) & 255;
     timer = clock.setTimer(again, attempt);`,
@@ -159,7 +159,7 @@ export const SESSIONS: readonly Mutant[] = [
     },
     {
       id: "SE29",
-      title: "what the client of before may have got done is reported as not executed to the one that goes on",
+      title: "a resumed session reports a command as not executed although its previous client may have executed it",
       find: "this.#inDoubtBelow = resumedAt === null ? 0 : resumedAt + maxRequests;",
       replace: "this.#inDoubtBelow = resumedAt === null ? 0 : 0;",
     },
@@ -167,7 +167,7 @@ export const SESSIONS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-body.ts", "runtime/log/snapshot-store", [
     {
       id: "SE22",
-      title: "a flipped bit makes a chunk of the machine's one of the sessions'",
+      title: "the checksum misses a bit flip that turns a state machine chunk into a session table chunk",
       find: '  return part === "sessions" ? ~checksum >>> 0 : checksum;',
       replace: '  return part === "sessions" ? checksum : checksum;',
     },
@@ -175,7 +175,7 @@ export const SESSIONS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/proposals/lanes.ts", "runtime/proposals", [
     {
       id: "SE26",
-      title: "commands and sessions' requests are proposed together, as the first of them",
+      title: "commands and session requests are proposed in one batch, with the entry type of the first",
       find: " || proposal.entryType !== entryType) continue;",
       replace: " || (taken.length < 0 && proposal.entryType !== entryType)) continue;",
     },

@@ -20,7 +20,7 @@ export const VERSIONED: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/versioned/machine.ts", "sim/versioned/seeds", [
     {
       id: "VM02",
-      title: "an entry is applied although its base is another state",
+      title: "an entry's changes are applied to a state other than the one they were computed from",
       find: "if (base !== this.header.stamp) return false;",
       replace: "void base;",
       caughtBy: { file: "machine/versioned" },
@@ -101,14 +101,14 @@ export const VERSIONED: readonly Mutant[] = [
     },
     {
       id: "VL03",
-      title: "a command that was stopped can still use `this`",
+      title: "a command that was terminated at its time limit can still use `this`",
       find: "definition.within(null, () => slices.run(definition.versioning.timeLimit, step))",
       replace: "slices.run(definition.versioning.timeLimit, step)",
       caughtBy: { file: "machine/time-limit" },
     },
     {
       id: "VL10",
-      title: "a check of this.version discards a timer during a rollout",
+      title: "a timer that is rejected by a check of this.version is discarded during a rolling upgrade",
       find: "before.length > 0 && scope.hasReadVersion",
       replace: "before.length < 0 && scope.hasReadVersion",
       caughtBy: { file: "machine/repair" },
@@ -133,7 +133,7 @@ export const VERSIONED: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/machine/stopwatch.ts", "machine/slow-work", [
     {
       id: "VL21",
-      title: "a pause of the process counts as a command's time",
+      title: "a pause of the process counts toward a command's time limit",
       find: "now - this.#start - this.#longestGap;",
       replace: "now - this.#start;",
     },
@@ -141,19 +141,19 @@ export const VERSIONED: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/machine/execution.ts", "machine/handover", [
     {
       id: "VL23",
-      title: "a leader keeps leading after a termination",
+      title: "a leader keeps its leadership after its state machine code was terminated",
       find: "if (this.#mayAppend) this.#handOverIfDamaged();",
       replace: "if (this.#term < 0) this.#handOverIfDamaged();",
     },
     {
       id: "VL24",
-      title: "a damaged leader runs the later requests of its batch",
+      title: "a leader runs the rest of its batch after its state machine code was terminated",
       find: "this.#mustLeave && !wasDamaged;",
       replace: "wasDamaged && false;",
     },
     {
       id: "VL25",
-      title: "damaged members pass leadership around forever",
+      title: "members whose state machine code was terminated transfer leadership to each other forever",
       find: 'this.#hasLeftDamaged = "target" in',
       replace: 'this.#hasLeftDamaged = "never" in',
     },
@@ -161,7 +161,7 @@ export const VERSIONED: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/platform/termination.ts", "platform/termination", [
     {
       id: "VL26",
-      title: "a timeout is started without free descriptors, which aborts the process",
+      title: "a vm timeout is started without free file descriptors, which aborts the process",
       find: "if (!hasSpareDescriptors()) {",
       replace: "if (hasSpareDescriptors.length > 0) {",
     },
@@ -199,7 +199,7 @@ export const VERSIONED: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/machine/api/event-delivery.ts", "machine/events", [
     {
       id: "VL07",
-      title: "a backlog of failing events is tried in one turn",
+      title: "a backlog of failing events is dispatched without yielding to the event loop",
       find: "      await nextTurn();\n      const term",
       replace: "      await Promise.resolve();\n      const term",
     },

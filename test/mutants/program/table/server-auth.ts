@@ -46,7 +46,7 @@ export const SERVER_AUTH: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/api/auth/admission.ts", STALE_MEMBER, [
     {
       id: "AU06",
-      title: "a backup is admitted by a member's stale state",
+      title: "a backup is authorized against a member's stale state",
       find: "await this.#catchUp(timeoutOf(context));",
       replace: "",
     },
@@ -80,7 +80,7 @@ export const SERVER_AUTH: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/api/auth/service.ts", CLUSTER, [
     {
       id: "AU10",
-      title: "a member forgets the latest change when it restarts without a leader",
+      title: "a member forgets the latest change to users or roles when it restarts without a leader",
       find: "await recordCommitted(backend, context);",
       replace: 'if (change.kind === "disable") await recordCommitted(backend, context);',
       caughtBy: { file: CLUSTER, test: "restarts without a leader" },

@@ -58,7 +58,7 @@ export const SERVER_LEASES: readonly Mutant[] = [
     },
     {
       id: "SX10",
-      title: "a lease that was renewed since the last check counts as old",
+      title: "a lease that was renewed since the last check is aged from the start of the measurement",
       find: "?.at ?? this.elapsed",
       replace: "?.at ?? 0",
     },

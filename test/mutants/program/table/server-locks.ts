@@ -5,13 +5,13 @@ export const SERVER_LOCKS: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/protocol/recipes/candidates.ts", "store/candidate-search", [
     {
       id: "SL01",
-      title: "a candidate whose key was deleted and recreated keeps its old turn",
+      title: "a candidate whose key was deleted and recreated keeps its old place in the queue",
       find: "if (own?.createRevision !== token) return",
       replace: "if (own === undefined) return",
     },
     {
       id: "SL02",
-      title: "data just before a candidate hides the holder",
+      title: "a candidate takes a held lock if the key just before its own is ordinary data",
       find: ': { is: "unknown" };',
       replace: ': { is: "now" };',
     },

@@ -113,7 +113,7 @@ export const SERVER_WATCHES: readonly Mutant[] = [
     },
     {
       id: "SW16",
-      title: "a watcher in the catch-up scan counts as current",
+      title: "a watcher in the catch-up scan counts as caught up",
       find: "this.front.hasGiven(placed(watcher), currentRevision)",
       replace: "(this.front.hasGiven(placed(watcher), currentRevision) || !this.behind.isEmpty)",
     },
@@ -229,7 +229,7 @@ export const SERVER_WATCHES: readonly Mutant[] = [
     },
     {
       id: "SW34",
-      title: "a slow watcher misses the events that it has rejected",
+      title: "a slow watcher never gets the events that it rejected because of backpressure",
       find: "watcher.owner = null;\n        watcher.next = this.given;",
       replace: "watcher.owner = null;\n        watcher.next = reading;",
       caughtBy: { file: "store/watch/hub" },
