@@ -316,7 +316,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM96",
-      title: "a job's signal is aborted late when its enclosing lead function is told to stop",
+      title: "a job's run is aborted late when the leader's signal, passed as its signal option, is aborted",
       find: "request?.signal, this.#owner)",
       replace: "request?.signal, this.#owner && undefined)",
     },
