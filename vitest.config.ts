@@ -112,8 +112,9 @@ export default defineConfig({
     ],
     server: { deps },
     pool: "forks",
-    // Many tests wait for timeouts and elections, so one more worker keeps the cores busy.
-    maxWorkers: availableParallelism() + 1,
+    // Many tests wait for timeouts and elections, so one more worker keeps the cores busy. The projects inherit this value, so it
+    // would override the flag.
+    ...(!process.argv.some((word) => /^--max-?workers\b/i.test(word)) && { maxWorkers: availableParallelism() + 1 }),
     retry: 0,
     // These limits only catch hangs.
     testTimeout: 120_000,
