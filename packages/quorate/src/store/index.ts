@@ -40,7 +40,7 @@ export {
 export { LEASE_POLL_MS, LeaseKeeper } from "./leases/keeper.js";
 export { LEASES_LIMIT, type Lease, type LeaseTable } from "./leases/table.js";
 export { type LeaseMember, LeaseTimer } from "./leases/timer.js";
-export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION, type RangeResult } from "./machine.js";
+export { KvMachine, type KvMachineOptions, MAX_BUMPED_REVISION } from "./machine.js";
 export { OperationCounts } from "./mvcc/counts.js";
 export type { HistoryHash } from "./mvcc/history-hash.js";
 export type { RangeChunk } from "./mvcc/range-chunk.js";

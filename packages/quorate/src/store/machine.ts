@@ -18,7 +18,7 @@ import {
   isReadOnly,
   MAX_TXN_OPS,
 } from "../protocol/kv/checks.js";
-import type { PutRequest, RangeRequest, RangeResponse, TxnRequest } from "../protocol/kv/messages.js";
+import type { PutRequest, RangeRequest, TxnRequest } from "../protocol/kv/messages.js";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -45,7 +45,7 @@ import type { OperationCounts } from "./mvcc/counts.js";
 import { type HistoryHash, hashingHistory } from "./mvcc/history-hash.js";
 import { MvccStore } from "./mvcc/mvcc.js";
 import { type Outcome, writingOutcome } from "./mvcc/outcome.js";
-import { estimateBytes, selectingRange, toRangeResponse, writingSelection } from "./mvcc/range.js";
+import { estimateBytes, selectingRange, writingSelection } from "./mvcc/range.js";
 import { type RangeChunk, readChunk } from "./mvcc/range-chunk.js";
 import { checkPut, createBudget, deletingRange, executePut, executingTxn, type LeaseExists } from "./mvcc/txn.js";
 import { beginDone, encodeFault, headerOf, type ResponseOrigin } from "./results.js";
@@ -86,11 +86,6 @@ export interface KvMachineOptions {
   /** The store adds its operations to these. */
   readonly counts?: OperationCounts;
 }
-
-/** The result of a read: the data and the store's revision, or an error. */
-export type RangeResult =
-  | { readonly ok: true; readonly revision: number; readonly response: RangeResponse }
-  | { readonly ok: false; readonly fault: StoreFault };
 
 export class KvMachine implements StateMachine {
   private readonly store: MvccStore;
@@ -293,21 +288,10 @@ export class KvMachine implements StateMachine {
     this.onChange?.();
   }
 
-  /** Returns a range as plain data. Keys and values are views of immutable slabs, so copy any that you keep for long. */
-  range(request: RangeRequest): RangeResult {
-    const selection = checkRangeRequest(request) ?? inOneGo(selectingRange(this.store, request, this.store.currentRevision));
-    if ("code" in selection) return { ok: false, fault: selection };
-    return { ok: true, revision: selection.revision, response: toRangeResponse(this.store, selection) };
-  }
-
-  /** Encodes the response to a range request, including its header, as consecutive chunks. Faster than `range`. */
-  rangeResponse(request: RangeRequest, origin: ResponseOrigin): readonly Uint8Array[] | StoreFault {
-    return inOneGo(this.rangeResponseInSteps(request, origin));
-  }
-
   /**
-   * Like `rangeResponse`, but in steps, between which commands may be applied. The response reflects the state at the first step.
-   * If that revision is compacted before the last step, a read of the latest state restarts at a newer revision.
+   * Encodes the response to a range request, including its header, as consecutive chunks. Commands may be applied between the
+   * steps. The response reflects the state at the first step. If that revision is compacted before the last step, a read of the
+   * latest state restarts at a newer revision.
    */
   *rangeResponseInSteps(request: RangeRequest, origin: ResponseOrigin): Steps<readonly Uint8Array[] | StoreFault> {
     const fault = checkRangeRequest(request);
@@ -340,12 +324,7 @@ export class KvMachine implements StateMachine {
     }
   }
 
-  /** Encodes the response to a read-only transaction. Throws for a transaction that writes, which must go through the log. */
-  txnResponse(request: TxnRequest, origin: ResponseOrigin): Uint8Array | StoreFault {
-    return inOneGo(this.txnResponseInSteps(request, origin));
-  }
-
-  /** Like `txnResponse`, but in steps; see `rangeResponseInSteps`. */
+  /** Like `rangeResponseInSteps`, for a read-only transaction. Throws for one that writes, which must go through the log. */
   *txnResponseInSteps(request: TxnRequest, origin: ResponseOrigin): Steps<Uint8Array | StoreFault> {
     if (!isReadOnly(request)) throw new Error("a transaction that writes was given as a read");
     const fault = checkTxnRequest(request, HIGHEST_MAX_TXN_OPS);

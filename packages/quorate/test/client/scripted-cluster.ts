@@ -28,9 +28,10 @@ import {
 } from "../../src/protocol/index.js";
 import { encode } from "../../src/protocol/rpc.js";
 import { decodeResult, encodeCommand, encodeResponseWithHeader } from "../../src/store/index.js";
+import { inOneGo } from "../../src/store/steps.js";
 import { IN_PROCESS } from "../../src/transport/context.js";
 import { encodeRangeResponse } from "../protocol/encoders.js";
-import { TestStore } from "../store/harness.js";
+import { readRange, TestStore } from "../store/harness.js";
 
 const ORIGIN = { clusterId: 1n, memberId: 1n, raftTerm: 1 };
 export const TTL_MS = 600_000;
@@ -172,11 +173,11 @@ export class ScriptedCluster implements Channel {
         return encodeResponseWithHeader(ORIGIN, result);
       }
       case "ReadTxn": {
-        const reply = machine.txnResponse(decodeTxnRequest(request), ORIGIN);
+        const reply = inOneGo(machine.txnResponseInSteps(decodeTxnRequest(request), ORIGIN));
         return "code" in reply ? expect.unreachable(reply.message) : reply;
       }
       case "Range": {
-        const result = machine.range(decodeRangeRequest(request));
+        const result = readRange(machine, decodeRangeRequest(request));
         if (!result.ok) return expect.unreachable(result.fault.message);
         return encodeRangeResponse(result.response, { ...ORIGIN, revision: result.revision });
       }

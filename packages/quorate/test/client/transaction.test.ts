@@ -5,6 +5,7 @@ import { CallCode, CallError, type Channel, RefusedCall } from "../../src/client
 import { text } from "../../src/index.js";
 import { decodeRangeRequest } from "../../src/protocol/index.js";
 import { decodeResult, encodeCommand, encodeResponseWithHeader } from "../../src/store/index.js";
+import { inOneGo } from "../../src/store/steps.js";
 import { putRequest, TestStore } from "../store/harness.js";
 
 const ORIGIN = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
@@ -15,7 +16,7 @@ function open(server: TestStore, afterRead: () => void): Store {
   const unary = async (path: string, request: Uint8Array): Promise<Uint8Array> => {
     if (path.startsWith("/quoratepb.")) throw new RefusedCall(CallCode.UNIMPLEMENTED, "unknown service");
     if (path.endsWith("/Range")) {
-      const answer = server.machine.rangeResponse(decodeRangeRequest(request), ORIGIN);
+      const answer = inOneGo(server.machine.rangeResponseInSteps(decodeRangeRequest(request), ORIGIN));
       if ("code" in answer) throw new CallError(CallCode.INTERNAL, answer.message);
       reads += 1;
       if (reads === 1) afterRead();

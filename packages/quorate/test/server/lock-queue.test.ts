@@ -10,11 +10,12 @@ import { LeaseLeasesResponseSchema } from "../../src/protocol/gen/lease_pb.js";
 import { decodeRangeRequest, decodeTxnRequest, isReadOnly, isSerializable } from "../../src/protocol/index.js";
 import { encode } from "../../src/protocol/rpc.js";
 import { decodeResult, encodeCommand, encodeResponseWithHeader, WatchHub } from "../../src/store/index.js";
+import { inOneGo } from "../../src/store/steps.js";
 import { IN_PROCESS } from "../../src/transport/context.js";
 import type { Method } from "../../src/transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
 import { encodeRangeResponse } from "../protocol/encoders.js";
-import { bytes, OPEN, TestStore } from "../store/harness.js";
+import { bytes, OPEN, readRange, TestStore } from "../store/harness.js";
 
 const ORIGIN = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
 const CONTEXT = { path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null };
@@ -49,7 +50,7 @@ class Member {
   private range(message: Uint8Array): Uint8Array {
     const request = decodeRangeRequest(message);
     if (this.isCutOff && !request.serializable) throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
-    const result = this.store.machine.range(request);
+    const result = readRange(this.store.machine, request);
     if (!result.ok) return expect.unreachable(result.fault.message);
     return encodeRangeResponse(result.response, { ...ORIGIN, revision: result.revision });
   }
@@ -63,7 +64,7 @@ class Member {
     const request = decodeTxnRequest(command);
     if (this.isCutOff && !isSerializable(request)) throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
     if (isReadOnly(request)) {
-      const answer = this.store.machine.txnResponse(request, ORIGIN);
+      const answer = inOneGo(this.store.machine.txnResponseInSteps(request, ORIGIN));
       this.afterRead();
       return "code" in answer ? expect.unreachable(answer.message) : answer;
     }

@@ -10,7 +10,7 @@ import {
   KvMachine,
   type MemberAttributes,
 } from "../../src/store/index.js";
-import { OPEN, rangeRequest, TestStore, text } from "./harness.js";
+import { OPEN, rangeRequest, readRange, TestStore, text } from "./harness.js";
 
 type Step =
   | { readonly alarm: Alarm; readonly stands: boolean }
@@ -86,7 +86,7 @@ it("a snapshot of the first release opens, and is written again byte for byte", 
   expect([machine.currentRevision, machine.compactedRevision]).toEqual([7, 3]);
   expect([...machine.members.values()].map(({ name }) => name)).toEqual(["a", "b"]);
   expect(machine.alarms).toEqual([]);
-  const found = machine.range(rangeRequest({ key: "a", rangeEnd: OPEN }));
+  const found = readRange(machine, rangeRequest({ key: "a", rangeEnd: OPEN }));
   if (!found.ok) throw new Error(found.fault.message);
   expect(found.response.kvs.map(({ key, value }) => `${text(key)}=${text(value)}`)).toEqual(["k=three", "z=last"]);
   expect([...machine.snapshot()]).toEqual([chunk]);

@@ -10,6 +10,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "../../src/protocol/index.js";
+import { inOneGo } from "../../src/store/steps.js";
 import { bytes, TestStore, text } from "./harness.js";
 
 const NAME = bytes("lock");
@@ -33,7 +34,7 @@ function recreate(store: TestStore, lease: bigint): void {
 }
 
 function execute(store: TestStore, request: TxnRequest, omitsLeases: boolean): Decoded<TxnResponse> {
-  const reply = store.machine.txnResponse(request, ORIGIN);
+  const reply = inOneGo(store.machine.txnResponseInSteps(request, ORIGIN));
   if ("code" in reply) throw new Error(reply.message);
   const decoded = decodeTxnResponse(reply instanceof Uint8Array ? reply : Buffer.concat(reply));
   const operations = decoded.response.succeeded ? request.success : request.failure;

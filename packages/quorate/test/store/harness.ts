@@ -6,6 +6,7 @@ import {
   type DeleteRangeResponse,
   decodeDeleteRangeResponse,
   decodePutResponse,
+  decodeRangeResponse,
   decodeTxnResponse,
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
@@ -31,12 +32,23 @@ import {
   KvMachine,
   type KvMachineOptions,
 } from "../../src/store/index.js";
+import { inOneGo } from "../../src/store/steps.js";
 
 export const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "latin1"));
 export const text = (from: Uint8Array): string => Buffer.from(from.buffer, from.byteOffset, from.byteLength).toString("latin1");
 
 /** A request with strings in place of bytes, and with optional fields. */
 export type Texts<Request> = { [Field in keyof Request]?: Request[Field] extends Uint8Array ? string : Request[Field] };
+
+type RangeResult = { ok: true; revision: number; response: RangeResponse } | { ok: false; fault: StoreFault };
+
+/** Reads a range as the server does, and decodes the response. */
+export function readRange(machine: KvMachine, request: RangeRequest): RangeResult {
+  const chunks = inOneGo(machine.rangeResponseInSteps(request, { clusterId: 1n, memberId: 1n, raftTerm: 1 }));
+  if ("code" in chunks) return { ok: false, fault: chunks };
+  const { header, response } = decodeRangeResponse(new Uint8Array(Buffer.concat(chunks)));
+  return { ok: true, revision: header.revision, response };
+}
 
 export const rangeRequest = (fields: Texts<RangeRequest>): RangeRequest => ({
   limit: 0,
@@ -145,9 +157,9 @@ export class TestStore {
     return this.answer(encodeCommand("leaseExpire", encodeLeaseExpiry({ id, renewedAt })), () => ({}));
   }
 
-  /** What the words of the store are, or the answer. */
+  /** Returns the response, or the description of the error. */
   range(fields: Texts<RangeRequest>): Answer<RangeResponse> | string {
-    const result = this.machine.range(rangeRequest(fields));
+    const result = readRange(this.machine, rangeRequest(fields));
     return result.ok ? { revision: result.revision, response: result.response } : describeFault(result.fault);
   }
 

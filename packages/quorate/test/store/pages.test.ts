@@ -1,6 +1,6 @@
 /** Ranges and deletes traverse the index in pages. No key at a page boundary may be skipped or visited twice. */
 import { describe, expect, it } from "vitest";
-import { STEP_KEYS } from "../../src/store/steps.js";
+import { inOneGo, STEP_KEYS } from "../../src/store/steps.js";
 import { OPEN, rangeRequest, TestStore, text } from "./harness.js";
 
 const nameOf = (key: number): string => `k${String(key).padStart(6, "0")}`;
@@ -48,7 +48,7 @@ describe("a range of several pages", () => {
     const store = filled();
     const origin = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
     const request = rangeRequest({ key: "k", rangeEnd: "l", limit: NAMES.length });
-    const expected = store.machine.rangeResponse(request, origin);
+    const expected = inOneGo(store.machine.rangeResponseInSteps(request, origin));
     const steps = store.machine.rangeResponseInSteps(request, origin);
     let step = steps.next();
     for (let round = 0; round < 20 && step.done !== true; round += 1) {

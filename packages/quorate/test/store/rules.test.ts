@@ -9,7 +9,19 @@ import {
   SortTarget,
 } from "../../src/protocol/index.js";
 import { encodeCommand } from "../../src/store/index.js";
-import { type Answer, bytes, compare, deleteRequest, OPEN, putRequest, rangeRequest, TestStore, text } from "./harness.js";
+import { inOneGo } from "../../src/store/steps.js";
+import {
+  type Answer,
+  bytes,
+  compare,
+  deleteRequest,
+  OPEN,
+  putRequest,
+  rangeRequest,
+  readRange,
+  TestStore,
+  text,
+} from "./harness.js";
 
 const EMPTY_KEY = "InvalidArgument: etcdserver: key is not provided";
 const KEY_NOT_FOUND = "InvalidArgument: etcdserver: key not found";
@@ -195,22 +207,21 @@ describe("range", () => {
     expect(answerOf(store.range({ ...all, minModRevision: 4, limit: 2 })).response).toMatchObject({ count: 3, more: false });
   });
 
-  it("gives the same response encoded as decoded", () => {
-    const store = seeded("a", "b", "c");
+  it("puts the member's identity and the store's revision into the header", () => {
+    const { machine } = seeded("a", "b", "c");
     const origin = { clusterId: 5n, memberId: 6n, raftTerm: 7 };
     for (const more of [{}, { keysOnly: true }, { countOnly: true }, { limit: 1 }, { sortOrder: 2 }]) {
-      const request = rangeRequest({ key: "a", rangeEnd: OPEN, ...more });
-      const answer = store.machine.rangeResponse(request, origin);
-      if ("code" in answer) throw new Error(answer.message);
-      const decoded = decodeRangeResponse(new Uint8Array(Buffer.concat(answer)));
-      expect(decoded.header).toEqual({ ...origin, revision: 4 });
-      const result = store.machine.range(request);
-      expect(result.ok && result.response).toEqual(decoded.response);
+      const chunks = inOneGo(machine.rangeResponseInSteps(rangeRequest({ key: "a", rangeEnd: OPEN, ...more }), origin));
+      if ("code" in chunks) throw new Error(chunks.message);
+      expect(decodeRangeResponse(Buffer.concat(chunks)).header).toEqual({ ...origin, revision: 4 });
     }
-    expect(store.machine.rangeResponse(rangeRequest({ key: "a", revision: 9 }), origin)).toMatchObject({ code: "OutOfRange" });
+  });
+
+  it("rejects a future revision, and a response above the size limit", () => {
     const small = new TestStore({ maxResponseBytes: 100 });
     small.put({ key: "a", value: "x".repeat(200) });
-    expect(small.machine.rangeResponse(rangeRequest({ key: "a" }), origin)).toMatchObject({ code: "ResourceExhausted" });
+    expect(readRange(small.machine, rangeRequest({ key: "a", revision: 9 }))).toMatchObject({ fault: { code: "OutOfRange" } });
+    expect(readRange(small.machine, rangeRequest({ key: "a" }))).toMatchObject({ fault: { code: "ResourceExhausted" } });
   });
 });
 
@@ -403,7 +414,8 @@ describe("txn", () => {
   it("is served as a read only if neither branch can write", () => {
     const { machine } = seeded("a");
     const origin = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
-    const asked = (op: RequestOp): unknown => machine.txnResponse({ compare: [], success: [op], failure: [] }, origin);
+    const asked = (op: RequestOp): unknown =>
+      inOneGo(machine.txnResponseInSteps({ compare: [], success: [op], failure: [] }, origin));
     expect(asked(range("a"))).toBeInstanceOf(Uint8Array);
     expect(asked(range("a", { revision: 9 }))).toMatchObject({ code: "OutOfRange" });
     for (const writes of [put("a", "x"), del("a"), txn([put("a", "x")]), txn([], [del("b")])])

@@ -4,7 +4,7 @@ import { crc32c } from "@quorate/raft/runtime";
 import { describe, expect, it } from "vitest";
 import { WireWriter } from "../../src/protocol/index.js";
 import { KvMachine, SnapshotError, SUPPORTED_FEATURE_VERSION } from "../../src/store/index.js";
-import { bytes, OPEN, rangeRequest } from "./harness.js";
+import { bytes, OPEN, rangeRequest, readRange } from "./harness.js";
 
 interface Parts {
   magic?: string;
@@ -81,7 +81,7 @@ describe("the snapshot format", () => {
     });
     expect(machine.currentRevision).toBe(9);
     const at = (revision: number): unknown => {
-      const result = machine.range(rangeRequest({ key: "\0", rangeEnd: OPEN, revision }));
+      const result = readRange(machine, rangeRequest({ key: "\0", rangeEnd: OPEN, revision }));
       return result.ok ? result.response.kvs.map((each) => each.modRevision) : result.fault.code;
     };
     expect([1, 2, 3, 4, 5].map(at)).toEqual([[], [2], [3], [3], []]);

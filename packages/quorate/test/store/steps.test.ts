@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import type { RangeRequest, StoreFault } from "../../src/protocol/index.js";
 import { COMPACTED } from "../../src/protocol/index.js";
-import { STEP_KEYS } from "../../src/store/steps.js";
+import { inOneGo, STEP_KEYS } from "../../src/store/steps.js";
 import { OPEN, rangeRequest, TestStore, type Texts } from "./harness.js";
 
 const KEYS = 2 * STEP_KEYS + 500;
@@ -43,7 +43,7 @@ describe("a range read in steps", () => {
     // With a tombstone the tree can't count for itself.
     store.delete({ key: nameOf(5) });
     const request = rangeRequest(fields);
-    const expected = store.machine.rangeResponse(request, origin);
+    const expected = inOneGo(store.machine.rangeResponseInSteps(request, origin));
     const steps = store.machine.rangeResponseInSteps(request, origin);
     let count = 1;
     for (let step = steps.next(); ; step = steps.next(), count += 1) {
@@ -65,7 +65,7 @@ describe("a range read in steps", () => {
     store.compact(store.machine.currentRevision);
     while (store.machine.sweeping) store.machine.sweep();
     expect(other.next()).toEqual({ done: true, value: COMPACTED });
-    const expected = store.machine.rangeResponse(newest, origin);
+    const expected = inOneGo(store.machine.rangeResponseInSteps(newest, origin));
     let step = one.next();
     while (step.done !== true) step = one.next();
     expect(isSame(step.value, expected)).toBe(true);

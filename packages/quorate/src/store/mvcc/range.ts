@@ -1,5 +1,5 @@
 /**
- * Reads a range (etcd server/etcdserver/txn/range.go). A read first selects references. They are converted to bytes or data
+ * Reads a range (etcd server/etcdserver/txn/range.go). A read first selects references. They are converted to bytes
  * afterwards, so that a transaction can continue to write before its response is encoded.
  *
  * `count` is the number of keys in the range, regardless of limit and filters. `more` says that the limit cut something off.
@@ -11,7 +11,7 @@
  */
 import { COMPACTED, FUTURE_REVISION, RESPONSE_TOO_LARGE, type StoreFault } from "../../protocol/faults.js";
 import { compareBytes, isOpenEnd, keyFromBytes } from "../../protocol/keys.js";
-import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "../../protocol/kv/messages.js";
+import { type RangeRequest, SortOrder, SortTarget } from "../../protocol/kv/messages.js";
 import { varintSize, type WireWriter } from "../../protocol/wire-format.js";
 import { sorting } from "../sorting.js";
 import { STEP_KEYS, type Steps } from "../steps.js";
@@ -242,17 +242,6 @@ function* reading<T>(
   }
   return pairs;
 }
-
-/** The response as plain data. Keys and values are views (MvccStore.keyValue). */
-export function toRangeResponse(store: MvccStore, selection: Selection): RangeResponse {
-  const kvs = selection.references.map((reference) => {
-    const keyValue = store.keyValue(reference);
-    return selection.keysOnly ? { ...keyValue, value: NOTHING } : keyValue;
-  });
-  return { kvs, more: selection.more, count: selection.count };
-}
-
-const NOTHING: Uint8Array = new Uint8Array(0);
 
 /**
  * Writes the response's protobuf without its header, by copying the stored bytes. The output of every step but the last is moved

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { EtcdSnapshotError, exportingToEtcd, importingFromEtcd } from "../../../src/store/etcd-snapshot/index.js";
 import { encodeLease, encodeRevision, encodeUint64 } from "../../../src/store/etcd-snapshot/schema.js";
 import { type AuthData, alarmCommand, inOneGo, KvMachine, MAX_LEASE_TTL } from "../../../src/store/index.js";
-import { bytes, rangeRequest, TestStore } from "../harness.js";
+import { bytes, rangeRequest, readRange, TestStore } from "../harness.js";
 import { bytesOf, type Contents, read, readerOf, write } from "./files.js";
 
 const NOTHING = new Uint8Array(0);
@@ -26,7 +26,7 @@ function imported(file: Buffer, maxMemoryBytes = 1e9): { readonly machine: KvMac
 function observed(machine: KvMachine): object {
   const { currentRevision, compactedRevision } = machine;
   const revisions = Array.from({ length: currentRevision + 1 }, (_, revision) =>
-    machine.range(rangeRequest({ key: "\0", rangeEnd: "\0", revision })),
+    readRange(machine, rangeRequest({ key: "\0", rangeEnd: "\0", revision })),
   );
   const leases = new Map(
     Array.from(machine.leases.all(), ({ id, ttl }) => [id, { ttl, keys: new Set(machine.leases.keysOf(id)) }]),
