@@ -7,7 +7,7 @@ import { WatchResponseSchema } from "../../protocol/gen/watch_pb.js";
 import { decodeWatchRequest, type WatchCreateRequest, WatchFilter } from "../../protocol/index.js";
 import { encode } from "../../protocol/rpc.js";
 import { rangeOf } from "../../store/index.js";
-import type { Reply } from "../../transport/grpc/frame.js";
+import { bytesOf, type Reply } from "../../transport/grpc/frame.js";
 import type { StreamCall, StreamListener } from "../../transport/grpc/router.js";
 import { decodeWith } from "../pipeline/decode-request.js";
 import { StreamWatcher } from "./stream-watcher.js";
@@ -48,7 +48,7 @@ export class WatchStream implements StreamListener {
   send(message: Reply): void {
     if (this.call.send(message)) return;
     const { service } = this;
-    const length = lengthOf(message);
+    const length = bytesOf(message);
     this.waiting += length;
     service.waitingBytes += length;
     if (this.isFull) return;
@@ -192,11 +192,4 @@ export class WatchStream implements StreamListener {
     });
     this.send([this.service.header(revision), body]);
   }
-}
-
-function lengthOf(message: Reply): number {
-  if (message instanceof Uint8Array) return message.length;
-  let length = 0;
-  for (const chunk of message) length += chunk.length;
-  return length;
 }

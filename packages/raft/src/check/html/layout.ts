@@ -17,12 +17,15 @@ import { labelText } from "./labels.js";
  */
 export type Status = "legal" | "stuck" | "unused" | "later";
 
-export interface Bar {
+interface Shown {
   readonly operation: Operation;
   readonly status: Status;
   /** Its position in the order, counted from 1. Null: not in it. */
   readonly number: number | null;
   readonly label: string;
+}
+
+export interface Bar extends Shown {
   readonly labelLeft: number;
   readonly left: number;
   /** It was called before everything that is shown. */
@@ -54,13 +57,6 @@ const LABEL_MARGIN = 18;
 /** The distance between two events; it grows with each operation that takes effect between them. */
 const COLUMN_GAP = 12;
 const POINT_GAP = 12;
-
-interface Shown {
-  readonly operation: Operation;
-  readonly status: Status;
-  readonly number: number | null;
-  readonly label: string;
-}
 
 export function layOut<State>(operations: readonly Operation[], prefix: LegalPrefix<State>): Layout {
   const { shown, hidden } = chooseShown(operations, prefix);
