@@ -26,7 +26,7 @@ async function obey(order: Order): Promise<void> {
     answer({ type: "serves", entries: (await member.tally({ timeoutMs: 600_000 })).applied });
   } else if (order.type === "report") {
     const { role, state } = member.node.status();
-    // Before the cluster is founded there is no state machine to look into.
+    // Before the cluster is bootstrapped, there is no state machine to read.
     const { applied, checksum } =
       state === "founding" ? { applied: 0, checksum: 0 } : await member.tally({ consistency: "stale" });
     answer({ type: "report", role, applied, checksum });

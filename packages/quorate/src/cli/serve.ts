@@ -177,7 +177,7 @@ function clientUrlsOf({ advertiseClient, advertiseClientUrls }: ServeSettings): 
 }
 
 function peerAddressOf({ name, peerAddress, cluster = [] }: ServeSettings): string {
-  return peerAddress ?? cluster.find((founder) => founder.name === name)?.address ?? "";
+  return peerAddress ?? cluster.find((member) => member.name === name)?.address ?? "";
 }
 
 function joiningLine(settings: ServeSettings): string {
@@ -185,7 +185,7 @@ function joiningLine(settings: ServeSettings): string {
 }
 
 function bootstrapLine({ name, cluster = [] }: ServeSettings): string {
-  const others = cluster.filter((founder) => founder.name !== name).map((founder) => founder.name);
+  const others = cluster.filter((member) => member.name !== name).map((member) => member.name);
   return `is bootstrapping the cluster: waiting until ${others.join(", ")} ${others.length === 1 ? "is" : "are"} up; the first start needs all initial members`;
 }
 

@@ -89,8 +89,8 @@ function explainClusterMismatch(error: StoreError, options: MemberOptions): Stor
       `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster, or discover, as on its first start. After a restore with --cluster, pass the cluster and the clusterToken that quorate restore has printed`,
     );
   if (error.value !== hexadecimal(clusterIdOf([name], clusterToken))) return error;
-  const founders = typeof cluster === "string" ? parseCluster(cluster) : cluster;
-  const address = founders.find((founder) => founder.name === name)?.address ?? "10.0.0.1:2380";
+  const members = typeof cluster === "string" ? parseCluster(cluster) : cluster;
+  const address = members.find((member) => member.name === name)?.address ?? "10.0.0.1:2380";
   return refuse(
     `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}" in every process; in the new ones, also pass join: true, name and peerAddress, and then add them with store.node.membership.add`,
   );

@@ -49,8 +49,8 @@ test("other processes can join a store that started alone", async () => {
   await alone.close();
 
   const [first, second] = await freePorts(2);
-  const founders = `a=127.0.0.1:${first},b=127.0.0.1:${second}`;
-  await expect(openStore({ ...SINGLE_MEMBER_TIMEOUTS, directory, cluster: founders })).rejects.toMatchObject({
+  const initialMembers = `a=127.0.0.1:${first},b=127.0.0.1:${second}`;
+  await expect(openStore({ ...SINGLE_MEMBER_TIMEOUTS, directory, cluster: initialMembers })).rejects.toMatchObject({
     code: "dataDirectory",
     message: expect.stringContaining(
       `pass cluster: "a=127.0.0.1:${first}" in every process; in the new ones, also pass join: true`,

@@ -98,12 +98,12 @@ class Writers {
 class Cluster {
   /** Those that are members, or about to be. */
   readonly live: Node[] = [];
-  readonly #founders: string;
+  readonly #initialMembers: string;
   readonly #folder = processes.folderOnDisk();
   #made = 0;
 
   constructor(ports: readonly number[]) {
-    this.#founders = Array.from({ length: NODES }, (_, index) => `n${index + 1}=127.0.0.1:${ports[2 * index]}`).join(",");
+    this.#initialMembers = Array.from({ length: NODES }, (_, index) => `n${index + 1}=127.0.0.1:${ports[2 * index]}`).join(",");
     for (let index = 0; index < NODES; index += 1) this.start(ports[2 * index] ?? 0, ports[2 * index + 1] ?? 0, false);
   }
 
@@ -113,7 +113,7 @@ class Cluster {
     const endpoint = `127.0.0.1:${client}`;
     const node = startMember(processes, {
       name,
-      cluster: this.#founders,
+      cluster: this.#initialMembers,
       directory: join(this.#folder, name),
       client: endpoint,
       words: WORDS,

@@ -9,7 +9,7 @@ import { openServer, type QuorateServer, type ServerOptions } from "../../src/se
 export interface Single {
   readonly server: QuorateServer;
   readonly port: number;
-  /** The founders. */
+  /** The initial members. */
   readonly cluster: readonly { readonly name: string; readonly address: string }[];
   readonly close: () => Promise<void>;
 }

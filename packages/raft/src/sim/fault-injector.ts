@@ -27,7 +27,7 @@ export interface FaultInjectorOptions<Machine extends StateMachine> {
   readonly electionMicros: Micros;
   readonly complain: (text: string) => never;
   /** How many nodes are members at the start. */
-  readonly founders: number;
+  readonly initialMemberCount: number;
   /** Changes the members. */
   readonly operator: Operator<Machine>;
   readonly rollout: Rollout<Machine>;
@@ -291,7 +291,7 @@ export class FaultInjector<Machine extends StateMachine> {
   #mayLose(member: Member<Machine>): boolean {
     const { members } = this.#options.cluster;
     // In runs with membership changes, the operator guarantees this, because it knows the plan.
-    if (members.length > this.#options.founders) return true;
+    if (members.length > this.#options.initialMemberCount) return true;
     const lost = members.filter((each) => each.outOfService !== null || each.damaged || each === member).length;
     return lost <= Math.floor((members.length - 1) / 2);
   }

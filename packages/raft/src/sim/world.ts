@@ -1,5 +1,5 @@
 /**
- * A whole cluster in one thread: real nodes (driver, write-ahead log, snapshots, founding, wire) on virtual clocks, disks and a
+ * A whole cluster in one thread: real nodes (driver, write-ahead log, snapshots, bootstrap, wire) on virtual clocks, disks and a
  * virtual network, with clients. All guarantees are checked as the run goes on. The plan determines the run: the same plan gives
  * the same events, as the event hash shows.
  *
@@ -226,7 +226,7 @@ export class World<Machine extends StateMachine, State> {
       report: this.#report,
     });
     this.#faults = new FaultInjector<Machine>({
-      founders: plan.nodes,
+      initialMemberCount: plan.nodes,
       operator,
       rollout: this.#rollout,
       cluster: this.#cluster,

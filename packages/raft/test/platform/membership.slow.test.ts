@@ -48,7 +48,7 @@ async function freeAddresses(count: number): Promise<string[]> {
 let folder: string;
 let addresses: ReadonlyMap<string, string>;
 const open = new Map<string, RaftNode<Journal>>();
-const FOUNDERS = ["a", "b", "c"] as const;
+const INITIAL_MEMBERS = ["a", "b", "c"] as const;
 
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), "quorate-members-"));
@@ -71,7 +71,7 @@ async function start(
 ): Promise<RaftNode<Journal>> {
   const node = await openRaftNode<Journal>({
     id: name,
-    cluster: FOUNDERS.map((founder) => ({ name: founder, address: addressOf(founder) })),
+    cluster: INITIAL_MEMBERS.map((member) => ({ name: member, address: addressOf(member) })),
     address: options.address ?? addressOf(name),
     directory: join(folder, options.directory ?? name),
     stateMachine: () => new Journal(),
@@ -105,7 +105,7 @@ function get(name: string): RaftNode<Journal> {
 }
 
 test("all three initial members are replaced in one change without data loss", async () => {
-  for (const name of FOUNDERS) await start(name);
+  for (const name of INITIAL_MEMBERS) await start(name);
   const lines = Array.from({ length: 60 }, (_, index) => `line ${index}`);
   await write(get("b"), ...lines);
   for (const name of ["d", "e", "f"]) await start(name);
@@ -113,11 +113,13 @@ test("all three initial members are replaced in one change without data loss", a
 
   const seen: MembershipProgress[] = [];
   await get("c").membership.replace(
-    { remove: [...FOUNDERS], add: ["d", "e", "f"].map((name) => ({ name, address: addressOf(name) })) },
+    { remove: [...INITIAL_MEMBERS], add: ["d", "e", "f"].map((name) => ({ name, address: addressOf(name) })) },
     { onProgress: (progress) => seen.push(progress) },
   );
-  await until("the founders know that they were removed", () => FOUNDERS.every((name) => get(name).status().state === "removed"));
-  for (const name of FOUNDERS) {
+  await until("the initial members know that they were removed", () =>
+    INITIAL_MEMBERS.every((name) => get(name).status().state === "removed"),
+  );
+  for (const name of INITIAL_MEMBERS) {
     await expect(get(name).propose(Buffer.from("x"))).rejects.toMatchObject({ code: "removed", outcome: "not-executed" });
     await get(name).close();
     open.delete(name);
@@ -139,7 +141,7 @@ test("all three initial members are replaced in one change without data loss", a
 }, 60_000);
 
 test("a member can be added by address before it runs, and the change can be canceled", async () => {
-  for (const name of FOUNDERS) await start(name);
+  for (const name of INITIAL_MEMBERS) await start(name);
   await write(get("a"), "one");
   const added = get("a").membership.add({ address: addressOf("d") });
   await until("it is waited for", () => get("a").status().configuration.staged !== null);
@@ -173,7 +175,7 @@ test("a member can be added by address before it runs, and the change can be can
 }, 60_000);
 
 test("a node that lost its disk is removed and added again under its old name", async () => {
-  for (const name of FOUNDERS) await start(name);
+  for (const name of INITIAL_MEMBERS) await start(name);
   await write(get("a"), "one");
   await get("c").close();
   await rm(join(folder, "c"), { recursive: true });
@@ -197,7 +199,7 @@ test("a node that lost its disk is removed and added again under its old name", 
 }, 60_000);
 
 test("a member that was down while it was removed learns of it when it comes back", async () => {
-  for (const name of FOUNDERS) await start(name);
+  for (const name of INITIAL_MEMBERS) await start(name);
   await write(get("a"), "one");
   await get("c").close();
   await get("a").membership.remove("c");
@@ -209,7 +211,7 @@ test("a member that was down while it was removed learns of it when it comes bac
 }, 60_000);
 
 test("a member that was down while another member moved reaches it at the new address", async () => {
-  for (const name of FOUNDERS) await start(name);
+  for (const name of INITIAL_MEMBERS) await start(name);
   await write(get("a"), "one");
   await get("c").close();
   await get("b").membership.readdress("a", addressOf("d"));
@@ -225,7 +227,7 @@ test("a member that was down while another member moved reaches it at the new ad
 }, 60_000);
 
 test("a member that responds at the address of a new member does not block others", async () => {
-  for (const name of FOUNDERS) await start(name);
+  for (const name of INITIAL_MEMBERS) await start(name);
   await write(get("a"), "one");
   await expect(get("a").membership.add({ address: addressOf("b") })).rejects.toMatchObject({ code: "addressTaken" });
   // The same address under another name.
@@ -249,6 +251,6 @@ test("an invalid request gets an error that names the field", async () => {
   await expect(membership.remove("a", { timeoutMs: -1 })).rejects.toMatchObject({ code: "invalidArgument" });
   await expect(membership.remove("a", { expectedIndex: -1 })).rejects.toThrow(/expectedIndex is -1/);
   await expect(membership.add({ address: "h:1", incarnation: "xyz" })).rejects.toThrow(/must be 16 hexadecimal digits/);
-  // Not founded yet.
+  // Not bootstrapped yet.
   await expect(membership.remove("b")).rejects.toMatchObject({ code: "notLeader", outcome: "not-executed" });
 });

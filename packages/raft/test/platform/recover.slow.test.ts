@@ -51,10 +51,15 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-async function start(name: string, founders: readonly string[], directory: string, clusterToken = ""): Promise<RaftNode<Lines>> {
+async function start(
+  name: string,
+  initialMembers: readonly string[],
+  directory: string,
+  clusterToken = "",
+): Promise<RaftNode<Lines>> {
   const node = await openRaftNode<Lines>({
     id: name,
-    cluster: founders.map((founder) => ({ name: founder, address: addressOf(founder) })),
+    cluster: initialMembers.map((member) => ({ name: member, address: addressOf(member) })),
     clusterToken,
     address: addressOf(name),
     directory: join(folder, directory),
@@ -67,8 +72,8 @@ async function start(name: string, founders: readonly string[], directory: strin
 }
 
 test("the last survivor of three is recovered, two nodes join it, and a returning old member is rejected", async () => {
-  const founders = ["a", "b", "c"];
-  for (const name of founders) await start(name, founders, name);
+  const initialMembers = ["a", "b", "c"];
+  for (const name of initialMembers) await start(name, initialMembers, name);
   const lines = Array.from({ length: 50 }, (_, index) => `line ${index}`);
   for (const line of lines) await open.get("a")?.propose(Buffer.from(line));
   for (const node of open.values()) await node.close();
@@ -79,7 +84,7 @@ test("the last survivor of three is recovered, two nodes join it, and a returnin
   const { plan, unmarked } = await recoverDirectory(join(folder, "c"), join(folder, "c-new"), request);
   expect([plan.leftBehind, plan.dropped, unmarked]).toEqual([["a", "b"], null, null]);
   expect((await inspectDirectory(join(folder, "c-new"))).findings).toEqual([]);
-  await expect(start("c", founders, "c")).rejects.toMatchObject({ code: "dataDirectory", outcome: "not-executed" });
+  await expect(start("c", initialMembers, "c")).rejects.toMatchObject({ code: "dataDirectory", outcome: "not-executed" });
 
   const alone = await start("c", ["c"], "c-new", "new");
   expect(await alone.read(({ all }) => [...all])).toEqual(lines);
@@ -94,7 +99,7 @@ test("the last survivor of three is recovered, two nodes join it, and a returnin
   void listen(alone.events());
   // The disk of a destroyed member was found again. It knows c's address and dials it.
   const term = alone.status().currentTerm;
-  const old = await start("a", founders, "a");
+  const old = await start("a", initialMembers, "a");
   void listen(old.events());
   await until(
     () => refusals.some((message) => /another cluster/.test(message)),

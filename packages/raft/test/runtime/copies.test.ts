@@ -8,7 +8,7 @@ import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 const NAMES = ["a", "b", "c"];
 
-function founders(moved: readonly string[]): Founder[] {
+function initialMembers(moved: readonly string[]): Founder[] {
   return NAMES.map((name) => ({ name, address: moved.includes(name) ? `${name}2:7000` : `${name}:7000` }));
 }
 
@@ -77,7 +77,7 @@ test.each([
     const world = new World();
     const names = choose(world);
     for (const node of world.nodes.nodes) node.events.length = 0;
-    const copies = names.map((name) => world.startElsewhere(name, founders(hasOwnAddress ? names : [])));
+    const copies = names.map((name) => world.startElsewhere(name, initialMembers(hasOwnAddress ? names : [])));
     world.nodes.run(20_000);
     for (const [index, { host, disk }] of copies.entries()) {
       expect(host.failure).toMatch(`(${names[index]} is already running at`);
@@ -97,7 +97,7 @@ test("a member without a quorum does not mistake copies for the members that it 
   world.nodes.run(5000);
   const { host } = world.nodes.node(isolated);
   const { currentTerm, lastLogIndex } = host.status();
-  const copies = copied.map((name) => world.startElsewhere(name, founders(copied)));
+  const copies = copied.map((name) => world.startElsewhere(name, initialMembers(copied)));
   world.nodes.run(30_000);
   expect(copies.map((copy) => copy.host.status().role)).toContain("leader");
   expect(host.status()).toMatchObject({ currentTerm, lastLogIndex, leader: null });
@@ -108,7 +108,7 @@ test("a quorum accepts a member's move from an unresponsive address, but only af
   const [mover] = world.followers;
   world.nodes.kill(mover);
   world.partition([mover], [...NAMES, `${mover}2`]);
-  world.startElsewhere(mover, founders([mover]));
+  world.startElsewhere(mover, initialMembers([mover]));
   world.nodes.run(4500);
   expect(world.addressOf(mover)).toBe(`${mover}:7000`);
   world.nodes.run(2500);
@@ -119,7 +119,7 @@ test("a follower that has missed a move does not stop the moved member when the 
   const world = new World();
   const [mover, stale] = world.followers;
   for (const name of world.followers) world.nodes.kill(name);
-  const { host } = world.startElsewhere(mover, founders([mover]));
+  const { host } = world.startElsewhere(mover, initialMembers([mover]));
   world.nodes.run(5000);
   const { network } = world.nodes;
   // The two that return can connect, but cannot hold an election, and hear nothing from the leader.
@@ -135,7 +135,7 @@ test("a follower that has missed a move does not stop the moved member when the 
   world.nodes.run(10_000);
   expect(host.failure).toBeNull();
   expect(world.nodes.node(mover).host.failure).toMatch("is a copy of");
-  expect(world.nodes.node(stale).host.status().members).toMatchObject(founders([mover]));
+  expect(world.nodes.node(stale).host.status().members).toMatchObject(initialMembers([mover]));
 });
 
 test("one of two voters can move from an unresponsive address", () => {
@@ -143,7 +143,7 @@ test("one of two voters can move from an unresponsive address", () => {
   const [mover] = world.followers;
   world.nodes.kill(mover);
   world.partition([mover], [...NAMES, `${mover}2`]);
-  const { host } = world.startElsewhere(mover, founders([mover]).slice(0, 2));
+  const { host } = world.startElsewhere(mover, initialMembers([mover]).slice(0, 2));
   world.nodes.until("a leader", () => host.leader() !== null);
   expect(host.failure).toBeNull();
 });
@@ -152,9 +152,9 @@ test("all members can move although their old addresses are unresponsive", () =>
   const world = new World();
   for (const name of NAMES) world.nodes.kill(name);
   world.partition(NAMES, ["a2", "b2", "c2"]);
-  const moved = NAMES.map((name) => world.startElsewhere(name, founders(NAMES)).host);
+  const moved = NAMES.map((name) => world.startElsewhere(name, initialMembers(NAMES)).host);
   world.nodes.run(8000);
-  for (const host of moved) expect(host.status().members).toMatchObject(founders(NAMES));
+  for (const host of moved) expect(host.status().members).toMatchObject(initialMembers(NAMES));
 });
 
 test("members that reach each other under other addresses than they announce connect", () => {

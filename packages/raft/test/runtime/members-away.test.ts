@@ -120,7 +120,7 @@ test("a change that is committed and then reverted before its caller is notified
 });
 
 describe("the next leader admits a member whose admission only the deposed leader knew about", () => {
-  const founders = ["a", "b", "c"].map((name) => ({ name, address: `${name}:7000` }));
+  const initialMembers = ["a", "b", "c"].map((name) => ({ name, address: `${name}:7000` }));
   test.each([
     ["without a restart or snapshot", false, 100_000, { name: "d" }, 0],
     ["after a restart", true, 100_000, { name: "d" }, 0],
@@ -129,13 +129,13 @@ describe("the next leader admits a member whose admission only the deposed leade
     ["with a snapshot of the next leader that has a placeholder with its name", false, 5, { name: "d" }, 20],
     ["with a snapshot of the next leader that has a placeholder with its address", false, 5, {}, 20],
   ])("%s", (_how, restarts, snapshotLogEntries, known, written) => {
-    const options = { cluster: founders, snapshotLogEntries, trailingEntries: 0 };
+    const options = { cluster: initialMembers, snapshotLogEntries, trailingEntries: 0 };
     const nodes = new VirtualNodes(["a", "b", "c", "d"], options, (name) =>
       name === "d" ? { join: true, address: "d:7000" } : {},
     );
     nodes.kill("d");
     const leads = (name: string): boolean => nodes.node(name).host.running?.raft.role === "leader";
-    const leader = (): string => founders.find(({ name }) => leads(name))?.name ?? "";
+    const leader = (): string => initialMembers.find(({ name }) => leads(name))?.name ?? "";
     nodes.until("a leader", () => leader() !== "");
     const old = leader();
     for (let count = 0; count < 30; count += 1) {
@@ -146,7 +146,7 @@ describe("the next leader admits a member whose admission only the deposed leade
     const added = change(nodes, old, { kind: "members", add: [{ ...known, address: "d:7000" }] }, true);
     nodes.until("it is listed", () => added.code === "done");
     nodes.run(200);
-    const others = founders.filter(({ name }) => name !== old);
+    const others = initialMembers.filter(({ name }) => name !== old);
     const mends = others.flatMap(({ address }) => [
       nodes.network.cut(`${old}:7000`, address),
       nodes.network.cut(address, `${old}:7000`),

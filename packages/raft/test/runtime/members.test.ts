@@ -13,7 +13,7 @@ import { bootstrapConfiguration, StaticBootstrap } from "../../src/runtime/proce
 import { STOPPED_CLOCK } from "../../src/sim/crash-points/run-sync.js";
 import { Tally } from "./virtual-nodes.js";
 
-const FOUNDERS = ["a", "b", "c"].map((name) => ({ name, address: `${name}:1` }));
+const INITIAL_MEMBERS = ["a", "b", "c"].map((name) => ({ name, address: `${name}:1` }));
 
 test("the same name with a different data directory is a different member", () => {
   expect(memberId("a", 1n)).not.toBe(memberId("a", 2n));
@@ -29,47 +29,50 @@ describe("bootstrap", () => {
   ];
 
   test("the first incarnation of a name is recorded, and any other is rejected permanently", () => {
-    const founding = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, []);
-    expect(founding.handleHello("b", 2n)).toBe("record");
-    founding.recorded("b", 2n);
-    expect(founding.handleHello("b", 2n)).toBe("nothing");
-    expect(founding.handleHello("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
-    expect(founding.handleHello("stranger", 5n)).toBe("nothing");
-    const restarted = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, founding.records);
+    const bootstrap = new StaticBootstrap(INITIAL_MEMBERS, { name: "a", incarnation: 1n }, []);
+    expect(bootstrap.handleHello("b", 2n)).toBe("record");
+    bootstrap.recorded("b", 2n);
+    expect(bootstrap.handleHello("b", 2n)).toBe("nothing");
+    expect(bootstrap.handleHello("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
+    expect(bootstrap.handleHello("stranger", 5n)).toBe("nothing");
+    const restarted = new StaticBootstrap(INITIAL_MEMBERS, { name: "a", incarnation: 1n }, bootstrap.records);
     expect(restarted.handleHello("b", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
   });
 
   test("an initial member that lost its disk is rejected by the others, and each reports it once", () => {
-    const [old, other] = [new StaticBootstrap(FOUNDERS, { name: "b", incarnation: 2n }, records), { name: "a", incarnation: 9n }];
+    const [old, other] = [
+      new StaticBootstrap(INITIAL_MEMBERS, { name: "b", incarnation: 2n }, records),
+      { name: "a", incarnation: 9n },
+    ];
     expect(old.handleHello("a", 9n)).toEqual({ refused: expect.stringContaining("another data directory") });
     expect(old.handleHello("a", 9n)).toBe("nothing");
-    const wiped = new StaticBootstrap(FOUNDERS, other, []);
+    const wiped = new StaticBootstrap(INITIAL_MEMBERS, other, []);
     expect(wiped.noticed("b", { records: records.slice(1), founded: false })).toBeNull();
     expect(wiped.noticed("b", { records, founded: true })).toMatch(/^b has recorded this node with another data directory/);
     expect(wiped.noticed("c", { records, founded: true })).toBeNull();
   });
 
   test("no member participates until all have reported identical records", () => {
-    const founding = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, []);
-    founding.recorded("b", 2n);
-    founding.recorded("c", 3n);
-    expect(founding.isComplete).toBe(false);
-    founding.noticed("b", { records, founded: false });
-    expect(founding.isComplete).toBe(false);
+    const bootstrap = new StaticBootstrap(INITIAL_MEMBERS, { name: "a", incarnation: 1n }, []);
+    bootstrap.recorded("b", 2n);
+    bootstrap.recorded("c", 3n);
+    expect(bootstrap.isComplete).toBe(false);
+    bootstrap.noticed("b", { records, founded: false });
+    expect(bootstrap.isComplete).toBe(false);
     // c has heard another life of b: two configurations 0 would be two clusters.
-    founding.noticed("c", {
+    bootstrap.noticed("c", {
       records: records.map((each) => (each.name === "b" ? { ...each, incarnation: 9n } : each)),
       founded: false,
     });
-    expect(founding.isComplete).toBe(false);
-    founding.noticed("c", { records: records.slice(0, 2), founded: false });
-    expect(founding.isComplete).toBe(false);
+    expect(bootstrap.isComplete).toBe(false);
+    bootstrap.noticed("c", { records: records.slice(0, 2), founded: false });
+    expect(bootstrap.isComplete).toBe(false);
     // A stranger can't speak for c.
-    founding.noticed("d", { records, founded: true });
-    expect(founding.isComplete).toBe(false);
-    founding.noticed("c", { records, founded: false });
-    expect(founding.isComplete).toBe(true);
-    expect(bootstrapConfiguration(FOUNDERS, founding.records)?.voters).toEqual([
+    bootstrap.noticed("d", { records, founded: true });
+    expect(bootstrap.isComplete).toBe(false);
+    bootstrap.noticed("c", { records, founded: false });
+    expect(bootstrap.isComplete).toBe(true);
+    expect(bootstrapConfiguration(INITIAL_MEMBERS, bootstrap.records)?.voters).toEqual([
       memberId("a", 1n),
       memberId("b", 2n),
       memberId("c", 3n),
@@ -77,13 +80,13 @@ describe("bootstrap", () => {
   });
 
   test("one bootstrapped member's records suffice, so an initial member that was down need not hear from the others", () => {
-    const founding = new StaticBootstrap(FOUNDERS, { name: "a", incarnation: 1n }, records);
-    founding.noticed("b", { records, founded: false });
-    expect(founding.isComplete).toBe(false);
-    founding.noticed("b", { records: records.slice(0, 2), founded: true });
-    expect(founding.isComplete).toBe(false);
-    founding.noticed("b", { records, founded: true });
-    expect(founding.isComplete).toBe(true);
+    const bootstrap = new StaticBootstrap(INITIAL_MEMBERS, { name: "a", incarnation: 1n }, records);
+    bootstrap.noticed("b", { records, founded: false });
+    expect(bootstrap.isComplete).toBe(false);
+    bootstrap.noticed("b", { records: records.slice(0, 2), founded: true });
+    expect(bootstrap.isComplete).toBe(false);
+    bootstrap.noticed("b", { records, founded: true });
+    expect(bootstrap.isComplete).toBe(true);
   });
 });
 
@@ -107,7 +110,7 @@ describe("the network", () => {
       takeReadActivity: () => false,
       close: (callback) => callback(),
     };
-    const options = checkNodeOptions({ id: "a", cluster: FOUNDERS, directory: "a", stateMachine: () => new Tally() });
+    const options = checkNodeOptions({ id: "a", cluster: INITIAL_MEMBERS, directory: "a", stateMachine: () => new Tally() });
     return new Peers(options, { ...STOPPED_CLOCK, setImmediate: () => undefined }, transport, () => undefined);
   }
 
@@ -127,7 +130,7 @@ describe("the network", () => {
 
   test("a restart between a peer's removal and its return is not reported later, even before the peer list is renewed", () => {
     const peers = peersOfA();
-    const without = FOUNDERS.map((founder) => ({ ...founder, id: memberId(founder.name, 1n) }));
+    const without = INITIAL_MEMBERS.map((member) => ({ ...member, id: memberId(member.name, 1n) }));
     const withD = [...without, { id: memberId("d", 1n), name: "d", address: "d:1" }];
     const hasRestarted = (boot: number): boolean => peers.hasRestarted({ ...hello("d", 1n), boot });
     // Immediates are dropped, so `renew`, which also forgets the boots of former members, never runs.

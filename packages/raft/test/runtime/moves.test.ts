@@ -8,16 +8,16 @@ import { VirtualNodes } from "./virtual-nodes.js";
 /** The nodes and their startup settings, which a test may change between restarts. */
 class World {
   readonly addresses = new Map<string, string>();
-  founders: readonly Founder[];
+  initialMembers: readonly Founder[];
   readonly nodes: VirtualNodes;
 
   /** The first are initial members, the others join. */
-  constructor(founders: readonly string[], joining: readonly string[] = []) {
-    for (const name of [...founders, ...joining]) this.addresses.set(name, `${name}:7000`);
-    this.founders = this.named(founders);
+  constructor(initialMembers: readonly string[], joining: readonly string[] = []) {
+    for (const name of [...initialMembers, ...joining]) this.addresses.set(name, `${name}:7000`);
+    this.initialMembers = this.named(initialMembers);
     const options = { snapshotLogEntries: 5, trailingEntries: 0 };
-    this.nodes = new VirtualNodes([...founders, ...joining], options, (name) => ({
-      cluster: this.founders,
+    this.nodes = new VirtualNodes([...initialMembers, ...joining], options, (name) => ({
+      cluster: this.initialMembers,
       address: this.at(name),
       join: joining.includes(name),
     }));
@@ -98,7 +98,7 @@ describe("when all members have moved", () => {
     const world = new World(["a"], ["b", "c"]);
     world.stop("a", "b", "c");
     world.addresses.set("a", "a2:7001");
-    world.founders = world.named(["a"]);
+    world.initialMembers = world.named(["a"]);
     for (const name of ["a", "b", "c"]) world.start(name, `${name}2:7001`);
     world.settles("a", "b", "c");
     // What the log has is enough from then on.
@@ -114,7 +114,7 @@ describe("when all members have moved", () => {
     world.write(6);
     world.stop("b", "c", "d", "e");
     world.addresses.set("a", "a2:7001");
-    world.founders = world.named(["a"]);
+    world.initialMembers = world.named(["a"]);
     for (const name of ["a", "b", "c", "d", "e"]) world.start(name, `${name}2:7001`);
     world.settles("a", "b", "c", "d", "e");
   });
@@ -122,10 +122,10 @@ describe("when all members have moved", () => {
   test("a member that starts late and knows only a follower learns the leader's address", () => {
     const world = new World(["a"], ["b", "c"]);
     world.stop("a", "b", "c");
-    world.founders = [{ name: "a", address: "a2:7001" }];
+    world.initialMembers = [{ name: "a", address: "a2:7001" }];
     for (const name of ["a", "b"]) world.start(name, `${name}2:7001`);
     world.settles("a", "b");
-    world.founders = [{ name: "a", address: world.at(world.leader === "a" ? "b" : "a") }];
+    world.initialMembers = [{ name: "a", address: world.at(world.leader === "a" ? "b" : "a") }];
     world.start("c", "c2:7001");
     world.settles("a", "b", "c");
   });
@@ -135,14 +135,14 @@ describe("when all members have moved", () => {
     world.change({ kind: "members", remove: ["a"] });
     world.write(10);
     world.stop("a", "b", "c", "d");
-    world.founders = [{ name: "a", address: "a2:7001" }];
+    world.initialMembers = [{ name: "a", address: "a2:7001" }];
     for (const name of ["b", "c", "d"]) world.start(name, `${name}2:7001`);
     world.until("they say it", () => ["b", "c", "d"].every((name) => world.warnings(name).length > 0));
     expect(world.warnings("b").at(-1)).toMatch(
       /^no leader is known, and c, d cannot be reached\. Tried: c:7000, d:7000, a2:7001\. Check that they are running\. If they have moved, put the new address of any member/,
     );
     world.stop("b", "c", "d");
-    world.founders = [{ name: "a", address: "c2:7001" }];
+    world.initialMembers = [{ name: "a", address: "c2:7001" }];
     for (const name of ["b", "c", "d"]) world.start(name);
     world.settles("b", "c", "d");
   });
@@ -154,7 +154,7 @@ test("two members that have swapped addresses are told apart, and each keeps its
   const [a, b] = [world.at("a"), world.at("b")];
   world.addresses.set("a", b);
   world.addresses.set("b", a);
-  world.founders = world.named(["a", "b", "c"]);
+  world.initialMembers = world.named(["a", "b", "c"]);
   for (const name of ["a", "b", "c"]) world.start(name);
   world.write(10);
   world.until("all follow", () => world.nodes.leader !== null);
@@ -165,7 +165,7 @@ test("an empty node at a member's former address is not mistaken for that member
   const { incarnation } = world.nodes.node("c").host.status();
   world.stop("a", "b", "c");
   world.addresses.set("a", "a2:7001");
-  world.founders = world.named(["a"]);
+  world.initialMembers = world.named(["a"]);
   world.start("a");
   world.nodes.node("c").virtualDisk.wipe();
   world.start("c");

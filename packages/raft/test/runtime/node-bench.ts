@@ -207,10 +207,10 @@ export class NodeBench {
   readonly options: NodeOptions;
 
   /** Opens node `a` of these initial members; throws what keeps it from opening. */
-  constructor(disk: BytesDisk, founders: readonly string[] = ["a"], given: Partial<RaftNodeOptions<ListMachine>> = {}) {
+  constructor(disk: BytesDisk, initialMembers: readonly string[] = ["a"], given: Partial<RaftNodeOptions<ListMachine>> = {}) {
     this.options = checkNodeOptions({
       id: "a",
-      cluster: founders.map((name) => ({ name, address: `${name}:1` })),
+      cluster: initialMembers.map((name) => ({ name, address: `${name}:1` })),
       directory: "a",
       stateMachine: () => new ListMachine(),
       segmentBytes: 65_536,

@@ -5,7 +5,7 @@ import { submitChange, submitRead } from "../../src/runtime/group/requests.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
 const THREE = ["a", "b", "c"];
-const founders = THREE.map((name) => ({ name, address: `${name}:7000` }));
+const initialMembers = THREE.map((name) => ({ name, address: `${name}:7000` }));
 
 describe("an initial member that has lost its disk", () => {
   test("reports the cause and the remedy in its status and in request errors", () => {
@@ -57,8 +57,8 @@ describe("a wildcard address", () => {
   });
 
   test("is rejected for a new directory, and causes a warning for an existing one", () => {
-    const everywhere = founders.map((each) => (each.name === "a" ? { ...each, address: "0.0.0.0:7000" } : each));
-    let cluster = founders;
+    const everywhere = initialMembers.map((each) => (each.name === "a" ? { ...each, address: "0.0.0.0:7000" } : each));
+    let cluster = initialMembers;
     const nodes = new VirtualNodes(THREE, {}, (name) => (name === "a" ? { cluster } : {}));
     nodes.lead();
     nodes.kill("a");

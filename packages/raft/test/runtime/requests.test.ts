@@ -10,7 +10,7 @@ import { BytesDisk } from "./log/bytes-disk.js";
 import { ListMachine, NodeBench } from "./node-bench.js";
 
 /** A node that waits for another initial member, which never starts. */
-function lonelyFounder(): { readonly host: NodeHost<Registers>; readonly scheduler: Scheduler } {
+function memberWithoutPeers(): { readonly host: NodeHost<Registers>; readonly scheduler: Scheduler } {
   const scheduler = new Scheduler();
   const clock = new VirtualClock(scheduler);
   const random = new SeededRandom(1);
@@ -41,7 +41,7 @@ function lonelyFounder(): { readonly host: NodeHost<Registers>; readonly schedul
 }
 
 test("commands and reads time out on a node that is waiting for the initial members", () => {
-  const { host, scheduler } = lonelyFounder();
+  const { host, scheduler } = memberWithoutPeers();
   const settled: string[] = [];
   const note = (what: string) => (error: RaftError | null) => settled.push(`${what}: ${error?.code} ${error?.outcome}`);
   submitProposal(host, new Uint8Array(1), 300, note("write"));
@@ -56,7 +56,7 @@ test("commands and reads time out on a node that is waiting for the initial memb
 
 test("an invalid consistency is named in the error, and not mistaken for an index", () => {
   const reported: (string | undefined)[] = [];
-  submitRead(lonelyFounder().host, "strong" as "stale", undefined, (error) => reported.push(error?.message));
+  submitRead(memberWithoutPeers().host, "strong" as "stale", undefined, (error) => reported.push(error?.message));
   expect(reported).toEqual(['consistency is "strong": it must be "linearizable", "lease", "stale" or { atLeast: index }']);
 });
 

@@ -11,8 +11,8 @@ afterEach(() => {
   for (const bench of benches.splice(0)) bench.close();
 });
 
-function open(founders: readonly string[]): { readonly bench: NodeBench; readonly node: RaftNode<ListMachine> } {
-  const bench = new NodeBench(new BytesDisk(), founders);
+function open(initialMembers: readonly string[]): { readonly bench: NodeBench; readonly node: RaftNode<ListMachine> } {
+  const bench = new NodeBench(new BytesDisk(), initialMembers);
   benches.push(bench);
   return { bench, node: createNodeApi(bench.host) };
 }

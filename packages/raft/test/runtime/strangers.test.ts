@@ -131,42 +131,42 @@ test("a node that announces its address is dialed back, so that it can get respo
 });
 
 test("an initial member that has moved is dialed back, even if it connected before bootstrap completed", () => {
-  const founding = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+  const bootstrapping = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   const [b, c] = ["b", "c"].map(
     (name): PeerHello => ({
-      ...founding.handler.hello(),
+      ...bootstrapping.handler.hello(),
       name,
       incarnation: BigInt(name.charCodeAt(0)),
       founders: [],
       version: 5,
     }),
   ) as [PeerHello, PeerHello];
-  hearsAt(founding, c, encodeNote(0, { kind: "address", address: "c:2" }));
+  hearsAt(bootstrapping, c, encodeNote(0, { kind: "address", address: "c:2" }));
   // Both are recorded when they are first heard, and agree when they say so once more.
   for (const from of [b, c, b, c])
     hearsAt(
-      founding,
+      bootstrapping,
       from,
-      encodeNote(0, { kind: "founding", notice: { records: founding.handler.hello().founders, founded: true } }),
+      encodeNote(0, { kind: "founding", notice: { records: bootstrapping.handler.hello().founders, founded: true } }),
     );
-  expect(founding.host.state).toBe("running");
-  expect(founding.transport.peers).toContainEqual({ name: "c:2", address: "c:2" });
+  expect(bootstrapping.host.state).toBe("running");
+  expect(bootstrapping.transport.peers).toContainEqual({ name: "c:2", address: "c:2" });
 });
 
 test("an initial member that lost its disk causes a warning, but a node that joins in its place does not", () => {
-  const founding = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  const warnings = (): number => founding.events.filter(({ type }) => type === "warning").length;
-  const b = (incarnation: bigint, founds: boolean): PeerHello => ({
-    ...founding.handler.hello(),
+  const bootstrapping = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+  const warnings = (): number => bootstrapping.events.filter(({ type }) => type === "warning").length;
+  const b = (incarnation: bigint, isInitialMember: boolean): PeerHello => ({
+    ...bootstrapping.handler.hello(),
     name: "b",
     incarnation,
-    founders: founds ? [{ name: "b", incarnation }] : [],
+    founders: isInitialMember ? [{ name: "b", incarnation }] : [],
     version: 5,
   });
-  hearsAt(founding, b(1n, true), encodeNote(0, { kind: "founding", notice: { records: [], founded: false } }));
-  hearsAt(founding, b(2n, false), encodeNote(0, { kind: "founding", notice: { records: [], founded: false } }));
+  hearsAt(bootstrapping, b(1n, true), encodeNote(0, { kind: "founding", notice: { records: [], founded: false } }));
+  hearsAt(bootstrapping, b(2n, false), encodeNote(0, { kind: "founding", notice: { records: [], founded: false } }));
   expect(warnings()).toBe(0);
-  hearsAt(founding, b(3n, true), encodeNote(0, { kind: "founding", notice: { records: [], founded: false } }));
+  hearsAt(bootstrapping, b(3n, true), encodeNote(0, { kind: "founding", notice: { records: [], founded: false } }));
   expect(warnings()).toBe(1);
 });
 

@@ -9,10 +9,10 @@ import { DelayedNotices, RepeatedAcks } from "../../src/runtime/group/peers/stea
 import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeBench } from "./node-bench.js";
 
-const FOUNDERS = ["a", "b", "c"];
+const INITIAL_MEMBERS = ["a", "b", "c"];
 
 function leadingBench(): NodeBench {
-  const bench = new NodeBench(new BytesDisk(), FOUNDERS);
+  const bench = new NodeBench(new BytesDisk(), INITIAL_MEMBERS);
   bench.found();
   bench.lead();
   acknowledge(bench, 1);
@@ -268,7 +268,7 @@ test("the commit notice for a removed member does not wait for the leader's disk
 });
 
 test("a follower reports its applied index with its next response, not in a separate message", () => {
-  const bench = new NodeBench(new BytesDisk(), FOUNDERS);
+  const bench = new NodeBench(new BytesDisk(), INITIAL_MEMBERS);
   bench.found();
   const entries = Array.from({ length: BLOCK_ENTRIES }, (_, position) => {
     return { index: position + 1, term: 1, type: "command", data: Uint8Array.of(1) } as const;
@@ -284,7 +284,7 @@ test("a follower reports its applied index with its next response, not in a sepa
 });
 
 test("a follower whose election timer fires on time reads pending messages before it campaigns", () => {
-  const bench = new NodeBench(new BytesDisk(), FOUNDERS);
+  const bench = new NodeBench(new BytesDisk(), INITIAL_MEMBERS);
   bench.found();
   const heartbeat = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false } as const;
   bench.hears("b", heartbeat);
@@ -300,7 +300,7 @@ test("a follower whose election timer fires on time reads pending messages befor
 });
 
 test("a follower may block on a sync, but a leader never does", () => {
-  const bench = new NodeBench(new BytesDisk(), FOUNDERS);
+  const bench = new NodeBench(new BytesDisk(), INITIAL_MEMBERS);
   bench.found();
   const entry = { index: 1, term: 1, type: "noop", data: new Uint8Array(0) } as const;
   const append = { prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 0, leases: false, entries: [entry] } as const;

@@ -147,11 +147,11 @@ export class Sandbox {
    * normally begin, so all early campaigns are lost and then ended, which draws a new timeout on every node.
    */
   #bootstrap(): void {
-    const founders = [...this.present].map((name) => this.node(name));
+    const initialMembers = [...this.present].map((name) => this.node(name));
     this.wires.loses = () => true;
-    for (const node of founders) this.cluster.start(node);
+    for (const node of initialMembers) this.cluster.start(node);
     this.advanceTo(BOOTSTRAP_MICROS);
-    for (const { name } of founders) this.endCampaign(name);
+    for (const { name } of initialMembers) this.endCampaign(name);
     this.advanceTo(this.now);
     this.wires.loses = null;
     this.wires.flights = [];

@@ -106,8 +106,8 @@ async function restarted(given: GivenFlags, settings: EtcdSettings, found: Scann
     return { ...common, cluster: [{ name: identity.name, address: peerAddress }] };
   if (logged !== undefined) {
     // Only an initial member reports a peer that was imported from other data.
-    const founders = [identity, ...identity.founders].map((each) => each.name);
-    const hasChanged = !isDeepStrictEqual(new Set(founders), new Set(logged.map((each) => each.name)));
+    const initial = [identity, ...identity.founders].map((each) => each.name);
+    const hasChanged = !isDeepStrictEqual(new Set(initial), new Set(logged.map((each) => each.name)));
     return { ...common, cluster: logged, join: common.join || hasChanged };
   }
   const { own, members } = initialCluster(given, name, peer);

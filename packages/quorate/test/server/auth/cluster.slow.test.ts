@@ -33,14 +33,14 @@ function temporaryDirectory(): string {
   return directory;
 }
 
-/** Opens members by name. The first `founders` of a, b and c are the initial members. */
+/** Opens members by name. The first `initialCount` of a, b and c are the initial members. */
 async function members(
-  founders: number,
+  initialCount: number,
 ): Promise<{ open(name: string): Promise<QuorateServer>; addressOf(name: string): string }> {
   const directory = temporaryDirectory();
   const ports = await freePorts(3);
   const addressOf = (name: string): string => `127.0.0.1:${ports["abc".indexOf(name)]}`;
-  const cluster = ["a", "b", "c"].slice(0, founders).map((name) => ({ name, address: addressOf(name) }));
+  const cluster = ["a", "b", "c"].slice(0, initialCount).map((name) => ({ name, address: addressOf(name) }));
   const open = async (name: string): Promise<QuorateServer> => {
     const server = await openServer({
       name,

@@ -24,13 +24,13 @@ export interface ClusterSeed {
   readonly id: string;
   /** The voters of configuration 0. Empty if the cluster was not bootstrapped by discovery. */
   readonly initialVoters: readonly Contact[];
-  /** The member that founded the cluster alone, without discovery. Null if there was none, or if the replica does not know it. */
+  /** The member that bootstrapped the cluster alone, without discovery. Null if there was none, or if it is unknown. */
   readonly soleInitialMember: MemberId | null;
 }
 
 /**
- * Whether two clusters were founded separately by members with the same name. A static cluster's ID is a hash of its options, so
- * all single-member stores with default options have the same ID, although their logs are unrelated.
+ * Whether two clusters were bootstrapped separately by members with the same name. A static cluster's ID is a hash of its
+ * options, so all single-member stores with default options have the same ID, although their logs are unrelated.
  */
 export function haveCollidingIds(one: ClusterSeed | null, other: ClusterSeed | null): boolean {
   const [ours, theirs] = [one?.soleInitialMember ?? null, other?.soleInitialMember ?? null];

@@ -154,19 +154,19 @@ export class HostProcess implements TransportHandler {
   }
 
   /** The initial configuration, or null if this initial member has not recorded all the others yet. */
-  initialConfigurationOf(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null {
+  initialConfigurationOf(incarnation: bigint, recorded: readonly FounderRecord[]): Configuration | null {
     const { id, cluster, discovered } = this.options;
-    if (discovered !== undefined) return discovered.founding ?? this.#staticConfiguration(incarnation, founders);
-    return bootstrapConfiguration(cluster, new StaticBootstrap(cluster, { name: id, incarnation }, founders).records);
+    if (discovered !== undefined) return discovered.founding ?? this.#staticConfiguration(incarnation, recorded);
+    return bootstrapConfiguration(cluster, new StaticBootstrap(cluster, { name: id, incarnation }, recorded).records);
   }
 
   /**
    * Rebuilds configuration 0 of a static cluster that now runs with discovery. The initial addresses were only in the options, so
    * this node's own address stands in for them, until discovery has found the members.
    */
-  #staticConfiguration(incarnation: bigint, founders: readonly FounderRecord[]): Configuration | null {
+  #staticConfiguration(incarnation: bigint, recorded: readonly FounderRecord[]): Configuration | null {
     const { id, address, leases } = this.options;
-    const records = [...founders, { name: id, incarnation }];
+    const records = [...recorded, { name: id, incarnation }];
     const members = records.map(({ name }) => ({ name, address }));
     return bootstrapConfiguration(members, records, leases);
   }
@@ -235,13 +235,13 @@ export class HostProcess implements TransportHandler {
     if (!joins) this.#bootstrap = new StaticBootstrap(cluster, { name: id, incarnation: storage.incarnation }, storage.founders);
     if (this.options.discovered !== undefined) root.start(this.#discoveredConfiguration(storage, recovered) ?? NO_CONFIGURATION);
     else if (hasLived || joins) {
-      const founding =
+      const initial =
         this.#bootstrap === null ? NO_CONFIGURATION : bootstrapConfiguration(cluster, this.#bootstrap.records, leases);
-      if (founding === null && snapshot === null)
+      if (initial === null && snapshot === null)
         throw new Error(
           `${storage.location} holds a log but no complete list of initial members: the directory is damaged; remove this member and add it again as a new one`,
         );
-      root.start(founding ?? NO_CONFIGURATION);
+      root.start(initial ?? NO_CONFIGURATION);
     }
   }
 
@@ -254,19 +254,19 @@ export class HostProcess implements TransportHandler {
 
   /** Once all initial members agree, configuration 0 takes effect and the first initial member campaigns immediately. */
   #considerBootstrap(): void {
-    const founding = this.#bootstrap;
+    const bootstrap = this.#bootstrap;
     const root = this.#root;
-    if (founding === null || root === null || root.state === "closed" || root.state === "failed") return;
+    if (bootstrap === null || root === null || root.state === "closed" || root.state === "failed") return;
     const { cluster, id, leases } = this.options;
-    if (root.running === null && founding.isComplete) {
+    if (root.running === null && bootstrap.isComplete) {
       // The addresses in an import are part of its fingerprint, so all imported members store the same configuration.
       const members = this.#imported?.state.snapshot.configuration.members ?? cluster;
-      const configuration = bootstrapConfiguration(members, founding.records, leases);
+      const configuration = bootstrapConfiguration(members, bootstrap.records, leases);
       if (configuration === null) return;
       if (this.#imported === null) this.#startBootstrapped(root, configuration);
       else this.#finishImport(root, configuration);
     }
-    if (cluster[0]?.name === id && founding.allBootstrapped && root.running?.raft.currentTerm === 0)
+    if (cluster[0]?.name === id && bootstrap.allBootstrapped && root.running?.raft.currentTerm === 0)
       root.running.driver.feed((raft, now) => raft.campaign(now));
   }
 
@@ -292,10 +292,10 @@ export class HostProcess implements TransportHandler {
   }
 
   #noteInitialMember({ name, incarnation, founders }: Hello): void {
-    const founding = this.#bootstrap;
+    const bootstrap = this.#bootstrap;
     const root = this.#root;
-    if (founding === null || root === null) return;
-    const action = founding.handleHello(name, incarnation);
+    if (bootstrap === null || root === null) return;
+    const action = bootstrap.handleHello(name, incarnation);
     if (action === "nothing") return;
     if (action !== "record") {
       // A peer that lists no initial members is joining, because the old member with its name has been or will be removed.
@@ -305,7 +305,7 @@ export class HostProcess implements TransportHandler {
     // Persist the record before announcing it, so that the same incarnation is remembered after a crash.
     root.storage?.recordFounder(name, incarnation, (error) => {
       if (error !== null) return root.fail(`an initial member could not be recorded: ${error.message}`);
-      founding.recorded(name, incarnation);
+      bootstrap.recorded(name, incarnation);
       this.#notifyInitialMembers();
       this.#considerBootstrap();
     });

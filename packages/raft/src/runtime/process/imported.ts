@@ -3,8 +3,8 @@
  *
  * Every import gets a new incarnation, so a member that is imported again is never mistaken for the one that voted. An import
  * therefore cannot know the IDs of the other members, and its snapshot lists placeholders. The members learn each other's
- * incarnations as all initial members do (founding.ts). Each then stores its state again, at the next index and with the real IDs, before
- * it takes part in Raft.
+ * incarnations as all initial members do (static-bootstrap.ts). Each then stores its state again, at the next index and with the
+ * real IDs, before it takes part in Raft.
  */
 import { type Configuration, isPlaceholder } from "../../core/membership/configuration.js";
 import type { SnapshotMetadata } from "../../core/output.js";

@@ -17,7 +17,7 @@ import type { CrashCase } from "./run.js";
 import { addressOf, openNode, proposeTo, startNode, type VirtualNode } from "./virtual-node.js";
 
 const SECOND = 1_000_000;
-const FOUNDERS = ["a", "b", "c"];
+const MEMBERS = ["a", "b", "c"];
 /** The member whose disk is crashed. */
 const SUBJECT = "b";
 
@@ -82,7 +82,7 @@ export function memberCase(options: MemberCaseOptions): MemberCase {
 function recover(disk: Disk): MemberFound {
   const scheduler = new Scheduler();
   const network = new VirtualNetwork({ scheduler, random: new SeededRandom(1, 9) });
-  const node = openNode({ name: SUBJECT, founders: FOUNDERS, scheduler, network, disk, random: new SeededRandom(6, 10) });
+  const node = openNode({ name: SUBJECT, initialMembers: MEMBERS, scheduler, network, disk, random: new SeededRandom(6, 10) });
   const { host } = node;
   const raft = host.running?.raft ?? null;
   const entries: Entry[] = [];
@@ -171,11 +171,11 @@ class ClusterHistory {
       this.#scheduler.schedule(isSync ? factor * latency.between(50, 1500) : latency.between(1, 60), complete);
     };
     this.recording = new RecordingDisk<ExpectedMember>(undefined, pace);
-    for (const name of FOUNDERS) if (name !== SUBJECT) this.#disks.set(name, new RecordingDisk<never>(undefined, pace));
+    for (const name of MEMBERS) if (name !== SUBJECT) this.#disks.set(name, new RecordingDisk<never>(undefined, pace));
   }
 
   run(): void {
-    for (const name of FOUNDERS) this.#start(name);
+    for (const name of MEMBERS) this.#start(name);
     this.#untilLeader();
     // Each scenario runs once in list order, and then they are chosen at random.
     const kinds: readonly (() => void)[] = [
@@ -184,7 +184,7 @@ class ClusterHistory {
       () => this.#leaveDown(true),
       () => this.#restart(SUBJECT),
       () => this.#leaveBehind(this.#random.chance(500)),
-      () => this.#restart(this.#random.pick(FOUNDERS.filter((name) => name !== SUBJECT)) ?? "a"),
+      () => this.#restart(this.#random.pick(MEMBERS.filter((name) => name !== SUBJECT)) ?? "a"),
     ];
     for (let step = 0; step < kinds.length || this.recording.operations < this.#options.operations; step += 1) {
       this.#load(this.#random.between(2, 6));
@@ -224,7 +224,7 @@ class ClusterHistory {
     this.#run(() => false, limit);
   }
 
-  #leader(among: readonly string[] = FOUNDERS): string | null {
+  #leader(among: readonly string[] = MEMBERS): string | null {
     return (
       among.find((name) => {
         const raft = this.#nodes.get(name)?.host.running?.raft;
@@ -233,7 +233,7 @@ class ClusterHistory {
     );
   }
 
-  #untilLeader(among: readonly string[] = FOUNDERS): string {
+  #untilLeader(among: readonly string[] = MEMBERS): string {
     if (!this.#run(() => this.#leader(among) !== null, 20 * SECOND)) throw new Error("no leader within 20 s");
     return this.#leader(among) ?? "";
   }
@@ -253,7 +253,7 @@ class ClusterHistory {
 
   /** Isolates a node in both directions. Returns a function that heals the partition. */
   #cut(name: string): () => void {
-    const heals = FOUNDERS.filter((other) => other !== name).flatMap((other) => [
+    const heals = MEMBERS.filter((other) => other !== name).flatMap((other) => [
       this.#network.cut(addressOf(name), addressOf(other)),
       this.#network.cut(addressOf(other), addressOf(name)),
     ]);
@@ -265,7 +265,7 @@ class ClusterHistory {
   /** The member is cut off while the others compact the entries that it misses. Then it gets a snapshot. */
   #leaveBehind(isKilled: boolean): void {
     const heal = this.#cut(SUBJECT);
-    const others = FOUNDERS.filter((name) => name !== SUBJECT);
+    const others = MEMBERS.filter((name) => name !== SUBJECT);
     this.#load(14, this.#untilLeader(others));
     heal();
     this.#takeOver(isKilled);
@@ -276,7 +276,7 @@ class ClusterHistory {
    * term.
    */
   #leaveDown(isKilled: boolean): void {
-    const others = FOUNDERS.filter((name) => name !== SUBJECT);
+    const others = MEMBERS.filter((name) => name !== SUBJECT);
     this.#kill(SUBJECT);
     const before = this.#untilLeader(others);
     this.#kill(before);
@@ -306,7 +306,7 @@ class ClusterHistory {
     if (this.#untilLeader() !== SUBJECT) return;
     const heal = this.#cut(SUBJECT);
     this.#load(this.#random.between(1, 4), SUBJECT);
-    const others = FOUNDERS.filter((name) => name !== SUBJECT);
+    const others = MEMBERS.filter((name) => name !== SUBJECT);
     this.#load(this.#random.chance(600) ? 12 : 2, this.#untilLeader(others));
     heal();
     this.#caughtUp();
@@ -314,7 +314,7 @@ class ClusterHistory {
 
   #caughtUp(): void {
     const equal = (): boolean => {
-      const applied = FOUNDERS.map((name) => this.#nodes.get(name)?.host.running?.raft.lastApplied ?? 0);
+      const applied = MEMBERS.map((name) => this.#nodes.get(name)?.host.running?.raft.lastApplied ?? 0);
       return applied.every((index) => index === Math.max(...applied));
     };
     if (!this.#run(equal, 20 * SECOND)) throw new Error("the members do not converge within 20 s");
@@ -344,7 +344,7 @@ class ClusterHistory {
     const isSubject = name === SUBJECT;
     const node: VirtualNode = startNode({
       name,
-      founders: FOUNDERS,
+      initialMembers: MEMBERS,
       scheduler: this.#scheduler,
       network: this.#network,
       disk: this.#mount(name),

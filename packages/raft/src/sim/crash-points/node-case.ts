@@ -85,7 +85,7 @@ export function nodeCase(options: NodeCaseOptions): CrashCase<ExpectedNode, Node
 function recover(disk: Disk): NodeFound {
   const scheduler = new Scheduler();
   const network = new VirtualNetwork({ scheduler, random: new SeededRandom(1, 9) });
-  const node = openNode({ name: NAME, founders: [NAME], scheduler, network, disk, random: new SeededRandom(5, 10) });
+  const node = openNode({ name: NAME, initialMembers: [NAME], scheduler, network, disk, random: new SeededRandom(5, 10) });
   const { host } = node;
   // In an unused directory, the core starts a moment after the node has opened.
   scheduler.runUntil(() => host.running !== null, SECOND);
@@ -171,7 +171,7 @@ function record({ seed, operations, wrap = (disk) => disk }: NodeCaseOptions): R
     const network = new VirtualNetwork({ scheduler, random: new SeededRandom(seed, 1000 + starts) });
     const node: VirtualNode = startNode({
       name: NAME,
-      founders: [NAME],
+      initialMembers: [NAME],
       scheduler,
       network,
       disk: wrap(recording.mount()),

@@ -16,7 +16,7 @@ const SECOND = 1_000_000;
 export interface NodeSetup {
   readonly name: string;
   /** The names of the initial members. Their addresses are derived from the names. */
-  readonly founders: readonly string[];
+  readonly initialMembers: readonly string[];
   /** The node waits to be added. Default false. */
   readonly join?: boolean;
   readonly scheduler: Scheduler;
@@ -40,13 +40,13 @@ export function addressOf(name: string): string {
 }
 
 export function startNode(setup: NodeSetup): VirtualNode {
-  const { name, founders, join = false, scheduler, network, disk, random, watch, onEvent } = setup;
+  const { name, initialMembers, join = false, scheduler, network, disk, random, watch, onEvent } = setup;
   const clock = new VirtualClock(scheduler);
   const attached = network.attach(addressOf(name), clock);
   // Small values, so that within a few dozen commands segments change, snapshots are taken and the log is compacted.
   const options: RaftNodeOptions<RecordMachine> = {
     id: name,
-    cluster: founders.map((initialMember) => ({ name: initialMember, address: addressOf(initialMember) })),
+    cluster: initialMembers.map((initialMember) => ({ name: initialMember, address: addressOf(initialMember) })),
     address: addressOf(name),
     join,
     directory: name,

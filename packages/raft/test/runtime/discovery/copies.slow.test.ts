@@ -270,13 +270,13 @@ test("a static member is converted to discovery although discovery lists the oth
   const { fleet, scheduler } = replicas;
   replicas.listAliases();
   const pods = [1, 2, 3].map(() => fleet.create());
-  const founders = pods.map(({ address }, index) => ({ name: `n${index}`, address }));
+  const initialMembers = pods.map(({ address }, index) => ({ name: `n${index}`, address }));
   const stateMachine = () => new NumberList();
   const [clock] = pods.map(({ disk, address }, index) => {
     const clock = new VirtualClock(scheduler);
     const options = checkNodeOptions({
       id: `n${index}`,
-      cluster: founders,
+      cluster: initialMembers,
       directory: "data",
       stateMachine,
       segmentBytes: 65_536,

@@ -43,10 +43,10 @@ test("with bootstrap disabled, replicas neither form a cluster nor help others t
   replicas.wait(5);
   expect(reasonOf(joiner)).toBe("no discovered replica belongs to a cluster, and bootstrap is disabled");
   replicas.options.bootstrap = true;
-  const [founder] = replicas.start(1);
+  const [first] = replicas.start(1);
   replicas.wait(15);
   expect(replicas.clusterIds.size).toBe(0);
-  replicas.lookup = () => [founder.address];
+  replicas.lookup = () => [first.address];
   replicas.untilReady();
   expect(replicas.clusterIds.size).toBe(1);
 });

@@ -29,14 +29,18 @@ export class VirtualCluster extends VirtualWorld<never> {
     this.names = names;
   }
 
-  /** `founders` and `join` where it is not one of this cluster's names. */
-  start(name: string, disk: Disk, other: { readonly founders?: readonly string[]; readonly join?: boolean } = {}): VirtualNode {
+  /** A node that is not one of this cluster's names needs `initialMembers`, and possibly `join`. */
+  start(
+    name: string,
+    disk: Disk,
+    other: { readonly initialMembers?: readonly string[]; readonly join?: boolean } = {},
+  ): VirtualNode {
     this.#lives += 1;
     const events = this.events.get(name) ?? [];
     this.events.set(name, events);
     const node = startNode({
       name,
-      founders: this.names,
+      initialMembers: this.names,
       ...other,
       scheduler: this.scheduler,
       network: this.network,

@@ -23,13 +23,13 @@ const NEW = { name: "s", address: addressOf("s"), token: "", dropAfter: null };
 class Disaster {
   readonly chance: SeededRandom;
   readonly cluster: VirtualCluster;
-  readonly founders: readonly string[];
+  readonly initialMembers: readonly string[];
   readonly virtualDisks = new Map<string, VirtualDisk>();
 
   constructor(seed: number) {
     this.chance = new SeededRandom(seed, 1);
-    this.founders = ["a", "b", "c", "d", "e"].slice(0, this.chance.pick([3, 5]) ?? 3);
-    this.cluster = new VirtualCluster(this.founders, seed);
+    this.initialMembers = ["a", "b", "c", "d", "e"].slice(0, this.chance.pick([3, 5]) ?? 3);
+    this.cluster = new VirtualCluster(this.initialMembers, seed);
   }
 
   virtualDisk(name: string): VirtualDisk {
@@ -43,18 +43,18 @@ class Disaster {
 
   /** Commands at any node, many at once, while one of them is cut off at times; it ends at any moment. */
   live(): void {
-    const { chance, cluster, founders } = this;
-    for (const name of founders) cluster.start(name, this.virtualDisk(name).mount());
+    const { chance, cluster, initialMembers } = this;
+    for (const name of initialMembers) cluster.start(name, this.virtualDisk(name).mount());
     cluster.untilLeader();
     for (let round = chance.between(3, 12); round > 0; round -= 1) {
-      const alone = chance.pick(founders) ?? "";
-      const others = chance.chance(400) ? founders.filter((name) => name !== alone) : [];
+      const alone = chance.pick(initialMembers) ?? "";
+      const others = chance.chance(400) ? initialMembers.filter((name) => name !== alone) : [];
       const mends = others.flatMap((name) => [
         cluster.network.cut(addressOf(alone), addressOf(name)),
         cluster.network.cut(addressOf(name), addressOf(alone)),
       ]);
       for (let count = chance.between(1, 20); count > 0; count -= 1) {
-        cluster.propose(chance.pick(founders) ?? "");
+        cluster.propose(chance.pick(initialMembers) ?? "");
         cluster.run(chance.below(4000) / 1000);
       }
       cluster.run(chance.below(SECOND / 3) / 1000);
@@ -116,7 +116,7 @@ class Disaster {
   /** The new cluster takes in two more, with empty disks. Returns how that ended. */
   grow(): string | null {
     const { cluster } = this;
-    for (const name of ["t", "u"]) cluster.start(name, this.virtualDisk(name).mount(), { founders: ["s"], join: true });
+    for (const name of ["t", "u"]) cluster.start(name, this.virtualDisk(name).mount(), { initialMembers: ["s"], join: true });
     const host = cluster.nodes.get("s")?.host;
     if (host === undefined) throw new Error("s is down");
     const outcome: { said: string | null } = { said: null };
@@ -134,19 +134,19 @@ test("a cluster that is recovered from any survivor has everything that the surv
   const seen = { mayBeLost: 0, keptUnknown: 0, finishedBefore: 0 };
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const disaster = new Disaster(seed);
-    const { cluster, chance, founders } = disaster;
+    const { cluster, chance, initialMembers } = disaster;
     disaster.live();
-    const survivor = chance.pick(founders) ?? "";
+    const survivor = chance.pick(initialMembers) ?? "";
     const promised = disaster.promisedBy(survivor);
     const acknowledged = [...cluster.acknowledged];
     const proposed = cluster.operation;
-    for (const name of founders) disaster.losePower(name);
+    for (const name of initialMembers) disaster.losePower(name);
     const byBackup = seed % 3 === 0;
     const made = disaster.recover(survivor, byBackup);
     if (made === null && !byBackup) seen.finishedBefore += 1;
     else if (made !== null && made.plan.keptUnknown !== null) seen.keptUnknown += 1;
 
-    const alone = { founders: ["s"] };
+    const alone = { initialMembers: ["s"] };
     cluster.start("s", disaster.virtualDisk("s").mount(), alone);
     cluster.untilLeader(["s"]);
     const kept = [...cluster.operationsOf("s")];
@@ -161,7 +161,7 @@ test("a cluster that is recovered from any survivor has everything that the surv
     expect(disaster.grow()).toBe("done");
     cluster.write("s", 5);
     // One of the lost comes back after all: it is a stranger, and changes nothing.
-    const old = founders.filter((name) => name !== survivor);
+    const old = initialMembers.filter((name) => name !== survivor);
     for (const name of old) cluster.start(name, disaster.virtualDisk(name).mount());
     cluster.run(2000);
     disaster.losePower("s");

@@ -210,12 +210,12 @@ test.each(["restore", "recover"])("a member that repeats its %s with the same to
       yield* backUpDirectory(from, shelf, "backup", { uncommitted: true, takenAt: "2026-01-01T00:00:00Z" });
       return yield* restoreBackup(shelf, "backup", disk, ports, request);
     });
-    cluster.start("s", disk, { founders: ["s"] });
+    cluster.start("s", disk, { initialMembers: ["s"] });
   };
   cluster.operation = 3;
   startFromSource();
   cluster.untilLeader(["s"]);
-  for (const name of ["t", "u"]) cluster.start(name, new BytesDisk(), { founders: ["s"], join: true });
+  for (const name of ["t", "u"]) cluster.start(name, new BytesDisk(), { initialMembers: ["s"], join: true });
   change("s", { kind: "members", add: ["t", "u"].map((name) => ({ name, address: addressOf(name) })) });
   cluster.write("s", 1);
 

@@ -8,7 +8,7 @@ import type { NodeHost } from "../../../src/runtime/index.js";
 import { commandOf, type Ledger, VirtualHosts } from "./virtual-hosts.js";
 
 const THREE = ["a", "b", "c"];
-const FOUNDERS = THREE.map((name) => ({ name, address: `${name}:7000` }));
+const INITIAL_MEMBERS = THREE.map((name) => ({ name, address: `${name}:7000` }));
 
 const raftOf = (world: VirtualHosts, host: string, group: string) => {
   const raft = world.node(host, group).running?.raft;
@@ -84,7 +84,7 @@ test("a peer that is added to a second group by address is redialed, and in-flig
 });
 
 test("a peer that has moved keeps its connection when the last group learns its address", () => {
-  const world = new VirtualHosts(THREE, { each: () => ({ cluster: FOUNDERS }) });
+  const world = new VirtualHosts(THREE, { each: () => ({ cluster: INITIAL_MEMBERS }) });
   world.create("a", "one");
   world.create("a", "two");
   world.run(2000);
@@ -119,7 +119,7 @@ test("a peer at a dead member's address is told what was applied, and its restar
     sent: (from, payload) => {
       if ("group" in payload && payload.kind === "appliedBlock" && payload.group > 0) blocks.push(from);
     },
-    each: (name) => ({ cluster: FOUNDERS, ...(name === "d" ? { join: true } : {}) }),
+    each: (name) => ({ cluster: INITIAL_MEMBERS, ...(name === "d" ? { join: true } : {}) }),
   });
   world.kill("d");
   world.create("a", "one");

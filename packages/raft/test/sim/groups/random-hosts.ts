@@ -114,7 +114,7 @@ export class RandomHosts {
 
   run(steps: number): void {
     const world = this.world;
-    world.until("the cluster is founded", () => world.hosts.every(({ host }) => host.root.running !== null), 60_000);
+    world.until("the cluster is bootstrapped", () => world.hosts.every(({ host }) => host.root.running !== null), 60_000);
     for (let step = 0; step < steps; step += 1) {
       world.run(this.#below(400));
       this.#step();

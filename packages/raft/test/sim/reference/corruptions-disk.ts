@@ -74,7 +74,7 @@ export const DISKS: readonly Corruption[] = [
             currentTerm: 0,
             votedFor: null,
             commitIndex: 0,
-            snapshot: { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration: view.founding, configurationIndex: 0 },
+            snapshot: { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration: view.initial, configurationIndex: 0 },
             logStart: { index: 0, term: 0 },
             entries: [],
           },

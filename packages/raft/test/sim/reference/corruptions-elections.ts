@@ -18,7 +18,7 @@ export const ELECTIONS: readonly Corruption[] = [
     record.role === "preCandidate" && record.previous === "follower" ? [{ ...record, role: "leader" }] : null,
   ),
   at("roleChanged", "a candidate becomes leader before a quorum has voted for it", ["electionQuorum"], (record, { view }) =>
-    record.role === "candidate" && view.founding.voters.length > 1
+    record.role === "candidate" && view.initial.voters.length > 1
       ? [record, { ...record, role: "leader", previous: "candidate" }]
       : null,
   ),
@@ -31,7 +31,7 @@ export const ELECTIONS: readonly Corruption[] = [
       : null;
   }),
   at("roleChanged", "a candidate campaigns without pre-votes of a quorum", ["preVote"], (record, { view }) =>
-    record.role === "preCandidate" && view.founding.voters.length > 1
+    record.role === "preCandidate" && view.initial.voters.length > 1
       ? [
           record,
           { type: "termChanged", node: record.node, term: record.term + 1, previous: record.term },
@@ -122,7 +122,7 @@ export const ELECTIONS: readonly Corruption[] = [
     ["transfer"],
     (_message, record, { view, node }) => {
       const behind = [...view.nodes.keys()].find(
-        (id) => id !== record.to && id !== record.node && view.node(id).last < node.last && view.founding.voters.includes(id),
+        (id) => id !== record.to && id !== record.node && view.node(id).last < node.last && view.initial.voters.includes(id),
       );
       return behind === undefined ? null : [{ ...record, to: behind }];
     },

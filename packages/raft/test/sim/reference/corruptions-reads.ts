@@ -19,7 +19,7 @@ export const READS: readonly Corruption[] = [
   ),
   at("readConfirmed", "a read is confirmed by a heartbeat round that started before it", ["readRound"], (record, site) => {
     const id = record.id + 100_000;
-    return site.node.role === "leader" && site.view.founding.voters.length > 1 && !record.lease
+    return site.node.role === "leader" && site.view.initial.voters.length > 1 && !record.lease
       ? [
           { type: "read", node: record.node, id },
           { ...record, id },
@@ -39,7 +39,7 @@ export const READS: readonly Corruption[] = [
   ),
   at("read", "a leader confirms a read without a heartbeat round", ["readRound"], (record, { node, view }) => {
     const leader = view.leaders.get(node.term);
-    return node.role === "leader" && leader !== undefined && node.commit >= leader.first && view.founding.voters.length > 1
+    return node.role === "leader" && leader !== undefined && node.commit >= leader.first && view.initial.voters.length > 1
       ? [record, { type: "readConfirmed", node: record.node, id: record.id, readIndex: node.commit, lease: false }]
       : null;
   }),

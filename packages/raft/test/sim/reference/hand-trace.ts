@@ -20,14 +20,14 @@ export const voters = (...ids: readonly MemberId[]): TraceConfiguration => ({ vo
 export class HandTrace {
   readonly records: TraceRecord[] = [];
   readonly #nodes = new Map<MemberId, HandNode>();
-  readonly #founding: TraceConfiguration;
+  readonly #initial: TraceConfiguration;
 
   /** `joining`: members that start without a configuration, until the log brings one. */
-  constructor(founding: TraceConfiguration, ids: readonly MemberId[], joining: readonly MemberId[] = []) {
-    this.#founding = founding;
+  constructor(initial: TraceConfiguration, ids: readonly MemberId[], joining: readonly MemberId[] = []) {
+    this.#initial = initial;
     for (const id of [...ids, ...joining]) {
       this.#nodes.set(id, { term: 0, role: "follower", votedFor: null, log: [], commit: 0, applied: 0, ticket: 0 });
-      this.start(id, ids.includes(id) ? founding : voters());
+      this.start(id, ids.includes(id) ? initial : voters());
     }
   }
 
@@ -42,7 +42,7 @@ export class HandTrace {
   }
 
   /** A node starts, with everything that was handed to its disk. */
-  start(id: MemberId, founding = this.#founding): void {
+  start(id: MemberId, initial = this.#initial): void {
     const node = this.#node(id);
     node.role = "follower";
     node.commit = 0;
@@ -54,7 +54,7 @@ export class HandTrace {
       currentTerm: node.term,
       votedFor: node.votedFor,
       commitIndex: 0,
-      snapshot: { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration: founding, configurationIndex: 0 },
+      snapshot: { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration: initial, configurationIndex: 0 },
       logStart: { index: 0, term: 0 },
       entries: [...node.log],
     });
@@ -215,7 +215,7 @@ export class HandTrace {
     log.splice(keep);
     if (!gone.some((entry) => entry.configuration !== undefined)) return;
     const before = log.findLast((entry) => entry.configuration !== undefined);
-    const configuration = before?.configuration ?? this.#founding;
+    const configuration = before?.configuration ?? this.#initial;
     this.add({ type: "configurationChanged", node: id, index: before?.index ?? 0, ...configuration });
   }
 

@@ -29,7 +29,7 @@ export class View {
   readonly nodes = new Map<MemberId, NodeView>();
   /** The leader of each term, and where its own entries begin. */
   readonly leaders = new Map<Term, { readonly id: MemberId; readonly first: Index }>();
-  founding: TraceConfiguration = NOBODY;
+  initial: TraceConfiguration = NOBODY;
 
   node(id: MemberId): NodeView {
     let node = this.nodes.get(id);
@@ -78,7 +78,7 @@ export class View {
         node.commit = Math.max(node.snapshot, Math.min(record.commitIndex, node.last));
         node.configuration = record.snapshot.configuration;
         node.ticket = 0;
-        this.founding = record.snapshot.configuration;
+        this.initial = record.snapshot.configuration;
         return;
       case "stop":
         node.up = false;

@@ -153,11 +153,11 @@ function newestConfiguration({ entries }: RecoveredGroup, known: Configuration |
 export function reconcile(
   snapshot: SnapshotMetadata | null,
   recovered: RecoveredGroup,
-  founding: Configuration,
+  initial: Configuration,
 ): Pick<RaftStart, "hardState" | "snapshot" | "logStart" | "entries" | "logReset"> {
   const { start, entries } = recovered;
   if (snapshot === null) {
-    const none = { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration: founding, configurationIndex: 0 };
+    const none = { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration: initial, configurationIndex: 0 };
     return { hardState: recovered.hardState, snapshot: none, logStart: start, entries, logReset: false };
   }
   const at = snapshot.lastIncludedIndex;
