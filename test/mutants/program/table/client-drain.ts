@@ -95,7 +95,7 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
   ...bugsIn("packages/quorate/src/client/coordination/once-attempt.ts", "client/once", [
     {
       id: "CD10",
-      title: "a once fails to record its result if the first write, which uses a lease, fails",
+      title: "once() does not retry recording its result when the first write, which uses a lease, fails",
       find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
       replace: "{ timeoutMs: FINISH_MS });",
     },

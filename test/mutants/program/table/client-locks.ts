@@ -105,7 +105,7 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     },
     {
       id: "HO09",
-      title: "a waiter takes the lock on a watch event that arrives after its deadline, following a pause",
+      title: "after a process pause, a waiter takes the lock on a watch event that arrives past its deadline",
       find: "revision !== null && clock.monotonicMs() < deadline",
       replace: "revision !== null",
     },

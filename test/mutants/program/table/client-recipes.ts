@@ -11,7 +11,7 @@ export const CLIENT_RECIPES: readonly Mutant[] = [
     },
     {
       id: "CX02",
-      title: "a lease is reused although its acquisition was never answered",
+      title: "a lease is reused although its acquisition never got a response",
       find: "this.#inFlight === 0 &&",
       replace: "",
       caughtBy: { file: "client/lock-reuse", test: "if its caller gave up" },
@@ -183,7 +183,7 @@ export const CLIENT_RECIPES: readonly Mutant[] = [
     },
     {
       id: "CX32",
-      title: "a lock is enqueued at the same revision as an earlier lock whose name is nested below its own",
+      title: 'lock "a" is enqueued in the same revision as an earlier lock "a/b"',
       find: "this.#names.has(name) || this.#ancestors.has(name)",
       replace: "this.#names.has(name)",
     },

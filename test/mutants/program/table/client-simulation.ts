@@ -248,7 +248,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM93",
-      title: "a once fails to record its result if the first write, which uses a lease, fails",
+      title: "once() does not retry recording its result when the first write, which uses a lease, fails",
       find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
       replace: "{ timeoutMs: FINISH_MS });",
     },
@@ -292,7 +292,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM80",
-      title: "a loop keeps starting onces after a stop, although their results are discarded",
+      title: "an interrupted loop keeps calling once(), although the results are discarded",
       find: "stop.refusesOnce = true;",
       replace: "void stop;",
     },
@@ -336,7 +336,7 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     },
     {
       id: "CM83",
-      title: "a once ignores the loss of a nested lock that is not released yet",
+      title: "once() ignores the loss of a nested lock that has not been released yet",
       find: "holder?.isReleased !== true",
       replace: "holder === null",
     },

@@ -46,7 +46,7 @@ export const SESSIONS: readonly Mutant[] = [
     },
     {
       id: "SE11",
-      title: "a duplicate that arrives after its result was evicted is executed again",
+      title: "a duplicate that arrives after the client has acknowledged its result is executed again",
       find: "    if (sequence < session.lowestWaiting) {",
       replace: "    if (sequence < session.lowestWaiting - 64) {",
     },
