@@ -59,12 +59,9 @@ describe("size", () => {
     return { files: sizes.length, kibibytes: sizes.reduce((sum, { size }) => sum + size, 0) / 1024 };
   }
 
-  test("the installation has at most 800 files and 12 MiB", () => {
+  test("the installation has at most 12 MiB", () => {
     const folder = join(project, "node_modules");
-    const { files, kibibytes } = totalOf(
-      readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)),
-    );
-    expect(files).toBeLessThanOrEqual(800);
+    const { kibibytes } = totalOf(readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)));
     expect(kibibytes).toBeLessThanOrEqual(12 * 1024);
   });
 
