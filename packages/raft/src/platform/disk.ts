@@ -3,8 +3,8 @@
  *
  * Small writes go to the page cache on the calling thread, which usually costs no more than a memory copy. They cost about ten
  * times as much when the kernel has to allocate pages first, so background writes use the thread pool. Syncs also use the thread
- * pool, so that a slow disk cannot delay heartbeats. The exception is a small sync on a fast disk (quick-syncs.ts). A file is
- * always synced through a descriptor that was open when it was written. file-calls.ts takes over when the thread pool is full.
+ * pool, so that a stalled disk blocks neither heartbeats nor the application. A file is always synced through a descriptor that
+ * was open when it was written. file-calls.ts takes over when the thread pool is full.
  */
 import * as fs from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
@@ -14,7 +14,6 @@ import { createSimdFolder } from "./crc32c-simd.js";
 import { lacksDescriptors } from "./descriptors.js";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.js";
 import { canBypassPool, type Done, fileCalls, realTimers } from "./file-calls.js";
-import { QuickSyncs } from "./quick-syncs.js";
 import { flushDirectory, retryWhileInUse } from "./windows.js";
 
 const WORDS: Readonly<Record<Exclude<DiskErrorCode, "OTHER">, string>> = {
@@ -58,20 +57,16 @@ class RealFile implements DiskFile {
    * at the time. If two threads synced through the same one, only one of them would learn of the failure.
    */
   #second: number | null;
-  readonly #quick: QuickSyncs;
   /** Once a sync has failed, all later ones fail, because a sync whose result was no longer needed may have taken their error. */
   #syncFailure: SystemError | null = null;
   /** The syncs in flight, including those whose result is no longer needed. */
   #syncing = 0;
   #afterSyncs: (() => void) | null = null;
-  /** Bytes written since the last sync. */
-  #unsynced = 0;
 
-  constructor(path: string, descriptor: number, second: number | null, quick: QuickSyncs) {
+  constructor(path: string, descriptor: number, second: number | null) {
     this.path = path;
     this.#descriptor = descriptor;
     this.#second = second;
-    this.#quick = quick;
   }
 
   read(position: number, length: number, callback: DiskResult<Uint8Array>, space?: Uint8Array): void {
@@ -88,7 +83,6 @@ class RealFile implements DiskFile {
   }
 
   write(position: number, data: Uint8Array, callback: DiskCallback, inBackground = false): void {
-    this.#unsynced += data.length;
     if (data.length <= SYNCHRONOUS_WRITE_BYTES && !inBackground) {
       const write = (): void => {
         for (let at = 0; at < data.length; ) at += fs.writeSync(this.#descriptor, data, at, data.length - at, position + at);
@@ -106,18 +100,8 @@ class RealFile implements DiskFile {
     step(0);
   }
 
-  sync(callback: DiskCallback, mayBlock = false): void {
-    const bytes = this.#unsynced;
-    this.#unsynced = 0;
-    const begun = performance.now();
-    const done = (failure: DiskError | null): void => {
-      const end = performance.now();
-      this.#quick.took(end - begun, end);
-      callback(failure ?? this.#checkLinked());
-    };
-    if (mayBlock && this.#syncFailure === null && this.#syncing === 0 && this.#quick.allows(bytes, begun))
-      done(this.#attempt("fdatasync", () => fs.fdatasyncSync(this.#descriptor)));
-    else this.#syncInThread(ended("fdatasync", this.path, done));
+  sync(callback: DiskCallback): void {
+    this.#syncInThread(ended("fdatasync", this.path, (failure) => callback(failure ?? this.#checkLinked())));
   }
 
   /** If the sync is stuck in the thread pool, it is repeated outside. Either result is valid, so the first one is reported. */
@@ -213,7 +197,6 @@ export function createDisk(directory: string): Disk {
   // Absolute, because the process may change its working directory.
   const location = resolve(directory);
   let lock: DirectoryLock | null = null;
-  const quick = new QuickSyncs();
   const at = (path: string): string => join(location, path);
   const checkLock = (): DiskError | null =>
     lock === null || lock.isIntact() ? null : new DiskError("OTHER", "lock", location, LOCK_LOST);
@@ -256,7 +239,7 @@ export function createDisk(directory: string): Disk {
         (done) => fileCalls.run("open", [at(path), FLAGS[mode], 0o600], done),
         (error, descriptor) => {
           if (error !== null) callback(diskError(error, "open", at(path)), null);
-          else callback(null, new RealFile(at(path), descriptor, openAgain(at(path), mode), quick));
+          else callback(null, new RealFile(at(path), descriptor, openAgain(at(path), mode)));
         },
       );
     },

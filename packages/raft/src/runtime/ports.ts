@@ -80,8 +80,8 @@ export interface DiskFile {
    */
   write(position: number, data: Uint8Array, callback: DiskCallback, inBackground?: boolean): void;
   /**
-   * Like fdatasync: on success, everything written to this file before the call is durable. With `mayBlock`, the port may block
-   * the process until the sync completes, if that is faster.
+   * Like fdatasync: on success, everything written to this file before the call is durable. The node never passes
+   * `mayBlock`, and the built-in disk ignores it.
    */
   sync(callback: DiskCallback, mayBlock?: boolean): void;
   truncate(length: number, callback: DiskCallback): void;

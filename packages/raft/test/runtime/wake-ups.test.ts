@@ -299,13 +299,13 @@ test("a follower whose election timer fires on time reads pending messages befor
   bench.close();
 });
 
-test("a follower may block on a sync, but a leader never does", () => {
+test("neither a follower nor a leader lets a sync block the application", () => {
   const bench = new NodeBench(new BytesDisk(), INITIAL_MEMBERS);
   bench.found();
   const entry = { index: 1, term: 1, type: "noop", data: new Uint8Array(0) } as const;
   const append = { prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 0, leases: false, entries: [entry] } as const;
   bench.hears("b", { type: "AppendEntries", term: 1, ...append });
-  expect(bench.syncs.mayBlock).toBe(true);
+  expect(bench.syncs.mayBlock).toBe(false);
   bench.lead();
   expect(bench.syncs.mayBlock).toBe(false);
   bench.propose(1);

@@ -7,7 +7,7 @@ export const LOG: readonly Mutant[] = [
       id: "WL01",
       title: "a batch is reported as durable without a sync",
       find: "      active.file.sync((syncError) => {",
-      replace: `      const withoutSync = (then: (error: DiskError | null) => void, _mayBlock: boolean): void => then(null);
+      replace: `      const withoutSync = (then: (error: DiskError | null) => void): void => then(null);
       withoutSync((syncError) => {`,
       caughtBy: { file: "runtime/log/log-groups" },
     },

@@ -37,8 +37,6 @@ export function meterDisk(disk: Disk, meters: Pick<PortMeters, "synced">): Disk 
 
 function meterFile(file: DiskFile, opened: string, meters: Pick<PortMeters, "synced">): DiskFile {
   return overriding(file, {
-    // Always asynchronous, although the node may otherwise sync its log on the main thread: a follower must keep serving clients
-    // during a sync. Blocking does not make a server measurably faster.
     sync: (callback) => {
       const startedAt = performance.now();
       file.sync((error) => {

@@ -321,9 +321,7 @@ export class Driver implements GroupLogHandler {
     if (output.messages.length > 0 && (output.persist !== null || output.snapshotWrites.length > 0)) this.#parts.flush();
     if (output.persist !== null) {
       this.#parts.batches.check(output.persist);
-      // A follower may block on the sync, because it has nothing else to do. A leader must not, so that it can detect a stalled
-      // disk.
-      this.#log?.append(output.persist, this.#raft.role === "follower");
+      this.#log?.append(output.persist);
     }
     for (const response of output.changeResponses) this.#parts.changeResponded(response);
     for (const { from, request } of output.proposeRequests) this.#execute(from, request);

@@ -27,11 +27,7 @@ export interface RecoveringLog {
 
 /** @internal The durable log of one group. */
 export interface GroupLog {
-  /**
-   * Queues a batch, and reports it through `onDurable`. With `mayBlock`, a fast disk may be synced on the main thread, so that a
-   * follower reads, syncs and acknowledges an entry in one wake-up. The server's disk port ignores the flag, so that it serves
-   * clients during the sync.
-   */
+  /** Queues a batch, and reports it through `onDurable`. `mayBlock` is ignored. */
   append(batch: PersistBatch, mayBlock?: boolean): void;
   /** Marks the entries up to `position` as covered by a durable snapshot. Segments that become obsolete are removed later. */
   release(position: LogPosition): void;

@@ -65,7 +65,6 @@ interface Waiting {
   readonly group: number;
   readonly batch: PersistBatch;
   readonly since: Micros;
-  readonly mayBlock: boolean;
 }
 
 export interface LogOptions {
@@ -145,8 +144,8 @@ export class WriteAheadLog {
     const oldest = (): Micros | null => [...this.#writing, ...this.#queue].find((each) => each.group === group)?.since ?? null;
     const bytesOnDisk = (): number | null => (this.#options.manyGroups === true ? null : this.#bytes);
     return {
-      append: (batch, mayBlock = false) => {
-        this.#queue.push({ group, batch, since: this.#options.clock.now(), mayBlock });
+      append: (batch) => {
+        this.#queue.push({ group, batch, since: this.#options.clock.now() });
         this.#pump();
       },
       release: (position) => {
@@ -275,8 +274,6 @@ export class WriteAheadLog {
   }
 
   #put(active: ActiveSegment, bytes: Uint8Array, taken: readonly Waiting[]): void {
-    // With multiple groups, this process may be the leader of another group, and must not block.
-    const mayBlock = this.#options.manyGroups !== true && taken.every((waiting) => waiting.mayBlock);
     active.file.write(active.position, bytes, (writeError) => {
       // Retry later with the same bytes at the same position, which overwrites any partial write.
       if (writeError !== null) return this.#notWritten(writeError, () => this.#put(active, bytes, taken));
@@ -290,7 +287,7 @@ export class WriteAheadLog {
         active.position = aligned(active.position + bytes.length, SECTOR_BYTES);
         this.#count(bytes.length);
         this.#finished(taken, active.id);
-      }, mayBlock);
+      });
     });
   }
 
