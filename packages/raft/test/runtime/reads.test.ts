@@ -41,21 +41,49 @@ test("reads in one turn share a ReadIndex request, and run only once its index i
   expect(reads.count).toBe(0);
 });
 
-test("a retried ReadIndex request gets a new ID, so a late response to the first confirms nothing", () => {
+test.each(["first", "second"] as const)("after a retry, the response to the %s request serves the read", (answered) => {
   const reads = newReads();
   const { read: waiting, told } = read();
   reads.add(waiting, null);
   const [first = 0] = ask(reads, 0);
-  expect(reads.retry(499, 500)).toEqual([]);
-  expect(reads.retry(500, 500)).toEqual([first]);
+  expect([reads.retry(499, 500), ask(reads, 499)]).toEqual([[], []]);
+  expect(reads.retry(500, 500)).toEqual([]);
   const [second = 0] = ask(reads, 500);
   expect(second).toBeGreaterThan(first);
-  reads.confirmed(first, 1);
+  reads.confirmed({ first, second }[answered], 9);
   reads.applied(9);
-  expect(told).toEqual([]);
+  expect(told).toEqual(["look"]);
+  expect(reads.retry(2000, 500)).toEqual([answered === "first" ? second : first]);
+  expect([reads.hasAsked, reads.hasUnasked]).toEqual([false, false]);
+});
+
+test("a read never joins a request that was already sent", () => {
+  const reads = newReads();
+  const [early, asked, unasked] = [read(), read(), read()];
+  reads.add(early.read, null);
+  const [first = 0] = ask(reads, 0);
+  reads.add(asked.read, null);
+  reads.retry(500, 500);
+  const [second = 0] = ask(reads, 500);
+  reads.add(unasked.read, null);
+  for (const _delivery of ["original", "duplicate"]) reads.confirmed(first, 1);
+  reads.applied(9);
+  expect([early.told, asked.told, unasked.told]).toEqual([["look"], [], []]);
+  reads.confirmed(second, 2);
+  reads.applied(9);
+  expect([asked.told, unasked.told]).toEqual([["look"], []]);
+});
+
+test("at the limit of requests, a retry replaces the oldest, and a failed request is repeated under a new ID", () => {
+  const reads = newReads();
+  const { read: waiting, told } = read();
+  reads.add(waiting, null);
+  const [first = 0] = ask(reads, 0);
+  expect(reads.retry(500, 500, 1)).toEqual([first]);
+  const [second = 0] = ask(reads, 500);
   reads.failed(second);
   const [third = 0] = ask(reads, 600);
-  expect(third).toBeGreaterThan(second);
+  expect(new Set([first, second, third]).size).toBe(3);
   reads.confirmed(third, 9);
   reads.applied(9);
   expect(told).toEqual(["look"]);

@@ -30,7 +30,7 @@ import type { Reads } from "./reads.js";
 import type { SnapshotWork } from "./snapshots/snapshot-work.js";
 
 export interface DriverParts {
-  readonly group: Pick<GroupContext, "blocker" | "fail" | "publish">;
+  readonly group: Pick<GroupContext, "blocker" | "fail" | "options" | "publish">;
   readonly raft: Raft;
   readonly clock: Clock;
   readonly host: MachineHost<StateMachine>;
@@ -493,7 +493,8 @@ export class Driver implements GroupLogHandler {
     proposals.expire(now);
     reads.expire(now, () => readTimedOut(this.#parts.group.blocker));
     this.#parts.transfers.expire(now);
-    for (const id of reads.retry(now, this.#parts.electionMicros / 2)) this.#raft.forgetRead(now, id);
+    const { maxPendingReads } = this.#parts.group.options;
+    for (const id of reads.retry(now, this.#parts.electionMicros / 2, maxPendingReads)) this.#raft.forgetRead(now, id);
     const stalledSince = this.#log?.oldestUnfinishedSince ?? null;
     if (stalledSince !== null && now - stalledSince >= this.#parts.electionMicros) {
       // A disk this slow must not lead, although its network is alive (etcd #15247).

@@ -1,7 +1,9 @@
 /**
  * Tracks pending reads. A read waits for a leader, then for a confirmed read index, and then until this node has applied that
- * index. All linearizable reads of one turn share one request to the core. A lost request is retried under a new ID, which is
- * safe because reads have no side effects.
+ * index. All linearizable reads of one turn share one request to the core.
+ *
+ * A response serves the reads that were waiting when its request was sent, and no others: a later read may have begun after the
+ * leader chose the index. A request that may be lost is therefore followed by another, but stays valid (rule: slow is not dead).
  */
 import type { Index, Micros } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
@@ -25,8 +27,8 @@ export interface LimitedQuery {
 }
 
 interface Question {
+  /** The reads that arrived since the previous request. */
   readonly reads: Read[];
-  readonly askedAt: Micros;
 }
 
 interface Waiting {
@@ -37,7 +39,10 @@ interface Waiting {
 export class Reads {
   /** Linearizable reads for which no read index has been requested yet. */
   #unasked: Read[] = [];
+  /** The requests in the order in which they were sent. */
   readonly #asked = new Map<number, Question>();
+  #lastAskedAt: Micros = 0;
+  #mustRepeat = false;
   /** Reads that are confirmed or use `atLeast`, and wait until `index` is applied. */
   #waiting: Waiting[] = [];
   /** Reads whose index is applied, and whose queries wait for a slice. */
@@ -59,7 +64,7 @@ export class Reads {
     return this.#count;
   }
   get hasUnasked(): boolean {
-    return this.#unasked.length > 0;
+    return this.#unasked.length > 0 || (this.#mustRepeat && this.hasAsked);
   }
   get nextExpiry(): Micros {
     return this.#nextExpiry;
@@ -94,18 +99,22 @@ export class Reads {
   /** Requests one read index for all new reads, under a fresh ID. */
   ask(now: Micros, question: (id: number) => "accepted" | "notLeader" | "overloaded"): void {
     this.#unasked = this.#unasked.filter((read) => !read.settled);
-    if (this.#unasked.length === 0) return;
+    if (!this.hasUnasked) return;
     const id = this.takeNumber();
     if (question(id) !== "accepted") return;
-    this.#asked.set(id, { reads: this.#unasked, askedAt: now });
+    this.#asked.set(id, { reads: this.#unasked });
+    this.#lastAskedAt = now;
+    this.#mustRepeat = false;
     this.#unasked = [];
   }
 
   confirmed(id: number, index: Index): void {
-    const question = this.#asked.get(id);
-    if (question === undefined) return;
+    if (!this.#asked.has(id)) return;
+    for (const [each, { reads }] of this.#asked) {
+      if (reads.length > 0) this.#waiting.push({ index, reads: reads.splice(0) });
+      if (each === id) break;
+    }
     this.#asked.delete(id);
-    this.#waiting.push({ index, reads: question.reads });
   }
 
   /** The core abandoned the request. It is retried as soon as there is a leader. */
@@ -116,15 +125,20 @@ export class Reads {
     this.#unasked.push(...question.reads);
   }
 
-  /** Treats requests older than `age` as lost, and queues their reads for a retry. Returns the abandoned IDs. */
-  retry(now: Micros, age: Micros): readonly number[] {
-    const lost: number[] = [];
-    for (const [id, question] of this.#asked) {
-      if (now - question.askedAt < age) continue;
+  /**
+   * Makes another request due if the latest has had no response for `age`. Returns the IDs of abandoned requests: those that can no
+   * longer serve a read, and the oldest if there would otherwise be more than `maxRequests`.
+   */
+  retry(now: Micros, age: Micros, maxRequests = Number.POSITIVE_INFINITY): readonly number[] {
+    this.#mustRepeat = now - this.#lastAskedAt >= age;
+    const abandoned: number[] = [];
+    for (const [id, { reads }] of this.#asked) {
+      const needsSlot = this.#mustRepeat && this.#asked.size >= maxRequests;
+      if (!needsSlot && reads.some((read) => !read.settled)) break;
       this.failed(id);
-      lost.push(id);
+      abandoned.push(id);
     }
-    return lost;
+    return abandoned;
   }
 
   /** Completes the reads that were waiting for `index` or a lower index to be applied. */
