@@ -80,7 +80,7 @@ export interface AppendEntriesResponse {
 }
 
 /**
- * Asserts leadership. It is a separate small message, so that it never queues behind entries and many groups can share one frame.
+ * Asserts leadership. It is a separate small message, so that its response does not wait for the disk.
  */
 export interface Heartbeat {
   readonly type: "Heartbeat";
@@ -136,7 +136,7 @@ export interface InstallSnapshot {
    * before protocol 5, where transfers cannot be resumed.
    */
   readonly content: SnapshotContent | null;
-  /** The offset of `data` within the snapshot. */
+  /** The offset of `data` within the snapshot. An empty chunk beyond the end only asks which offset the follower expects. */
   readonly offset: number;
   readonly data: Uint8Array;
   readonly done: boolean;

@@ -8,6 +8,7 @@ import { countOwnVote, mayCampaign, onElectionTimeout } from "./election/campaig
 import { discountPause, quorumContactAt } from "./election/check-quorum.js";
 import { peerRefused, peerRestarted, voterReachable } from "./election/leader-gone.js";
 import { becomeFollower } from "./election/role.js";
+import { signOfLife } from "./election/signs-of-life.js";
 import { isTransferring, type TransferRefusal, transferLeadership } from "./election/transfer.js";
 import { receive } from "./handlers.js";
 import { checkIndexes, InvariantViolation } from "./invariants.js";
@@ -199,6 +200,14 @@ export class Raft {
       if (handsOver && state.role === "leader") transferLeadership(state, null);
       if (state.role !== "follower") becomeFollower(state, state.currentTerm, null, reason);
     });
+  }
+
+  /**
+   * Reports that data from this member (`inbound`) or to it is moving, and may be delaying other messages. This postpones an
+   * election or a step-down, for up to ten election timeouts after the member's last message.
+   */
+  signOfLife(now: Micros, id: MemberId, direction: "inbound" | "outbound"): void {
+    this.#enter(now, (state) => signOfLife(state, id, direction));
   }
 
   /** Reports that messages in flight to this member may have been lost, or that its process has gone silent. */

@@ -166,6 +166,8 @@ export class RaftState {
   heartbeatDeadline: Micros;
   /** When this server last heard from the current leader. Null if it has not since startup, or since that leader stepped down. */
   leaderHeardAt: Micros | null = null;
+  /** When data from the leader was last seen arriving (election/signs-of-life.ts). */
+  leaderSignOfLifeAt: Micros = 0;
   /** True on a follower that expects no heartbeats, because the group is idle (quiescence.ts). */
   quiescent = false;
   /**

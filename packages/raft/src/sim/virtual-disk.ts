@@ -36,7 +36,7 @@ export type OperationKind =
 
 const BY_PATH: ReadonlySet<OperationKind> = new Set(["open", "makeDirectory", "rename", "remove", "syncDirectory"]);
 
-/** In simulated clusters, a disk whose syncs are this fast also completes writes synchronously. */
+/** In simulated clusters, a disk whose syncs are this fast also completes operations synchronously. */
 export const QUICK_SYNC_MICROS = 500;
 
 /** @internal Options of the virtual disk. */
@@ -49,7 +49,7 @@ export interface VirtualDiskOptions {
   readonly ignoresSync?: (path: string) => boolean;
   /** How long a sync takes at most, in microseconds. Default 4,000; one in a hundred takes ten times as long. */
   readonly syncMicros?: number;
-  /** Completes writes synchronously, as the real disk does. Default false. */
+  /** Completes writes, and syncs that may block, synchronously, as the real disk does. Default false. */
   readonly answersAtOnce?: boolean;
   /** Offers `checkLock`, which makes a node poll for `isDetached`. Default false. */
   readonly canDetach?: boolean;
@@ -248,7 +248,7 @@ export class VirtualDisk {
           if (written.length > 0) content.write(position, written);
           exclusively("write", () => null, done, code, answersAtOnce);
         },
-        sync: (done) => {
+        sync: (done, mayBlock = false) => {
           const code = this.#strike("sync", path);
           exclusively(
             "sync",
@@ -259,7 +259,7 @@ export class VirtualDisk {
             },
             done,
             null,
-            false,
+            answersAtOnce && mayBlock && this.faults.extraSyncMicros === 0,
           );
         },
         truncate: (length, done) => {

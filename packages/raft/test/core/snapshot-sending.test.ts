@@ -56,11 +56,22 @@ describe("a leader", () => {
     expect(after).toMatchObject([{ type: "AppendEntries", prevLogIndex: 3, entries: [{ index: 4 }] }]);
   });
 
-  test("resends a chunk only after an election timeout without a response", () => {
+  test("resends a chunk only once a probe has shown that it was lost", () => {
     const [raft] = sending(["c"]);
     read(raft, TIMEOUT, 0);
-    expect(asked(at(raft, 2 * TIMEOUT - 1, "c", alive))).toEqual([]);
-    expect(asked(at(raft, 2 * TIMEOUT, "c", alive))).toEqual([["c", 0]]);
+    expect(messagesIn(at(raft, 2 * TIMEOUT - 1, "c", alive))).toEqual([]);
+    const probed = at(raft, 2 * TIMEOUT, "c", alive);
+    expect([asked(probed), messagesIn(probed)]).toMatchObject([[], [{ type: "InstallSnapshot", data: new Uint8Array(0) }]]);
+    expect(asked(at(raft, 2 * TIMEOUT, "c", answer("continue", 0)))).toEqual([["c", 0]]);
+  });
+
+  test("ignores the response to a probe that followed a slow chunk", () => {
+    const [raft] = sending(["c"]);
+    read(raft, TIMEOUT, 0);
+    at(raft, 2 * TIMEOUT, "c", alive);
+    expect(asked(at(raft, 2 * TIMEOUT, "c", answer("continue", 10)))).toEqual([["c", 10]]);
+    read(raft, 2 * TIMEOUT, 10);
+    expect(asked(at(raft, 2 * TIMEOUT, "c", answer("continue", 10)))).toEqual([]);
   });
 
   test("resumes as soon as the follower reconnects", () => {

@@ -4,7 +4,7 @@
  */
 import { quorumValue } from "../membership/quorum.js";
 import { configurationOf, emit, type Leadership, type RaftState } from "../state.js";
-import type { Micros } from "../types.js";
+import type { MemberId, Micros } from "../types.js";
 import { becomeFollower } from "./role.js";
 
 /** When a quorum last responded to this leader. Null if this server is not the leader. */
@@ -16,9 +16,13 @@ export function quorumContactAt(state: RaftState): Micros | null {
   );
 }
 
-/** The latest time at which a quorum had responded to this leader, or was not expected to. */
-function quorumRespondedUntil(state: RaftState, { awakeSince, excusedUntil }: Leadership): Micros {
-  return Math.max(quorumContactAt(state) ?? 0, awakeSince, excusedUntil);
+/** The latest time at which a quorum had responded to this leader or shown a sign of life, or was not expected to. */
+function quorumRespondedUntil(state: RaftState, { progress, awakeSince, excusedUntil }: Leadership): Micros {
+  const aliveAt = (id: MemberId): Micros => {
+    const { lastContact = 0, signOfLifeAt = 0 } = progress.get(id) ?? {};
+    return id === state.id ? state.now : Math.max(lastContact, signOfLifeAt);
+  };
+  return Math.max(quorumValue(configurationOf(state), aliveAt), awakeSince, excusedUntil);
 }
 
 export function checkQuorum(state: RaftState): void {

@@ -46,7 +46,8 @@ export function leaderStickiness(state: RaftState, candidate: MemberId): "leader
   if (bound !== null) return bound;
   if (state.leaderId === null || state.leaderId === candidate || state.leaderHeardAt === null) return null;
   if (isQuiescentUnder(state, state.leaderId)) return "leaderAlive";
-  return state.now - state.leaderHeardAt < state.options.electionTimeoutMicros ? "leaderAlive" : null;
+  const aliveAt = Math.max(state.leaderHeardAt, state.leaderSignOfLifeAt);
+  return state.now - aliveAt < state.options.electionTimeoutMicros ? "leaderAlive" : null;
 }
 
 /** Changes neither the term nor the vote, and normally not the election timer. */

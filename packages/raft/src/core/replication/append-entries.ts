@@ -18,6 +18,9 @@ import { advanceCommit, followCommit } from "./commit.js";
 import { extendLog, truncateLog } from "./log-append.js";
 import { enterProgress, type Progress, recordAcknowledged, recordSent } from "./progress.js";
 
+/** A probe may be refused, or overtaken by its repetition, so it risks only this many bytes of entries. */
+const PROBE_BYTES = 64 * 1024;
+
 /** Sends each follower as much as its window allows. Called once per turn, so that the turn's proposals are batched. */
 export function replicate(state: RaftState): void {
   for (const progress of state.leadership?.progress.values() ?? []) replicateTo(state, progress);
@@ -26,11 +29,8 @@ export function replicate(state: RaftState): void {
 export function replicateTo(state: RaftState, progress: Progress): void {
   if (progress.state === "snapshot" || !progress.knowsForgotten) return;
   if (progress.state === "probe") {
-    const isUpToDate = progress.matchIndex >= state.log.lastIndex && progress.sentCommit >= state.commitIndex;
-    if (progress.probeSentAt !== null || isUpToDate) return;
-    // Send a single probe. It includes entries, because the first guess is usually right.
-    progress.probeSentAt = state.now;
-    sendAppend(state, progress);
+    // The first probe includes entries, because the first guess is usually right.
+    if (progress.probeSentAt === null) probe(state, progress, state.log.bytesAt(progress.nextIndex) <= PROBE_BYTES);
     return;
   }
   while (hasCapacity(state, progress) && progress.nextIndex <= state.log.lastIndex) {
@@ -41,6 +41,13 @@ export function replicateTo(state: RaftState, progress: Progress): void {
   // No entries are left to carry the commit index. It is sent alone, so that followers apply without waiting for a heartbeat.
   if (progress.nextIndex > state.log.lastIndex && progress.sentCommit < Math.min(state.commitIndex, progress.nextIndex - 1))
     sendAppend(state, progress, 0);
+}
+
+function probe(state: RaftState, progress: Progress, withEntries: boolean): void {
+  if (progress.matchIndex >= state.log.lastIndex && progress.sentCommit >= state.commitIndex) return;
+  const { maxEntriesPerMessage, maxBytesPerMessage } = state.options;
+  progress.probeSentAt = state.now;
+  sendAppend(state, progress, withEntries ? maxEntriesPerMessage : 0, Math.min(PROBE_BYTES, maxBytesPerMessage));
 }
 
 function hasCapacity(state: RaftState, progress: Progress): boolean {
@@ -55,6 +62,7 @@ function sendAppend(
   state: RaftState,
   progress: Progress,
   maxEntries = state.options.maxEntriesPerMessage,
+  maxBytes = state.options.maxBytesPerMessage,
 ): readonly Entry[] | null {
   const { log, commitIndex } = state;
   const prevLogIndex = progress.nextIndex - 1;
@@ -63,7 +71,7 @@ function sendAppend(
     startTransfer(state, progress);
     return null;
   }
-  const entries = log.slice(progress.nextIndex, state.options.maxBytesPerMessage, maxEntries);
+  const entries = log.slice(progress.nextIndex, maxBytes, maxEntries);
   progress.sentCommit = Math.min(commitIndex, prevLogIndex + entries.length);
   send(state, progress.id, {
     type: "AppendEntries",
@@ -82,10 +90,9 @@ export function probeAgain(state: RaftState, progress: Progress): void {
   if (progress.state === "snapshot") {
     resumeTransfer(state, progress);
   } else if (progress.state === "probe") {
-    // A probe this old must have been lost.
-    if (progress.probeSentAt !== null && state.now - progress.probeSentAt >= state.options.heartbeatIntervalMicros)
-      progress.probeSentAt = null;
-    replicateTo(state, progress);
+    if (progress.probeSentAt === null) replicateTo(state, progress);
+    // The probe may be lost or only late, so its entries are not repeated (rule: ask before sending again).
+    else if (state.now - progress.probeSentAt >= state.options.heartbeatIntervalMicros) probe(state, progress, false);
   } else if (progress.matchIndex < state.log.lastIndex && progress.inflight.length > 0 && !progress.ackedSinceHeartbeat) {
     // Nothing was acknowledged since the last heartbeat. If the entries were lost, the follower refuses this append.
     sendAppend(state, progress, 0);

@@ -1,6 +1,6 @@
 /**
- * Heartbeats (Raft section 5.2), sent periodically and whenever reads need confirmation. They carry no entries, so they never
- * queue behind replication.
+ * Heartbeats (Raft section 5.2), sent periodically and whenever reads need confirmation. They carry no entries, so they are
+ * acknowledged without a sync. They do share a connection with entries, which can delay them (election/signs-of-life.ts).
  */
 
 import { askLeader, handleDiskRollback } from "../damaged-log/repair.js";

@@ -35,6 +35,8 @@ export interface SnapshotTransfer {
   /** When the wait began, and how long to wait before retrying a stalled transfer. */
   since: Micros;
   patience: Micros;
+  /** True once the follower has been asked whether the chunk in flight has arrived. */
+  isProbed?: boolean;
   /** The offset at which the connection was lost. Null once the follower has responded again. */
   interruptedAt: number | null;
 }
@@ -72,6 +74,8 @@ export class Progress {
   sentCommit: Index = 0;
   /** When the follower last responded in this term. */
   lastContact: Micros;
+  /** When data was last seen moving to or from the follower (election/signs-of-life.ts). Only check-quorum may use it. */
+  signOfLifeAt: Micros = 0;
   /** True if messages to the follower were lost or its connection broke, and it has not responded since. */
   unreachable = false;
   /**

@@ -12,10 +12,12 @@ import type { SnapshotPieceRead } from "../output.js";
 import { advanceCommit } from "../replication/commit.js";
 import { enterProgress, type Progress, type SnapshotTransfer } from "../replication/progress.js";
 import { emit, ignore, type Leadership, type RaftState } from "../state.js";
-import type { Index, MemberId, Micros } from "../types.js";
+import { EMPTY_BYTES, type Index, type MemberId, type Micros } from "../types.js";
 
-/** An unacknowledged chunk is resent after one election timeout. The delay then doubles, up to this many election timeouts. */
+/** An unacknowledged chunk is probed after one election timeout. The delay then doubles, up to this many election timeouts. */
 const MAX_RESEND_TIMEOUTS = 4;
+/** No follower expects this offset, so it ignores the chunk, and responds with the offset that it does expect. */
+const PROBE_OFFSET = Number.MAX_SAFE_INTEGER;
 /** Under a rate limit, chunks are sized so that at least this many fit into one second. */
 const CHUNKS_PER_SECOND = 10;
 
@@ -101,6 +103,7 @@ export function chunkRead(
   }
   transfer.content = content;
   transfer.waiting = "answer";
+  transfer.isProbed = false;
   transfer.since = state.now;
   const { lastIncludedTerm } = transfer;
   const { currentTerm: term } = state;
@@ -129,7 +132,7 @@ function resendOrRestart(state: RaftState, progress: Progress, transfer: Snapsho
   else requestChunk(state, transfer);
 }
 
-/** Called when the follower is known to be alive. Restarts a refused transfer, or resends the chunk of a stalled one. */
+/** Called when the follower is known to be alive. Restarts a refused transfer, or probes a stalled one. */
 export function resumeTransfer(state: RaftState, progress: Progress): void {
   const { snapshot: transfer } = progress;
   if (transfer === null) startTransfer(state, progress);
@@ -137,10 +140,22 @@ export function resumeTransfer(state: RaftState, progress: Progress): void {
     if (state.now - transfer.since >= state.options.electionTimeoutMicros) startTransfer(state, progress);
   } else if (transfer.waiting === "connection") resendOrRestart(state, progress, transfer);
   else if (transfer.waiting !== "turn" && state.now - transfer.since >= transfer.patience) {
-    // Back off, because on a slow link the chunk may only be late, and duplicates would slow the link further.
     transfer.patience = Math.min(transfer.patience * 2, MAX_RESEND_TIMEOUTS * state.options.electionTimeoutMicros);
-    requestChunk(state, transfer);
+    if (transfer.waiting === "answer") probeTransfer(state, progress.id, transfer);
+    else requestChunk(state, transfer);
   }
+}
+
+/**
+ * Asks whether the chunk has arrived (rule: ask before sending again). The probe travels behind the chunk, so it finds the chunk
+ * missing only if that was lost, however slow the link is.
+ */
+function probeTransfer(state: RaftState, to: MemberId, transfer: SnapshotTransfer): void {
+  const { lastIncludedIndex, lastIncludedTerm, content } = transfer;
+  transfer.isProbed = true;
+  transfer.since = state.now;
+  const empty = { offset: PROBE_OFFSET, data: EMPTY_BYTES, done: false };
+  send(state, to, { type: "InstallSnapshot", term: state.currentTerm, lastIncludedIndex, lastIncludedTerm, content, ...empty });
 }
 
 export function handleInstallSnapshotResponse(state: RaftState, progress: Progress, message: InstallSnapshotResponse): void {
@@ -157,7 +172,8 @@ export function handleInstallSnapshotResponse(state: RaftState, progress: Progre
   }
   // Detect a duplicate response to the previous chunk, or a response to a chunk that is not in flight.
   const isUnderWay = transfer.waiting === "answer" || transfer.waiting === "connection";
-  if (!isUnderWay || offset === transfer.offset) return ignore(state, progress.id, message, "staleResponse");
+  const isDuplicate = offset === transfer.offset && transfer.isProbed !== true;
+  if (!isUnderWay || isDuplicate) return ignore(state, progress.id, message, "staleResponse");
   const { interruptedAt } = transfer;
   if (interruptedAt !== null && interruptedAt > 0 && offset > interruptedAt)
     emit(state, { type: "snapshotResumed", peer: progress.id, lastIncludedIndex, offset: interruptedAt, after: "reconnect" });

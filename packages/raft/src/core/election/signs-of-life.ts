@@ -1,0 +1,30 @@
+/**
+ * On a slow link, heartbeats and their responses wait behind large messages. Data that is still moving explains their absence, so it
+ * postpones elections and step-downs (rule: slow is not dead).
+ *
+ * Such data has no term, and proves nothing about the peer's role. It therefore never confirms a read, extends a lease or permits
+ * quiescence. It counts only for a limited time after the peer's last complete message, so that a trickle cannot keep a useless
+ * leader in office.
+ */
+import type { RaftState } from "../state.js";
+import type { MemberId } from "../types.js";
+import { resetElectionTimer } from "./role.js";
+
+/** Progress excuses a delay for this many election timeouts. At 10 Mbit/s, that is enough for a full replication window. */
+export const MAX_EXCUSED_TIMEOUTS = 10;
+
+export function signOfLife(state: RaftState, id: MemberId, direction: "inbound" | "outbound"): void {
+  const { now, leadership, leaderHeardAt } = state;
+  const earliest = now - MAX_EXCUSED_TIMEOUTS * state.options.electionTimeoutMicros;
+  if (leadership !== null) {
+    const progress = leadership.progress.get(id);
+    if (progress?.unreachable === false && Math.max(progress.lastContact, leadership.awakeSince) > earliest)
+      progress.signOfLifeAt = now;
+    return;
+  }
+  // Only data from the leader can delay its heartbeats.
+  if (direction !== "inbound" || id !== state.leaderId || state.quiescent) return;
+  if (leaderHeardAt === null || leaderHeardAt <= earliest) return;
+  state.leaderSignOfLifeAt = now;
+  resetElectionTimer(state);
+}
