@@ -193,8 +193,10 @@ export class TcpLink {
     this.hello = hello;
     this.#openedAt = performance.now();
     if (hello.version >= RECEIPTS_SINCE_VERSION)
-      this.#receipts = new ReceiptWatch(this.#context.settings.receiptTimeoutMs, (silence) =>
-        this.#end(`it has not acknowledged any data for ${Math.round(silence)} ms`),
+      this.#receipts = new ReceiptWatch(
+        this.#context.settings.receiptTimeoutMs,
+        (silence) => this.#end(`it has not acknowledged any data for ${Math.round(silence)} ms`),
+        () => this.#channel === "main" && this.#context.handler.progressed?.(hello, "outbound"),
       );
     this.#context.handler.opened(this.#peer.name, this.#channel, hello);
   }

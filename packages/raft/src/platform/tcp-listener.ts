@@ -328,6 +328,8 @@ export class TcpListener {
       if (receipts === null) this.#context.noteActivity(hello.name);
       this.#context.handler.received(hello, channel, payload);
     }
+    if (channel === "main" && decoder.bufferedBytes > 0 && !isClosed(connection))
+      this.#context.handler.progressed?.(hello, "inbound");
     if (decoder.failure === null || isClosed(connection)) return;
     this.#context.warn(
       `stream ${connection.remote}`,

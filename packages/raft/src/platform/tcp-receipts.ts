@@ -58,6 +58,9 @@ export class ReceiptWriter {
 export class ReceiptWatch {
   readonly #timeoutMs: number;
   readonly #silent: (silenceMs: number) => void;
+  readonly #progressed: (() => void) | undefined;
+  /** Where each unacknowledged write ends. */
+  #ends: number[] = [];
   /** The bytes of a partially received receipt. */
   #unread = Buffer.alloc(0);
   #written = 0;
@@ -72,7 +75,9 @@ export class ReceiptWatch {
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
 
-  constructor(timeoutMs: number, silent: (silenceMs: number) => void) {
+  /** `progressed` is called for a receipt that finds a write still arriving. */
+  constructor(timeoutMs: number, silent: (silenceMs: number) => void, progressed?: () => void) {
+    this.#progressed = progressed;
     this.#timeoutMs = timeoutMs;
     this.#silent = silent;
   }
@@ -80,6 +85,7 @@ export class ReceiptWatch {
   wrote(bytes: number): void {
     if (this.#written === this.#confirmed) this.#restart();
     this.#written += bytes;
+    this.#ends.push(this.#written);
     if (this.#timer === undefined) this.#wait(this.#timeoutMs);
   }
 
@@ -92,6 +98,8 @@ export class ReceiptWatch {
         return `it acknowledged ${confirmed} bytes, but had already acknowledged ${this.#confirmed} of the ${this.#written} bytes sent`;
       this.#confirmed = confirmed;
       this.#restart();
+      if (!this.#ends.includes(confirmed)) this.#progressed?.();
+      this.#ends = this.#ends.filter((end) => end > confirmed);
     }
     return null;
   }

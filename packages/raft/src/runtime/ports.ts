@@ -125,7 +125,7 @@ export interface Disk {
   unlock(callback: DiskCallback): void;
 }
 
-/** Each peer has two connections, so that bulk data never delays heartbeats. */
+/** Each peer has two connections, so that heartbeats do not queue behind snapshots. */
 export type Channel = "main" | "bulk";
 
 /** A peer's name and address. */
@@ -245,6 +245,12 @@ export interface TransportHandler {
   silent?(peer: string): void;
   /** A payload arrived on an incoming connection whose hello was accepted. */
   received(hello: PeerHello, channel: Channel, payload: Uint8Array): void;
+  /**
+   * On the main channel, part of a payload has arrived from this peer (`inbound`), or is known to have reached it. Pass the same
+   * `hello` object as to `received` or `opened`. A transport that does not report this must deliver its queue within an
+   * election timeout.
+   */
+  progressed?(hello: PeerHello, direction: "inbound" | "outbound"): void;
   /** An authenticated probe arrived. A null response closes its connection. If the method is absent, probes are refused. */
   probed?(request: Uint8Array, respond: (response: Uint8Array | null) => void): void;
   /** Responds to an empty probe, with which a joining node asks for the cluster ID. Null refuses the probe. */

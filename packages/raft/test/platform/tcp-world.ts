@@ -36,6 +36,7 @@ export class Endpoint implements TransportHandler {
   readonly openings: string[] = [];
   readonly closings: { readonly link: string; readonly reason: string; readonly refused: boolean }[] = [];
   readonly open = new Set<string>();
+  readonly progress = new Set<string>();
   isListening = false;
   error: Error | null = null;
   /** Called for each payload before it is recorded. */
@@ -117,6 +118,10 @@ export class Endpoint implements TransportHandler {
   }
   greet(hello: Hello): string | null {
     return hello.clusterId[0] === this.self.clusterId[0] ? null : `${hello.name} belongs to another cluster`;
+  }
+  progressed({ name }: Hello, direction: string): void {
+    this.progress.add(`${name} ${direction}`);
+    this.#happened();
   }
   opened(peer: string, channel: Channel): void {
     this.openings.push(`${peer} ${channel}`);

@@ -32,25 +32,36 @@ test("the log that is retained after a snapshot is limited in entries and in byt
 });
 
 test("the log is retained longer for a connected follower that needs it, but not indefinitely", () => {
-  const limits = { trailingEntries: 10, maxTrailingBytes: 1000, snapshotLogEntries: 50, snapshotLogBytes: 1000 };
-  const at = (progress: object, start = 1, bytes = 1): number => {
-    const follower = { matchIndex: 0, snapshot: null, lastContact: 100, unreachable: false, ...progress };
+  const limits = {
+    trailingEntries: 10,
+    maxTrailingBytes: 1000,
+    snapshotLogBytes: 2000,
+    maxSnapshotLogBytes: 20_000,
+    electionTimeoutMs: 1,
+  };
+  const at = (progress: object, start = 1, bytes = 8, stateBytes = 0): number => {
+    const follower = { matchIndex: 0, snapshot: null, lastContact: 90_000, unreachable: false, ...progress };
     const raft = {
       logStart: { index: start, term: 1 },
       bytesAt: () => bytes,
       progress: new Map([["b", follower]]),
     };
-    return patientCompactionPoint(raft as unknown as Raft, 1000, limits, 90);
+    return patientCompactionPoint(raft as unknown as Raft, 1000, limits, 100_000, stateBytes);
   };
   expect(at({ matchIndex: 1000 })).toBe(990);
   expect(at({ matchIndex: 900 })).toBe(900);
   expect(at({ matchIndex: 5, snapshot: { lastIncludedIndex: 880 } })).toBe(880);
   expect(at({ matchIndex: 5, snapshot: { lastIncludedIndex: 880 }, unreachable: true })).toBe(880);
-  // Four times as many entries as there are between two snapshots, or as many bytes.
+  // Four times snapshotLogBytes, at 32 extra bytes per entry, or twice the state up to maxSnapshotLogBytes.
   expect(at({ matchIndex: 300 })).toBe(800);
-  expect(at({ matchIndex: 300 }, 1, 40)).toBe(900);
+  expect(at({ matchIndex: 300 }, 1, 48)).toBe(900);
+  expect(at({ matchIndex: 300 }, 1, 8, 8000)).toBe(600);
+  expect(at({ matchIndex: 300 }, 1, 8, 80_000)).toBe(500);
+  // A follower that is restoring a snapshot may be silent for longer.
+  expect(at({ snapshot: { lastIncludedIndex: 880 }, lastContact: 40_000 })).toBe(880);
+  expect(at({ snapshot: { lastIncludedIndex: 880 }, lastContact: 39_999 })).toBe(990);
   // Nobody waits for who is away, for who needs what is gone, or for who said nothing yet.
-  expect(at({ matchIndex: 900, lastContact: 89 })).toBe(990);
+  expect(at({ matchIndex: 900, lastContact: 89_999 })).toBe(990);
   expect(at({ matchIndex: 900, unreachable: true })).toBe(990);
   expect(at({ matchIndex: 900 }, 901)).toBe(990);
   expect(at({ matchIndex: 0 })).toBe(990);

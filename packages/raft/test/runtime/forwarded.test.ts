@@ -52,27 +52,26 @@ test("a command that is bound to a term is appended only in that term, and is re
   expect([nodes.leader, reported]).toEqual([follower, [refused, "done"]]);
 });
 
-test("a follower limits forwarded commands to leave capacity for acknowledgements, and resumes after a response or its loss", () => {
+test("a follower limits forwarded commands to its window, and resumes after a refusal or a lost response", () => {
   const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
   bench.found();
   const heartbeat = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false } as const;
   bench.hears("b", heartbeat);
   bench.said("ProposeRequest");
-  for (let value = 1; value <= 40; value += 1) bench.propose(value, [], undefined, 1024 * 1024);
+  for (let value = 1; value <= 40; value += 1) bench.propose(value, [], undefined, 64 * 1024);
   bench.clock.run();
   const requests = (): number[] =>
     bench.said("ProposeRequest").map((message) => (message.type === "ProposeRequest" ? message.requestId : 0));
   const first = requests();
-  expect(first.length).toBe(8);
-  const answer = { type: "ProposeResponse", term: 1, entryTerm: 1, refusal: null } as const;
-  for (const [index, requestId] of first.slice(0, 3).entries())
-    bench.hears("b", { ...answer, requestId, firstIndex: 10 + index });
+  expect(first.length).toBe(4);
+  const answer = { type: "ProposeResponse", term: 1, entryTerm: 0, firstIndex: 0, refusal: "overloaded" } as const;
+  for (const requestId of first.slice(0, 3)) bench.hears("b", { ...answer, requestId });
   expect(requests().length).toBe(3);
   // The rest of the responses never comes, and the leader goes on.
-  for (let beat = 0; beat < 11; beat += 1) {
+  for (let beat = 0; beat < 21; beat += 1) {
     bench.clock.advance(100);
     bench.hears("b", heartbeat);
   }
-  expect(requests().length).toBe(8);
+  expect(requests().length).toBe(4);
   bench.close();
 });

@@ -39,10 +39,10 @@ export const NODE: readonly Mutant[] = [
     {
       id: "ND06",
       title: "a command is reported as successful as soon as the leader has appended it",
-      find: "      proposals.placed(batch, outcome.firstIndex, outcome.term);\n",
-      replace: `      proposals.placed(batch, outcome.firstIndex, outcome.term);
+      find: "      this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term);\n",
+      replace: `      this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term);
       for (let offset = 0; offset < batch.length; offset += 1)
-        proposals.applied(outcome.firstIndex + offset, outcome.term, undefined);
+        this.#parts.proposals.applied(outcome.firstIndex + offset, outcome.term, undefined);
 `,
     },
   ]),

@@ -51,8 +51,8 @@ export const READS: readonly Mutant[] = [
     {
       id: "RD05",
       title: "a read is served before its read index is applied",
-      find: "this.#waiting.push({ index, reads: question.reads });",
-      replace: "this.#waiting.push({ index: Math.min(index, 0), reads: question.reads });",
+      find: "this.#waiting.push({ index, reads: reads.splice(0) });",
+      replace: "this.#waiting.push({ index: Math.min(index, 0), reads: reads.splice(0) });",
     },
     {
       id: "RD06",

@@ -7,6 +7,7 @@
  * shares one write, one sync and one packet.
  */
 
+import { MAX_EXCUSED_TIMEOUTS } from "../../core/election/signs-of-life.js";
 import { STEP_DOWN } from "../../core/event.js";
 import type { ChangeResponse, Message, ProposeRequest } from "../../core/message.js";
 import type { Envelope, Output, PersistBatch } from "../../core/output.js";
@@ -178,8 +179,15 @@ export class Driver implements GroupLogHandler {
 
   /** The connection to a member is lost. */
   disconnected(member: MemberId): void {
-    this.#parts.proposals.memberLost(member);
+    this.#dispatcher.memberLost(member);
     this.feed((raft, now) => raft.peerUnreachable(now, member));
+  }
+
+  /** This only postpones deadlines, so it needs no turn. */
+  signOfLife(member: MemberId, direction: "inbound" | "outbound"): void {
+    const now = this.#clock.now();
+    this.#raft.signOfLife(now, member, direction);
+    if (member === this.#raft.leaderId) this.#dispatcher.linkBusyAt = now;
   }
 
   /** A connection to a member is open. */
@@ -214,6 +222,20 @@ export class Driver implements GroupLogHandler {
   /** The disk's error message while there is no space for the log, otherwise null. */
   get outOfSpace(): string | null {
     return this.#outOfSpace;
+  }
+
+  /**
+   * Since when a write has been waiting without any progress of the disk, or null if none is waiting. Under load, a write can wait for
+   * dozens of syncs: those of earlier batches, and those that prepare the next segment (rule: slow is not dead).
+   */
+  get stalledSince(): Micros | null {
+    const since = this.#log?.oldestUnfinishedSince ?? null;
+    if (since === null || this.#outOfSpace !== null) return since;
+    return Math.min(Math.max(since, this.#log?.progressedAt ?? 0), since + MAX_EXCUSED_TIMEOUTS * this.#parts.electionMicros);
+  }
+
+  get dispatcher(): Pick<ProposalDispatcher, "congestion" | "mayBeLost"> {
+    return this.#dispatcher;
   }
 
   onDurable(ticket: number): void {
@@ -256,6 +278,7 @@ export class Driver implements GroupLogHandler {
       this.#sendNotices();
       this.#parts.flush();
       if (!this.#stopped && this.#parts.host.isBusy) this.#applyNext();
+      this.#dispatcher.endTurn();
       this.#setTimer();
       this.afterTurn?.();
     } catch (error) {
@@ -495,7 +518,7 @@ export class Driver implements GroupLogHandler {
     this.#parts.transfers.expire(now);
     const { maxPendingReads } = this.#parts.group.options;
     for (const id of reads.retry(now, this.#parts.electionMicros / 2, maxPendingReads)) this.#raft.forgetRead(now, id);
-    const stalledSince = this.#log?.oldestUnfinishedSince ?? null;
+    const { stalledSince } = this;
     if (stalledSince !== null && now - stalledSince >= this.#parts.electionMicros) {
       // A disk this slow must not lead, although its network is alive (etcd #15247).
       this.#stepDownIfReplaceable(STEP_DOWN.diskStalled);

@@ -96,7 +96,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
    * kept for as long as the ID, and nobody is there to empty the directory of a member that was removed while it was down.
    */
   readonly mayReturn: boolean;
-  readonly proposals = new Proposals(() => this.blocker);
+  readonly proposals: Proposals = new Proposals(() => this.blocker ?? this.#started?.driver.dispatcher.congestion ?? null);
   readonly reads = new Reads(
     () => this.hostProcess.slices,
     () => this.#started?.driver.schedule(),
@@ -293,7 +293,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   /** @internal Why the log is stalled, or null if it is not. The text is constant for one cause, so that repeats can be dropped. */
   get stall(): string | null {
     const started = this.#started;
-    const since = started?.log.oldestUnfinishedSince ?? null;
+    const since = started?.driver.stalledSince ?? null;
     const limitMs = Math.max(MIN_STALL_MS, this.options.electionTimeoutMs);
     if (since === null || this.clock.now() - since < limitMs * 1000) return null;
     const cause = this.hostProcess.diskShortage ?? "the disk is slow or does not respond";
@@ -344,6 +344,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       started?.membership.leaderLost();
     }
     if (event.type === "memberRemoved") this.leave(event.index);
+    if (event.type === "snapshotRestored") started?.notes.snapshotRestored();
     if (event.type === "diskWentBack") this.#renumber();
     if (CONCERNS_MEMBERS.has(event.type)) started?.membership.consider();
     if (event.type === "commitAdvanced") started?.membership.committed();

@@ -20,7 +20,7 @@ import { type PendingTransfer, type Transfers, transferRefused } from "./leaders
 import { sliceLimitOf } from "./machine/time-slices.js";
 import type { WantedChange } from "./membership/membership.js";
 import { type GiveUp, notExecuted, readTimedOut, type Settle, settleNow, unexplained } from "./outcomes.js";
-import { createProposal, expiryOf, type Proposal, type SettleProposal } from "./proposals/proposal.js";
+import { createProposal, expiryOf, type Moment, type Proposal, type SettleProposal } from "./proposals/proposal.js";
 import type { Proposals } from "./proposals/proposals.js";
 import type { LimitedQuery, Read, Reads } from "./reads.js";
 import type { StartedGroup } from "./start-group.js";
@@ -100,13 +100,13 @@ export function acceptProposal(
 export function submitSessionRequest(
   node: RequestTarget,
   request: Uint8Array,
-  expiresAt: Micros,
+  expiry: Moment,
   settle: SettleProposal,
   caller: string,
 ): GiveUp | null {
   const refusal = unavailable(node) ?? outdated(node) ?? refuseMore(node, request, caller);
   if (refusal !== null) return settleNow(settle, refusal);
-  const proposal = add(node, createProposal("session", caller, request, { time: expiresAt }, 0, settle));
+  const proposal = add(node, createProposal("session", caller, request, expiry, 0, settle));
   return (code) => node.proposals.abandon(proposal, code);
 }
 

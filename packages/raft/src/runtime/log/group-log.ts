@@ -37,6 +37,8 @@ export interface GroupLog {
   readonly bytesOnDisk: number | null;
   /** When the oldest batch that is not yet durable was queued. Null if there is none. */
   readonly oldestUnfinishedSince: Micros | null;
+  /** When the disk last completed work that the queued batches were waiting for. */
+  readonly progressedAt?: Micros;
 }
 
 /** @internal Callbacks from the log to a group's driver. They may be called before `append` returns. */

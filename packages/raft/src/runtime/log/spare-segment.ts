@@ -45,8 +45,11 @@ export class SpareSegment {
   /** The current or last fill: the file size, the bytes done, and `#usedRatio` when it started. */
   #filling = { size: 0, at: 0, firstPart: 0 };
   #isStopped = false;
+  readonly #onSlice: (() => void) | undefined;
 
-  constructor(disk: Disk, clock: Clock) {
+  /** `onSlice` is called whenever a slice of zeros is durable. */
+  constructor(disk: Disk, clock: Clock, onSlice?: () => void) {
+    this.#onSlice = onSlice;
     this.#disk = disk;
     this.#pace = new Pace(clock, PAUSE_FACTOR, () => this.#bytesBehind >= URGENT_SLICE_BYTES);
   }
@@ -140,6 +143,7 @@ export class SpareSegment {
         this.#filling.at = end;
         yield* perform((done) => file.write(at, zeros.subarray(0, end - at), done, true));
         yield* perform((done) => file.sync(done));
+        this.#onSlice?.();
         yield* perform((done) => this.#pace.rest(() => done(null)));
         if (this.#isStopped) throw new Error("the spare segment is no longer needed");
       }

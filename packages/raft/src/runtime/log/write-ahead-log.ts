@@ -91,6 +91,8 @@ export class WriteAheadLog {
   /** The batches in the write that is in flight. */
   #writing: readonly Waiting[] = [];
   #busy = false;
+  #isAwaitingSegment = false;
+  #progressedAt: Micros = 0;
   /** True if `shrink` is waiting for the write in flight. */
   #mustShrink = false;
   #failed = false;
@@ -107,7 +109,9 @@ export class WriteAheadLog {
   constructor(options: LogOptions, { id, sequence, checksum, groups }: LogEnd, full: readonly Segment[]) {
     this.#options = options;
     this.#disk = options.disk;
-    this.#spare = new SpareSegment(options.disk, options.clock);
+    this.#spare = new SpareSegment(options.disk, options.clock, () => {
+      if (this.#isAwaitingSegment) this.#progressedAt = options.clock.now();
+    });
     this.#full = new FullSegments(
       options.disk,
       full,
@@ -143,6 +147,7 @@ export class WriteAheadLog {
     state.handler = handler;
     const oldest = (): Micros | null => [...this.#writing, ...this.#queue].find((each) => each.group === group)?.since ?? null;
     const bytesOnDisk = (): number | null => (this.#options.manyGroups === true ? null : this.#bytes);
+    const progressedAt = (): Micros => this.#progressedAt;
     return {
       append: (batch) => {
         this.#queue.push({ group, batch, since: this.#options.clock.now() });
@@ -157,6 +162,9 @@ export class WriteAheadLog {
       },
       get oldestUnfinishedSince() {
         return oldest();
+      },
+      get progressedAt() {
+        return progressedAt();
       },
     };
   }
@@ -299,6 +307,7 @@ export class WriteAheadLog {
   }
 
   #finished(taken: readonly Waiting[], segment: number): void {
+    if (this.#queue.length > 0) this.#progressedAt = this.#options.clock.now();
     this.#writing = [];
     this.#busy = false;
     // Start the next write before reporting this one, so that the disk does not wait for the handlers.
@@ -359,11 +368,14 @@ export class WriteAheadLog {
   // ---- Segments ----
 
   #switchSegment(needed: number, then: () => void, size = this.#nextSize): void {
+    this.#isAwaitingSegment = true;
     this.#spare.hurry();
     this.#segmentWork.run(
       () => this.#beginSegment(needed, [], size),
       (error) => {
+        this.#isAwaitingSegment = false;
         if (error !== null) return this.#notWritten(error, () => this.#switchSegment(needed, then, size));
+        this.#progressedAt = this.#options.clock.now();
         then();
         this.#purge();
       },

@@ -4,6 +4,7 @@
  * cluster's bootstrap and, if there are multiple groups, holds the group list (group-host.ts).
  */
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
+import type { Message } from "../../core/message.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
@@ -25,6 +26,7 @@ import type { FounderRecord } from "../wire/notes.js";
 import { decodePayload, encodeNote } from "../wire/payload.js";
 import { blockCopy } from "./block.js";
 import { type Directory, openDirectory } from "./data-directory.js";
+import { DelayedPeers } from "./delayed-peers.js";
 import { type ImportedState, isJustImported, storeWithInitialMembers } from "./imported.js";
 import { watchLock } from "./lock-watch.js";
 import { Peers } from "./peers.js";
@@ -55,6 +57,7 @@ export class HostProcess implements TransportHandler {
   /** The groups that are running or waiting for bootstrap, starting with the first group. */
   readonly #groups = new Map<number, Group>();
   readonly #watch: SilenceWatch | null;
+  readonly #delayed: DelayedPeers;
   #bootstrap: StaticBootstrap | null = null;
   /** Set from the start of a member that was just imported until it has stored the IDs of the other members. */
   #imported: { readonly state: ImportedState; isStoring: boolean } | null = null;
@@ -84,6 +87,7 @@ export class HostProcess implements TransportHandler {
     this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
     this.vetting = new Vetting(this, ports.transport);
     this.#watch = many === null ? null : new SilenceWatch(this);
+    this.#delayed = new DelayedPeers(options);
   }
 
   get clock(): Clock {
@@ -402,7 +406,9 @@ export class HostProcess implements TransportHandler {
     if (!decoded.ok)
       return this.warning(`${hello.name} sent a message that cannot be decoded (${decoded.reason}); it was ignored`);
     this.#watch?.noteActivity(memberOf(hello));
-    if (decoded.kind === "alive") return;
+    if (decoded.kind === "alive") return this.#delayed.notePeriodic(hello);
+    // With many groups, the reads of one can cause heartbeats in the middle of a backlog that delays the others.
+    if (this.#many === null && decoded.kind === "message" && isHeartbeat(decoded.message)) this.#delayed.notePeriodic(hello);
     this.peers.noteActivity(hello);
     if (decoded.kind === "address") return this.peers.noteAddress(hello, decoded.address);
     if (decoded.kind === "founding") {
@@ -415,6 +421,13 @@ export class HostProcess implements TransportHandler {
     const group = this.#groups.get(decoded.group);
     if (group !== undefined) group.received(hello, decoded);
     else if (decoded.kind === "message" && isRequestToLeader(decoded.message)) this.#sendNoSuchGroup(hello, decoded.group);
+  }
+
+  progressed(hello: PeerHello, direction: "inbound" | "outbound"): void {
+    if (direction === "inbound" && !this.#delayed.isSignOfLife(hello, this.clock.now())) return;
+    const member = memberOf(hello);
+    if (direction === "inbound") this.#watch?.noteSignOfLife(member);
+    for (const { running } of this.#groups.values()) running?.driver.signOfLife(member, direction);
   }
 
   /** Tells a peer that this process does not host the group, so that it stops waiting for a response. */
@@ -493,6 +506,10 @@ export class HostProcess implements TransportHandler {
     if (this.#isFlushing) this.#ports.transport.flush();
     this.#ports.transport.close(done);
   }
+}
+
+function isHeartbeat({ type }: Message): boolean {
+  return type === "Heartbeat" || type === "HeartbeatResponse";
 }
 
 function asAddressError(error: Error): RaftError {

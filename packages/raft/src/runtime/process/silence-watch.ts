@@ -2,6 +2,7 @@
  * Monitors peer processes on behalf of quiescent groups, which send no heartbeats. Each process sends one liveness message per
  * heartbeat interval, for all its groups. If a peer is silent for an election timeout, every local group is notified.
  */
+import { MAX_EXCUSED_TIMEOUTS } from "../../core/election/signs-of-life.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { TimerHandle } from "../ports.js";
 import { encodeNote } from "../wire/payload.js";
@@ -9,7 +10,7 @@ import type { HostProcess } from "./host-process.js";
 
 export class SilenceWatch {
   readonly #process: HostProcess;
-  readonly #peers = new Map<MemberId, { at: Micros; isSilent: boolean }>();
+  readonly #peers = new Map<MemberId, { at: Micros; signOfLifeAt: Micros; isSilent: boolean }>();
   #timer: TimerHandle | null = null;
   #isEnded = false;
 
@@ -38,7 +39,7 @@ export class SilenceWatch {
   }
 
   opened(member: MemberId): void {
-    this.#peers.set(member, { at: this.#process.clock.now(), isSilent: false });
+    this.#peers.set(member, { at: this.#process.clock.now(), signOfLifeAt: 0, isSilent: false });
   }
 
   /** Records activity from this member's process. */
@@ -49,13 +50,21 @@ export class SilenceWatch {
     peer.isSilent = false;
   }
 
+  /** Data from this member's process is still arriving. */
+  noteSignOfLife(member: MemberId): void {
+    const { clock, options } = this.#process;
+    const peer = this.#peers.get(member);
+    const now = clock.now();
+    if (peer !== undefined && now - peer.at < MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMs * 1000) peer.signOfLifeAt = now;
+  }
+
   #check(now: Micros): void {
     const { peers, options } = this.#process;
     const alive = encodeNote(0, { kind: "alive" });
     for (const { name } of peers.connected) peers.send(name, alive);
     for (const [member, peer] of this.#peers) {
       if (!peers.reaches(member)) this.#peers.delete(member);
-      if (peer.isSilent || now - peer.at < options.electionTimeoutMs * 1000) continue;
+      if (peer.isSilent || now - Math.max(peer.at, peer.signOfLifeAt) < options.electionTimeoutMs * 1000) continue;
       peer.isSilent = true;
       this.#process.lost(member);
     }

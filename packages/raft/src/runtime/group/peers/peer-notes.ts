@@ -41,6 +41,8 @@ export class PeerNotes {
   #unsent: readonly AppliedBlock[] = [];
   /** The commit index that a leader last reported, which can be far beyond this node's log. */
   leaderCommit: Index = 0;
+  /** The snapshots installed since this node last reached that index through the log. */
+  #snapshotsInARow = 0;
 
   constructor(parts: PeerNotesParts) {
     this.#parts = parts;
@@ -119,7 +121,10 @@ export class PeerNotes {
     switch (payload.kind) {
       case "message":
         driver.received(from, payload.message);
-        if (payload.message.type === "AppendEntries") this.leaderCommit = payload.message.leaderCommit;
+        if (payload.message.type === "AppendEntries") {
+          this.leaderCommit = payload.message.leaderCommit;
+          if (raft.commitIndex >= this.leaderCommit) this.#snapshotsInARow = 0;
+        }
         if (payload.message.type === "InstallSnapshot") this.leaderCommit = payload.message.lastIncludedIndex;
         if (payload.message.type === "RequestPreVote" && !raft.reachable.some(({ id }) => id === from))
           this.#notifyNonMember(from);
@@ -151,6 +156,15 @@ export class PeerNotes {
         driver.disconnected(from);
         break;
     }
+  }
+
+  snapshotRestored(): void {
+    this.#snapshotsInARow += 1;
+    if (this.#snapshotsInARow < 2) return;
+    const message =
+      "this member needs one snapshot after another, because the leader compacts its log before the member has caught up: " +
+      "write less, speed up the member's link or disk, or raise snapshotChunkBytes or snapshotLogBytes on every member";
+    this.#parts.group.publish({ type: "warning", message });
   }
 
   heardLog(from: MemberId, { lastIndex, lastTerm, recovering, priority }: PeerLog): void {

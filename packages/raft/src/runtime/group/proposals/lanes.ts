@@ -13,6 +13,11 @@ export class Lanes {
     return this.#lanes.size === 0;
   }
 
+  hasCaller(accepts: (caller: string) => boolean): boolean {
+    for (const caller of this.#lanes.keys()) if (accepts(caller)) return true;
+    return false;
+  }
+
   add(proposal: Proposal): void {
     proposal.call = this.#calls;
     this.#calls += 1;
@@ -45,11 +50,12 @@ export class Lanes {
 
   /**
    * Removes and returns the next proposals, all of one type. Takes up to `maxCount` proposals and `maxBytes` of commands, but at
-   * least one.
+   * least one. With `accepts`, only the lanes whose first proposal it accepts are served.
    */
-  take(maxCount: number, maxBytes: number): Proposal[] {
+  take(maxCount: number, maxBytes: number, accepts?: (first: Proposal) => boolean): Proposal[] {
     const taken: Proposal[] = [];
-    const lanes = [...this.#lanes.values()];
+    const all = [...this.#lanes.values()];
+    const lanes = accepts === undefined ? all : all.filter(({ first }) => first !== null && accepts(first));
     const entryType = lanes[0]?.first?.entryType;
     let bytes = 0;
     // Each round visits every lane once. A lane drops out when its next command does not fit the batch.
@@ -60,7 +66,7 @@ export class Lanes {
         if (proposal === null || proposal.entryType !== entryType) continue;
         bytes += proposal.command.length;
         if (taken.length >= maxCount || (bytes > maxBytes && taken.length > 0)) {
-          this.#endTurn(proposal.caller, entryType);
+          if (accepts === undefined) this.#endTurn(proposal.caller, entryType);
           return taken;
         }
         taken.push(proposal);

@@ -1,11 +1,12 @@
 /** Proposes pending commands to the local core if it leads, or forwards them to the leader, and handles the responses. */
 import type { ProposeResponse } from "../../../core/message.js";
 import type { Raft } from "../../../core/raft.js";
-import type { ProposeRefusal } from "../../../core/replication/log-append.js";
-import type { MemberId, Micros } from "../../../core/types.js";
+import type { ProposeOutcome, ProposeRefusal } from "../../../core/replication/log-append.js";
+import type { MemberId, Micros, Term } from "../../../core/types.js";
 import type { Clock } from "../../ports.js";
 import type { Execution, Request } from "../machine/execution.js";
 import { notExecuted } from "../outcomes.js";
+import { AdmissionWindow } from "./admission-window.js";
 import type { Proposal } from "./proposal.js";
 import type { Proposals } from "./proposals.js";
 
@@ -18,11 +19,9 @@ const BATCH_BYTES = 1024 * 1024;
  * saves, because each turn wakes every follower.
  */
 const MAX_PER_TURN = 1024;
-/**
- * The maximum bytes of forwarded commands awaiting a response. Acknowledgements share the connection, and would reach the leader
- * too late if they queued behind every pending command. A response is considered lost after an election timeout.
- */
-const MAX_FORWARDED_BYTES = 8 * 1024 * 1024;
+/** A forwarded request is presumed lost after this many election timeouts without a response or a sign of life. */
+const LOST_TIMEOUTS = 2;
+const CONGESTED = "Commands arrive faster than the cluster completes them: send fewer at a time, or raise timeoutMs.";
 
 export interface DispatcherParts {
   readonly raft: Raft;
@@ -41,9 +40,19 @@ export class ProposalDispatcher {
   readonly #parts: DispatcherParts;
   /** True while commands cannot be forwarded, because the leader is unreachable or no longer leads. `unblock` clears it. */
   #isBlocked = false;
+  /** Each term has its own window, because its leader has other links, and may never fill the indexes that were in flight. */
+  #window: AdmissionWindow;
+  #windowTerm: Term = 0;
+  /** True if the last dispatch left commands waiting for the window. */
+  #isThrottled = false;
+  /** The latest sign of life from the leader. */
+  linkBusyAt: Micros = 0;
+  /** When a forwarded request was last presumed lost. */
+  #lostAt: Micros = Number.NEGATIVE_INFINITY;
 
   constructor(parts: DispatcherParts) {
     this.#parts = parts;
+    this.#window = new AdmissionWindow(parts.electionMicros);
   }
 
   /** Retries forwarding after the leader or a connection has changed. */
@@ -51,65 +60,113 @@ export class ProposalDispatcher {
     this.#isBlocked = false;
   }
 
-  dispatch(): void {
-    const { raft, proposals, execution, schedule } = this.#parts;
-    proposals.refuseOtherTerms(raft.role === "leader" && !raft.transferring ? raft.currentTerm : 0);
-    execution?.step(proposals.hasWaiting, this.#takeForExecution);
-    while (!this.#isBlocked && proposals.hasWaiting && raft.leaderId !== null && !raft.failed) {
-      if (raft.role === "leader") {
-        if (execution !== null || !this.#proposeHere(proposals.takeWaiting(MAX_PER_TURN, BATCH_BYTES))) return;
-        if (proposals.hasWaiting) schedule();
-        return;
-      }
-      if (!this.#hasCapacityAt(raft.leaderId) || !this.#forward(proposals.takeWaiting(BATCH_COUNT, BATCH_BYTES))) return;
-    }
-  }
-
-  #hasCapacityAt(leader: MemberId): boolean {
-    const { proposals, clock, electionMicros } = this.#parts;
-    return proposals.bytesAwaiting(leader, clock.now() - electionMicros) < MAX_FORWARDED_BYTES;
-  }
-
-  #proposeHere(batch: readonly Proposal[]): boolean {
+  /** The connection to this member was lost, so no more responses will arrive from it. */
+  memberLost(member: MemberId): void {
     const { raft, clock, proposals } = this.#parts;
-    const commands = batch.map((proposal) => proposal.command);
-    const outcome = raft.propose(clock.now(), commands, batch[0]?.entryType);
-    if (!("refusal" in outcome)) {
-      proposals.placed(batch, outcome.firstIndex, outcome.term);
-      return true;
+    proposals.memberLost(member);
+    if (member === raft.leaderId) this.#window.dropUnanswered(clock.now());
+  }
+
+  /** False if this proposal, which was accepted at `since`, is only slow, so that a second copy could not finish sooner. */
+  mayBeLost({ state, term }: Proposal, since: Micros): boolean {
+    this.#dropLost(this.#parts.clock.now());
+    return state === "forwarded" ? this.#lostAt > since : state === "placed" && term !== this.#parts.raft.currentTerm;
+  }
+
+  /** Explains a timeout if commands are queueing although they complete. Null otherwise. */
+  get congestion(): string | null {
+    const { clock, electionMicros } = this.#parts;
+    return this.#isThrottled && clock.now() - this.#window.completedAt < LOST_TIMEOUTS * electionMicros ? CONGESTED : null;
+  }
+
+  /** Whether a command is waiting that the window admits. Light callers need no space in it. */
+  get #hasAdmissible(): boolean {
+    const { proposals, clock } = this.#parts;
+    return proposals.hasWaiting && (this.#window.isEmpty || this.#window.available(clock.now()) > 0 || proposals.hasLightWaiting);
+  }
+
+  dispatch(): void {
+    const { raft, proposals, execution, schedule, electionMicros } = this.#parts;
+    if (this.#windowTerm !== raft.currentTerm) this.#window = new AdmissionWindow(electionMicros);
+    this.#windowTerm = raft.currentTerm;
+    proposals.refuseOtherTerms(raft.role === "leader" && !raft.transferring ? raft.currentTerm : 0);
+    // A batch starts only once the whole log is applied, so the window is empty then, and only limits its size.
+    execution?.step(proposals.hasWaiting, this.#takeForExecution);
+    while (!this.#isBlocked && this.#hasAdmissible && raft.leaderId !== null && !raft.failed) {
+      if (raft.role === "leader") {
+        if (execution === null && this.#proposeHere() && this.#hasAdmissible) schedule();
+        break;
+      }
+      if (!this.#forward()) break;
     }
-    this.#refused(batch, outcome.refusal);
+    this.#isThrottled = proposals.hasWaiting && !this.#hasAdmissible;
+  }
+
+  /** Frees the part of the window that has been applied or lost. */
+  endTurn(): void {
+    if (this.#window.isEmpty && !this.#isThrottled) return;
+    const { raft, clock, schedule } = this.#parts;
+    const now = clock.now();
+    this.#dropLost(now);
+    this.#window.applied(raft.lastApplied, now);
+    if (this.#isThrottled && this.#hasAdmissible) schedule();
+  }
+
+  #dropLost(now: Micros): void {
+    const before = now - LOST_TIMEOUTS * this.#parts.electionMicros;
+    if (this.#parts.raft.role !== "leader" && this.linkBusyAt <= before && this.#window.dropUnanswered(before))
+      this.#lostAt = now;
+  }
+
+  /** Moves the next batch from the lanes into the window. Light callers come on top, so that they cannot starve the others. */
+  #admit(id: number, maxCount: number, maxBytes: number, now: Micros): Proposal[] {
+    const { proposals } = this.#parts;
+    const available = Math.min(this.#window.available(now), maxBytes, BATCH_BYTES);
+    const batch = available > 0 ? proposals.takeWaiting(maxCount, available) : [];
+    let bytes = 0;
+    for (const { command } of batch) bytes += command.length;
+    this.#window.sent(id, bytes, now);
+    if (!proposals.hasWaiting || batch.length === maxCount) return batch;
+    return batch.concat(proposals.takeLight(maxCount - batch.length, BATCH_BYTES, batch[0]?.entryType));
+  }
+
+  #proposeHere(): boolean {
+    const { raft, clock } = this.#parts;
+    const now = clock.now();
+    // This is unique within the term, and uses up no request ID.
+    const id = -raft.lastLogIndex;
+    const batch = this.#admit(id, MAX_PER_TURN, this.#window.batchBytes, now);
+    const commands = batch.map((proposal) => proposal.command);
+    this.#conclude(id, batch, raft.propose(now, commands, batch[0]?.entryType));
     return !this.#isBlocked;
   }
 
   /** Execution can take several turns, so its commands are tracked as if this node had forwarded them to itself. */
   readonly #takeForExecution = (): Request => {
     const { raft, clock, proposals, leadership, newRequestId } = this.#parts;
-    const batch = proposals.takeWaiting(MAX_PER_TURN, BATCH_BYTES);
     const requestId = newRequestId();
-    proposals.forwarded(requestId, batch, raft.id, leadership(), clock.now());
+    const batch = this.#admit(requestId, MAX_PER_TURN, BATCH_BYTES, clock.now());
+    proposals.forwarded(requestId, batch, raft.id, leadership());
     return {
       from: raft.id,
       entryType: batch[0]?.entryType ?? "command",
       commands: batch.map((proposal) => proposal.command),
-      respond: (outcome) => {
-        const proposed = proposals.takeForwarded(requestId);
-        if ("refusal" in outcome) this.#refused(proposed, outcome.refusal);
-        else proposals.placed(proposed, outcome.firstIndex, outcome.term);
-      },
+      respond: (outcome) => this.#conclude(requestId, proposals.takeForwarded(requestId), outcome),
     };
   };
 
-  #forward(batch: Proposal[]): boolean {
+  #forward(): boolean {
     const { raft, clock, proposals, leadership, newRequestId } = this.#parts;
     const { leaderId } = raft;
+    const now = clock.now();
     const requestId = newRequestId();
+    const batch = this.#admit(requestId, BATCH_COUNT, this.#window.batchBytes, now);
     const commands = batch.map((proposal) => proposal.command);
-    if (leaderId === null || !raft.forward(clock.now(), requestId, commands, batch[0]?.entryType)) {
-      proposals.requeue(batch);
+    if (leaderId === null || !raft.forward(now, requestId, commands, batch[0]?.entryType)) {
+      this.#conclude(requestId, batch, { refusal: "notLeader" });
       return false;
     }
-    proposals.forwarded(requestId, batch, leaderId, leadership(), clock.now());
+    proposals.forwarded(requestId, batch, leaderId, leadership());
     return true;
   }
 
@@ -117,21 +174,30 @@ export class ProposalDispatcher {
   notSent(requestId: number): void {
     const { proposals } = this.#parts;
     this.#isBlocked = true;
+    this.#window.drop(requestId);
     proposals.requeue(proposals.takeForwarded(requestId));
   }
 
   /** Handles the leader's response to forwarded commands. */
   handleResponse({ requestId, firstIndex, entryTerm, refusal }: ProposeResponse): void {
-    const { raft, proposals, schedule } = this.#parts;
-    // The response freed capacity for more commands.
-    if (proposals.hasWaiting) schedule();
+    const { raft, proposals } = this.#parts;
     const batch = proposals.takeForwarded(requestId);
-    if (batch.length === 0) return;
-    if (refusal !== null) return this.#refused(batch, refusal);
-    proposals.placed(batch, firstIndex, entryTerm);
+    this.#conclude(requestId, batch, refusal === null ? { firstIndex, term: entryTerm } : { refusal });
+    if (refusal !== null) return;
     // If the response came late, some entries were applied before their index was known, and their results are lost.
     const already = Math.min(raft.lastApplied, firstIndex + batch.length - 1);
     if (already >= firstIndex) proposals.skippedTo(already);
+  }
+
+  /** `batch` is empty if all its callers have given up. */
+  #conclude(requestId: number, batch: readonly Proposal[], outcome: ProposeOutcome): void {
+    if ("refusal" in outcome) {
+      this.#window.drop(requestId);
+      if (batch.length > 0) this.#refused(batch, outcome.refusal);
+    } else {
+      this.#window.placed(requestId, outcome.firstIndex + Math.max(0, batch.length - 1));
+      this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term);
+    }
   }
 
   #refused(batch: readonly Proposal[], refusal: ProposeRefusal): void {

@@ -21,6 +21,8 @@ export type SettleProposal = (
  */
 export interface Moment {
   time: Micros;
+  /** Called when a proposal is about to time out. It may move `time` forward. */
+  extend?(proposal: Proposal): void;
 }
 
 export interface Proposal {

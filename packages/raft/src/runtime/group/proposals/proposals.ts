@@ -19,8 +19,6 @@ interface Forwarded {
   readonly to: MemberId;
   /** The leader and term that the request was sent to. */
   readonly leadership: string;
-  readonly at: Micros;
-  readonly bytes: number;
   /** When to stop waiting for the response, once the recipient no longer leads. */
   until: Micros;
 }
@@ -31,6 +29,8 @@ export interface Held {
   readonly bytes: number;
 }
 
+/** A caller is light while its pending commands have at most this many bytes. */
+const LIGHT_BYTES = 8 * 1024;
 const NOTHING: Held = { count: 0, bytes: 0 };
 const EMPTY = new Uint8Array(0);
 const NEVER = Number.MAX_SAFE_INTEGER;
@@ -52,6 +52,7 @@ export class Proposals {
   #appliedTerm: Term = 0;
   #count = 0;
   #bytes = 0;
+  #namedBytes = 0;
   /** Proposals that are restricted to one term, in any state. */
   readonly #bound = new Set<Proposal>();
   /** The pending commands of each named caller, in any state. */
@@ -99,6 +100,7 @@ export class Proposals {
     this.#count += by;
     this.#bytes += by * command.length;
     if (caller === "") return;
+    this.#namedBytes += by * command.length;
     const held = this.#callers.get(caller);
     if (held === undefined) {
       this.#callers.set(caller, { count: 1, bytes: command.length });
@@ -130,6 +132,20 @@ export class Proposals {
     return this.#waiting.take(maxCount, maxBytes);
   }
 
+  readonly #isLight = (caller: string): boolean =>
+    (caller === "" ? this.#bytes - this.#namedBytes : this.heldBy(caller).bytes) <= LIGHT_BYTES;
+
+  get hasLightWaiting(): boolean {
+    return this.#waiting.hasCaller(this.#isLight);
+  }
+
+  /** Like `takeWaiting`, but only from light callers, and only of `entryType` if that is given. */
+  takeLight(maxCount: number, maxBytes: number, entryType?: Proposal["entryType"]): Proposal[] {
+    const accepts = (first: Proposal): boolean =>
+      (entryType ?? first.entryType) === first.entryType && this.#isLight(first.caller);
+    return this.#waiting.take(maxCount, maxBytes, accepts);
+  }
+
   /** Requeues proposals that were refused or could not be sent, unless they have been settled in the meantime. */
   requeue(proposals: readonly Proposal[]): void {
     const open = proposals.filter(({ state }) => state !== "settled");
@@ -137,17 +153,9 @@ export class Proposals {
     this.#waiting.requeue(open);
   }
 
-  forwarded(requestId: number, proposals: Proposal[], to: MemberId, leadership: string, at: Micros): void {
+  forwarded(requestId: number, proposals: Proposal[], to: MemberId, leadership: string): void {
     for (const proposal of proposals) proposal.state = "forwarded";
-    const bytes = proposals.reduce((sum, { command }) => sum + command.length, 0);
-    this.#forwarded.set(requestId, { proposals, to, leadership, at, bytes, until: NEVER });
-  }
-
-  /** The bytes of commands forwarded to this member since `since` that still await a response. */
-  bytesAwaiting(member: MemberId, since: Micros): number {
-    let sum = 0;
-    for (const { to, at, bytes } of this.#forwarded.values()) if (to === member && at >= since) sum += bytes;
-    return sum;
+    this.#forwarded.set(requestId, { proposals, to, leadership, until: NEVER });
   }
 
   /** Removes a forwarded request, and returns its proposals. */
@@ -291,6 +299,7 @@ export class Proposals {
     const expired: Proposal[] = [];
     const check = (proposal: Proposal): void => {
       if (proposal.state === "settled") return;
+      if (expiryOf(proposal) <= now) proposal.since.extend?.(proposal);
       const expiresAt = expiryOf(proposal);
       if (expiresAt <= now) expired.push(proposal);
       else if (expiresAt < earliest) earliest = expiresAt;

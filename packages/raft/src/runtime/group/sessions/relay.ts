@@ -28,7 +28,7 @@ export function relayCommand(
     // A client does not send numbers that it has given up, so the ID now belongs to another client, or this copy is late.
     else settle(error ?? errorOf(reply?.type === "forgotten" ? { type: "expired" } : (reply ?? null), id, false), null);
   };
-  return submitSessionRequest(node, request, deadline(node, timeoutMs), applied, caller === "" ? LANE : caller);
+  return submitSessionRequest(node, request, { time: deadline(node, timeoutMs) }, applied, caller === "" ? LANE : caller);
 }
 
 function checkPosition({ id, sequence, lowestWaiting }: SessionPosition): RaftError | null {

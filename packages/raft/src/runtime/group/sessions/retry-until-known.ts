@@ -5,7 +5,7 @@
 import { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
 import { type GiveUp, notExecuted, unexplained, unknownOutcome } from "../outcomes.js";
-import type { SettleProposal } from "../proposals/proposal.js";
+import type { Moment, SettleProposal } from "../proposals/proposal.js";
 import { deadline, type RequestTarget, submitSessionRequest } from "../requests.js";
 import { encodeSessionRequest, type SessionRequest } from "./request.js";
 import type { SessionReply } from "./table.js";
@@ -27,7 +27,7 @@ export function retryUntilKnown(
   const { clock, options } = node;
   const pause = Math.ceil((options.heartbeatIntervalMs * 1000) / 2);
   // Messages can be lost silently, so each attempt times out after about the length of an election, and later attempts wait
-  // longer.
+  // longer. An attempt that is known to be only slow continues instead.
   let patience = 2 * options.electionTimeoutMs * 1000;
   let inDoubt = false;
   let settled = false;
@@ -43,7 +43,14 @@ export function retryUntilKnown(
   const attempt = (): void => {
     timer = null;
     node.whenStopped.delete(resume);
-    const until = Math.min(expiresAt, clock.now() + patience);
+    const begun = clock.now();
+    const until: Moment = {
+      time: Math.min(expiresAt, begun + patience),
+      extend(proposal) {
+        if (node.running?.driver.dispatcher.mayBeLost(proposal, begun) === false)
+          until.time = Math.min(expiresAt, clock.now() + 2 * pause);
+      },
+    };
     patience *= 2;
     let responded = false;
     const onReply: SettleProposal = (error, _position, reply) => {

@@ -30,7 +30,7 @@ export class LogFreeing {
   /** Compacts the log in memory, given that the state is durable up to `index`. */
   compactTo(now: Micros, index: Index): void {
     const { group, raft } = this.#work.parts;
-    raft.compact(now, patientCompactionPoint(raft, index, group.options, now - group.options.electionTimeoutMs * 1000));
+    raft.compact(now, patientCompactionPoint(raft, index, group.options, now, this.#work.observe().snapshotBytes));
   }
 
   /**

@@ -2,22 +2,33 @@
  * Decides how much of the log to retain behind a snapshot, for followers that lag slightly. The window is bounded in entries and
  * bytes. A follower that is further behind receives a snapshot, however long it has been down.
  *
- * The log may be retained for longer, up to a separate bound, for a responsive follower that is catching up. Otherwise a busy
+ * The log may be retained for longer, up to a separate bound in bytes, for a responsive follower that is catching up. Otherwise a busy
  * cluster with a large state would send a new member snapshots forever, because the entries after each would be gone by the time
  * it was installed.
  */
+import { MAX_EXCUSED_TIMEOUTS } from "../../../core/election/signs-of-life.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Index, Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";
 
 type TrailingLimits = Pick<NodeOptions, "trailingEntries" | "maxTrailingBytes">;
-type WaitingLimits = TrailingLimits & Pick<NodeOptions, "snapshotLogEntries" | "snapshotLogBytes">;
+type WaitingLimits = TrailingLimits & Pick<NodeOptions, "snapshotLogBytes" | "maxSnapshotLogBytes" | "electionTimeoutMs">;
 
 /** The log retained for followers that are catching up, as a multiple of the usual snapshot interval. */
 export const MAX_WAITS = 4;
+/** Roughly what an entry costs in memory besides its data. Without it, empty commands would have no bound. */
+const ENTRY_OVERHEAD_BYTES = 32;
+/** Restoring a snapshot can block a follower's process, so it may be silent for this many election timeouts. */
+const MAX_RESTORE_TIMEOUTS = 60;
 
 /** Like `compactionPoint`, but also retains the entries that a recently responsive follower still needs. */
-export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: WaitingLimits, activeSince: Micros): Index {
+export function patientCompactionPoint(
+  raft: Raft,
+  durableIndex: Index,
+  limits: WaitingLimits,
+  now: Micros,
+  stateBytes: number,
+): Index {
   const usual = compactionPoint(raft, durableIndex, limits);
   let needed = usual;
   for (const { matchIndex, snapshot, lastContact, unreachable } of raft.progress.values()) {
@@ -26,14 +37,18 @@ export function patientCompactionPoint(raft: Raft, durableIndex: Index, limits: 
     const from = snapshot?.lastIncludedIndex ?? matchIndex;
     // The follower's position is unknown, or it needs compacted entries and will get the newest snapshot anyway.
     if (from === 0 || from < raft.logStart.index) continue;
-    if (lastContact >= activeSince) needed = Math.min(needed, from);
+    const timeouts = snapshot === null ? MAX_EXCUSED_TIMEOUTS : MAX_RESTORE_TIMEOUTS;
+    if (now - lastContact <= timeouts * limits.electionTimeoutMs * 1000) needed = Math.min(needed, from);
   }
   if (needed === usual) return usual;
-  const longest = compactionPoint(raft, durableIndex, {
-    trailingEntries: MAX_WAITS * limits.snapshotLogEntries,
-    maxTrailingBytes: MAX_WAITS * limits.snapshotLogBytes,
-  });
-  return Math.min(usual, Math.max(needed, longest));
+  // The log between two snapshots of a large state is as large as the state (snapshot-policy.ts).
+  let allowance = Math.max(MAX_WAITS * limits.snapshotLogBytes, Math.min(2 * stateBytes, limits.maxSnapshotLogBytes));
+  let index = durableIndex;
+  for (; index > needed; index -= 1) {
+    allowance -= raft.bytesAt(index) + ENTRY_OVERHEAD_BYTES;
+    if (allowance < 0) break;
+  }
+  return Math.min(usual, index);
 }
 
 /** The index up to which the log may be compacted, once the state up to `durableIndex` is durable. */

@@ -16,7 +16,8 @@ import { type StatusSource, statusOf } from "./status.js";
 
 /** The following durations are in election timeouts. An election starts at most two timeouts after the leader's last message. */
 const GRACE_TIMEOUTS = 3;
-const READ_TIMEOUTS = 2;
+/** As long as a call waits by default, so that a node whose reads are slow but succeed can become ready. */
+const READ_TIMEOUTS = 5;
 /** The interval between reads without a sign of trouble. In a large cluster, it is one timeout per member. */
 const ROUTINE_TIMEOUTS = 5;
 
