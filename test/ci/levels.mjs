@@ -63,7 +63,7 @@ export const RELEASE = [
 
   "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
   `bash test/same-runs/run.sh ${OTHER_NODES.join(" ")}`,
-  ...["power", "crash", "recovery", "reference", "groups", "store", "client-simulation --seeds 500"].map(suite),
+  ...["power", "crash", "recovery", "reference", "groups", "slow", "store", "client-simulation --seeds 500"].map(suite),
   ...["versioned --seeds 200", "drafts", "deployment --seeds 200"].map(suite),
 
   ...["kill --kills 50", "billing", "watches --leaders 30", "faults --seeds 200"].map(suite),

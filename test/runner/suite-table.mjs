@@ -56,6 +56,12 @@ export const SUITES = {
     numbers: { seeds: "GROUP_SEEDS", "first-seed": "GROUP_FIRST_SEED" },
     env: { GROUP_SEEDS: "200" },
   },
+  slow: {
+    about: "simulated clusters under load on slow links and disks must keep their leader, serve reads and repeat no transfer",
+    files: [`${RAFT}/sim/slow`],
+    numbers: { seeds: "SLOW_SEEDS", "first-seed": "SLOW_FIRST_SEED" },
+    env: { SLOW_SEEDS: "1000" },
+  },
   store: {
     about: "the expiry of the key-value store's leases, under simulated faults",
     files: [`${QUORATE}/sim/leases.slow.test.ts`],

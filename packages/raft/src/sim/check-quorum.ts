@@ -1,7 +1,7 @@
 /**
  * Checks Check-quorum from the outside: a leader that has not heard from a majority of the voters for three election timeouts
  * must have stepped down (dissertation section 6.2; docs/internals/invariants.md). Every delivered message counts, whatever the
- * core does with it.
+ * core does with it. Part of a message counts too, but only for a limited time after a complete one.
  */
 import { quorumValue } from "../core/membership/quorum.js";
 import type { Raft } from "../core/raft.js";
@@ -12,6 +12,8 @@ import type { Coverage } from "./coverage.js";
 
 /** A leader steps down after one election timeout. The margin allows for simulated clocks, which run up to 1.7 times slower. */
 const MAX_SILENT_TIMEOUTS = 3;
+/** The core allows ten, and this margin is for clocks that are up to a tenth slower. */
+const MAX_PARTIAL_TIMEOUTS = 11;
 
 export interface CheckQuorumOptions {
   readonly coverage: Coverage;
@@ -26,6 +28,7 @@ interface Leading {
   readonly term: number;
   /** When the leader last heard from each member, by name. Never before `since`. */
   readonly contacts: Map<string, Micros>;
+  readonly partial: Map<string, Micros>;
   since: Micros;
   steppedAt: Micros;
 }
@@ -42,7 +45,14 @@ export function watchCheckQuorum({ coverage, complain, now, electionMicros }: Ch
     }
     const known = leading.get(name);
     if (known?.raft === raft && known.term === raft.currentTerm) return known;
-    const begun = { raft, term: raft.currentTerm, contacts: new Map<string, Micros>(), since: now(), steppedAt: now() };
+    const begun: Leading = {
+      raft,
+      term: raft.currentTerm,
+      contacts: new Map(),
+      partial: new Map(),
+      since: now(),
+      steppedAt: now(),
+    };
     leading.set(name, begun);
     return begun;
   }
@@ -51,16 +61,24 @@ export function watchCheckQuorum({ coverage, complain, now, electionMicros }: Ch
     started: (name, raft) => void cores.set(name, raft),
     stopped: (name) => void cores.delete(name),
     received: (to, from) => void leading.get(to)?.contacts.set(from, now()),
+    progressed(name, peer) {
+      const leader = leading.get(name);
+      if (leader === undefined) return;
+      const silentFor = now() - Math.max(leader.since, leader.contacts.get(peer) ?? 0);
+      if (silentFor < MAX_PARTIAL_TIMEOUTS * electionMicros(name)) leader.partial.set(peer, now());
+    },
     stepped(name) {
       const leader = leadingOf(name);
       if (leader === null) return;
-      const { raft, contacts } = leader;
+      const { raft, contacts, partial } = leader;
       const timeout = electionMicros(name);
       // After a pause, a process reads what has arrived before it looks at its timers. A quiescent group exchanges no messages.
       if (now() - leader.steppedAt > timeout / 2 || raft.quiescent) leader.since = now();
       leader.steppedAt = now();
-      const contactAt = (id: string): Micros =>
-        id === raft.id ? now() : Math.max(leader.since, contacts.get(nameAt(memberName(id))) ?? 0);
+      const contactAt = (id: string): Micros => {
+        const peer = nameAt(memberName(id));
+        return id === raft.id ? now() : Math.max(leader.since, contacts.get(peer) ?? 0, partial.get(peer) ?? 0);
+      };
       const silentFor = now() - quorumValue(raft.configuration, contactAt);
       if (silentFor > timeout && raft.configuration.learners.some((id) => now() - contactAt(id) < timeout))
         coverage.note("onlyLearnersAnswer");

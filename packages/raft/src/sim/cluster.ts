@@ -37,6 +37,8 @@ export interface Observer {
   stopped?(name: string): void;
   sent?(from: string, to: string, message: Message, raft: Raft | null): void;
   received?(to: string, from: string, message: Message): void;
+  /** On a slow link, part of a message has moved between this node and its peer. */
+  progressed?(name: string, peer: string): void;
   event?(name: string, event: NodeEvent, raft: Raft | null): void;
   /** After every step of a node. */
   stepped?(name: string): void;
@@ -116,6 +118,9 @@ export class Cluster<Machine extends StateMachine> {
         if (path.endsWith(".segment")) options.coverage.note("segmentsPurged");
       };
     }
+    network.onProgress = (at, peer) => {
+      for (const observer of options.observers) observer.progressed?.(nameAt(at), nameAt(peer));
+    };
     network.onDelivered = (_from, to, note) => {
       const name = to.slice(0, to.indexOf(":"));
       for (const observer of options.observers) observer.received?.(name, note.from, note.message);

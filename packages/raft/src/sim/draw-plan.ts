@@ -24,6 +24,8 @@ export interface PlanLimits {
   readonly clocks?: "within" | "outside";
   /** How many nodes wait to become members. Default: random, and none in half of the runs. */
   readonly standby?: number;
+  /** Whether a quarter of the runs also have low bandwidth, long round trips and slow disks. Default false. */
+  readonly slowNetworks?: boolean;
 }
 
 /** @internal Generates the plan of a run from its seed. */
@@ -67,7 +69,24 @@ export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
   const has = (kind: IncidentKind): boolean => limits.kinds?.includes(kind) ?? true;
   const changing = has("members") ? withMembership(plan, limits) : plan;
   const interrupted = has("interrupt") ? withInterruptions(changing) : changing;
-  return withLongCommands(has("lateAnswers") && leases ? withLateResponses(interrupted) : interrupted);
+  const complete = withLongCommands(has("lateAnswers") && leases ? withLateResponses(interrupted) : interrupted);
+  return limits.slowNetworks === true ? withSlowness(complete) : complete;
+}
+
+/** Simulated commands are small, so the links are scaled down until a batch of them can take longer than an election timeout. */
+function withSlowness(plan: Plan): Plan {
+  const random = new SeededRandom(plan.seed, 61);
+  if (random.chance(750)) return plan;
+  const electionMicros = plan.options.electionTimeoutMs * 1000;
+  const slowest = random.pick([2000, 5000, 20_000]) ?? 5000;
+  const links = {
+    bytesPerSecond: Array.from({ length: random.between(1, 5) }, () => random.between(slowest, 4 * slowest)),
+    ...(random.chance(500) && { uplinkBytesPerSecond: plan.nodes * slowest }),
+    latency: random.below(Math.floor(electionMicros / 6)),
+    receiptMicros: Math.floor(0.4 * electionMicros),
+  };
+  const syncMicros = random.chance(500) ? Math.floor(electionMicros / 20) : plan.syncMicros;
+  return { ...plan, syncMicros, weather: { ...plan.weather, links } };
 }
 
 /** In some runs, commands are slow and nodes fail between two slices of a command. */

@@ -43,6 +43,7 @@ const NAMES: { readonly [Name in keyof SimulationOptions<StateMachine>]-?: true 
   leases: true,
   clocks: true,
   standby: true,
+  slowNetworks: true,
 };
 const OPTION_NAMES = Object.keys(NAMES);
 const WORKLOAD_NAMES = ["name", "stateMachine", "deploys", "operation", "model", "invariant", "program", "eventually", "owed"];

@@ -49,7 +49,7 @@ export interface VirtualDiskOptions {
   readonly ignoresSync?: (path: string) => boolean;
   /** How long a sync takes at most, in microseconds. Default 4,000; one in a hundred takes ten times as long. */
   readonly syncMicros?: number;
-  /** Completes writes, and syncs that may block, synchronously, as the real disk does. Default false. */
+  /** Completes writes, and syncs that may block, synchronously. Default false. */
   readonly answersAtOnce?: boolean;
   /** Offers `checkLock`, which makes a node poll for `isDetached`. Default false. */
   readonly canDetach?: boolean;

@@ -23,6 +23,7 @@ export interface Connection<Note> {
   queuedBytes: number;
   /** Nothing arrives before this time, so that the order is kept. */
   lastArrival: Micros;
+  lastReceipt: Micros;
   /** Messages held back by a partition, in order. */
   stalled: Packet<Note>[];
 }

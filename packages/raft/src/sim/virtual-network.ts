@@ -20,6 +20,7 @@ import type { SeededRandom } from "./random.js";
 import type { Scheduler } from "./scheduler.js";
 import type { VirtualClock } from "./virtual-clock.js";
 import { type Connection, Endpoint, type Packet } from "./virtual-endpoint.js";
+import { type Flow, type LinkCapacity, VirtualLinks } from "./virtual-links.js";
 
 /** How slow and how unreliable the network is. */
 export interface NetworkWeather {
@@ -32,6 +33,8 @@ export interface NetworkWeather {
   readonly reorderPerMille: number;
   /** How many bytes may wait for a peer on a channel before `send` refuses. */
   readonly maxQueueBytes: number;
+  /** Default: unlimited bandwidth. */
+  readonly links?: LinkCapacity;
 }
 
 /** @internal A network that loses nothing. */
@@ -78,6 +81,8 @@ export class VirtualNetwork<Note = never> {
   readonly #refusals = new Map<string, number>();
   /** Pairs of hosts between which everything takes longer, and by how much. */
   readonly #slowness = new Map<string, Micros>();
+  readonly #links: VirtualLinks;
+  readonly #flows = new WeakMap<Connection<Note>, Flow<Note>>();
   #processes = 0n;
   /** Payloads that arrived. */
   delivered = 0;
@@ -85,6 +90,8 @@ export class VirtualNetwork<Note = never> {
   onDelivered: ((from: string, to: string, note: Note) => void) | null = null;
   /** Called with the note of each payload that leaves its sender, and the time at which it is due to arrive. */
   onDeparted: ((from: string, to: string, note: Note, arrival: Micros) => void) | null = null;
+  /** Called when the node at `at` learns that part of a payload has moved between it and `peer`. */
+  onProgress: ((at: string, peer: string) => void) | null = null;
   /** Asked before a payload with a note is delivered. If it returns true, the payload is lost. */
   shouldDrop: ((note: Note) => boolean) | null = null;
   onIncident: ((what: NetworkIncident, from: string, to: string) => void) | null = null;
@@ -92,6 +99,7 @@ export class VirtualNetwork<Note = never> {
   constructor(options: VirtualNetworkOptions) {
     this.#options = options;
     this.#weather = options.weather ?? FAIR_WEATHER;
+    this.#links = new VirtualLinks(options.scheduler, () => this.#weather.links);
   }
 
   setWeather(weather: NetworkWeather): void {
@@ -214,9 +222,9 @@ export class VirtualNetwork<Note = never> {
 
   #delay(): Micros {
     const { random } = this.#options;
-    const { delayLow, delayHigh } = this.#weather;
+    const { delayLow, delayHigh, links } = this.#weather;
     const usual = random.between(delayLow, delayHigh);
-    return random.chance(10) ? usual * 10 : usual;
+    return (random.chance(10) ? usual * 10 : usual) + (links?.latency ?? 0);
   }
 
   #later(endpoint: Endpoint<Note>, delay: Micros, body: () => void): void {
@@ -251,6 +259,7 @@ export class VirtualNetwork<Note = never> {
       queue: [],
       queuedBytes: 0,
       lastArrival: 0,
+      lastReceipt: 0,
       stalled: [],
     };
     from.dialled.set(key, connection);
@@ -341,11 +350,33 @@ export class VirtualNetwork<Note = never> {
 
   #flush(connection: Connection<Note>): void {
     if (!connection.open || connection.queue.length === 0) return;
-    const { scheduler } = this.#options;
     const parcels = connection.queue;
+    connection.queue = [];
+    // Once a connection has a flow, it keeps it, so that its order survives a change of the weather.
+    const flow = this.#flows.get(connection) ?? (this.#weather.links === undefined ? null : this.#addFlow(connection));
+    if (flow === null) this.#propagate(connection, parcels, false);
+    else this.#links.send(flow, parcels);
+  }
+
+  #addFlow(connection: Connection<Note>): Flow<Note> {
+    const flow: Flow<Note> = {
+      from: hostOf(connection.from.address),
+      to: hostOf(connection.to.address),
+      packets: [],
+      sentBytes: 0,
+      departed: (parcels, isPartial) => {
+        if (connection.open) this.#propagate(connection, parcels, isPartial);
+        else flow.packets.length = 0;
+      },
+    };
+    this.#flows.set(connection, flow);
+    return flow;
+  }
+
+  #propagate(connection: Connection<Note>, parcels: readonly Packet<Note>[], isPartial: boolean): void {
+    const { scheduler } = this.#options;
     let bytes = 0;
     for (const { payload } of parcels) bytes += payload.length;
-    connection.queue = [];
     const extra =
       this.#slowness.size === 0 ? 0 : (this.#slowness.get(pairOf(connection.from.address, connection.to.address)) ?? 0);
     const arrival = Math.max(connection.lastArrival, scheduler.now() + this.#delay() + extra);
@@ -358,6 +389,23 @@ export class VirtualNetwork<Note = never> {
       if (connection.stalled.length > 0 || this.isCut(connection.from.address, connection.to.address))
         return this.#stall(connection, parcels);
       for (const parcel of parcels) this.#arrive(connection, parcel);
+      if (isPartial && connection.channel === "main" && !this.#isGone(connection)) this.#reportProgress(connection);
+    });
+  }
+
+  /** The receiver sees a partial payload at once. The sender learns of it from a receipt (platform/tcp-receipts.ts). */
+  #reportProgress(connection: Connection<Note>): void {
+    const { from, to } = connection;
+    this.onProgress?.(to.address, from.address);
+    to.handler?.progressed?.(connection.hello, "inbound");
+    const now = this.#options.scheduler.now();
+    if (now - connection.lastReceipt < (this.#weather.links?.receiptMicros ?? 0)) return;
+    connection.lastReceipt = now;
+    const hello = to.hello();
+    this.#later(from, this.#delay(), () => {
+      if (hello === undefined || !connection.open || this.isCut(to.address, from.address)) return;
+      this.onProgress?.(from.address, to.address);
+      from.handler?.progressed?.(hello, "outbound");
     });
   }
 
@@ -401,7 +449,7 @@ export class VirtualNetwork<Note = never> {
   #stall(connection: Connection<Note>, parcels: readonly Packet<Note>[]): void {
     const first = connection.stalled.length === 0;
     connection.stalled.push(...parcels);
-    if (!first) return;
+    if (!first || parcels.length === 0) return;
     this.onIncident?.("stalled", connection.from.address, connection.to.address);
     const patience = this.#options.random.between(20_000, 2_000_000);
     this.#options.scheduler.schedule(patience, () => {

@@ -10,4 +10,98 @@ export const FLOW: readonly Mutant[] = [
       replace: "command",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/reads.ts", "sim/slow/seeds", [
+    {
+      id: "FL20",
+      title: "a late ReadIndex response is discarded",
+      find: "this.#mustRepeat && this.#asked.size >= maxRequests",
+      replace: "this.#mustRepeat && maxRequests > 0",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/reads.ts", "runtime/reads", [
+    {
+      id: "FL21",
+      title: "a read joins a ReadIndex request that was already sent",
+      find: "if (each === id) break;",
+      replace: "if (each < 0) break;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/proposals/admission-window.ts", "sim/slow/seeds", [
+    {
+      id: "FL22",
+      title: "proposals queue in the log instead of the lanes",
+      find: "MIN_BYTES : this.#size) - this.#bytes;",
+      replace: "MIN_BYTES : this.#size);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "sim/slow/seeds", [
+    {
+      id: "FL23",
+      title: "a light caller waits for its turn among all heavy callers",
+      find: "const LIGHT_BYTES = 8 * 1024;",
+      replace: "const LIGHT_BYTES = 0;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/replication/append-entries.ts", "sim/slow/seeds", [
+    {
+      id: "FL24",
+      title: "a repeated probe carries a full message of entries",
+      find: "probe(state, progress, false);",
+      replace: "sendAppend(state, progress);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/snapshot/sending.ts", "sim/slow/seeds", [
+    {
+      id: "FL25",
+      title: "a slow snapshot chunk is sent again",
+      find: 'if (transfer.waiting === "answer") probeTransfer',
+      replace: "if (transfer.offset < 0) probeTransfer",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/election/signs-of-life.ts", "sim/slow/seeds", [
+    {
+      id: "FL26",
+      title: "a follower campaigns while a message from its leader is arriving",
+      find: "  resetElectionTimer(state);",
+      replace: "  void resetElectionTimer;",
+    },
+    {
+      id: "FL27",
+      title: "a leader steps down while its followers are receiving a long message",
+      find: "progress.signOfLifeAt = now;",
+      replace: "progress.signOfLifeAt = 0;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/election/signs-of-life.ts", "core/signs-of-life", [
+    {
+      id: "FL28",
+      title: "a sign of life counts as a response, and so keeps a leader forever",
+      find: "progress.signOfLifeAt = now;",
+      replace: "progress.lastContact = now;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/delayed-peers.ts", "sim/slow/edges", [
+    {
+      id: "FL29",
+      title: "the traffic of other groups delays an election",
+      find: "this.#dueAt.delete(hello);",
+      replace: "this.#dueAt.has(hello);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/driver.ts", "sim/slow/edges", [
+    {
+      id: "FL30",
+      title: "a disk that is slow but makes progress counts as stalled",
+      find: "this.#log?.progressedAt ?? 0",
+      replace: "0",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/trailing.ts", "sim/slow/seeds", [
+    {
+      id: "FL31",
+      title: "the log is compacted while a follower receives a snapshot",
+      find: "if (allowance < 0) break;",
+      replace: "if (allowance !== 0) break;",
+    },
+  ]),
 ];

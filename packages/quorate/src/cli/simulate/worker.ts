@@ -21,7 +21,7 @@ if (isBuiltIn(given)) Error.stackTraceLimit = 0;
 
 function runTask({ seed, nodes }: Task): Outcome {
   try {
-    const outcome = runPlan(drawPlan(seed, nodes === null ? {} : { nodes }), workload);
+    const outcome = runPlan(drawPlan(seed, { ...(nodes !== null && { nodes }), slowNetworks: isBuiltIn(given) }), workload);
     if (!(outcome instanceof Finding)) return { type: "report", report: outcome };
     return { type: "finding", plan: outcome.plan, at: outcome.at, complaint: outcome.complaint };
   } catch (error) {

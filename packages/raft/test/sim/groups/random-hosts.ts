@@ -186,7 +186,9 @@ export class RandomHosts {
   #storm(): void {
     this.counters.storms += 1;
     const { network } = this.world;
-    network.setWeather({ ...FAIR_WEATHER, delayHigh: 20_000, lossPerMille: 100, duplicatePerMille: 50, reorderPerMille: 100 });
+    const lossy = { delayHigh: 20_000, lossPerMille: 100, duplicatePerMille: 50, reorderPerMille: 100 };
+    const links = { bytesPerSecond: [5000, 50_000, 20_000], latency: 50_000, receiptMicros: 400_000 };
+    network.setWeather({ ...FAIR_WEATHER, ...lossy, ...(this.counters.storms % 3 === 0 && { links }) });
     this.#heals.push(() => network.setWeather(FAIR_WEATHER));
   }
 

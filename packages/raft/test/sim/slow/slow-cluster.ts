@@ -1,0 +1,178 @@
+/** Complete nodes with default timeouts, on slow links and disks. It measures what callers see, and what crosses the network. */
+import { defineMachine } from "../../../src/index.js";
+import { createSimdFolder } from "../../../src/platform/crc32c-simd.js";
+import { accelerateCrc32c } from "../../../src/runtime/crc32c.js";
+import { submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
+import { openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
+import {
+  checkNodeOptions,
+  createGroupHost,
+  type GroupHost,
+  type NodeEvent,
+  NodeHost,
+  type RaftError,
+  type RaftNodeOptions,
+  type StateMachine,
+} from "../../../src/runtime/index.js";
+import { FAIR_WEATHER } from "../../../src/sim/virtual-network.js";
+import { type VirtualProcess, VirtualWorld } from "../../runtime/virtual-world.js";
+
+accelerateCrc32c(createSimdFolder);
+
+export interface Setting {
+  readonly seed: number;
+  readonly members: number;
+  /** The bandwidth per follower. With `sharesUplink`, the links are fast, and a host's uplink has their total instead. */
+  readonly mbit: number;
+  readonly sharesUplink?: boolean;
+  readonly roundTripMs: number;
+  readonly syncMs: number;
+  readonly isVersioned?: boolean;
+  /** The named groups of each process. Default: a single node. */
+  readonly groups?: readonly string[];
+  readonly stateBytes?: number;
+  readonly options?: Partial<RaftNodeOptions>;
+}
+
+/** The outcomes of one kind of call. */
+export class Calls {
+  done = 0;
+  pending = 0;
+  slowestMs = 0;
+  isStopped = false;
+  readonly errors: RaftError[] = [];
+}
+
+interface SlowProcess extends VirtualProcess {
+  host: NodeHost<StateMachine> | GroupHost<StateMachine>;
+}
+
+const versioned = defineMachine({
+  version: 1,
+  initial: { count: 0, text: "" },
+  commands: {
+    put(state, text: string) {
+      state.count += 1;
+      state.text = `${state.count}${text}`;
+    },
+  },
+});
+
+export class SlowCluster extends VirtualWorld<SlowProcess> {
+  readonly names: readonly string[];
+  readonly groups: readonly string[];
+  /** The events of all groups, and the bytes sent to each member, since the cluster first had its leaders. */
+  readonly events: NodeEvent[] = [];
+  readonly bytesTo = new Map<string, number>();
+  readonly #setting: Setting;
+
+  constructor(setting: Setting) {
+    super(setting.seed);
+    const { members, mbit, sharesUplink = false, roundTripMs, syncMs, groups } = setting;
+    this.#setting = setting;
+    this.names = ["a", "b", "c", "d", "e"].slice(0, members);
+    this.groups = groups ?? [""];
+    const rate = mbit * 125_000;
+    const bandwidth = sharesUplink ? { bytesPerSecond: [100 * rate], uplinkBytesPerSecond: (members - 1) * rate } : {};
+    const links = { bytesPerSecond: [rate], ...bandwidth, latency: roundTripMs * 500, receiptMicros: 400_000 };
+    this.network.setWeather({ ...FAIR_WEATHER, delayHigh: 500, maxQueueBytes: 64 * 1024 * 1024, links });
+    for (const name of this.names) this.add(name);
+    for (const { virtualDisk } of this.processes) virtualDisk.faults.extraSyncMicros = syncMs * 1000;
+    for (const name of this.names) this.start(name);
+    this.run(4000);
+    for (const group of groups ?? []) (this.at("a").host as GroupHost<StateMachine>).create(group, null, 20_000, () => undefined);
+    // Long enough for idle groups to quiesce.
+    this.run(groups === undefined ? 1000 : 8000);
+    this.events.length = 0;
+    this.bytesTo.clear();
+  }
+
+  start(name: string): void {
+    const { groups, isVersioned = false, stateBytes = 0 } = this.#setting;
+    const process = this.at(name);
+    const sink = (): StateMachine => ({
+      apply: (entries) => entries.map(() => undefined),
+      snapshot: () => [new Uint8Array(stateBytes)],
+      restore: () => undefined,
+    });
+    const options = {
+      ...this.#setting.options,
+      id: name,
+      cluster: this.processes.map((each) => ({ name: each.name, address: each.address })),
+      directory: name,
+      stateMachine: isVersioned ? versioned : sink,
+    };
+    const ports = this.boot(process, this.seed * 1000);
+    ports.transport.send = (peer, channel, payload) => {
+      this.bytesTo.set(peer, (this.bytesTo.get(peer) ?? 0) + payload.length);
+      return ports.transport.sendNoted(peer, channel, payload, null);
+    };
+    if (groups === undefined) {
+      process.host = new NodeHost(checkNodeOptions(options), ports, options.stateMachine);
+      process.host.onEvent = (event) => this.events.push(event);
+    } else {
+      process.host = createGroupHost(options, () => ports);
+      process.host.onGroupEvent = (_group, event) => this.events.push(event);
+    }
+    process.host.open(() => undefined);
+  }
+
+  node(name: string, group = ""): NodeHost<StateMachine> {
+    const { host } = this.at(name);
+    const node = "find" in host ? host.find(group)?.node : host;
+    if (node === undefined) throw new Error(`${name} has no group ${group}`);
+    return node;
+  }
+
+  /** The group's leader, and then its followers. */
+  roles(group = ""): [leader: string, follower: string, ...others: string[]] {
+    const leader = this.names.find((name) => this.node(name, group).running?.raft.role === "leader");
+    if (leader === undefined) throw new Error("there is no leader");
+    return [leader, ...this.names.filter((name) => name !== leader)] as [string, string];
+  }
+
+  /** Keeps one command in flight for each of `callers`. */
+  write(
+    calls: Calls,
+    node: NodeHost<StateMachine>,
+    callers: readonly string[],
+    bytes: number,
+    pauseMs = 0,
+    timeoutMs?: number,
+  ): void {
+    const command = this.#command(bytes);
+    for (const caller of callers) this.#repeat(calls, pauseMs, (done) => submitProposal(node, command, timeoutMs, done, caller));
+  }
+
+  writeInSession(calls: Calls, node: NodeHost<StateMachine>, writers: number, bytes: number): void {
+    const command = this.#command(bytes);
+    openClientSession(node, {}, (error, session) => {
+      if (session === null) throw error;
+      for (let writer = 0; writer < writers; writer += 1)
+        this.#repeat(calls, 0, (done) => session.propose(command, undefined, done));
+    });
+  }
+
+  read(calls: Calls, node: NodeHost<StateMachine>, pauseMs: number, timeoutMs?: number): void {
+    this.#repeat(calls, pauseMs, (done) => submitRead(node, "linearizable", timeoutMs, done));
+  }
+
+  #command(bytes: number): Uint8Array {
+    return this.#setting.isVersioned === true
+      ? versioned.prepare("put", "x".repeat(bytes)).command
+      : new Uint8Array(bytes).map((_, at) => at);
+  }
+
+  #repeat(calls: Calls, pauseMs: number, call: (done: (error: RaftError | null) => void) => void): void {
+    if (calls.isStopped) return;
+    const begun = this.now;
+    calls.pending += 1;
+    call((error) => {
+      calls.pending -= 1;
+      calls.slowestMs = Math.max(calls.slowestMs, Math.round((this.now - begun) * 1000));
+      if (error === null) calls.done += 1;
+      else calls.errors.push(error);
+      this.scheduler.schedule(1000 * (error === null ? pauseMs : 10), () => this.#repeat(calls, pauseMs, call));
+    });
+  }
+}
