@@ -1,4 +1,6 @@
 /** Receipts detect dead connections that the operating system has not noticed, without dropping healthy ones. */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { joinFrames } from "../../src/platform/tcp-frames.js";
 import { encodeReceipt, ReceiptWatch } from "../../src/platform/tcp-receipts.js";
@@ -48,6 +50,14 @@ describe("a monitored connection", () => {
     expect(silences).toEqual([]);
     vi.advanceTimersByTime(2001);
     expect(silences.length).toBe(1);
+  });
+
+  test("reports progress only for a receipt that ends within a write", () => {
+    const progressed = vi.fn();
+    watch = new ReceiptWatch(2000, () => undefined, progressed);
+    for (const bytes of [100, 100, 1000]) watch.wrote(bytes);
+    const counts = [100, 200, 700, 1200].map((confirmed) => watch.take(encodeReceipt(confirmed)) ?? progressed.mock.calls.length);
+    expect(counts).toEqual([0, 0, 1, 1]);
   });
 
   test("survives a pause of this process if receipts arrived during the pause", () => {
@@ -133,6 +143,29 @@ describe("between nodes", () => {
     a.say("b", "found");
     await b.until("a message", () => b.received_.length > 0);
     expect(b.texts).toEqual(["a: found"]);
+  });
+
+  test("both ends learn that a payload is still arriving", async () => {
+    const [a, b] = [await keep(new Endpoint(helloOf("a"))).start(), await keep(new Endpoint(helloOf("b"))).start()];
+    // Passes the handshake and the start of the payload.
+    const proxy = createServer((near) => {
+      const far = connect({ host: "127.0.0.1", port: b.transport.port ?? 0 });
+      let left = 5000;
+      near.on("data", (data) => {
+        far.write(data.subarray(0, left));
+        left = Math.max(0, left - data.length);
+      });
+      far.pipe(near);
+      for (const socket of [near, far]) keep({ close: () => void socket.destroy() });
+      for (const socket of [near, far]) socket.on("error", () => undefined);
+    }).listen(0, "127.0.0.1");
+    keep({ close: () => void proxy.close() });
+    await once(proxy, "listening");
+    a.transport.setPeers([{ name: "b", address: `127.0.0.1:${(proxy.address() as AddressInfo).port}` }]);
+    await a.connected("b");
+    a.say("b", "x".repeat(10_000));
+    await a.until("progress", () => a.progress.size > 0);
+    expect([[...a.progress], [...b.progress], b.texts]).toEqual([["b outbound"], ["a inbound"], []]);
   });
 
   test("receipts are sent to a peer of version 6, but not of version 5", async () => {
