@@ -246,9 +246,8 @@ export interface TransportHandler {
   /** A payload arrived on an incoming connection whose hello was accepted. */
   received(hello: PeerHello, channel: Channel, payload: Uint8Array): void;
   /**
-   * On the main channel, part of a payload has arrived from this peer (`inbound`), or is known to have reached it. Pass the same
-   * `hello` object as to `received` or `opened`. A transport that does not report this must deliver its queue within an
-   * election timeout.
+   * On the main channel, part of a payload has arrived from this peer (`inbound`), or is known to have reached it. A transport that
+   * does not report this must deliver its queue within an election timeout.
    */
   progressed?(hello: PeerHello, direction: "inbound" | "outbound"): void;
   /** An authenticated probe arrived. A null response closes its connection. If the method is absent, probes are refused. */

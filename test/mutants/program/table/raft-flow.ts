@@ -80,12 +80,12 @@ export const FLOW: readonly Mutant[] = [
       replace: "progress.lastContact = now;",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/delayed-peers.ts", "sim/slow/edges", [
+  ...bugsIn("packages/raft/src/runtime/process/host-process.ts", "sim/slow/edges", [
     {
       id: "FL29",
       title: "the traffic of other groups delays an election",
-      find: "this.#dueAt.delete(hello);",
-      replace: "this.#dueAt.has(hello);",
+      find: ">= dueSince)",
+      replace: ">= -dueSince)",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/driver.ts", "sim/slow/edges", [

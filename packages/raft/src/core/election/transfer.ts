@@ -4,7 +4,7 @@
  *
  * 1. The leader stops appending commands (log-append.ts), so that the target can catch up.
  * 2. Once the target has the leader's whole log on disk, the leader sends it one TimeoutNow.
- * 3. The leader steps down on the target's vote request. It aborts after an election timeout, or if it loses the target.
+ * 3. The leader steps down on the target's vote request. It aborts if a step takes an election timeout, or if it loses the target.
  *
  * ReadIndex reads continue throughout, because a quorum confirms each of them. Lease reads stop at TimeoutNow for the rest of the
  * term, because another leader may then be elected at any moment (rule: a lease outlives a restart).
@@ -21,7 +21,7 @@ import type { MemberId, Micros } from "../types.js";
 export interface Transfer {
   readonly target: MemberId;
   /** When the transfer times out. */
-  readonly endsAt: Micros;
+  endsAt: Micros;
   /** TimeoutNow was sent. */
   told: boolean;
   /** The follower that requested the transfer, which is notified if it fails. */
@@ -98,6 +98,8 @@ export function sendTimeoutNow(state: RaftState): void {
   const progress = leadership.progress.get(transfer.target);
   if (progress === undefined || progress.matchIndex < state.log.lastIndex) return;
   transfer.told = true;
+  // Appending while TimeoutNow is still in flight would make the target lose the election that deposes this leader.
+  transfer.endsAt = state.now + state.options.electionTimeoutMicros;
   leadership.leasesEnded = true;
   send(state, transfer.target, { type: "TimeoutNow", term: state.currentTerm });
 }

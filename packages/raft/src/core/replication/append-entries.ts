@@ -36,7 +36,7 @@ export function replicateTo(state: RaftState, progress: Progress): void {
   while (hasCapacity(state, progress) && progress.nextIndex <= state.log.lastIndex) {
     const entries = sendAppend(state, progress);
     if (entries === null) return;
-    recordSent(progress, entries);
+    recordSent(progress, entries, state.now);
   }
   // No entries are left to carry the commit index. It is sent alone, so that followers apply without waiting for a heartbeat.
   if (progress.nextIndex > state.log.lastIndex && progress.sentCommit < Math.min(state.commitIndex, progress.nextIndex - 1))
@@ -51,6 +51,7 @@ function probe(state: RaftState, progress: Progress, withEntries: boolean): void
 }
 
 function hasCapacity(state: RaftState, progress: Progress): boolean {
+  if (progress.nextIndex <= state.commitIndex && progress.inflightBytes >= progress.backlogWindow) return false;
   return progress.inflight.length < state.options.maxInflightMessages && progress.inflightBytes < state.options.maxInflightBytes;
 }
 
@@ -203,7 +204,7 @@ function accepted(state: RaftState, progress: Progress, message: AppendEntriesRe
     progress.matchIndex = message.matchIndex;
     progress.nextIndex = Math.max(progress.nextIndex, progress.matchIndex + 1);
   }
-  recordAcknowledged(progress, message.matchIndex);
+  recordAcknowledged(state, progress, message.matchIndex);
   if (progress.state === "probe" || (progress.state === "snapshot" && progress.matchIndex >= state.log.start.index)) {
     enterProgress(state, progress, "replicate", progress.matchIndex + 1);
   }

@@ -17,7 +17,11 @@ import type { Entry, Index, MemberId, Micros, Term } from "../types.js";
 interface Inflight {
   readonly last: Index;
   readonly bytes: number;
+  readonly sentAt: Micros;
 }
+
+/** Admits two full messages, so that one travels while the other is acknowledged. */
+const MIN_BACKLOG_WINDOW = 1.5 * 1024 * 1024;
 
 /** An outgoing snapshot transfer. Like all progress, it is discarded when the leader's term ends. */
 export interface SnapshotTransfer {
@@ -70,6 +74,11 @@ export class Progress {
   probeSentAt: Micros | null = null;
   readonly inflight: Inflight[] = [];
   inflightBytes = 0;
+  /**
+   * Limits the bytes in flight while the follower is sent committed entries. A whole backlog is ready at once, and on a slow link it
+   * would hold up the heartbeats that confirm reads. The limit doubles with each round trip, until an acknowledgement is late.
+   */
+  backlogWindow = MIN_BACKLOG_WINDOW;
   /** The highest leaderCommit this follower was told. */
   sentCommit: Index = 0;
   /** When the follower last responded in this term. */
@@ -126,24 +135,29 @@ export function enterProgress(state: RaftState, progress: Progress, next: Progre
   progress.snapshot = null;
   progress.inflight.length = 0;
   progress.inflightBytes = 0;
+  progress.backlogWindow = MIN_BACKLOG_WINDOW;
   emit(state, { type: "progressChanged", peer: progress.id, state: next, nextIndex: progress.nextIndex });
 }
 
 /** Adds entries to the in-flight window. */
-export function recordSent(progress: Progress, entries: readonly Entry[]): void {
+export function recordSent(progress: Progress, entries: readonly Entry[], now: Micros): void {
   let bytes = 0;
   for (const entry of entries) bytes += entry.data.length;
   progress.nextIndex += entries.length;
-  progress.inflight.push({ last: progress.nextIndex - 1, bytes });
+  progress.inflight.push({ last: progress.nextIndex - 1, bytes, sentAt: now });
   progress.inflightBytes += bytes;
 }
 
 /** Removes the entries up to `matchIndex` from the in-flight window. */
-export function recordAcknowledged(progress: Progress, matchIndex: Index): void {
+export function recordAcknowledged({ now, options }: RaftState, progress: Progress, matchIndex: Index): void {
   let done = 0;
   for (const sent of progress.inflight) {
     if (sent.last > matchIndex) break;
     progress.inflightBytes -= sent.bytes;
+    const isLate = now - sent.sentAt > options.electionTimeoutMicros;
+    progress.backlogWindow = isLate
+      ? MIN_BACKLOG_WINDOW
+      : Math.min(progress.backlogWindow + sent.bytes, options.maxInflightBytes);
     done += 1;
   }
   if (done > 0) progress.inflight.splice(0, done);

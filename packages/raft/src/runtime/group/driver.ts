@@ -234,7 +234,7 @@ export class Driver implements GroupLogHandler {
     return Math.min(Math.max(since, this.#log?.progressedAt ?? 0), since + MAX_EXCUSED_TIMEOUTS * this.#parts.electionMicros);
   }
 
-  get dispatcher(): Pick<ProposalDispatcher, "congestion" | "mayBeLost"> {
+  get dispatcher(): Pick<ProposalDispatcher, "congestion" | "connectionChanged" | "mayBeLost"> {
     return this.#dispatcher;
   }
 

@@ -4,7 +4,6 @@
  * cluster's bootstrap and, if there are multiple groups, holds the group list (group-host.ts).
  */
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
-import type { Message } from "../../core/message.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
@@ -26,7 +25,6 @@ import type { FounderRecord } from "../wire/notes.js";
 import { decodePayload, encodeNote } from "../wire/payload.js";
 import { blockCopy } from "./block.js";
 import { type Directory, openDirectory } from "./data-directory.js";
-import { DelayedPeers } from "./delayed-peers.js";
 import { type ImportedState, isJustImported, storeWithInitialMembers } from "./imported.js";
 import { watchLock } from "./lock-watch.js";
 import { Peers } from "./peers.js";
@@ -57,7 +55,8 @@ export class HostProcess implements TransportHandler {
   /** The groups that are running or waiting for bootstrap, starting with the first group. */
   readonly #groups = new Map<number, Group>();
   readonly #watch: SilenceWatch | null;
-  readonly #delayed: DelayedPeers;
+  /** When the groups were last told that data is arriving on each connection. */
+  readonly #arrivingAt = new WeakMap<Hello, Micros>();
   #bootstrap: StaticBootstrap | null = null;
   /** Set from the start of a member that was just imported until it has stored the IDs of the other members. */
   #imported: { readonly state: ImportedState; isStoring: boolean } | null = null;
@@ -87,7 +86,6 @@ export class HostProcess implements TransportHandler {
     this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
     this.vetting = new Vetting(this, ports.transport);
     this.#watch = many === null ? null : new SilenceWatch(this);
-    this.#delayed = new DelayedPeers(options);
   }
 
   get clock(): Clock {
@@ -406,9 +404,7 @@ export class HostProcess implements TransportHandler {
     if (!decoded.ok)
       return this.warning(`${hello.name} sent a message that cannot be decoded (${decoded.reason}); it was ignored`);
     this.#watch?.noteActivity(memberOf(hello));
-    if (decoded.kind === "alive") return this.#delayed.notePeriodic(hello);
-    // With many groups, the reads of one can cause heartbeats in the middle of a backlog that delays the others.
-    if (this.#many === null && decoded.kind === "message" && isHeartbeat(decoded.message)) this.#delayed.notePeriodic(hello);
+    if (decoded.kind === "alive") return this.#watch?.noteAlive(memberOf(hello));
     this.peers.noteActivity(hello);
     if (decoded.kind === "address") return this.peers.noteAddress(hello, decoded.address);
     if (decoded.kind === "founding") {
@@ -424,10 +420,21 @@ export class HostProcess implements TransportHandler {
   }
 
   progressed(hello: PeerHello, direction: "inbound" | "outbound"): void {
-    if (direction === "inbound" && !this.#delayed.isSignOfLife(hello, this.clock.now())) return;
+    if (direction === "inbound") {
+      const now = this.clock.now();
+      // A busy connection has thousands of partial frames per second.
+      if (now - (this.#arrivingAt.get(hello) ?? 0) < this.options.heartbeatIntervalMs * 1000) return;
+      this.#arrivingAt.set(hello, now);
+      this.#watch?.noteSignOfLife(memberOf(hello));
+    }
     const member = memberOf(hello);
-    if (direction === "inbound") this.#watch?.noteSignOfLife(member);
-    for (const { running } of this.#groups.values()) running?.driver.signOfLife(member, direction);
+    const dueSince = this.#watch?.heartbeatsDueSince(member) ?? 0;
+    for (const { running } of this.#groups.values()) {
+      if (running === null) continue;
+      const { raft, driver } = running;
+      // The traffic of other groups must not delay the election in a group whose leader has stopped.
+      if (raft.role === "leader" || raft.quiescent || (raft.leaderHeardAt ?? 0) >= dueSince) driver.signOfLife(member, direction);
+    }
   }
 
   /** Tells a peer that this process does not host the group, so that it stops waiting for a response. */
@@ -506,10 +513,6 @@ export class HostProcess implements TransportHandler {
     if (this.#isFlushing) this.#ports.transport.flush();
     this.#ports.transport.close(done);
   }
-}
-
-function isHeartbeat({ type }: Message): boolean {
-  return type === "Heartbeat" || type === "HeartbeatResponse";
 }
 
 function asAddressError(error: Error): RaftError {

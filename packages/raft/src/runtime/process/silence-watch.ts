@@ -8,9 +8,21 @@ import type { TimerHandle } from "../ports.js";
 import { encodeNote } from "../wire/payload.js";
 import type { HostProcess } from "./host-process.js";
 
+/** A leader sends a heartbeat between any two liveness messages. The other two are a margin for late timers. */
+const REMEMBERED_MESSAGES = 4;
+
+interface Peer {
+  /** When its last complete message arrived. */
+  at: Micros;
+  signOfLifeAt: Micros;
+  /** When its last liveness messages arrived, oldest first. */
+  readonly aliveAt: Micros[];
+  isSilent: boolean;
+}
+
 export class SilenceWatch {
   readonly #process: HostProcess;
-  readonly #peers = new Map<MemberId, { at: Micros; signOfLifeAt: Micros; isSilent: boolean }>();
+  readonly #peers = new Map<MemberId, Peer>();
   #timer: TimerHandle | null = null;
   #isEnded = false;
 
@@ -39,7 +51,7 @@ export class SilenceWatch {
   }
 
   opened(member: MemberId): void {
-    this.#peers.set(member, { at: this.#process.clock.now(), signOfLifeAt: 0, isSilent: false });
+    this.#peers.set(member, { at: this.#process.clock.now(), signOfLifeAt: 0, aliveAt: [], isSilent: false });
   }
 
   /** Records activity from this member's process. */
@@ -48,6 +60,20 @@ export class SilenceWatch {
     if (peer === undefined) return;
     peer.at = this.#process.clock.now();
     peer.isSilent = false;
+  }
+
+  /** Call this after `noteActivity` if the message was a liveness message. */
+  noteAlive(member: MemberId): void {
+    const peer = this.#peers.get(member);
+    if (peer !== undefined && peer.aliveAt.push(peer.at) > REMEMBERED_MESSAGES) peer.aliveAt.shift();
+  }
+
+  /**
+   * Every awake group that this member leads has had a heartbeat since this time, however slow the link is, because heartbeats and
+   * liveness messages share a connection.
+   */
+  heartbeatsDueSince(member: MemberId): Micros {
+    return this.#peers.get(member)?.aliveAt.at(-REMEMBERED_MESSAGES) ?? 0;
   }
 
   /** Data from this member's process is still arriving. */

@@ -40,6 +40,49 @@ test("callers that time out do not make room for more, and are told why they wai
   expect(impatient.errors.at(-1)?.message).toContain("Commands arrive faster than the cluster completes them");
 });
 
+test("a thousand callers of small commands do not all count as light", () => {
+  const cluster = new SlowCluster(SLOW);
+  const leader = cluster.node(cluster.roles()[0]);
+  const light = new Calls();
+  cluster.write(
+    new Calls(),
+    leader,
+    Array.from({ length: 1000 }, (_, number) => `caller ${number}`),
+    8000,
+  );
+  cluster.write(light, leader, ["light"], 50);
+  cluster.run(3000);
+  expect([light.done > 3, light.slowestMs < 1000]).toEqual([true, true]);
+});
+
+test("a response that is lost with the leader's connection does not block a follower on a busy link", () => {
+  const cluster = new SlowCluster(SLOW);
+  const [leader, follower] = cluster.roles();
+  const calls = new Calls();
+  cluster.write(new Calls(), cluster.node(leader), writers(1), 400_000);
+  cluster.write(new Calls(), cluster.node(follower), writers(1), 300_000, 60_000, 60_000);
+  cluster.run(290);
+  cluster.network.refuse(cluster.at(leader).address, cluster.at(follower).address)();
+  cluster.write(calls, cluster.node(follower), writers(1), 10_000);
+  expect(cluster.runUntil(() => calls.done > 0, 4000)).toBe(true);
+});
+
+test("reads finish while their quorum depends on a follower with a long backlog", () => {
+  const cluster = new SlowCluster(SLOW);
+  const [leader, follower, other = ""] = cluster.roles();
+  const [writes, reads] = [new Calls(), new Calls()];
+  cluster.kill(follower);
+  cluster.write(writes, cluster.node(leader), writers(4), 100_000);
+  cluster.until("a backlog", () => writes.done > 100);
+  writes.isStopped = true;
+  cluster.start(follower);
+  cluster.run(1000);
+  cluster.kill(other);
+  cluster.read(reads, cluster.node(leader), 0);
+  cluster.run(6000);
+  expect([reads.done > 1, reads.errors]).toEqual([true, []]);
+});
+
 test("a leader keeps its term while its writes wait for many slow syncs, and hands over when they stop", () => {
   // Five times the sync time of the published range stands in for five times the data.
   const cluster = new SlowCluster({ ...SLOW, mbit: 1000, roundTripMs: 2 });
@@ -58,12 +101,12 @@ test("the traffic of one group does not delay the election in another", () => {
   const pairs = cluster.groups.flatMap((one) => cluster.groups.map((other) => [one, other] as const));
   const [busy, stopped] = pairs.find(([one, other]) => one !== other && cluster.roles(one)[0] === cluster.roles(other)[0]) ?? [];
   const [leader, ...followers] = cluster.roles(busy);
-  cluster.write(new Calls(), cluster.node(leader, busy), writers(4), 30_000);
+  cluster.write(new Calls(), cluster.node(leader, busy), writers(2), 500_000);
   cluster.write(new Calls(), cluster.node(leader, stopped), writers(1), 10);
   cluster.run(1000);
   cluster.node(leader, stopped).running?.driver.stop();
   const hasLeader = (): boolean => followers.some((name) => cluster.node(name, stopped).running?.raft.role === "leader");
-  expect(cluster.runUntil(hasLeader, 2500)).toBe(true);
+  expect(cluster.runUntil(hasLeader, 3500)).toBe(true);
 });
 
 test.each(["to", "from"])("a partition %s the leader is noticed in the middle of a long message", (direction) => {

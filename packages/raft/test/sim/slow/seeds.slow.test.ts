@@ -6,20 +6,21 @@ import { expect, test } from "vitest";
 import { SeededRandom } from "../../../src/sim/random.js";
 import { Calls, type Setting, SlowCluster } from "./slow-cluster.js";
 
-const SEEDS = Number(process.env["SLOW_SEEDS"] ?? 12);
+const SEEDS = Number(process.env["SLOW_SEEDS"] ?? 4);
 const FIRST_SEED = Number(process.env["SLOW_FIRST_SEED"] ?? 1);
 /** A lock with the default TTL of 10 s survives if its renewals take less than this. */
 const RENEWAL_MS = 3300;
 const LOAD_MS = 7000;
 
+/** Chooses one of the values. The last one is the hardest. */
 type Pick = <T>(...values: T[]) => T;
 
 function drawSetting(seed: number, pick: Pick): Setting {
   return {
     seed,
-    members: pick(3, 3, 3, 5),
-    mbit: pick(10, 10, 10, 20),
-    sharesUplink: pick(false, false, true),
+    members: pick(5, 3, 3, 3),
+    mbit: pick(20, 10, 10, 10),
+    sharesUplink: pick(true, false, false),
     roundTripMs: pick(2, 60, 150, 300, 300),
     syncMs: pick(0, 10, 50),
   };
@@ -34,10 +35,10 @@ function finish(cluster: SlowCluster, ...all: Calls[]): void {
 /** Heavy writers use one or two groups, while every member reads and writes lightly. A third group wakes up during the load. */
 function overload(seed: number, pick: Pick, bytes: number, writers: number): void {
   const drawn = drawSetting(seed, pick);
-  const groups = pick(undefined, undefined, ["busy", "idle"], ["busy", "second", "idle"]);
+  const groups = pick(undefined, undefined, ["busy", "second", "idle"], ["busy", "idle"]);
   const mbit = groups?.length === 3 ? 20 : drawn.mbit;
-  const setting = { ...drawn, mbit, isVersioned: pick(false, false, true), ...(groups && { groups }) };
-  const [where, how] = [pick("leader", "follower", "both"), pick("one caller", "many callers", "session")];
+  const setting = { ...drawn, mbit, isVersioned: pick(true, false, false), ...(groups && { groups }) };
+  const [where, how] = [pick("leader", "follower", "both"), pick("one caller", "session", "many callers")];
   const what = JSON.stringify({ ...setting, bytes, writers, where, how });
   const cluster = new SlowCluster(setting);
   const [heavy, light, reads] = [new Calls(), new Calls(), new Calls()];
@@ -80,7 +81,7 @@ function catchUp(seed: number, pick: Pick, stateBytes: number): void {
   const [name, follower] = cluster.roles();
   const leader = cluster.node(name);
   const [backlog, writes, reads] = [new Calls(), new Calls(), new Calls()];
-  const bytes = stateBytes > 0 ? 10 : pick(20_000, 500_000);
+  const bytes = stateBytes > 0 ? 10 : pick(500_000, 20_000);
   cluster.kill(follower);
   cluster.write(backlog, leader, Array<string>(bytes > 20_000 ? 2 : 50).fill(""), bytes, 100);
   cluster.until("a backlog", () =>
@@ -118,6 +119,10 @@ const SCENARIOS: Record<string, (seed: number, pick: Pick) => void> = {
   "a backlog in the log": (seed, pick) => catchUp(seed, pick, 0),
   "a snapshot": (seed, pick) => catchUp(seed, pick, 3_000_000),
 };
+
+test.each(Object.entries(SCENARIOS))("at the edge of the range: %s", (_name, run) => {
+  run(1, (...values) => values.at(-1) as (typeof values)[number]);
+});
 
 for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
   const [name, run] = Object.entries(SCENARIOS)[seed % 4] ?? [];

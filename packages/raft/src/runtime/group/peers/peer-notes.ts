@@ -23,7 +23,7 @@ import type { RemovalDetection } from "../membership/removal-detection.js";
 interface PeerNotesParts {
   readonly group: Pick<GroupContext, "founding" | "hostProcess" | "leave" | "number" | "options" | "publish">;
   readonly raft: Raft;
-  readonly driver: Pick<Driver, "connected" | "disconnected" | "received" | "schedule" | "feed">;
+  readonly driver: Pick<Driver, "connected" | "disconnected" | "dispatcher" | "received" | "schedule" | "feed">;
   readonly membership: Pick<MembershipWork, "consider" | "recordPastMembership">;
   readonly removal: RemovalDetection;
   readonly search: { readonly isSearching: boolean };
@@ -130,6 +130,7 @@ export class PeerNotes {
           this.#notifyNonMember(from);
         break;
       case "peerLog":
+        driver.dispatcher.connectionChanged(from);
         this.heardLog(from, payload.peerLog);
         membership.recordPastMembership(from, payload.peerLog.wasMember);
         break;

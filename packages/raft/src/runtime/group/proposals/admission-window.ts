@@ -71,6 +71,10 @@ export class AdmissionWindow {
     if (flight !== undefined) flight.lastIndex = lastIndex;
   }
 
+  sentAt(id: number): Micros | undefined {
+    return this.#flights.get(id)?.sentAt;
+  }
+
   /** Forgets a batch without measuring it. */
   drop(id: number): void {
     this.#bytes -= this.#flights.get(id)?.bytes ?? 0;
@@ -103,7 +107,12 @@ export class AdmissionWindow {
     // If a batch is late with so little ahead of it, the path itself has become slower.
     if (latency < this.#unloaded || (isLate && bytesAhead < MIN_BYTES)) this.#unloaded = Math.min(latency, this.#maxUnloaded);
     const rate = (bytesAhead + bytes) / Math.max(1, now - since);
-    const size = rate * Math.min(this.#unloaded + QUEUE_MICROS, MAX_GROWTH * latency);
+    // On a long path, the rate alone would open the window slowly. Bytes ahead that caused little delay prove spare capacity.
+    const delay = Math.max(1, now - since - this.#unloaded);
+    const size = Math.max(
+      rate * Math.min(this.#unloaded + QUEUE_MICROS, MAX_GROWTH * latency),
+      bytesAhead * Math.min(QUEUE_MICROS / 2 / delay, MAX_GROWTH),
+    );
     if (size < this.#size && !isLate && now - this.#measuredAt < VALID_MICROS) return;
     this.#size = Math.min(Math.max(size, MIN_BYTES), MAX_BYTES);
     this.batchBytes = Math.max(rate * BATCH_MICROS, MIN_BATCH_BYTES);

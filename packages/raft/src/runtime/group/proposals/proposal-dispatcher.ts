@@ -1,4 +1,5 @@
 /** Proposes pending commands to the local core if it leads, or forwards them to the leader, and handles the responses. */
+import { MAX_EXCUSED_TIMEOUTS } from "../../../core/election/signs-of-life.js";
 import type { ProposeResponse } from "../../../core/message.js";
 import type { Raft } from "../../../core/raft.js";
 import type { ProposeOutcome, ProposeRefusal } from "../../../core/replication/log-append.js";
@@ -62,9 +63,14 @@ export class ProposalDispatcher {
 
   /** The connection to this member was lost, so no more responses will arrive from it. */
   memberLost(member: MemberId): void {
-    const { raft, clock, proposals } = this.#parts;
-    proposals.memberLost(member);
-    if (member === raft.leaderId) this.#window.dropUnanswered(clock.now());
+    this.#parts.proposals.memberLost(member);
+    this.connectionChanged(member);
+  }
+
+  /** A connection to or from this member has ended or was replaced, so the responses in flight may be lost. */
+  connectionChanged(member: MemberId): void {
+    const { raft, clock } = this.#parts;
+    if (member === raft.leaderId) this.#presumeLost(clock.now());
   }
 
   /** False if this proposal, which was accepted at `since`, is only slow, so that a second copy could not finish sooner. */
@@ -113,9 +119,14 @@ export class ProposalDispatcher {
   }
 
   #dropLost(now: Micros): void {
-    const before = now - LOST_TIMEOUTS * this.#parts.electionMicros;
-    if (this.#parts.raft.role !== "leader" && this.linkBusyAt <= before && this.#window.dropUnanswered(before))
-      this.#lostAt = now;
+    const { electionMicros } = this.#parts;
+    const isSilent = now - this.linkBusyAt >= LOST_TIMEOUTS * electionMicros;
+    this.#presumeLost(now - (isSilent ? LOST_TIMEOUTS : MAX_EXCUSED_TIMEOUTS) * electionMicros);
+  }
+
+  #presumeLost(sentUpTo: Micros): void {
+    const { raft, clock } = this.#parts;
+    if (raft.role !== "leader" && this.#window.dropUnanswered(sentUpTo)) this.#lostAt = clock.now();
   }
 
   /** Moves the next batch from the lanes into the window. Light callers come on top, so that they cannot starve the others. */
@@ -184,6 +195,8 @@ export class ProposalDispatcher {
     const batch = proposals.takeForwarded(requestId);
     this.#conclude(requestId, batch, refusal === null ? { firstIndex, term: entryTerm } : { refusal });
     if (refusal !== null) return;
+    // The leader appends requests in order, so the responses to earlier ones would have come first.
+    this.#presumeLost((this.#window.sentAt(requestId) ?? 0) - 1);
     // If the response came late, some entries were applied before their index was known, and their results are lost.
     const already = Math.min(raft.lastApplied, firstIndex + batch.length - 1);
     if (already >= firstIndex) proposals.skippedTo(already);

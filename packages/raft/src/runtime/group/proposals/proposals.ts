@@ -29,8 +29,9 @@ export interface Held {
   readonly bytes: number;
 }
 
-/** A caller is light while its pending commands have at most this many bytes. */
+/** A caller is light while its pending commands fit both this size and its equal share of the total. */
 const LIGHT_BYTES = 8 * 1024;
+const TOTAL_LIGHT_BYTES = 512 * 1024;
 const NOTHING: Held = { count: 0, bytes: 0 };
 const EMPTY = new Uint8Array(0);
 const NEVER = Number.MAX_SAFE_INTEGER;
@@ -133,7 +134,8 @@ export class Proposals {
   }
 
   readonly #isLight = (caller: string): boolean =>
-    (caller === "" ? this.#bytes - this.#namedBytes : this.heldBy(caller).bytes) <= LIGHT_BYTES;
+    (caller === "" ? this.#bytes - this.#namedBytes : this.heldBy(caller).bytes) <=
+    Math.min(LIGHT_BYTES, TOTAL_LIGHT_BYTES / (this.#callers.size + 1));
 
   get hasLightWaiting(): boolean {
     return this.#waiting.hasCaller(this.#isLight);
