@@ -166,8 +166,10 @@ export class RaftState {
   heartbeatDeadline: Micros;
   /** When this server last heard from the current leader. Null if it has not since startup, or since that leader stepped down. */
   leaderHeardAt: Micros | null = null;
-  /** When data from the leader was last seen arriving (election/signs-of-life.ts). */
-  leaderSignOfLifeAt: Micros = 0;
+  /** The latest sign of life from the leader or, while there is none, from any peer (election/signs-of-life.ts). */
+  signOfLifeAt: Micros = Number.NEGATIVE_INFINITY;
+  /** The terms that this server has entered since it last knew a leader. */
+  leaderlessTerms = 0;
   /** True on a follower that expects no heartbeats, because the group is idle (quiescence.ts). */
   quiescent = false;
   /**

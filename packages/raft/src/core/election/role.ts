@@ -10,18 +10,25 @@ import { endTransfer } from "./transfer.js";
  * one that can win.
  */
 const LAST_RESORT_TIMEOUTS = 4;
+/**
+ * Votes that queue behind other groups' data may never arrive within one election timeout. While the links are busy, each failed
+ * election therefore lengthens the next, up to this factor.
+ */
+const MAX_BACKOFF = 5;
 
 /** Draws a random wait of [1, 2) election timeouts, so that servers rarely campaign at the same time (section 5.2). */
 export function resetElectionTimer(state: RaftState): void {
   const { electionTimeoutMicros: base, heartbeatIntervalMicros: short, priority } = state.options;
   const chance = state.random() / 2 ** 32;
   const { leaderGone } = state;
+  const isCongested = state.leaderlessTerms > 1 && state.now - state.signOfLifeAt < 2 * base;
+  const backoff = isCongested ? Math.min(state.leaderlessTerms, MAX_BACKOFF) : 1;
   state.quiescent = false;
   // The leader is known to have failed, so retry quickly after a split vote.
   if (leaderGone !== null && state.now < leaderGone.until && priority > 0)
     state.electionDeadline = Math.max(state.now, leaderGone.from) + short + Math.floor(chance * 2 * short);
-  else state.electionDeadline = state.now + base + Math.floor(chance * base);
-  if (priority === 0) state.electionDeadline += LAST_RESORT_TIMEOUTS * base;
+  else state.electionDeadline = state.now + backoff * (base + Math.floor(chance * base));
+  if (priority === 0) state.electionDeadline += backoff * LAST_RESORT_TIMEOUTS * base;
 }
 
 /** Wakes a quiescent follower (quiescence.ts), and restarts its election timer as if it had just heard from the leader. */
@@ -38,6 +45,7 @@ export function enterTerm(state: RaftState, term: Term, votedFor: MemberId | nul
   state.currentTerm = term;
   state.votedFor = votedFor;
   state.leaderOfTerm = null;
+  state.leaderlessTerms += 1;
   markHardStateDirty(state);
 }
 
@@ -95,6 +103,7 @@ export function noteLeaderOfTerm(state: RaftState, leader: MemberId): void {
     () => `term ${state.currentTerm} is led by ${known} and by ${leader}`,
   );
   state.leaderOfTerm = leader;
+  state.leaderlessTerms = 0;
 }
 
 /** The current leader was heard: AppendEntries, Heartbeat or InstallSnapshot of the current term. */

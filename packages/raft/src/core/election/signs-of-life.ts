@@ -22,9 +22,11 @@ export function signOfLife(state: RaftState, id: MemberId, direction: "inbound" 
       progress.signOfLifeAt = now;
     return;
   }
+  // Votes can be delayed too, which `resetElectionTimer` allows for.
+  if (state.leaderId === null) state.signOfLifeAt = now;
   // Only data from the leader can delay its heartbeats.
   if (direction !== "inbound" || id !== state.leaderId || state.quiescent) return;
   if (leaderHeardAt === null || leaderHeardAt <= earliest) return;
-  state.leaderSignOfLifeAt = now;
+  state.signOfLifeAt = now;
   resetElectionTimer(state);
 }

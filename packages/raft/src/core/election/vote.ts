@@ -46,7 +46,7 @@ export function leaderStickiness(state: RaftState, candidate: MemberId): "leader
   if (bound !== null) return bound;
   if (state.leaderId === null || state.leaderId === candidate || state.leaderHeardAt === null) return null;
   if (isQuiescentUnder(state, state.leaderId)) return "leaderAlive";
-  const aliveAt = Math.max(state.leaderHeardAt, state.leaderSignOfLifeAt);
+  const aliveAt = Math.max(state.leaderHeardAt, state.signOfLifeAt);
   return state.now - aliveAt < state.options.electionTimeoutMicros ? "leaderAlive" : null;
 }
 

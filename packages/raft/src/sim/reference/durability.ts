@@ -130,6 +130,7 @@ export function start(cluster: Cluster, record: StartRecord): void {
 }
 
 function logOf(cluster: Cluster, { node, logStart, entries, snapshot }: StartRecord): TermLog {
+  if (logStart.index === 0 && logStart.term !== 0) refuse("logMatching", `the log of ${node} begins after ${show(logStart)}`);
   const log = new TermLog(logStart);
   for (const entry of entries) {
     if (entry.index !== log.lastIndex + 1) refuse("restartKeeps", `the log of ${node} has ${entry.index} after ${log.lastIndex}`);

@@ -109,6 +109,18 @@ test("the traffic of one group does not delay the election in another", () => {
   expect(cluster.runUntil(hasLeader, 3500)).toBe(true);
 });
 
+test("a group elects a leader although its votes queue behind the data of another", () => {
+  const cluster = new SlowCluster({ ...SLOW, groups: ["one", "two", "three"] });
+  const [leader, ...survivors] = cluster.roles("one");
+  const busy = cluster.groups.find((group) => cluster.roles(group)[0] !== leader);
+  for (const name of survivors) cluster.write(new Calls(), cluster.node(name, busy), writers(2), 1_000_000, 0, 30_000);
+  cluster.run(5000);
+  cluster.kill(leader);
+  const calls = new Calls();
+  for (const name of survivors) cluster.write(calls, cluster.node(name, "one"), writers(1), 10, 0, 30_000);
+  expect(cluster.runUntil(() => calls.done > 0, 30_000)).toBe(true);
+});
+
 test.each(["to", "from"])("a partition %s the leader is noticed in the middle of a long message", (direction) => {
   const cluster = new SlowCluster(SLOW);
   const [leader, ...followers] = cluster.roles();

@@ -31,7 +31,7 @@ export interface Held {
 
 /** A caller is light while its pending commands fit both this size and its equal share of the total. */
 const LIGHT_BYTES = 8 * 1024;
-const TOTAL_LIGHT_BYTES = 512 * 1024;
+const TOTAL_LIGHT_BYTES = 128 * 1024;
 const NOTHING: Held = { count: 0, bytes: 0 };
 const EMPTY = new Uint8Array(0);
 const NEVER = Number.MAX_SAFE_INTEGER;

@@ -23,7 +23,7 @@ export function retryUntilKnown(
   // Encode the request once and resend the same bytes, so that the session table treats every copy identically.
   const request = encodeSessionRequest(asked);
   const expiresAt = deadline(node, timeoutMs);
-  const caller = asked.kind === "open" ? "" : `session ${asked.session}`;
+  const caller = asked.kind === "open" ? "new sessions" : `session ${asked.session}`;
   const { clock, options } = node;
   const pause = Math.ceil((options.heartbeatIntervalMs * 1000) / 2);
   // Messages can be lost silently, so each attempt times out after about the length of an election, and later attempts wait
