@@ -69,9 +69,9 @@ export class MemberClient implements Disposable {
       call.pause();
       wake();
     };
-    const call = this.#channel.stream(pathOf(method), { message: add, ended: finish });
-    call.send(encode(method.input, request));
-    call.halfClose();
+    // Waking the loop restarts its timer.
+    const call = this.#channel.stream(pathOf(method), { message: add, heard: () => wake(), ended: finish });
+    call.sendLast(encode(method.input, request));
     try {
       while (end === undefined || messages.length > 0) {
         for (const message of messages.splice(0)) yield decode(method.output, message);

@@ -44,11 +44,11 @@ export type CallKind = "read" | "repeatable" | "write";
 
 export const DEFAULT_TIMEOUT_MS = 10_000;
 /**
- * The timeout of the first attempt of a retryable call, after which another server is tried. It doubles with each attempt,
- * because some requests are legitimately slow.
+ * How long the first attempt of a retryable call may go without progress before another server is tried. It doubles with each
+ * attempt, because some requests are legitimately slow.
  */
 const FIRST_ATTEMPT_MS = 3000;
-/** A write in a session gets another millisecond per this many bytes, so that a slow upload is not restarted. */
+/** A write in a session gets another millisecond per this many bytes, because the client cannot see it being replicated. */
 const SLOW_BYTES_PER_MS = 100;
 /** An attempt with less time would probably time out in flight, and turn a known outcome into an unknown one. */
 const MIN_ATTEMPT_MS = 100;
@@ -117,12 +117,13 @@ export class Calls {
             if (taken === undefined) now = this.clock.monotonicMs();
           }
           if (isNew) onSend?.();
+          const maxDurationMs = timerMs(deadline - now);
           // A plain write cannot be retried after a timeout, so it gets all the time.
-          const limitMs = timerMs(kind === "write" && ticket === null ? deadline - now : Math.min(attemptMs, deadline - now));
+          const limitMs = kind === "write" && ticket === null ? maxDurationMs : Math.min(attemptMs, maxDurationMs);
           isSent = true;
           const response = await (ticket === null
-            ? this.channel.unary(path, request, { timeoutMs: limitMs, signal, isStale, isWrite: kind !== "read" })
-            : ticket.session.send(ticket.sequence, method, request, limitMs, signal));
+            ? this.channel.unary(path, request, { timeoutMs: limitMs, maxDurationMs, signal, isStale, isWrite: kind !== "read" })
+            : ticket.session.send(ticket.sequence, method, request, limitMs, maxDurationMs, signal));
           this.waitWarning.served();
           return response;
         } catch (error) {

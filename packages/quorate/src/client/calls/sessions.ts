@@ -124,18 +124,19 @@ export class Sessions {
     const session = this.#current;
     for (const waiter of this.#waiters) {
       if (this.#plainUntil !== null) waiter.resolve(null);
-      else if (session === null) return void this.#open(Math.min(waiter.timeoutMs, OPEN_TIMEOUT_MS));
+      else if (session === null) return void this.#open(waiter.timeoutMs);
       else if (session.isFull) return;
       else waiter.resolve({ session, sequence: session.begin() });
     }
   }
 
-  async #open(timeoutMs: number): Promise<void> {
+  async #open(maxDurationMs: number): Promise<void> {
     if (this.#isOpening) return;
     this.#isOpening = true;
     const sentAt = this.#clock.monotonicMs();
     try {
-      const response = await this.#channel.unary(OPEN, new Uint8Array(0), { timeoutMs });
+      const timeoutMs = Math.min(maxDurationMs, OPEN_TIMEOUT_MS);
+      const response = await this.#channel.unary(OPEN, new Uint8Array(0), { timeoutMs, maxDurationMs });
       const { session, window, ttlMs } = decode(Session.method.open.output, response);
       if (session === 0n || window === 0) return this.usePlainMethods();
       this.#current = new WriteSession(this.#channel, this.#clock, Number(session), window, sentAt);

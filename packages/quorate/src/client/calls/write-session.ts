@@ -21,6 +21,7 @@ const MAX_BATCH_BYTES = 128 * 1024;
 
 /** One attempt of a write. */
 interface Attempt extends SessionCall {
+  readonly maxDurationMs: number;
   readonly signal: AbortSignal | undefined;
   readonly resolve: (response: Uint8Array) => void;
   readonly reject: (error: unknown) => void;
@@ -78,10 +79,17 @@ export class WriteSession {
   }
 
   /** Makes one attempt, like `Channel.unary`. */
-  send(sequence: number, method: number, request: Uint8Array, timeoutMs: number, signal?: AbortSignal): Promise<Uint8Array> {
+  send(
+    sequence: number,
+    method: number,
+    request: Uint8Array,
+    timeoutMs: number,
+    maxDurationMs: number,
+    signal?: AbortSignal,
+  ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       // The timeout is a difference of two floats. Rounding up would split equal timeouts into two values.
-      this.#add({ sequence, method, request, signal, resolve, reject }, Math.round(timeoutMs));
+      this.#add({ sequence, method, request, maxDurationMs, signal, resolve, reject }, Math.round(timeoutMs));
     });
   }
 
@@ -117,9 +125,16 @@ export class WriteSession {
     if (calls.length === 0) return;
     const aborts = calls.some(({ signal }) => signal !== undefined) ? watchSignals(calls) : null;
     const sentAt = this.#clock.monotonicMs();
+    // The request ends at the earliest deadline. The calls that have time left are then retried.
+    const maxDurationMs = calls.reduce((least, call) => Math.min(least, call.maxDurationMs), Number.POSITIVE_INFINITY);
     try {
       const request = encodeSessionWrite({ session: this.id, lowestWaiting: this.#lowestWaiting, calls });
-      const response = await this.#channel.unary(WRITE, request, { timeoutMs, signal: aborts?.all, isWrite: true });
+      const response = await this.#channel.unary(WRITE, request, {
+        timeoutMs,
+        maxDurationMs,
+        signal: aborts?.all,
+        isWrite: true,
+      });
       resultsOf(response, calls.length).forEach((result, index) => {
         const { resolve, reject } = calls[index] as Attempt;
         if (result instanceof Uint8Array) resolve(result);

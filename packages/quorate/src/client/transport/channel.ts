@@ -50,6 +50,8 @@ export class HttpError extends CallError {
 
 export interface CallOptions {
   readonly timeoutMs: number;
+  /** If set, a remote channel restarts `timeoutMs` whenever the call makes progress, and limits the whole call to this time. */
+  readonly maxDurationMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Allows a member to respond from its local state, even if it knows no leader. */
   readonly isStale?: boolean | undefined;
@@ -77,7 +79,7 @@ export interface LoginState {
 
 export interface StreamListener {
   message(bytes: Uint8Array): void;
-  /** Part of a message has arrived. On a slow link, that is the only sign of life for a long time. */
+  /** The call has made progress (http2/progress.ts). On a slow link, that is the only sign of life for a long time. */
   heard?(): void;
   /** Says which login the stream uses, before any message arrives. Only a channel with credentials calls it. */
   authenticated?(grant: Grant): void;

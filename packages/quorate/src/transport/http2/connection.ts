@@ -10,6 +10,7 @@ import { type FrameListener, FrameReader } from "./frame-reader.js";
 import {
   ConnectionError,
   checkLength,
+  DEFAULT_FRAME_BYTES,
   DEFAULT_WINDOW_BYTES,
   ErrorCode,
   Flag,
@@ -52,6 +53,11 @@ const MAX_WAITING_BYTES = 1024 * 1024;
 const STREAMS_PER_IDLE_FRAME = 32;
 /** How long to wait for the final frames to be delivered. */
 const GOAWAY_MS = 1000;
+/**
+ * While data arrives, the connection's window is updated at least this often. On a slow link, the client's pings wait behind its
+ * upload, so these updates are its only sign of life.
+ */
+const WINDOW_UPDATE_MS = 250;
 
 const MAX_STREAM_ID = 2 ** 31 - 1;
 const PING_PAYLOAD = Buffer.alloc(8);
@@ -86,6 +92,7 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
   /** The connection's receive window, and the consumed bytes that no WINDOW_UPDATE has returned yet. */
   #receiveWindow: number;
   #readBytes = 0;
+  #windowUpdatedAt = this.receivedAt;
   /** Set once GOAWAY is sent. Later requests are ignored, and the client retries them elsewhere. */
   #isLeaving = false;
   #isOver = false;
@@ -139,7 +146,9 @@ export class Connection<Head> implements StreamOwner, FrameListener, Watched {
 
   consumed(stream: Stream | null, bytes: number): void {
     this.#readBytes += bytes;
-    if (this.#readBytes >= this.#options.connectionWindowBytes / 2) {
+    const isDue = this.#readBytes >= DEFAULT_FRAME_BYTES && this.receivedAt - this.#windowUpdatedAt >= WINDOW_UPDATE_MS;
+    if (isDue || this.#readBytes >= this.#options.connectionWindowBytes / 2) {
+      this.#windowUpdatedAt = this.receivedAt;
       this.sender.number(FrameType.WINDOW_UPDATE, 0, this.#readBytes);
       this.#receiveWindow += this.#readBytes;
       this.#readBytes = 0;

@@ -11,7 +11,12 @@ export type Answer =
   | { readonly code: number | null; readonly error: string };
 
 export interface Target extends Pick<Channel, "unary"> {
-  stream(path: string, listener: StreamListener, isBackground: boolean, token?: string): ClientStream & { halfClose?(): void };
+  stream(
+    path: string,
+    listener: StreamListener,
+    isBackground: boolean,
+    token?: string,
+  ): ClientStream & { sendLast?(message: Uint8Array): void };
 }
 
 const DENIALS =
@@ -51,8 +56,8 @@ function firstMessage(target: Target, method: Asked["method"], request: Uint8Arr
       stream.cancel();
     };
     const stream = target.stream(pathOf(method), { message, ended: (error) => (error ? reject(error) : finish()) }, false, token);
-    stream.send(request);
-    if (method.methodKind === "server_streaming") stream.halfClose?.();
+    if (method.methodKind === "server_streaming" && stream.sendLast !== undefined) stream.sendLast(request);
+    else stream.send(request);
   });
 }
 

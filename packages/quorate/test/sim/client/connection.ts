@@ -90,6 +90,10 @@ export class VirtualConnection extends EventEmitter {
     this.#roundTrip(() => done(null));
   }
 
+  settings(_settings: unknown, acknowledged: () => void): void {
+    this.#roundTrip(acknowledged);
+  }
+
   destroy(error?: Error): void {
     if (this.destroyed) return;
     this.destroyed = true;

@@ -27,16 +27,17 @@ export class LoginChannel implements Channel {
 
   /** Resending is safe for every call, because a request whose token was rejected was not executed. */
   async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const deadline = performance.now() + options.timeoutMs;
-    let { timeoutMs } = options;
+    let { timeoutMs, maxDurationMs = timeoutMs } = options;
+    const deadline = performance.now() + maxDurationMs;
     for (let tokens = 1; ; tokens += 1) {
       let grant = this.login.current;
       if (grant === null || tokens > 1) {
         grant = await unsent(this.#grantAfter((tokens - 2) * PAUSE_MS), deadline, options);
-        timeoutMs = Math.max(1, deadline - performance.now());
+        maxDurationMs = Math.max(1, deadline - performance.now());
+        timeoutMs = Math.min(timeoutMs, maxDurationMs);
       }
       try {
-        return await this.#channel.unary(path, request, { ...options, timeoutMs, token: grant.token });
+        return await this.#channel.unary(path, request, { ...options, timeoutMs, maxDurationMs, token: grant.token });
       } catch (error) {
         if (!(error instanceof CallError && blamesToken(error, grant))) throw error;
         this.login.expire(grant);
@@ -98,7 +99,7 @@ function unsent(grant: Promise<Grant>, deadline: number, { timeoutMs, signal }: 
     };
     const abort = (): void => giveUp(CallCode.CANCELLED, "the call was aborted");
     const expire = (): void => giveUp(CallCode.DEADLINE_EXCEEDED, `the login did not finish within ${Math.round(timeoutMs)} ms`);
-    const timer = setTimeout(expire, Math.max(1, deadline - performance.now()));
+    const timer = setTimeout(expire, Math.max(1, Math.min(timeoutMs, deadline - performance.now())));
     signal?.addEventListener("abort", abort, { once: true });
     void grant.then(resolve, reject).then(stop);
     if (signal?.aborted === true) abort();

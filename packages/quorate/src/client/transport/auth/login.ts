@@ -107,7 +107,8 @@ export class Login implements LoginState {
   async #authenticate(name: string, password: string): Promise<string | undefined> {
     try {
       const request = encode(AUTHENTICATE.input, { name, password });
-      const response = await this.#channel.unary(pathOf(AUTHENTICATE), request, { timeoutMs: this.#timeoutMs });
+      const limits = { timeoutMs: this.#timeoutMs, maxDurationMs: MAX_TIMEOUT_MS };
+      const response = await this.#channel.unary(pathOf(AUTHENTICATE), request, limits);
       return decode(AUTHENTICATE.output, response).token;
     } catch (error) {
       const prefix = `cannot log in as ${JSON.stringify(name)}`;

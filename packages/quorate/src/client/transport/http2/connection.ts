@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { CallCode, CallError, type StreamListener } from "../channel.js";
 import { type CallHost, GrpcCall, type Http2Call, requestHeaders } from "./call.js";
 import { describeConnectionError, withPortHint } from "./connection-errors.js";
+import { Progress } from "./progress.js";
 
 const TICK_MS = 500;
 /** After this much silence, a server with open calls is pinged. */
@@ -25,6 +26,9 @@ const DRAIN_SILENCE_MS = 10_000;
  */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 1024 * 1024;
+/** Uploads write this share of a tick's throughput at a time, so that a fast link does not pay for small chunks. */
+const UPLOAD_SHARE = 1 / 4;
+const MIN_UPLOAD_BUDGET = 256 * 1024;
 /** How much memory Node.js may use for a connection, in MB. */
 const SESSION_MEMORY_MB = 1024;
 /** Stream IDs have 31 bits and are never reused (RFC 9113, 5.1.1). A busy client exhausts them within days. */
@@ -35,6 +39,7 @@ export interface CallSettings {
   readonly needsLeader: boolean;
   /** The call does not keep the process alive. */
   readonly isBackground: boolean;
+  readonly isWrite?: boolean | undefined;
   readonly token?: string | undefined;
 }
 
@@ -52,10 +57,15 @@ export class Connection implements CallHost {
   isLeader = false;
   /** A call timed out, and nothing has arrived since. */
   isSilent = false;
+  readonly uploads = new Set<GrpcCall>();
+  uploadBudget = MIN_UPLOAD_BUDGET;
+  ticks = 0;
 
   readonly #socket: Socket;
   readonly #session: ClientHttp2Session;
   readonly #calls = new Set<GrpcCall>();
+  /** The marker is a SETTINGS frame that changes nothing. It is acknowledged like a ping (RFC 9113, 6.5.3), but etcd limits pings. */
+  readonly #progress = new Progress((acknowledged) => this.#session.settings({ enablePush: false }, acknowledged));
   #foregroundCalls = 0;
   #isDraining = false;
   #end: ((reason: string) => void) | null = null;
@@ -64,6 +74,9 @@ export class Connection implements CallHost {
   #pingAgeMs: number | null = null;
   #lastPingAt = Number.NEGATIVE_INFINITY;
   #bytesRead = 0;
+  /** Both are reset at each tick. */
+  #hasUploaded = false;
+  #uploadedBytes = 0;
 
   constructor(url: string, socket: Socket, connectTimeoutMs: number) {
     this.#socket = socket;
@@ -109,19 +122,21 @@ export class Connection implements CallHost {
     return !this.#isDraining && !this.#session.closed && !this.#session.destroyed;
   }
 
-  open({ path, needsLeader, isBackground, token }: CallSettings, listener: StreamListener): Http2Call {
+  open({ path, needsLeader, isBackground, isWrite = false, token }: CallSettings, listener: StreamListener): Http2Call {
     const stream = this.#session.request(requestHeaders(path, needsLeader, token));
-    const forget = (): void => {
+    const tracked = this.#progress.open(isWrite, () => listener.heard?.());
+    const forget = (hasSucceeded = false): void => {
       if (!this.#calls.delete(call)) return;
+      this.#progress.close(tracked, hasSucceeded);
       if (!isBackground) this.#foregroundCalls -= 1;
       this.#updateRef();
       if (this.#isDraining && this.#calls.size === 0) this.destroy(null);
     };
     const call: GrpcCall = new GrpcCall(stream, this, {
       message: (bytes) => listener.message(bytes),
-      heard: () => listener.heard?.(),
+      heard: () => this.#progress.moved(tracked),
       ended: (error) => {
-        forget();
+        forget(error === null);
         listener.ended(error);
       },
     });
@@ -133,8 +148,11 @@ export class Connection implements CallHost {
     // Node.js assigns no stream ID once the connection has exhausted them.
     if ((stream.id ?? LAST_STREAM_ID) >= LAST_STREAM_ID) this.drain();
     return {
-      send: (message) => call.send(message),
-      halfClose: () => stream.end(),
+      send: (message) => {
+        this.#progress.sent(tracked);
+        call.send(message);
+      },
+      sendLast: (message) => call.sendLast(message),
       pause: () => stream.pause(),
       resume: () => stream.resume(),
       cancel: (reason) => {
@@ -148,6 +166,14 @@ export class Connection implements CallHost {
   onActivity(): void {
     this.#silenceMs = 0;
     this.isSilent = false;
+  }
+
+  onUploaded(bytes: number, writtenAt: number): void {
+    // Uploads that take turns can keep Node.js from reading at all, so they must count as a sign of life. But the operating
+    // system also accepts data for a dead server: only a write that had to wait shows that the server reads.
+    if (writtenAt !== this.ticks) this.#hasUploaded = true;
+    this.#uploadedBytes += bytes;
+    this.uploadBudget = Math.max(this.uploadBudget, this.#uploadedBytes * UPLOAD_SHARE);
   }
 
   /**
@@ -187,9 +213,14 @@ export class Connection implements CallHost {
     if (this.#session.destroyed) return this.destroy(null);
     if (this.#session.connecting) return;
     // During a large upload, the ping waits behind the data. The server's window updates show that it is alive.
-    if (this.#socket.bytesRead === this.#bytesRead) this.#silenceMs += TICK_MS;
-    else this.#silenceMs = 0;
+    const isMoving = this.#hasUploaded || this.#socket.bytesRead !== this.#bytesRead;
+    this.#silenceMs = isMoving ? 0 : this.#silenceMs + TICK_MS;
     this.#bytesRead = this.#socket.bytesRead;
+    this.uploadBudget = Math.max(MIN_UPLOAD_BUDGET, this.#uploadedBytes * UPLOAD_SHARE);
+    this.#uploadedBytes = 0;
+    this.#hasUploaded = false;
+    this.ticks += 1;
+    this.#progress.tick(isMoving);
     if (this.#pingAgeMs !== null) this.#pingAgeMs += TICK_MS;
 
     const isDead = this.#session.closed

@@ -42,6 +42,7 @@ export interface CallTarget {
   readonly isStale: boolean;
   /** The call does not keep the process alive. */
   readonly isBackground: boolean;
+  readonly isWrite?: boolean | undefined;
   readonly token?: string | undefined;
 }
 
@@ -109,12 +110,12 @@ export class Endpoint {
     return this.#isClosed || (!skipsBackoff && performance.now() < this.#backoffUntil) ? null : this.#redial();
   }
 
-  open({ path, isStale, isBackground, token }: CallTarget, listener: StreamListener): Http2Call {
+  open({ path, isStale, isBackground, isWrite, token }: CallTarget, listener: StreamListener): Http2Call {
     const connection = this.#current;
     if (connection?.acceptsCalls !== true)
       throw new CallError(CallCode.UNAVAILABLE, `${this.address}: the connection was lost`, false);
     const call = connection.open(
-      { path, needsLeader: this.#needsLeader && !isStale, isBackground, token },
+      { path, needsLeader: this.#needsLeader && !isStale, isBackground, isWrite, token },
       {
         message: (bytes) => listener.message(bytes),
         heard: () => listener.heard?.(),

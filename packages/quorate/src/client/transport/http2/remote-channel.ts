@@ -29,9 +29,11 @@ export class RemoteChannel implements Channel {
   }
 
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const { timeoutMs, signal, isStale = false, isWrite, token } = options;
+    const { timeoutMs, maxDurationMs = timeoutMs, signal, isStale = false, isWrite, token } = options;
     return new Promise((resolve, reject) => {
       let response: Uint8Array | null = null;
+      const deadline = performance.now() + maxDurationMs;
+      let heardAt = Number.NEGATIVE_INFINITY;
       const settle = (action: () => void): void => {
         clearTimeout(timer);
         signal?.removeEventListener("abort", aborted);
@@ -42,13 +44,18 @@ export class RemoteChannel implements Channel {
         settle(() => reject(error));
       };
       const aborted = (): void => giveUp(new CallError(CallCode.CANCELLED, "the call was aborted", call.hasLeft));
-      const expired = (): void =>
-        giveUp(
-          new CallError(CallCode.DEADLINE_EXCEEDED, `no response within ${Math.round(timeoutMs)} ms`, call.hasLeft),
-          "silent",
-        );
-      const timer = setTimeout(expired, timeoutMs);
+      const expired = (): void => {
+        const silentAt = heardAt + timeoutMs;
+        const leftMs = Math.min(silentAt, deadline) - performance.now();
+        const message = `no response within ${Math.round(silentAt > deadline ? maxDurationMs : timeoutMs)} ms`;
+        if (leftMs >= 1) timer = setTimeout(expired, leftMs);
+        else giveUp(new CallError(CallCode.DEADLINE_EXCEEDED, message, call.hasLeft), "silent");
+      };
+      let timer = setTimeout(expired, timeoutMs);
       const call = new RoutedCall({
+        heard: () => {
+          heardAt = performance.now();
+        },
         message: (bytes) => {
           response = bytes;
         },
@@ -59,10 +66,9 @@ export class RemoteChannel implements Channel {
             else resolve(response);
           }),
       });
-      call.send(request);
-      call.halfClose();
+      call.sendLast(request);
       signal?.addEventListener("abort", aborted, { once: true });
-      this.#route(call, { path, isStale, isBackground: false, token }, isWrite);
+      this.#route(call, { path, isStale, isBackground: false, isWrite, token });
     });
   }
 
@@ -77,10 +83,10 @@ export class RemoteChannel implements Channel {
     for (const endpoint of this.#endpoints) endpoint.close();
   }
 
-  #route(call: RoutedCall, target: CallTarget, isWrite = false): void {
+  #route(call: RoutedCall, target: CallTarget): void {
     const begin = (endpoint: Endpoint): void => call.begin((listener) => endpoint.open(target, listener));
     // Fast path: if the leader is known or all endpoints are healthy, route the call synchronously.
-    const leader = isWrite ? this.#endpoints.find(({ isLeader }) => isLeader) : undefined;
+    const leader = target.isWrite === true ? this.#endpoints.find(({ isLeader }) => isLeader) : undefined;
     const endpoint = leader ?? (this.#endpoints.every(isHealthy) ? this.#next(isHealthy) : null);
     if (endpoint !== null) begin(endpoint);
     else this.#choose().then(begin, (error: CallError) => call.fail(error));
@@ -159,8 +165,8 @@ export class RoutedCall implements Http2Call {
     this.#do((call) => call.send(message));
   }
 
-  halfClose(): void {
-    this.#do((call) => call.halfClose());
+  sendLast(message: Uint8Array): void {
+    this.#do((call) => call.sendLast(message));
   }
 
   pause(): void {
