@@ -16,6 +16,7 @@ import {
 } from "../store/index.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import { isUnheard } from "./cluster/ids.js";
+import { Lane } from "./lanes.js";
 
 /** How often a member checks that its announcement is still there. Newer records can evict it from the table. */
 const ANNOUNCEMENT_CHECK_MS = 10_000;
@@ -69,7 +70,7 @@ export class FeatureGate {
     );
     if (version < FeatureVersion.explicit || version <= this.#clusterVersion) return;
     const remainingMs = Math.max(1, Math.ceil(deadline - performance.now()));
-    await this.#node.propose(raiseFeatureVersionCommand(version), { timeoutMs: remainingMs });
+    await this.#node.propose(raiseFeatureVersionCommand(version), { caller: Lane.system, timeoutMs: remainingMs });
   }
 
   /**
@@ -152,7 +153,8 @@ export class FeatureGate {
     const { boot, firstLogIndex } = this.#node.status();
     const isSealed = logBarrier > 0 && firstLogIndex > logBarrier;
     if (announcedVersion(stored, boot) === SUPPORTED_FEATURE_VERSION && isSealed === (stored?.isSealed === true)) return;
-    await this.#node.propose(announcementCommand({ memberId, boot, version: SUPPORTED_FEATURE_VERSION, isSealed }));
+    const command = announcementCommand({ memberId, boot, version: SUPPORTED_FEATURE_VERSION, isSealed });
+    await this.#node.propose(command, { caller: Lane.system });
   }
 }
 

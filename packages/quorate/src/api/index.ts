@@ -9,6 +9,7 @@ export { PEER_TLS_FLAGS, peerSchemeOf, schemeMismatch, splitPeerUrl } from "./cl
 export { shortageAfter } from "./cluster/safety.js";
 export { StrictCheck } from "./cluster/strict-check.js";
 export { nodeError, SERVER_STOPPED, TOO_MANY_REQUESTS } from "./errors.js";
+export { Lane } from "./lanes.js";
 export { isSnapshotFormat, type SnapshotFormat } from "./maintenance/snapshot.js";
 export type { LeaderState } from "./pipeline/interceptors.js";
 export { type Endpoint, type HttpEndpoint, type Interceptor, withCheck, withErrorMapper } from "./pipeline/pipeline.js";

@@ -21,6 +21,7 @@ import { bytesOf, type Reply } from "../transport/grpc/frame.js";
 import type { Routes, UnaryMethod } from "../transport/grpc/router.js";
 import { GrpcCode, GrpcError, statusFor } from "../transport/grpc/status.js";
 import type { Backend } from "./backend.js";
+import { Lane } from "./lanes.js";
 import { clampedNumber, decodeWith } from "./pipeline/decode-request.js";
 import type { RpcEndpoint } from "./pipeline/pipeline.js";
 import { implement } from "./pipeline/service.js";
@@ -44,7 +45,7 @@ async function open({ node }: Backend, context: CallContext): Promise<{ session?
     const name = context.identity?.user ?? "";
     if (name !== "") {
       const ownership = authCommand({ kind: "sessionOwner", name, number: session.id });
-      await node.propose(commandOnBehalfOf(SYSTEM, ownership), { timeoutMs: timeoutOf(context) });
+      await node.propose(commandOnBehalfOf(SYSTEM, ownership), { caller: Lane.auth, timeoutMs: timeoutOf(context) });
     }
     return { session: BigInt(session.id), window: session.maxRequests, ttlMs: SESSION_TTL_MS };
   } catch (error) {

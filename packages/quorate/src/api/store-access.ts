@@ -16,6 +16,7 @@ import type { CallContext } from "../transport/context.js";
 import { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 import type { Backend } from "./backend.js";
 import { faultError, NO_LEADER } from "./errors.js";
+import { laneOf } from "./lanes.js";
 import { begin } from "./long-reads.js";
 
 /** etcd gives a request five seconds plus two election timeouts. */
@@ -126,7 +127,8 @@ export async function propose(
     // A member that is joining must first learn whether the cluster has users.
     if (context.caller.transport === "in-process" && isEmpty(backend)) await read(backend, context, false, () => undefined);
     const command = commandOf(kind, request, identityOf(backend, context));
-    applied = await backend.node.propose(command, { timeoutMs: timeoutOf(context), session });
+    const caller = laneOf(kind, session !== undefined);
+    applied = await backend.node.propose(command, { caller, timeoutMs: timeoutOf(context), session });
   } catch (error) {
     backend.failedProposals += 1;
     throw error;

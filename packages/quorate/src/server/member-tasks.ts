@@ -4,7 +4,7 @@ import { setTimeout } from "node:timers/promises";
 import type { RaftNode } from "@quorate/raft";
 import { WITHOUT_COMMITS } from "@quorate/raft/internal";
 import { RaftError } from "@quorate/raft/runtime";
-import type { Backend } from "../api/index.js";
+import { type Backend, Lane } from "../api/index.js";
 import { encodeAttributes, encodeCommand, type KvMachine } from "../store/index.js";
 import type { LeaderWatch } from "./leader-watch.js";
 
@@ -67,7 +67,7 @@ export async function publish(
   };
   while (!signal.aborted) {
     try {
-      if (!(await node.read(isPublished, { signal }))) await node.propose(command, { signal });
+      if (!(await node.read(isPublished, { signal }))) await node.propose(command, { caller: Lane.system, signal });
       do await setTimeout(checkEveryMs, undefined, { signal, ref: false });
       while (await node.read(isPublished, { consistency: "stale", signal }));
     } catch {

@@ -6,7 +6,7 @@ import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import type { RaftNode } from "@quorate/raft";
-import { isBcryptHash } from "../api/index.js";
+import { isBcryptHash, Lane } from "../api/index.js";
 import { authCommand, commandOnBehalfOf, decodeResult, type KvMachine, ROOT, SYSTEM } from "../store/index.js";
 
 const RETRY_MS = 500;
@@ -42,7 +42,7 @@ async function commitHash(node: RaftNode<KvMachine>, hash: Uint8Array, signal: A
       const root = await node.read(({ auth }) => auth.users.get(ROOT), { signal });
       if (root === undefined) return "the cluster has no root user, so authentication is not enabled";
       if (root.noPassword) return "root has no password: log in with a client certificate whose common name is root";
-      const result = decodeResult((await node.propose(command, { signal })).result);
+      const result = decodeResult((await node.propose(command, { caller: Lane.auth, signal })).result);
       return result.ok ? null : result.fault.message;
     } catch {
       await setTimeout(RETRY_MS, undefined, { signal });

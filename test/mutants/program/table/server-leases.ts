@@ -94,8 +94,8 @@ export const SERVER_LEASES: readonly Mutant[] = [
     {
       id: "SX15",
       title: "an expiry can be committed in a later term",
-      find: '{ caller: "lease-expiry", onlyInTerm }',
-      replace: '{ caller: "lease-expiry" }',
+      find: "{ caller: Lane.expiries, onlyInTerm }",
+      replace: "{ caller: Lane.expiries }",
     },
     {
       id: "SX70",

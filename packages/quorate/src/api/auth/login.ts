@@ -5,6 +5,7 @@ import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Backend } from "../backend.js";
 import { faultError } from "../errors.js";
 import { type Header, headerAt } from "../header.js";
+import { Lane } from "../lanes.js";
 import { timeoutOf } from "../store-access.js";
 import type { Authority } from "./authority.js";
 import type { Passwords } from "./passwords.js";
@@ -74,7 +75,8 @@ async function tryLogin(
   }
   const token = newSimpleToken();
   const command = authCommand({ kind: "login", name, hash: hashOfToken(token), revision, number: Date.now() });
-  const result = decodeResult((await node.propose(commandOnBehalfOf(SYSTEM, command), options)).result);
+  const applied = await node.propose(commandOnBehalfOf(SYSTEM, command), { ...options, caller: Lane.auth });
+  const result = decodeResult(applied.result);
   if (!result.ok && result.fault.message === AuthFaults.AUTH_FAILED.message) return null;
   if (!result.ok) throw faultError(result.fault);
   return { header: headerAt(backend, result.revision), token };

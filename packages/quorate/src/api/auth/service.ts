@@ -25,6 +25,7 @@ import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Backend } from "../backend.js";
 import { faultError } from "../errors.js";
 import { type Header, headerAt } from "../header.js";
+import { Lane } from "../lanes.js";
 import { decodeRequest } from "../pipeline/decode-request.js";
 import type { RpcEndpoint } from "../pipeline/pipeline.js";
 import { implement } from "../pipeline/service.js";
@@ -145,7 +146,8 @@ async function commit(backend: Backend, change: AuthRecordFields, context: CallC
  * stale reads by the rules from before the last change. The command has no effect, and the change stands even if it fails.
  */
 async function recordCommitted({ node }: Backend, context: CallContext): Promise<void> {
-  await node.propose(raiseFeatureVersionCommand(FeatureVersion.auth), { timeoutMs: timeoutOf(context) }).catch(() => undefined);
+  const options = { caller: Lane.system, timeoutMs: timeoutOf(context) };
+  await node.propose(raiseFeatureVersionCommand(FeatureVersion.auth), options).catch(() => undefined);
 }
 
 /** As in etcd, a change without a password and without a hash leaves the user with no valid password. */

@@ -20,6 +20,7 @@ import {
   type LeaseTable,
 } from "../../store/index.js";
 import { NO_LEADER } from "../errors.js";
+import { Lane } from "../lanes.js";
 
 /** A longer gap between two checks, on either clock, means that the process was paused or the machine was suspended. */
 const MAX_GAP_MS = 500;
@@ -182,7 +183,7 @@ export class Deadlines {
   async #expire(overdue: readonly LeaseExpiry[]): Promise<boolean> {
     const { role, currentTerm } = this.#node.status();
     if (role !== "leader") return false;
-    const options = { caller: "lease-expiry", onlyInTerm: currentTerm };
+    const options = { caller: Lane.expiries, onlyInTerm: currentTerm };
     const proposals = overdue.map((each) => this.#node.propose(encodeCommand("leaseExpire", encodeLeaseExpiry(each)), options));
     return (await Promise.allSettled(proposals)).every(({ status }) => status === "fulfilled");
   }

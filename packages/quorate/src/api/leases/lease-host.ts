@@ -2,6 +2,7 @@
 import type { RaftNode } from "@quorate/raft";
 import { FeatureVersion, type KvMachine, LEASE_POLL_MS, type Lease, type LeaseKeeper, LeaseTimer } from "../../store/index.js";
 import type { FeatureGate } from "../feature-gate.js";
+import { Lane } from "../lanes.js";
 import { Poll } from "../poll.js";
 import { Deadlines } from "./deadlines.js";
 import { Renewals } from "./renewals.js";
@@ -30,7 +31,7 @@ export class LeaseHost {
           })
           .catch(ignore),
       propose: (command, onlyInTerm, settled) =>
-        void node.propose(command, { caller: "lease-expiry", onlyInTerm }).catch(ignore).then(settled),
+        void node.propose(command, { caller: Lane.expiries, onlyInTerm }).catch(ignore).then(settled),
     });
   }
 

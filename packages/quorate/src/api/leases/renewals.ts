@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { RaftNode } from "@quorate/raft";
 import { RaftError } from "@quorate/raft/runtime";
 import { decodeRenewedTtls, decodeResult, encodeCommand, encodeLeaseIds, type KvMachine } from "../../store/index.js";
+import { Lane } from "../lanes.js";
 
 /** How long the first renewal waits for others to share its command. */
 const GATHER_MS = 5;
@@ -63,7 +64,7 @@ export class Renewals {
     for (;;) {
       try {
         const timeoutMs = Math.max(1, Math.ceil(deadline - performance.now()));
-        const result = decodeResult((await this.#node.propose(command, { timeoutMs, caller: "keep-alive" })).result);
+        const result = decodeResult((await this.#node.propose(command, { timeoutMs, caller: Lane.renewals })).result);
         if (!result.ok) throw new Error(result.fault.message);
         return { revision, ttls: decodeRenewedTtls(result.body) };
       } catch (error) {

@@ -14,6 +14,7 @@ import type { CallContext } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Backend } from "../backend.js";
 import { headerAt } from "../header.js";
+import { Lane } from "../lanes.js";
 import { timeoutOf } from "../store-access.js";
 
 type AlarmResponse = MessageInitShape<typeof AlarmResponseSchema>;
@@ -28,7 +29,8 @@ export async function alarm(backend: Backend, request: AlarmRequest, context: Ca
       active.filter((each) => request.alarm === 0 || isOfType(each, request.alarm)),
     );
   const alarms = changed(backend, request, active);
-  for (const each of alarms) await backend.node.propose(alarmCommand(each, request.action === AlarmAction.ACTIVATE), options);
+  for (const each of alarms)
+    await backend.node.propose(alarmCommand(each, request.action === AlarmAction.ACTIVATE), { ...options, caller: Lane.system });
   return respond(backend, alarms);
 }
 

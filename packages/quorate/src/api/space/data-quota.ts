@@ -10,6 +10,7 @@ import { WarningLimiter } from "@quorate/raft/internal";
 import { encodeCompactionRequest, NO_SPACE } from "../../protocol/index.js";
 import { alarmCommand, commandOnBehalfOf, encodeCommand, type KvMachine, SYSTEM } from "../../store/index.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
+import { Lane } from "../lanes.js";
 import { Poll } from "../poll.js";
 import { type AutoCompaction, type CompactionSchedule, mistakeIn, scheduleOf } from "./auto-compaction.js";
 import { freeCompacted } from "./free-compacted.js";
@@ -199,7 +200,7 @@ export class DataQuota {
   }
 
   async #propose(command: Uint8Array): Promise<void> {
-    await this.#node.propose(command);
+    await this.#node.propose(command, { caller: Lane.system });
   }
 
   #now<T>(query: (machine: KvMachine) => T): Promise<T> {
