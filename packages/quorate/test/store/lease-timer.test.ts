@@ -14,6 +14,8 @@ class Member {
   nowMs = 1000;
   state = LEADS;
   readonly checkpoints: Uint8Array[] = [];
+  /** If set, expiries are not applied, and their callbacks wait here. */
+  held: (() => void)[] | null = null;
   timer = this.newTimer();
 
   private newTimer(): LeaseTimer {
@@ -23,6 +25,7 @@ class Member {
       read: (select, done) => done(select(this.store.machine.leases)),
       propose: (command, _term, settled) => {
         if (command[0] === CommandKind.attributes) this.checkpoints.push(command);
+        else if (this.held !== null) return void this.held.push(settled);
         this.store.command(command);
         settled();
       },
@@ -55,6 +58,17 @@ it("expires a lease after its TTL, if it is the leader", () => {
   expect(member.run(5000)).toBeNull();
   member.state = { ...LEADS, currentTerm: 2 };
   expect(member.run(5000)).toBeGreaterThanOrEqual(2000);
+});
+
+it("proposes an expiry again only after the first proposal has failed", () => {
+  const member = new Member();
+  member.held = [];
+  member.store.grant(1n, 2);
+  member.run(10_000);
+  expect(member.held).toHaveLength(1);
+  member.held[0]?.();
+  member.held = null;
+  expect(member.run(3000)).not.toBeNull();
 });
 
 it("counts from the election, however long the term had no leader", () => {

@@ -37,10 +37,15 @@ interface Due {
 
 const NOTHING_DUE: Due = { term: 0, expired: [], checkpoint: null };
 
+function keyOf({ id, renewedAt }: LeaseExpiry, term: number): string {
+  return `${id} ${renewedAt} ${term}`;
+}
+
 export class LeaseTimer {
   readonly keeper = new LeaseKeeper();
   private readonly member: LeaseMember;
-  private expiring = 0;
+  /** The expiries in flight. The keeper reports a lease until it is gone, but a slow expiry must not be proposed again. */
+  private readonly expiring = new Set<string>();
   /** The last check stopped at `MAX_EXPIRING`, so more leases may be due. */
   private hasBacklog = false;
   private isCheckpointing = false;
@@ -70,12 +75,13 @@ export class LeaseTimer {
     const term = leader === null || transferring ? 0 : currentTerm;
     const leads = role === "leader" && term !== 0;
     const quorumContactMs = leaderHeardMs ?? 0;
-    const expired = keeper.check(member.nowMs(), leases, term, {
+    const overdue = keeper.check(member.nowMs(), leases, term, {
       checkpoint: leases.checkpoint?.clusterId === clusterId ? leases.checkpoint : null,
-      leader: leads ? { quorumContactMs, limit: MAX_EXPIRING - this.expiring } : null,
+      leader: leads ? { quorumContactMs, limit: MAX_EXPIRING - this.expiring.size } : null,
     });
-    this.expiring += expired.length;
-    this.hasBacklog = this.expiring === MAX_EXPIRING;
+    this.hasBacklog = this.expiring.size + overdue.length === MAX_EXPIRING;
+    const expired = overdue.filter((each) => !this.expiring.has(keyOf(each, term)));
+    for (const each of expired) this.expiring.add(keyOf(each, term));
     const ages = leads && !this.isCheckpointing ? keeper.checkpoint(leases, quorumContactMs) : [];
     if (ages.length === 0) return { term, expired, checkpoint: null };
     this.isCheckpointing = true;
@@ -90,8 +96,8 @@ export class LeaseTimer {
 
   private expire(expiry: LeaseExpiry, term: number): void {
     this.member.propose(encodeCommand("leaseExpire", encodeLeaseExpiry(expiry)), term, () => {
-      this.expiring -= 1;
-      if (!this.hasBacklog || this.expiring > MAX_EXPIRING / 2) return;
+      this.expiring.delete(keyOf(expiry, term));
+      if (!this.hasBacklog || this.expiring.size > MAX_EXPIRING / 2) return;
       // Refills the window as fast as the log commits, instead of waiting for the next regular check.
       this.hasBacklog = false;
       this.poll();
