@@ -171,6 +171,11 @@ export const SERVER_OPTIONS = {
     default: "no limit",
     help: "the rate limit for sending snapshots, in bytes per second across all peers",
   }),
+  /** The size of the chunks in which this member, as leader, sends a snapshot: one chunk per round trip. Default 1 MiB. */
+  snapshotChunkBytes: nodeNumber("snapshotChunkBytes", {
+    lenient: true,
+    help: "the size of the chunks in which snapshots are sent, one per round trip",
+  }),
   /** The size of a log segment file. The default depends on the memory budget. */
   segmentBytes: nodeNumber("segmentBytes", {
     default: "67108864, or less if memory is short",
