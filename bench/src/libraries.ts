@@ -27,20 +27,20 @@ interface Library {
   readonly rates: number[][];
 }
 
-function librariesFor({ execArgv }: Where): readonly Library[] {
+function librariesFor({ execArgv }: Where, roundTripMs: number): readonly Library[] {
   const program = buildProgram("build-go-raft.mjs", Object.values(VERSIONS).join());
   if (program === null) throw new BenchFailure("the other libraries could not be built: install Go");
   const library = new URL("../../@quorate/raft/dist/index.js", buildPackages()).href;
   const ours = (title: string, versioned: boolean): Library => ({
     title,
     isPeer: false,
-    open: (directory) => openCluster(directory, { execArgv, library, versioned }),
+    open: (directory) => openCluster(directory, { execArgv, library, versioned, roundTripMs }),
     rates: IN_FLIGHT.map(() => []),
   });
   const peer = (title: string, name: "hashicorp" | "dragonboat"): Library => ({
     title,
     isPeer: true,
-    open: (directory) => openGoCluster(program, name, directory),
+    open: (directory) => openGoCluster(program, name, directory, roundTripMs),
     rates: IN_FLIGHT.map(() => []),
   });
   return [
@@ -68,7 +68,7 @@ async function measureOnce({ title, open, rates }: Library, directory: string, m
   }
 }
 
-function tableOf(libraries: readonly Library[]): string[] {
+function tableOf(heading: string, libraries: readonly Library[]): string[] {
   const rateOf = ({ rates }: Library, index: number): number => median(rates[index] ?? []);
   const peers = libraries.filter(({ isPeer }) => isPeer);
   const cell = (library: Library, index: number): string => {
@@ -76,7 +76,7 @@ function tableOf(libraries: readonly Library[]): string[] {
     const ratio = rate / Math.max(...peers.map((peer) => rateOf(peer, index)));
     return library.isPeer ? count(rate) : `${count(rate)} (${ratio.toFixed(ratio < 1 ? 2 : 1)}×)`;
   };
-  const head = ["Commits per second", ...IN_FLIGHT.map((inFlight) => `${count(inFlight)} in flight`)];
+  const head = [heading, ...IN_FLIGHT.map((inFlight) => `${count(inFlight)} in flight`)];
   const rows = libraries.map((library) => [library.title, ...IN_FLIGHT.map((_, index) => cell(library, index))]);
   return [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`);
 }
@@ -87,12 +87,17 @@ await runBench({
   numbers: {
     rounds: { meaning: "rounds in which the libraries take turns; the median is shown", standard: 3, low: 1, high: 100 },
     seconds: { meaning: "the length of each measurement", standard: 3, low: 1, high: 60 },
+    "round-trip": { meaning: "the delayed round trip in ms, or 0 to measure only on loopback", standard: 30, low: 0, high: 300 },
   },
   hasProfiles: true,
-  async measure({ rounds, seconds }, where) {
-    const libraries = librariesFor(where);
+  async measure({ rounds, seconds, "round-trip": delayedMs }, where) {
+    const tables = [...new Set([0, delayedMs])].map((roundTripMs) => ({
+      heading: `Commits per second, ${roundTripMs === 0 ? "loopback" : `${roundTripMs} ms round trip`}`,
+      libraries: librariesFor(where, roundTripMs),
+    }));
     for (let round = 0; round < rounds; round += 1)
-      for (const library of libraries) await measureOnce(library, join(where.directory, "cluster"), seconds * 1000);
-    return tableOf(libraries);
+      for (const library of tables.flatMap(({ libraries }) => libraries))
+        await measureOnce(library, join(where.directory, "cluster"), seconds * 1000);
+    return tables.flatMap(({ heading, libraries }) => ["", ...tableOf(heading, libraries)]).slice(1);
   },
 });

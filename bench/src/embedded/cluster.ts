@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { PeerTlsOptions } from "@quorate/raft";
-import { freePorts } from "@quorate/test-support";
+import { openLinks } from "../delayed-links.js";
 import { BenchFailure } from "../failure.js";
 import { ForkedNode } from "../forked-node.js";
 import type { Answer, LoadResult, Order, ReadOrder, ReadResult } from "./messages.js";
@@ -43,18 +43,23 @@ export interface ClusterSettings {
   readonly library?: string;
   /** The state machine is a versioned one from `defineMachine`. Default false. */
   readonly versioned?: boolean;
+  /** The round-trip time that is added between members. Default 0. */
+  readonly roundTripMs?: number;
   /** Members speak TLS with each other. */
   readonly tls?: PeerTlsOptions;
 }
 
 export async function openCluster(directory: string, settings: ClusterSettings = {}): Promise<EmbeddedCluster> {
-  const { execArgv = [], ...options } = settings;
-  const ports = await freePorts(NAMES.length);
-  const cluster = NAMES.map((name, index) => ({ name, address: `127.0.0.1:${ports[index] ?? 0}` }));
+  const { execArgv = [], roundTripMs = 0, ...options } = settings;
+  const links = await openLinks(NAMES.length, roundTripMs);
+  const cluster = NAMES.map((name, index) => ({ name, address: links.members[index]?.address ?? "" }));
   const members = NAMES.map((name) => new Member(name, execArgv));
-  const open = ({ name, ask }: Member): Promise<Answer> =>
-    ask({ type: "open", id: name, cluster, directory: join(directory, name), ...options }, "opened");
+  const open = ({ name, ask }: Member, index: number): Promise<Answer> => {
+    const listenAddress = links.members[index]?.listenAddress ?? "";
+    return ask({ type: "open", id: name, cluster, listenAddress, directory: join(directory, name), ...options }, "opened");
+  };
   const close = async (): Promise<void> => {
+    links.close();
     await Promise.all(members.map((member) => member.close()));
   };
   try {
@@ -80,7 +85,7 @@ export async function openCluster(directory: string, settings: ClusterSettings =
       const begun = performance.now();
       const member = new Member(NAMES[index] ?? "a", execArgv);
       members[index] = member;
-      await open(member);
+      await open(member, index);
       const { entries } = await member.ask({ type: "serve" }, "serves");
       return { ms: performance.now() - begun, entries };
     },

@@ -5,6 +5,7 @@ export interface OpenOrder {
   readonly type: "open";
   readonly id: string;
   readonly cluster: readonly Founder[];
+  readonly listenAddress: string;
   readonly directory: string;
   /** Leaders may answer reads from a lease. */
   readonly leases?: boolean;

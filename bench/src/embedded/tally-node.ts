@@ -12,10 +12,10 @@ export interface TallyNode {
 const copyOf = ({ applied, checksum }: Tally): Tally => ({ applied, checksum });
 
 export async function openTallyNode(order: OpenOrder): Promise<TallyNode> {
-  const { id, cluster, directory, leases = false, keepsLog = false, library = "@quorate/raft", tls } = order;
+  const { id, cluster, listenAddress, directory, leases = false, keepsLog = false, library = "@quorate/raft", tls } = order;
   const { defineMachine, openRaftNode } = (await import(library)) as typeof import("@quorate/raft");
   const limits = keepsLog ? { snapshotLogEntries: 1e9, snapshotLogBytes: 2 ** 36 } : {};
-  const options = { id, cluster, directory, leases, ...limits, ...(tls === undefined ? {} : { tls }) };
+  const options = { id, cluster, listenAddress, directory, leases, ...limits, ...(tls === undefined ? {} : { tls }) };
   if (order.versioned !== true) {
     const node = await openRaftNode({ ...options, stateMachine: () => new TallyMachine() });
     return { node, propose: (command) => node.propose(command), tally: (asked) => node.read(copyOf, asked) };

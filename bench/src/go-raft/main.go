@@ -1,6 +1,6 @@
 // One member of a three-process cluster on hashicorp/raft or Dragonboat, whose state is a counter. Every write is synced.
 //
-//	go-raft hashicorp|dragonboat INDEX DIRECTORY ADDRESS,ADDRESS,ADDRESS
+//	go-raft hashicorp|dragonboat INDEX DIRECTORY LISTEN_ADDRESS ADDRESS,ADDRESS,ADDRESS
 //
 // For each line "IN_FLIGHT BYTES WARM_UP_MS MEASURE_MS" on standard input, the leader runs that load and prints its commits per
 // second. Other members print 0. The process exits when its input closes.
@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -72,13 +73,14 @@ func (c *counter) RecoverFromSnapshot(io.Reader, []statemachine.SnapshotFile, <-
 func (c *counter) Close() error { return nil }
 
 // openHashicorp uses the library's fastest log store, a cache of recent entries, and its largest batches.
-func openHashicorp(index int, directory string, addresses []string) member {
+func openHashicorp(index int, directory, listen string, addresses []string) member {
 	settings := raft.DefaultConfig()
 	settings.LocalID, settings.LogOutput = raft.ServerID(addresses[index]), io.Discard
 	settings.MaxAppendEntries, settings.BatchApplyCh = 1024, true
 	store := must(wal.Open(directory))
 	snapshots := must(raft.NewFileSnapshotStore(directory, 1, io.Discard))
-	transport := must(raft.NewTCPTransport(addresses[index], nil, 3, 10*time.Second, io.Discard))
+	advertised := must(net.ResolveTCPAddr("tcp", addresses[index]))
+	transport := must(raft.NewTCPTransport(listen, advertised, 3, 10*time.Second, io.Discard))
 	var servers []raft.Server
 	for _, address := range addresses {
 		servers = append(servers, raft.Server{ID: raft.ServerID(address), Address: raft.ServerAddress(address)})
@@ -92,13 +94,13 @@ func openHashicorp(index int, directory string, addresses []string) member {
 }
 
 // openDragonboat uses the default log store, takes no snapshots, and proposes without a session, as the others do.
-func openDragonboat(index int, directory string, addresses []string) member {
+func openDragonboat(index int, directory, listen string, addresses []string) member {
 	for _, name := range []string{"dragonboat", "config", "raft", "raftpb", "rsm", "transport", "logdb"} {
 		logger.GetLogger(name).SetLevel(logger.ERROR)
 	}
 	const group = 1
 	id := uint64(index + 1)
-	host := must(dragonboat.NewNodeHost(config.NodeHostConfig{NodeHostDir: directory, RTTMillisecond: 100, RaftAddress: addresses[index]}))
+	host := must(dragonboat.NewNodeHost(config.NodeHostConfig{NodeHostDir: directory, RTTMillisecond: 100, RaftAddress: addresses[index], ListenAddress: listen}))
 	members := map[uint64]string{1: addresses[0], 2: addresses[1], 3: addresses[2]}
 	settings := config.Config{NodeID: id, ClusterID: group, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true}
 	check(host.StartCluster(members, false, func(uint64, uint64) statemachine.IStateMachine { return &counter{} }, settings))
@@ -145,9 +147,9 @@ func commitsPerSecond(leader member, inFlight, bytes int, warmUp, measure time.D
 }
 
 func main() {
-	open := map[string]func(int, string, []string) member{"hashicorp": openHashicorp, "dragonboat": openDragonboat}[os.Args[1]]
+	open := map[string]func(int, string, string, []string) member{"hashicorp": openHashicorp, "dragonboat": openDragonboat}[os.Args[1]]
 	check(os.MkdirAll(os.Args[3], 0o700))
-	self := open(must(strconv.Atoi(os.Args[2])), os.Args[3], strings.Split(os.Args[4], ","))
+	self := open(must(strconv.Atoi(os.Args[2])), os.Args[3], os.Args[4], strings.Split(os.Args[5], ","))
 	for {
 		var inFlight, bytes int
 		var warmUpMs, measureMs time.Duration

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
-import { freePorts } from "@quorate/test-support";
+import { openLinks } from "../delayed-links.js";
 import type { LoadSettings } from "../embedded/cluster.js";
 import { BenchFailure } from "../failure.js";
 
@@ -18,10 +18,12 @@ export async function openGoCluster(
   program: string,
   library: "hashicorp" | "dragonboat",
   directory: string,
+  roundTripMs: number,
 ): Promise<LoadedCluster> {
-  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-  const members = addresses.map((_, index) => {
-    const words = [library, String(index), join(directory, String(index)), addresses.join()];
+  const links = await openLinks(3, roundTripMs);
+  const addresses = links.members.map(({ address }) => address);
+  const members = links.members.map(({ listenAddress }, index) => {
+    const words = [library, String(index), join(directory, String(index)), listenAddress, addresses.join()];
     const child = spawn(program, words, { stdio: ["pipe", "pipe", "inherit"] });
     // A member that has exited is detected by the end of its output.
     child.stdin.on("error", () => undefined);
@@ -40,6 +42,7 @@ export async function openGoCluster(
       throw new BenchFailure(`${library} has no leader after ${LEADER_WITHIN_MS / 1000} s`);
     },
     async close() {
+      links.close();
       for (const { input } of members) input.end();
       await Promise.all(members.map(({ exited }) => exited));
     },
