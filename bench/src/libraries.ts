@@ -3,14 +3,20 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { buildPackages, buildProgram } from "./built-programs.js";
 import { openCluster } from "./embedded/cluster.js";
+import type { MachineName } from "./embedded/messages.js";
 import { BenchFailure } from "./failure.js";
-import { type LoadedCluster, openGoCluster } from "./libraries/go-cluster.js";
+import { type LoadedCluster, openGoCluster, type Workload } from "./libraries/go-cluster.js";
 import { count } from "./markdown.js";
 import { runBench, type Where } from "./one-table.js";
 import { median } from "./statistics.js";
 
 const VERSIONS = { hashicorp: "1.7.3", wal: "0.4.0", dragonboat: "3.3.8" };
+const PEERS = [
+  { name: "hashicorp", title: `hashicorp/raft ${VERSIONS.hashicorp} with raft-wal ${VERSIONS.wal}` },
+  { name: "dragonboat", title: `Dragonboat ${VERSIONS.dragonboat}` },
+] as const;
 const IN_FLIGHT = [1, 64, 1024];
+const READS_IN_FLIGHT = 64;
 const PAYLOAD_BYTES = 256;
 /** Node.js optimizes code that has run often, so every cluster first gets many commands, and then many small batches. */
 const PREPARATION = [
@@ -25,34 +31,52 @@ interface Library {
   readonly open: (directory: string) => Promise<LoadedCluster>;
   /** The measurements for each element of `IN_FLIGHT`. */
   readonly rates: number[][];
+  /** Null if reads are not measured. */
+  readonly readRates: number[] | null;
 }
 
-function librariesFor({ execArgv }: Where, roundTripMs: number): readonly Library[] {
+interface Table {
+  readonly heading: string;
+  readonly libraries: readonly Library[];
+}
+
+function tablesFor({ execArgv }: Where, roundTrips: readonly number[]): readonly Table[] {
   const program = buildProgram("build-go-raft.mjs", Object.values(VERSIONS).join());
   if (program === null) throw new BenchFailure("the other libraries could not be built: install Go");
   const library = new URL("../../@quorate/raft/dist/index.js", buildPackages()).href;
-  const ours = (title: string, versioned: boolean): Library => ({
-    title,
-    isPeer: false,
-    open: (directory) => openCluster(directory, { execArgv, library, versioned, roundTripMs }),
-    rates: IN_FLIGHT.map(() => []),
+  return roundTrips.flatMap((roundTripMs) => {
+    const ours = (title: string, machine: MachineName): Library => ({
+      title,
+      isPeer: false,
+      open: (directory) => openCluster(directory, { execArgv, library, machine, roundTripMs }),
+      rates: IN_FLIGHT.map(() => []),
+      readRates: machine === "counter" ? null : [],
+    });
+    const peers = (workload: Workload): Library[] =>
+      PEERS.map(({ title, name }) => ({
+        title,
+        isPeer: true,
+        open: (directory) => openGoCluster(program, name, workload, directory, roundTripMs),
+        rates: IN_FLIGHT.map(() => []),
+        readRates: null,
+      }));
+    const link = roundTripMs === 0 ? "loopback" : `${roundTripMs} ms round trip`;
+    return [
+      { heading: `Commits per second, ${link}`, libraries: [...peers("counter"), ours("Quorate", "counter")] },
+      {
+        heading: `Transfers per second, ${link}`,
+        libraries: [
+          ...peers("wallets"),
+          ours("Quorate with a hand-written `StateMachine`", "wallets"),
+          ours("Quorate with a versioned machine", "versioned wallets"),
+        ],
+      },
+    ];
   });
-  const peer = (title: string, name: "hashicorp" | "dragonboat"): Library => ({
-    title,
-    isPeer: true,
-    open: (directory) => openGoCluster(program, name, directory, roundTripMs),
-    rates: IN_FLIGHT.map(() => []),
-  });
-  return [
-    peer(`hashicorp/raft ${VERSIONS.hashicorp} with raft-wal ${VERSIONS.wal}`, "hashicorp"),
-    peer(`Dragonboat ${VERSIONS.dragonboat}`, "dragonboat"),
-    ours("Quorate", false),
-    ours("Quorate with a versioned machine", true),
-  ];
 }
 
 /** Only one cluster runs at a time, so that its background work, such as compaction, cannot slow down another. */
-async function measureOnce({ title, open, rates }: Library, directory: string, measureMs: number): Promise<void> {
+async function measureOnce({ title, open, rates, readRates }: Library, directory: string, measureMs: number): Promise<void> {
   const cluster = await open(directory);
   try {
     for (const step of PREPARATION)
@@ -62,13 +86,21 @@ async function measureOnce({ title, open, rates }: Library, directory: string, m
       rates[index]?.push(commitsPerSecond);
       process.stderr.write(`${title}, ${inFlight} in flight: ${count(commitsPerSecond)}/s\n`);
     }
+    if (readRates === null) return;
+    const reads = await cluster.load(READS_IN_FLIGHT, {
+      reads: true,
+      payloadBytes: PAYLOAD_BYTES,
+      warmUpMs: WARM_UP_MS,
+      measureMs,
+    });
+    readRates.push(reads.commitsPerSecond);
   } finally {
     await cluster.close();
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-function tableOf(heading: string, libraries: readonly Library[]): string[] {
+function tableOf({ heading, libraries }: Table): string[] {
   const rateOf = ({ rates }: Library, index: number): number => median(rates[index] ?? []);
   const peers = libraries.filter(({ isPeer }) => isPeer);
   const cell = (library: Library, index: number): string => {
@@ -78,6 +110,11 @@ function tableOf(heading: string, libraries: readonly Library[]): string[] {
   };
   const head = [heading, ...IN_FLIGHT.map((inFlight) => `${count(inFlight)} in flight`)];
   const rows = libraries.map((library) => [library.title, ...IN_FLIGHT.map((_, index) => cell(library, index))]);
+  if (libraries.some(({ readRates }) => readRates !== null)) {
+    head.push(`Reads, ${READS_IN_FLIGHT} in flight`);
+    for (const [index, { readRates }] of libraries.entries())
+      rows[index]?.push(readRates === null ? "" : count(median(readRates)));
+  }
   return [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`);
 }
 
@@ -91,13 +128,10 @@ await runBench({
   },
   hasProfiles: true,
   async measure({ rounds, seconds, "round-trip": delayedMs }, where) {
-    const tables = [...new Set([0, delayedMs])].map((roundTripMs) => ({
-      heading: `Commits per second, ${roundTripMs === 0 ? "loopback" : `${roundTripMs} ms round trip`}`,
-      libraries: librariesFor(where, roundTripMs),
-    }));
+    const tables = tablesFor(where, delayedMs === 0 ? [0] : [0, delayedMs]);
     for (let round = 0; round < rounds; round += 1)
       for (const library of tables.flatMap(({ libraries }) => libraries))
         await measureOnce(library, join(where.directory, "cluster"), seconds * 1000);
-    return tables.flatMap(({ heading, libraries }) => ["", ...tableOf(heading, libraries)]).slice(1);
+    return tables.flatMap((table) => ["", ...tableOf(table)]).slice(1);
   },
 });

@@ -5,7 +5,7 @@ import type { PeerTlsOptions } from "@quorate/raft";
 import { openLinks } from "../delayed-links.js";
 import { BenchFailure } from "../failure.js";
 import { ForkedNode } from "../forked-node.js";
-import type { Answer, LoadResult, Order, ReadOrder, ReadResult } from "./messages.js";
+import type { Answer, LoadResult, MachineName, Order, ReadOrder, ReadResult } from "./messages.js";
 
 const MEMBER = new URL("./member.js", import.meta.url);
 const NAMES = ["a", "b", "c"] as const;
@@ -16,6 +16,8 @@ const EQUAL_WITHIN_MS = 20_000;
 const CLOSED_WITHIN_MS = 10_000;
 
 export interface LoadSettings {
+  /** The calls are linearizable reads instead of commands. */
+  readonly reads?: boolean;
   readonly payloadBytes: number;
   readonly warmUpMs: number;
   readonly measureMs: number;
@@ -41,8 +43,8 @@ export interface ClusterSettings {
   readonly keepsLog?: boolean;
   /** URL of the module to take the library from. Default: this checkout's. */
   readonly library?: string;
-  /** The state machine is a versioned one from `defineMachine`. Default false. */
-  readonly versioned?: boolean;
+  /** Default "counter". */
+  readonly machine?: MachineName;
   /** The round-trip time that is added between members. Default 0. */
   readonly roundTripMs?: number;
   /** Members speak TLS with each other. */

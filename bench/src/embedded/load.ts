@@ -12,8 +12,12 @@ import type { TallyNode } from "./tally-node.js";
 const TIMED = 8;
 const MANY_OUTSTANDING = 64;
 
-export async function runLoad({ node, propose }: TallyNode, order: LoadOrder): Promise<LoadResult> {
-  const load = new Load(propose, order.payloadBytes, order.outstanding < MANY_OUTSTANDING ? 1 : TIMED);
+export async function runLoad({ node, propose, read }: TallyNode, order: LoadOrder): Promise<LoadResult> {
+  const load = new Load(
+    order.reads === true ? read : propose,
+    order.payloadBytes,
+    order.outstanding < MANY_OUTSTANDING ? 1 : TIMED,
+  );
   load.start(order.outstanding);
   await pause(order.warmUpMs);
   const cpuBefore = order.pids.map(cpuSecondsOf);

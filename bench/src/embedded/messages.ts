@@ -1,6 +1,8 @@
 /** What the benchmark's parent and its three members say to each other, over the channel that `fork` opens. */
 import type { Founder, PeerTlsOptions } from "@quorate/raft";
 
+export type MachineName = "counter" | "wallets" | "versioned wallets";
+
 export interface OpenOrder {
   readonly type: "open";
   readonly id: string;
@@ -13,8 +15,8 @@ export interface OpenOrder {
   readonly keepsLog?: boolean;
   /** URL of the module to take the library from; of another build, for example. Default: this checkout's. */
   readonly library?: string;
-  /** The state machine is a versioned one from `defineMachine`. */
-  readonly versioned?: boolean;
+  /** Default "counter". */
+  readonly machine?: MachineName;
   /** Members speak TLS with each other. */
   readonly tls?: PeerTlsOptions;
 }
@@ -22,6 +24,8 @@ export interface OpenOrder {
 export interface LoadOrder {
   readonly type: "load";
   readonly outstanding: number;
+  /** The calls are linearizable reads instead of commands. */
+  readonly reads?: boolean;
   readonly payloadBytes: number;
   readonly warmUpMs: number;
   readonly measureMs: number;

@@ -9,7 +9,7 @@ export interface Tally {
   checksum: number;
 }
 
-export function addToTally(tally: Tally, command: Uint8Array): void {
+function addToTally(tally: Tally, command: Uint8Array): void {
   const number = (command[0] ?? 0) | ((command[1] ?? 0) << 8) | ((command[2] ?? 0) << 16) | ((command[3] ?? 0) << 24);
   tally.checksum = (Math.imul(tally.checksum, 31) + number) | 0;
   tally.applied += 1;

@@ -1,11 +1,14 @@
-/** A node whose state is a `Tally`, in a plain state machine or in a versioned one. */
+/** A node with one of the benchmarks' state machines, whose state can be summarized as a `Tally`. */
 import type { RaftNode, ReadOptions } from "@quorate/raft";
 import type { OpenOrder } from "./messages.js";
-import { addToTally, type Tally, TallyMachine } from "./tally-machine.js";
+import { type Tally, TallyMachine } from "./tally-machine.js";
+import { initialWallets, randomAccount, randomTransfer, tallyOf, transfer, WalletMachine } from "./wallets.js";
 
 export interface TallyNode {
   readonly node: RaftNode;
+  /** The wallets ignore the command, and propose a random transfer. */
   readonly propose: (command: Uint8Array) => Promise<unknown>;
+  readonly read: () => Promise<unknown>;
   readonly tally: (options: ReadOptions) => Promise<Tally>;
 }
 
@@ -16,12 +19,31 @@ export async function openTallyNode(order: OpenOrder): Promise<TallyNode> {
   const { defineMachine, openRaftNode } = (await import(library)) as typeof import("@quorate/raft");
   const limits = keepsLog ? { snapshotLogEntries: 1e9, snapshotLogBytes: 2 ** 36 } : {};
   const options = { id, cluster, listenAddress, directory, leases, ...limits, ...(tls === undefined ? {} : { tls }) };
-  if (order.versioned !== true) {
-    const node = await openRaftNode({ ...options, stateMachine: () => new TallyMachine() });
-    return { node, propose: (command) => node.propose(command), tally: (asked) => node.read(copyOf, asked) };
+  if (order.machine === "versioned wallets") {
+    const machine = defineMachine({ version: 1, initial: initialWallets(), commands: { transfer } });
+    const node = await openRaftNode({ ...options, stateMachine: machine });
+    const client = machine.client(node);
+    return {
+      node,
+      propose: () => client.transfer(randomTransfer()),
+      read: () => client.read((state) => state.accounts.get(randomAccount())),
+      tally: (asked) => client.read(tallyOf, asked),
+    };
   }
-  const machine = defineMachine({ version: 1, initial: { applied: 0, checksum: 0 }, commands: { add: addToTally } });
-  const node = await openRaftNode({ ...options, stateMachine: machine });
-  const client = machine.client(node);
-  return { node, propose: (command) => client.add(command), tally: (asked) => client.read(copyOf, asked) };
+  if (order.machine === "wallets") {
+    const node = await openRaftNode({ ...options, stateMachine: () => new WalletMachine() });
+    return {
+      node,
+      propose: () => node.propose(Buffer.from(JSON.stringify(randomTransfer()))),
+      read: () => node.read(({ state }) => ({ ...state.accounts.get(randomAccount()) })),
+      tally: (asked) => node.read(({ state }) => tallyOf(state), asked),
+    };
+  }
+  const node = await openRaftNode({ ...options, stateMachine: () => new TallyMachine() });
+  return {
+    node,
+    propose: (command) => node.propose(command),
+    read: () => node.read(copyOf),
+    tally: (asked) => node.read(copyOf, asked),
+  };
 }

@@ -1,6 +1,6 @@
-// One member of a three-process cluster on hashicorp/raft or Dragonboat, whose state is a counter. Every write is synced.
+// One member of a three-process cluster on hashicorp/raft or Dragonboat. Every write is synced.
 //
-//	go-raft hashicorp|dragonboat INDEX DIRECTORY LISTEN_ADDRESS ADDRESS,ADDRESS,ADDRESS
+//	go-raft hashicorp|dragonboat counter|wallets INDEX DIRECTORY LISTEN_ADDRESS ADDRESS,ADDRESS,ADDRESS
 //
 // For each line "IN_FLIGHT BYTES WARM_UP_MS MEASURE_MS" on standard input, the leader runs that load and prints its commits per
 // second. Other members print 0. The process exits when its input closes.
@@ -8,10 +8,12 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log"
+	"math/rand/v2"
 	"net"
 	"os"
 	"strconv"
@@ -45,35 +47,91 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// counter implements the state machines of both libraries. No member restarts, so its snapshots are empty.
+type workload interface {
+	newCommand(bytes int) []byte
+	apply(command []byte) uint64
+}
+
 type counter struct{ count uint64 }
 
-func (c *counter) Apply(*raft.Log) any                  { c.count++; return nil }
-func (c *counter) Snapshot() (raft.FSMSnapshot, error)  { return c, nil }
-func (c *counter) Restore(io.ReadCloser) error          { return nil }
-func (c *counter) Persist(sink raft.SnapshotSink) error { return sink.Close() }
-func (c *counter) Release()                             {}
+func (c *counter) newCommand(bytes int) []byte { return make([]byte, bytes) }
+func (c *counter) apply([]byte) uint64         { c.count++; return 0 }
 
-func (c *counter) ApplyBatch(entries []*raft.Log) []any {
-	c.count += uint64(len(entries))
-	return make([]any, len(entries))
+const accounts = 10_000
+
+type account struct{ balance, updatedAt int64 }
+
+type transfer struct {
+	From   string `json:"from"`
+	To     string `json:"to"`
+	Amount int64  `json:"amount"`
+	At     int64  `json:"at"`
 }
 
-func (c *counter) Update([]byte) (statemachine.Result, error) {
-	c.count++
-	return statemachine.Result{Value: c.count}, nil
+// wallets is the service of embedded/wallets.ts.
+type wallets struct {
+	accounts map[string]*account
+	journal  []transfer
 }
-func (c *counter) Lookup(any) (any, error) { return c.count, nil }
-func (c *counter) SaveSnapshot(io.Writer, statemachine.ISnapshotFileCollection, <-chan struct{}) error {
+
+func accountName(index int) string { return "account-" + strconv.Itoa(index) }
+
+func newWallets() *wallets {
+	w := &wallets{accounts: map[string]*account{}}
+	for index := range accounts {
+		w.accounts[accountName(index)] = &account{balance: 1e9}
+	}
+	return w
+}
+
+func (w *wallets) newCommand(int) []byte {
+	return must(json.Marshal(transfer{accountName(rand.IntN(accounts)), accountName(rand.IntN(accounts)), 5, time.Now().UnixMilli()}))
+}
+
+func (w *wallets) apply(command []byte) uint64 {
+	var request transfer
+	check(json.Unmarshal(command, &request))
+	from, to := w.accounts[request.From], w.accounts[request.To]
+	from.balance -= request.Amount
+	to.balance += request.Amount
+	from.updatedAt, to.updatedAt = request.At, request.At
+	w.journal = append(w.journal, request)
+	return uint64(from.balance)
+}
+
+// machine implements the state machines of both libraries. No member restarts, so its snapshots are empty.
+type machine struct{ workload }
+
+func (m machine) Apply(entry *raft.Log) any            { return m.apply(entry.Data) }
+func (m machine) Snapshot() (raft.FSMSnapshot, error)  { return m, nil }
+func (m machine) Restore(io.ReadCloser) error          { return nil }
+func (m machine) Persist(sink raft.SnapshotSink) error { return sink.Close() }
+func (m machine) Release()                             {}
+
+func (m machine) ApplyBatch(entries []*raft.Log) []any {
+	results := make([]any, len(entries))
+	for index, entry := range entries {
+		if entry.Type == raft.LogCommand {
+			results[index] = m.Apply(entry)
+		}
+	}
+	return results
+}
+
+func (m machine) Update(command []byte) (statemachine.Result, error) {
+	return statemachine.Result{Value: m.apply(command)}, nil
+}
+func (m machine) Lookup(any) (any, error) { return nil, nil }
+func (m machine) SaveSnapshot(io.Writer, statemachine.ISnapshotFileCollection, <-chan struct{}) error {
 	return nil
 }
-func (c *counter) RecoverFromSnapshot(io.Reader, []statemachine.SnapshotFile, <-chan struct{}) error {
+func (m machine) RecoverFromSnapshot(io.Reader, []statemachine.SnapshotFile, <-chan struct{}) error {
 	return nil
 }
-func (c *counter) Close() error { return nil }
+func (m machine) Close() error { return nil }
 
 // openHashicorp uses the library's fastest log store, a cache of recent entries, and its largest batches.
-func openHashicorp(index int, directory, listen string, addresses []string) member {
+func openHashicorp(state machine, index int, directory, listen string, addresses []string) member {
 	settings := raft.DefaultConfig()
 	settings.LocalID, settings.LogOutput = raft.ServerID(addresses[index]), io.Discard
 	settings.MaxAppendEntries, settings.BatchApplyCh = 1024, true
@@ -86,7 +144,7 @@ func openHashicorp(index int, directory, listen string, addresses []string) memb
 		servers = append(servers, raft.Server{ID: raft.ServerID(address), Address: raft.ServerAddress(address)})
 	}
 	check(raft.BootstrapCluster(settings, store, store, snapshots, transport, raft.Configuration{Servers: servers}))
-	node := must(raft.NewRaft(settings, &counter{}, must(raft.NewLogCache(8192, store)), store, snapshots, transport))
+	node := must(raft.NewRaft(settings, state, must(raft.NewLogCache(8192, store)), store, snapshots, transport))
 	return member{
 		isLeader: func() bool { return node.State() == raft.Leader },
 		propose:  func(command []byte) error { return node.Apply(command, 0).Error() },
@@ -94,7 +152,7 @@ func openHashicorp(index int, directory, listen string, addresses []string) memb
 }
 
 // openDragonboat uses the default log store, takes no snapshots, and proposes without a session, as the others do.
-func openDragonboat(index int, directory, listen string, addresses []string) member {
+func openDragonboat(state machine, index int, directory, listen string, addresses []string) member {
 	for _, name := range []string{"dragonboat", "config", "raft", "raftpb", "rsm", "transport", "logdb"} {
 		logger.GetLogger(name).SetLevel(logger.ERROR)
 	}
@@ -103,7 +161,7 @@ func openDragonboat(index int, directory, listen string, addresses []string) mem
 	host := must(dragonboat.NewNodeHost(config.NodeHostConfig{NodeHostDir: directory, RTTMillisecond: 100, RaftAddress: addresses[index], ListenAddress: listen}))
 	members := map[uint64]string{1: addresses[0], 2: addresses[1], 3: addresses[2]}
 	settings := config.Config{NodeID: id, ClusterID: group, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true}
-	check(host.StartCluster(members, false, func(uint64, uint64) statemachine.IStateMachine { return &counter{} }, settings))
+	check(host.StartCluster(members, false, func(uint64, uint64) statemachine.IStateMachine { return state }, settings))
 	session := host.GetNoOPSession(group)
 	return member{
 		isLeader: func() bool {
@@ -123,7 +181,7 @@ func openDragonboat(index int, directory, listen string, addresses []string) mem
 	}
 }
 
-func commitsPerSecond(leader member, inFlight, bytes int, warmUp, measure time.Duration) float64 {
+func commitsPerSecond(leader member, load workload, inFlight, bytes int, warmUp, measure time.Duration) float64 {
 	var commits atomic.Int64
 	var isOver atomic.Bool
 	var callers sync.WaitGroup
@@ -132,7 +190,7 @@ func commitsPerSecond(leader member, inFlight, bytes int, warmUp, measure time.D
 		go func() {
 			defer callers.Done()
 			for !isOver.Load() {
-				check(leader.propose(make([]byte, bytes)))
+				check(leader.propose(load.newCommand(bytes)))
 				commits.Add(1)
 			}
 		}()
@@ -147,9 +205,13 @@ func commitsPerSecond(leader member, inFlight, bytes int, warmUp, measure time.D
 }
 
 func main() {
-	open := map[string]func(int, string, string, []string) member{"hashicorp": openHashicorp, "dragonboat": openDragonboat}[os.Args[1]]
-	check(os.MkdirAll(os.Args[3], 0o700))
-	self := open(must(strconv.Atoi(os.Args[2])), os.Args[3], os.Args[4], strings.Split(os.Args[5], ","))
+	open := map[string]func(machine, int, string, string, []string) member{"hashicorp": openHashicorp, "dragonboat": openDragonboat}[os.Args[1]]
+	state := machine{&counter{}}
+	if os.Args[2] == "wallets" {
+		state = machine{newWallets()}
+	}
+	check(os.MkdirAll(os.Args[4], 0o700))
+	self := open(state, must(strconv.Atoi(os.Args[3])), os.Args[4], os.Args[5], strings.Split(os.Args[6], ","))
 	for {
 		var inFlight, bytes int
 		var warmUpMs, measureMs time.Duration
@@ -158,7 +220,7 @@ func main() {
 		}
 		rate := 0.0
 		if self.isLeader() {
-			rate = commitsPerSecond(self, inFlight, bytes, warmUpMs*time.Millisecond, measureMs*time.Millisecond)
+			rate = commitsPerSecond(self, state, inFlight, bytes, warmUpMs*time.Millisecond, measureMs*time.Millisecond)
 		}
 		fmt.Println(rate)
 	}

@@ -9,6 +9,8 @@ import { BenchFailure } from "../failure.js";
 
 const LEADER_WITHIN_MS = 20_000;
 
+export type Workload = "counter" | "wallets";
+
 export interface LoadedCluster {
   load(inFlight: number, settings: LoadSettings): Promise<{ readonly commitsPerSecond: number }>;
   close(): Promise<void>;
@@ -17,13 +19,14 @@ export interface LoadedCluster {
 export async function openGoCluster(
   program: string,
   library: "hashicorp" | "dragonboat",
+  workload: Workload,
   directory: string,
   roundTripMs: number,
 ): Promise<LoadedCluster> {
   const links = await openLinks(3, roundTripMs);
   const addresses = links.members.map(({ address }) => address);
   const members = links.members.map(({ listenAddress }, index) => {
-    const words = [library, String(index), join(directory, String(index)), listenAddress, addresses.join()];
+    const words = [library, workload, String(index), join(directory, String(index)), listenAddress, addresses.join()];
     const child = spawn(program, words, { stdio: ["pipe", "pipe", "inherit"] });
     // A member that has exited is detected by the end of its output.
     child.stdin.on("error", () => undefined);
