@@ -32,7 +32,7 @@ export const RETURNED_PROMISE = "it returned a promise, but commands must be syn
 export const RETURN_PLAIN_DATA = "return plain data, such as [...map.keys()]";
 const NEEDS_VERSION = "the cluster's state is versioned, but this member's definition is not: deploy the definition with version";
 
-/** A step of `applyInSteps` ends after this many entries or bytes. */
+/** A program that wraps the machine calls `applyInSteps` without a clock. A step then ends after this many entries or bytes. */
 const ENTRIES_PER_STEP = 128;
 const BYTES_PER_STEP = 128 * 1024;
 
@@ -74,13 +74,15 @@ export class Machine<State extends object> implements DefinedMachine<State> {
     return withChecksums(results, checksums);
   }
 
-  *applyInSteps(entries: readonly CommittedEntry[]): Generator<undefined, Results, undefined> {
+  *applyInSteps(entries: readonly CommittedEntry[], isSliceOver?: () => boolean): Generator<undefined, Results, undefined> {
     const results: (Uint8Array | undefined)[] = [];
     const checksums: (number | null)[] = [];
     let bytes = 0;
     for (const entry of entries) {
       bytes += entry.data.length;
-      if (results.push(this.#applyWithChecksum(entry, checksums)) % ENTRIES_PER_STEP !== 0 && bytes < BYTES_PER_STEP) continue;
+      const count = results.push(this.#applyWithChecksum(entry, checksums));
+      const endsStep = isSliceOver?.() ?? (count % ENTRIES_PER_STEP === 0 || bytes >= BYTES_PER_STEP);
+      if (!endsStep) continue;
       bytes = 0;
       yield;
     }

@@ -2,7 +2,7 @@
  * The interface between a node and a versioned state machine (machine/versioned). Such a machine runs each command once, on the
  * leader, and the log carries the resulting changes instead of the command. group/machine/execution.ts drives it.
  */
-import type { StateMachine } from "./state-machine.js";
+import type { CommittedEntry, Results, StateMachine } from "./state-machine.js";
 import type { Overrun, Stopwatch, TimeLimit } from "./time-limit.js";
 
 /** A symbol, because a byte-level state machine may have a property of any name. */
@@ -11,6 +11,8 @@ export const EXECUTOR: unique symbol = Symbol.for("quorate.executor");
 /** A state machine from `defineMachine`. The executor is null if the definition has no `version`. */
 export interface WithExecutor {
   readonly [EXECUTOR]?: Executor | null;
+  /** Ends a step when `isSliceOver` returns true, because only the node has a clock. */
+  applyInSteps?(entries: readonly CommittedEntry[], isSliceOver?: () => boolean): Iterator<unknown, Results, undefined>;
 }
 
 /** Returns undefined for a byte-level state machine. */

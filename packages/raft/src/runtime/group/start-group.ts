@@ -98,7 +98,7 @@ export function startGroup<Machine extends StateMachine>(
     ...(recovering === undefined ? {} : { recovering: { ...recovering, firstRequestId } }),
   });
   const context = owner === null ? null : { owner, metadataAt: (index: number, term: number) => metadataAt(raft, index, term) };
-  const host = new MachineHost(machine, sessions, context);
+  const host = new MachineHost(machine, sessions, context, clock);
   host.skipTo(raft.lastApplied);
   const sender = new MessageSender(peers, group.number, () => hostProcess.flush());
   const versions = executor === undefined ? null : new CodeVersions(group, raft, executor?.code);

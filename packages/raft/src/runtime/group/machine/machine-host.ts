@@ -6,11 +6,14 @@
  */
 import { invariant } from "../../../core/invariants.js";
 import type { SnapshotMetadata } from "../../../core/output.js";
-import type { Entry, Index, Term } from "../../../core/types.js";
+import type { Entry, Index, Micros, Term } from "../../../core/types.js";
+import { executorOf, type WithExecutor } from "../../api/executor.js";
 import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
+import type { Clock } from "../../ports.js";
 import { type SessionReply, type SessionStep, SessionTable } from "../sessions/table.js";
 import { freezeSessions } from "../sessions/table-codec.js";
 import { type CheckpointOwner, changedRecords, recordsOf } from "./durable-machine.js";
+import { SLICE_MICROS } from "./time-slices.js";
 import { checkChunk, checkIterable, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
 
 /** Called for every applied entry, with the command's result or the outcome of a session request. */
@@ -61,9 +64,17 @@ export class MachineHost<Machine extends StateMachine> {
   #work: Work | null = null;
   /** The last entry that the state includes, at least in part. Null in the offline tools, which run no core to compare it with. */
   #index: Index | null = null;
+  readonly #clock: Pick<Clock, "now">;
+  #stepStart: Micros = 0;
 
-  /** `context` is needed only for an on-disk state machine. */
-  constructor(machine: Machine, sessions: SessionTable = new SessionTable(), context: DurableContext | null = null) {
+  /** `context` is needed only for an on-disk state machine, and `clock` only where a long step would delay heartbeats. */
+  constructor(
+    machine: Machine,
+    sessions: SessionTable = new SessionTable(),
+    context: DurableContext | null = null,
+    clock: Pick<Clock, "now"> = { now: () => 0 },
+  ) {
+    this.#clock = clock;
     this.#machine = machine;
     this.#sessions = sessions;
     this.#context = context;
@@ -160,6 +171,7 @@ export class MachineHost<Machine extends StateMachine> {
     const work = this.#work;
     if (work === null) return true;
     const { entries, commands } = work.batch;
+    this.#stepStart = this.#clock.now();
     const step = guardApply("applyInSteps", entries, commands, () => work.steps.next());
     if (step.done !== true) return false;
     const results = this.#accept(step.value, work.batch);
@@ -171,7 +183,7 @@ export class MachineHost<Machine extends StateMachine> {
   #begin(batch: Batch, applied: AppliedCallback, commit: (() => void) | null): boolean {
     const { entries, commands } = batch;
     if (commands.length > 0 && this.#machine.applyInSteps !== undefined) {
-      const steps = guardApply("applyInSteps", entries, commands, () => this.#machine.applyInSteps?.(commands));
+      const steps = guardApply("applyInSteps", entries, commands, () => this.#stepsOf(commands));
       if (steps !== undefined) {
         this.#work = { batch, steps, applied, commit };
         return this.applyNext();
@@ -179,6 +191,13 @@ export class MachineHost<Machine extends StateMachine> {
     }
     end({ batch, applied, commit }, this.#applyAtOnce(batch));
     return true;
+  }
+
+  /** A defined machine's commands are sliced by time. Any other machine chooses its own steps. */
+  #stepsOf(commands: readonly CommittedEntry[]): Work["steps"] | undefined {
+    const machine = this.#machine;
+    if (executorOf(machine) === undefined) return machine.applyInSteps?.(commands);
+    return (machine as WithExecutor).applyInSteps?.(commands, () => this.#clock.now() - this.#stepStart >= SLICE_MICROS);
   }
 
   #applyAtOnce(batch: Batch): Results {
