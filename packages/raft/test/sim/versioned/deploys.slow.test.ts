@@ -104,7 +104,7 @@ test("a command that needs a migration that has not run yet is found, shrunk and
     commands: { add: (state: State) => (state.log as number[]).push(state.n) },
   });
   const workload = { name: "early", stateMachine: first, deploys: [second], operation: () => first.operation("add") };
-  const finding = runPlan(drawPlan(2, { ...CALM, stormMicros: 3_000_000 }), workload);
+  const finding = runPlan(drawPlan(3, { ...CALM, stormMicros: 3_000_000 }), workload);
   const failure = finding instanceof Finding ? explainFinding(finding, workload, 20) : null;
   expect(failure?.timeline.at(-1)).toMatch(/the command add failed .*deploys\.slow\.test\.[jt]s.*The state still has version 1/);
   expect(failure?.timeline.join("\n")).toMatch(/n\d is upgraded to deploys\[0\]/);
