@@ -130,6 +130,15 @@ describe.each([
     expect(evaluate(text, flags)).toBe("1005");
   });
 
+  test("a failed command's error names the user's line, not the bundle", () => {
+    const text = `
+      const commands = { total: (prices) => prices.reduce((sum, price) => sum + price) };
+      const definition = (${load}("@quorate/raft")).defineMachine({ version: 1, initial: [], commands });
+      const { client } = (${load}("@quorate/raft/testing")).createTestMachine(definition);
+      await client.total().catch((error) => console.log(error.message));`;
+    expect(evaluate(text, flags)).toMatch(/\(at \S*total /);
+  });
+
   test("a test cluster starts its nodes, which find the thread that hashes passwords", () => {
     const text = `
       const cluster = await (${load}("quorate/testing")).startCluster({ nodes: 1 });

@@ -1,8 +1,10 @@
 /** Finds the line of the user's code in which an error occurred. */
 import { describeThrown } from "../values/errors.js";
 
-/** The library's own folder, as it appears in a stack trace. It is taken from one, so that source maps affect both alike. */
-const LIBRARY = /([^ (]*)[\\/]machine[\\/]versioned[\\/]location\.[jt]s/.exec(new Error().stack ?? "")?.[1];
+/** Finds the library's folder in the path of this code, which is either a module or a part of the installed bundles. */
+const OWN_FOLDER = /([^ (]*)[\\/](?:machine[\\/]versioned[\\/]location\.[jt]s|(?<=@quorate[\\/]raft[\\/]dist[\\/]))/;
+/** The folder as it appears in a stack trace. It is taken from one, so that source maps affect both alike. */
+const LIBRARY = OWN_FOLDER.exec(new Error().stack ?? "")?.[1];
 
 /** Describes an error and its location. It never throws, because a retry of the same command would stop each leader in turn. */
 export function describeFailure(error: unknown): string {
