@@ -4,6 +4,7 @@ import { type Booking, bookSeat, freeSeats, HOLD_MS, holdSeat } from "./rules.js
 
 export const seats = defineMachine({
   version: 1,
+  strict: true,
   initial: { seats: freeSeats() },
   events: {} as { booked: Booking },
   commands: {

@@ -4,6 +4,7 @@ import { type Booking, bookSeat, freeSeats, HOLD_MS, holdSeat } from "./rules.js
 
 export const seats = defineMachine({
   version: 2,
+  strict: true,
   initial: { seats: freeSeats(), waitlist: new Set<string>() },
   migrations: {
     2(state) {

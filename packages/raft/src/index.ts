@@ -2,7 +2,12 @@
  * @quorate/raft: Raft consensus for a Node.js program.
  *
  * ```ts
- * const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state, by: number) => (state.count += by) } });
+ * const counter = defineMachine({
+ *   version: 1,
+ *   strict: true,
+ *   initial: { count: 0 },
+ *   commands: { add: (state, by: number) => (state.count += by) },
+ * });
  * const node = await openRaftNode({ id: "a", cluster, directory: "data/a", stateMachine: counter });
  * const count = await counter.client(node).add(5);
  * ```

@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, describe, expect, test, vi } from "vitest";
 import { defineMachine, Rejection } from "../../src/index.js";
 import { LocalLeader, localClient, restored } from "./local.js";
 
@@ -21,6 +21,10 @@ const source = readFileSync(createRequire(import.meta.url).resolve("fast-deep-eq
 writeFileSync(join(folder, "app.cjs"), source.replaceAll(/\/\/.*|\n/g, ""));
 const bundled = createRequire(import.meta.url)(join(folder, "app.cjs")) as Equality;
 afterAll(() => rmSync(folder, { recursive: true }));
+
+// strict.test.ts checks the warning about a hidden key.
+const warnings = vi.spyOn(process, "emitWarning").mockReturnValue();
+afterAll(() => warnings.mockRestore());
 
 const load = (file: string) => createRequire(import.meta.url)(file) as (state: State, word: string) => unknown;
 

@@ -106,3 +106,9 @@ export function replayed<State>(create: () => DefinedMachine<State>, log: readon
   machine.apply(log.map((data, index) => ({ index: index + 1, term: 1, data })));
   return machine;
 }
+
+/** The `drafts` suite runs every seed with both values of `strict`. The default run repeats only every third seed with it. */
+export function withStrictness(seeds: readonly number[]): (readonly [seed: number, strict: boolean])[] {
+  const strictSeeds = seeds.filter((seed) => process.env["DIFFERENTIAL_SEEDS"] !== undefined || seed % 3 === 0);
+  return [...seeds.map((seed) => [seed, false] as const), ...strictSeeds.map((seed) => [seed, true] as const)];
+}

@@ -64,6 +64,14 @@ export const MACHINE: readonly Mutant[] = [
       caughtBy: { file: "machine/plain-data" },
     },
   ]),
+  ...bugsIn("packages/raft/src/machine/drafts/draft.ts", "machine/strict", [
+    {
+      id: "PD14",
+      title: "a strict machine's time limit does not stop a scan of keys",
+      find: "this.scope.checkScan();",
+      replace: "",
+    },
+  ]),
   ...bugsIn("packages/raft/src/machine/drafts/array-draft.ts", "machine/plain-data", [
     {
       id: "PD03",

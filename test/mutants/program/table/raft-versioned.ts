@@ -88,8 +88,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL01",
       title: "commands and timers have no time limit",
-      find: "slices.run(definition.versioning.timeLimit, step)",
-      replace: "slices.run({ ms: Number.POSITIVE_INFINITY }, step)",
+      find: "slices.run(limit, step)",
+      replace: "slices.run({ ...limit, ms: Number.POSITIVE_INFINITY }, step)",
       caughtBy: { file: "machine/time-limit" },
     },
     {
@@ -102,8 +102,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL03",
       title: "a command that was terminated at its time limit can still use `this`",
-      find: "definition.within(null, () => slices.run(definition.versioning.timeLimit, step))",
-      replace: "slices.run(definition.versioning.timeLimit, step)",
+      find: "definition.within(null, () => slices.run(limit, step))",
+      replace: "slices.run(limit, step)",
       caughtBy: { file: "machine/time-limit" },
     },
     {

@@ -3,6 +3,7 @@ import { checkOptionNames, invalid, shown } from "../../runtime/api/given-option
 import type { ReadOptions } from "../../runtime/api/node.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
 import { type Handler, Machine } from "../classic/machine.js";
+import { hiddenKeyWarning } from "../drafts/hidden-keys.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
 import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
@@ -17,7 +18,7 @@ import type { MachineDefinition, MachineOptions, PreparedCommand } from "./defin
 import { EventDelivery } from "./event-delivery.js";
 import { readState, watch } from "./watch.js";
 
-const NEEDED = "{ version: 1, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
+const NEEDED = "{ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
 /** `read` is a method of the client, and `then` would make `await` treat the client as a promise. */
 const RESERVED = ["read", "then"];
 
@@ -29,7 +30,12 @@ const RESERVED = ["read", "then"];
  * command, so commands must be deterministic and must never change.
  *
  * ```ts
- * const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state, by: number) => (state.count += by) } });
+ * const counter = defineMachine({
+ *   version: 1,
+ *   strict: true,
+ *   initial: { count: 0 },
+ *   commands: { add: (state, by: number) => (state.count += by) },
+ * });
  * const node = await openRaftNode({ id, cluster, directory, stateMachine: counter });
  * const count = await counter.client(node).add(5);
  * ```
@@ -48,8 +54,9 @@ export function defineMachine<
       `initial is ${shown(options.initial)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`,
     );
   const initial = new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, options.initial, "initial").bytes));
-  const timeLimit = { ...checkTimeLimit(options), hasCustomCodec: codec !== defaultCodec };
-  const versioned = checkVersioning(options, timeLimit);
+  const givenLimit = { ...checkTimeLimit(options), hasCustomCodec: codec !== defaultCodec };
+  const versioned = checkVersioning(options, givenLimit);
+  const { timeLimit, strictness } = versioned ?? { timeLimit: givenLimit, strictness: { warn: hiddenKeyWarning() } };
   const definition = versioned === null ? null : new VersionedDefinition(versioned, initial, functions, codec);
   // Bound, so that a command can call another through `this`.
   const commands = definition?.commands ?? new Map(functions.map(([name, command]) => [name, command.bind(options.commands)]));
@@ -96,7 +103,7 @@ export function defineMachine<
   const watchQuery: Definition["watch"] = (node, query, watchOptions) =>
     watch(node, query, watchOptions, limitOf(query, timeLimit));
   const create = (): Machine<State> =>
-    definition === null ? new Machine(initial, commands, codec) : new VersionedMachine(definition);
+    definition === null ? new Machine(initial, commands, codec, strictness) : new VersionedMachine(definition);
   return Object.assign(create, { client, prepare, operation, watch: watchQuery, handle, admin }) as Definition;
 }
 

@@ -46,7 +46,8 @@ export interface MachineOptions<State, Commands, Events = Record<never, never>, 
   readonly timeLimitMs?: number | undefined;
   /**
    * Whether a function that ignores its time limit is terminated shortly before an election would start. Termination can damage
-   * libraries in the process. With false, such a function blocks the process until it returns. Default true.
+   * libraries in the process. With false, such a function blocks the process until it returns. The default is true, but with
+   * `strict`, it is true only for migrations.
    */
   readonly allowTermination?: boolean | undefined;
 }

@@ -6,7 +6,7 @@ import type { CommittedEntry, Results, StateMachine } from "../../runtime/api/st
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import { callWithDrafts } from "../drafts/call.js";
 import { copyOut } from "../drafts/plain-copy.js";
-import { DraftScope } from "../drafts/scope.js";
+import { DraftScope, type Strictness } from "../drafts/scope.js";
 import type { MachineCodec } from "../values/codec.js";
 import { describeThrown, Rejection } from "../values/errors.js";
 import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "../values/messages.js";
@@ -39,14 +39,22 @@ const BYTES_PER_STEP = 128 * 1024;
 export class Machine<State extends object> implements DefinedMachine<State> {
   tree: StateTree;
   protected readonly codec: MachineCodec;
+  protected readonly strictness: Strictness;
   readonly #commands: ReadonlyMap<string, Handler>;
   #chunks: Uint8Array[] = [];
   /** The checksum of the entry being applied. It stays null if no command runs here, as with replicated changes. */
   #checksum: number | null = null;
 
-  constructor(initial: Uint8Array, commands: ReadonlyMap<string, Handler>, codec: MachineCodec, isReadOnly = false) {
+  constructor(
+    initial: Uint8Array,
+    commands: ReadonlyMap<string, Handler>,
+    codec: MachineCodec,
+    strictness: Strictness,
+    isReadOnly = false,
+  ) {
     this.tree = new StateTree(decode(codec, initial) as State, isReadOnly);
     this.codec = codec;
+    this.strictness = strictness;
     this.#commands = commands;
   }
 
@@ -59,7 +67,7 @@ export class Machine<State extends object> implements DefinedMachine<State> {
   }
 
   read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch): Result {
-    const options = { codec: this.codec, purpose: "query", stopwatch } as const;
+    const options = { codec: this.codec, purpose: "query", strictness: this.strictness, stopwatch } as const;
     const outcome = callWithDrafts(this.tree.root, options, (state) => query(state as State));
     if (!outcome.ok) throw outcome.error;
     const copy = copyOut(synchronous(outcome.result), "the query's result", (leaf) => leaf);

@@ -7,7 +7,7 @@
  * - A proxy could not imitate its container: `structuredClone` refuses it, and `util.isDeepStrictEqual` finds no contents in the
  *   proxy of a Map. The next call gets a real copy of that container.
  * - A long query threw a TypeError, probably by writing to a frozen record. The next call gets only drafts.
- * - The function may have taken an inherited `constructor` for a member of the state (hidden-keys.ts).
+ * - The machine is not strict, and the function may have taken an inherited `constructor` for data (hidden-keys.ts).
  */
 import { NO_LIMIT } from "../../runtime/api/time-limit.js";
 import { Rejection } from "../values/errors.js";

@@ -42,6 +42,8 @@ export interface Scope {
   draftOf(view: unknown): Draft | undefined;
   /** Called before every access to a draft. Throws once the call has ended, or has exceeded its time limit. */
   count(draft: { readonly path: string }, accesses?: number): void;
+  /** Called for each step of a scan that counts as one access. A strict machine has no termination that would stop the scan. */
+  checkScan(): void;
   /** Called when the function changes a draft. */
   wrote(): void;
   /** Whether everything that the function could see of a draft is still as it is in the state. */
@@ -137,7 +139,10 @@ export class Draft {
   *keys(): Generator<unknown, undefined> {
     this.scope.count(this);
     this.overlay ??= new Overlay(this.base);
-    yield* this.overlay.keys();
+    for (const key of this.overlay.keys()) {
+      this.scope.checkScan();
+      yield key;
+    }
   }
 
   /** The keys of an object or array, unless it may have changed. */

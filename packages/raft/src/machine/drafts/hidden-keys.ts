@@ -1,5 +1,5 @@
 /**
- * Decides when a function finds no inherited `constructor` or `__proto__` in the state.
+ * Decides when a function finds no inherited `constructor` or `__proto__` in the state. A strict machine never calls this file.
  *
  * Libraries compare these with `Object` and its prototype, and need the real ones. A word count or an index may instead be looking
  * up a caller's word, and must find nothing. A proxy sees the same read in both cases, but the source code differs: `a.constructor`
@@ -8,7 +8,8 @@
  * - Finding that code takes several microseconds, so `constructor` is hidden only if there is reason to expect a lookup.
  * - A library that has listed an object's keys may be inspecting it, as object-hash does. That needs more than a mention in a text.
  */
-import { isLibrary, siteOfCaller, sourceAround } from "../values/caller.js";
+import { readFileSync } from "node:fs";
+import { isLibrary, siteOfCaller } from "../values/caller.js";
 import { entriesOf, kindOf } from "../values/values.js";
 import type { Draft } from "./draft.js";
 
@@ -17,6 +18,44 @@ export type Trap = (...args: never[]) => unknown;
 /** Source code that names the key: after the position of a read, as in `a.constructor`, or before it, as in `"constructor" in a`. */
 const NAMED_AFTER = /^(\??\.)?(\[\s*["'`])?(constructor|__proto__)\b/;
 const NAMED_BEFORE = /\b(constructor|__proto__)["':]\s*$/;
+const MENTIONED = /(?<![a-z])constructor(?![a-z])|__proto__/i;
+
+type Excerpt = readonly [before: string, after: string];
+
+const EXCERPT_LENGTH = "?.[ 'constructor']".length;
+/** By site. The program's size bounds their number. */
+const excerpts = new Map<string, Excerpt>();
+
+/** Returns a few characters of source code on each side of a site. They are empty if the file cannot be read. */
+function sourceAround(site: string): Excerpt {
+  const known = excerpts.get(site);
+  if (known !== undefined) return known;
+  const [, file, line, column] = /^((?:file:|\/|\w:\\).*):(\d+):(\d+)$/.exec(site) ?? [];
+  try {
+    const source = file === undefined ? "" : readFileSync(file.startsWith("file:") ? new URL(file) : file, "utf8");
+    const text = source.split(/\r\n?|[\n\u2028\u2029]/)[Number(line) - 1] ?? "";
+    const at = Number(column) - 1;
+    // Unlike a slice, a clone does not keep the whole file in memory.
+    excerpts.set(site, structuredClone([text.slice(Math.max(0, at - EXCERPT_LENGTH), at), text.slice(at, at + EXCERPT_LENGTH)]));
+  } catch (error) {
+    // A shortage of descriptors passes, so the next read tries again.
+    if (!/^E[MN]FILE$/.test((error as NodeJS.ErrnoException).code ?? "")) excerpts.set(site, ["", ""]);
+  }
+  return excerpts.get(site) ?? ["", ""];
+}
+
+/** Returns a function that warns on its first call. */
+export function hiddenKeyWarning(): (key: string, site: string) => void {
+  let hasWarned = false;
+  return (key, site) => {
+    if (hasWarned) return;
+    hasWarned = true;
+    process.emitWarning(
+      `a state machine hid the inherited key ${key} from the code at ${site}, guessing that a caller chose the key. To stop guessing, keep such keys in a Map, and pass version and strict: true to defineMachine`,
+      "QuorateWarning",
+    );
+  };
+}
 
 export function isAmbiguousKey(key: PropertyKey): key is string {
   return key === "constructor" || key === "__proto__";
@@ -34,10 +73,11 @@ export class HiddenKeys {
   /** The drafts on which a read that may have been a lookup has found the real value. */
   readonly #read = new Set<Draft>();
   #hasStored = false;
+  readonly #warn: (key: string, site: string) => void;
 
-  constructor(args: unknown) {
-    if (hasText(args, /constructor|__proto__/i))
-      this.#lookup = hasText(args, /^(constructor|__proto__)$/i) ? "likely" : "possible";
+  constructor(args: unknown, warn: (key: string, site: string) => void) {
+    this.#warn = warn;
+    if (hasText(args, MENTIONED)) this.#lookup = hasText(args, /^(constructor|__proto__)$/i) ? "likely" : "possible";
   }
 
   /** Notes a read through a running proxy trap. Returns whether it must find nothing. */
@@ -47,7 +87,10 @@ export class HiddenKeys {
       const [before, after] = sourceAround(site);
       // If the file was transformed or has been replaced, its text matches nothing, and the read counts as a lookup.
       if (site.startsWith("node:") || NAMED_AFTER.test(after) || NAMED_BEFORE.test(before)) return false;
-      if (this.#lookup === "likely" || !draft.wasListed || !isLibrary(site)) return true;
+      if (this.#lookup === "likely" || !draft.wasListed || !isLibrary(site)) {
+        this.#warn(key, site);
+        return true;
+      }
     }
     this.#read.add(draft);
     return false;

@@ -1,9 +1,9 @@
 /** Turns a value that contains drafts into plain data. */
 
 import { headOf } from "../values/arrays.js";
-import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, copyLeaf } from "../values/leaves.js";
 import { copyTree, kindOf } from "../values/values.js";
+import type { Scope } from "./draft.js";
 import { draftOfView } from "./views.js";
 
 /**
@@ -26,14 +26,15 @@ export function copyOut<Value>(value: Value, path: string, ownLeaf: (leaf: objec
     if (draft?.scope.isAsStored(draft) !== true) return undefined;
     // Copying the container itself is many times faster than reading it through proxies.
     draft.scope.count(draft);
-    return copyStored(draft.scope.codec, draft.base, path);
+    return copyStored(draft.scope, draft.base, path);
   }) as Value;
 }
 
-function copyStored(codec: MachineCodec, stored: object, path: string): unknown {
+function copyStored(scope: Scope, stored: object, path: string): unknown {
   return copyTree(stored, path, 0, (member) => {
-    if (kindOf(member) === null) return copyLeaf(codec, member);
+    if (kindOf(member) === null) return copyLeaf(scope.codec, member);
+    scope.checkScan();
     const head = Array.isArray(member) ? headOf(member) : 0;
-    return head === 0 ? undefined : copyStored(codec, (member as unknown[]).slice(head), path);
+    return head === 0 ? undefined : copyStored(scope, (member as unknown[]).slice(head), path);
   });
 }

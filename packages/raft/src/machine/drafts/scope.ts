@@ -16,9 +16,14 @@ import type { Overlays } from "./overlay.js";
 import { createDraft, draftOfView, proxyOf, type ViewScope } from "./views.js";
 import { writeBack } from "./write-back.js";
 
+/** A machine that is not strict may hide inherited keys, and reports that through `warn`. */
+export type Strictness = "strict" | { readonly warn: (key: string, site: string) => void };
+
 export interface DraftOptions {
   readonly codec: MachineCodec;
   readonly purpose: Purpose;
+  /** Absent for a replayed command, which it must not affect. */
+  readonly strictness?: Strictness;
   readonly overlays?: Overlays;
   readonly mayMove?: boolean;
   /** Decodes the arguments of a command. */
@@ -54,6 +59,7 @@ export class DraftScope implements ViewScope {
   latest: object | null = null;
   /** Whether the function has received frozen records. */
   hasSharedFrozen = false;
+  readonly #strictness: Strictness | undefined;
   readonly #args: DraftOptions["args"];
   readonly #stopwatch: Stopwatch | undefined;
   readonly #adjustments: Adjustments;
@@ -72,6 +78,7 @@ export class DraftScope implements ViewScope {
     this.overlays = options.overlays?.size === 0 ? undefined : options.overlays;
     this.mayMove = options.mayMove ?? options.purpose === "query";
     this.placed = options.purpose === "command" ? [] : null;
+    this.#strictness = options.strictness;
     this.#args = options.args;
     this.#stopwatch = options.stopwatch;
     this.#proxiedReads = adjustments.mayShareFrozen
@@ -88,8 +95,9 @@ export class DraftScope implements ViewScope {
     return this.#state;
   }
 
-  get hiddenKeys(): HiddenKeys {
-    this.#adjustments.hiddenKeys ??= new HiddenKeys(this.#args?.());
+  get hiddenKeys(): HiddenKeys | null {
+    if (typeof this.#strictness !== "object") return null;
+    this.#adjustments.hiddenKeys ??= new HiddenKeys(this.#args?.(), this.#strictness.warn);
     return this.#adjustments.hiddenKeys;
   }
 
@@ -157,6 +165,10 @@ export class DraftScope implements ViewScope {
       throw new TypeError(`${draft.path} was used ${this.#closedBecause}`);
     this.#proxiedReads -= accesses;
     this.#stopwatch?.check();
+  }
+
+  checkScan(): void {
+    if (this.#strictness === "strict") this.#stopwatch?.check();
   }
 
   /** Ends the use of the drafts. `reason` completes the error message "state.x was used". */

@@ -11,7 +11,8 @@ import { type HiddenKeys, isAmbiguousKey, type Trap } from "./hidden-keys.js";
 import { inherited, readOnly } from "./inherited.js";
 
 export interface ViewScope extends Scope {
-  readonly hiddenKeys: HiddenKeys;
+  /** Null in a strict machine, and for a replayed command. */
+  readonly hiddenKeys: HiddenKeys | null;
   /** Called before the function gets anything that leads to the built-in classes. */
   exposeBuiltIns(): void;
   /** Aborts the call, so that it is repeated with a real copy of the draft. */
@@ -118,8 +119,7 @@ class Handler implements ProxyHandler<object> {
   }
 
   protected hides(key: PropertyKey, trap: "get" | "has"): boolean {
-    if (this.scope.purpose === "replayed" || !isAmbiguousKey(key)) return false;
-    return this.scope.hiddenKeys.hides(this.draft, key, Reflect.get(this, trap) as Trap);
+    return isAmbiguousKey(key) && this.scope.hiddenKeys?.hides(this.draft, key, Reflect.get(this, trap) as Trap) === true;
   }
 
   refuse(operation: string): never {
@@ -147,7 +147,7 @@ class ObjectHandler extends Handler {
 
   override set(_base: object, key: PropertyKey, value: unknown): boolean {
     if (typeof key === "symbol") this.refuse("symbols as keys");
-    if (isAmbiguousKey(key)) this.scope.hiddenKeys.stored(this.draft);
+    if (isAmbiguousKey(key)) this.scope.hiddenKeys?.stored(this.draft);
     this.draft.set(key, value);
     return true;
   }

@@ -4,7 +4,7 @@
  */
 import type { CodeVersion, LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
-import { describeOverrun, NO_LIMIT, type Overrun, type Stopwatch } from "../../runtime/api/time-limit.js";
+import { describeOverrun, NO_LIMIT, type Overrun, type Stopwatch, type TimeLimit } from "../../runtime/api/time-limit.js";
 import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../classic/machine.js";
 import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
 import type { DraftChange } from "../drafts/draft.js";
@@ -88,18 +88,18 @@ export class CommandBatch {
   }
 
   /** Runs a slice of steps under the time limit. */
-  limited(step: (stopwatch: Stopwatch) => boolean): Overrun | null {
+  limited(limit: TimeLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null {
     const { slices } = this.#context;
     const { definition } = this.#applied;
     // A step that is terminated skips the end of its own `within`, so this one restores the scope.
-    if (slices !== undefined) return definition.within(null, () => slices.run(definition.versioning.timeLimit, step));
+    if (slices !== undefined) return definition.within(null, () => slices.run(limit, step));
     while (step(NO_LIMIT));
     return null;
   }
 
   /** Runs a slice of steps that call `execute` or `fire`. Returns false if one was stopped, and must be repeated. */
   slice(step: () => boolean): boolean {
-    const overrun = this.limited((stopwatch) => {
+    const overrun = this.limited(this.#applied.definition.versioning.timeLimit, (stopwatch) => {
       this.#stopwatch = stopwatch;
       return step();
     });
@@ -193,6 +193,7 @@ export class CommandBatch {
     const options = {
       codec: definition.codec,
       purpose: "command",
+      strictness: definition.versioning.strictness,
       overlays,
       mayMove: this.#mayMove,
       args: work.args,

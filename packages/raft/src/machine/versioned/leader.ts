@@ -130,7 +130,7 @@ export class Leader implements MachineLeader {
     const scope = new StagedBacklog(this.#applied).scope([]);
     const migrate: Migration = (state) => {
       let result: unknown;
-      const overrun = batch.limited((stopwatch) => {
+      const overrun = batch.limited(definition.versioning.migrationLimit, (stopwatch) => {
         result = stopwatch.time(() => definition.within(scope, () => migration.call(definition.repairContext, state), stopwatch));
         return false;
       });

@@ -36,7 +36,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   #restoring: RecordReader | "classic" | null = null;
 
   constructor(definition: VersionedDefinition) {
-    super(definition.initial, definition.commands, definition.codec, true);
+    super(definition.initial, definition.commands, definition.codec, definition.versioning.strictness, true);
     this.definition = definition;
   }
 
@@ -120,7 +120,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   // ---- Reading ----
 
   override read<Result>(query: (state: State) => Result, stopwatch?: Stopwatch): Result {
-    return runQuery(this.codec, this.tree, query as (state: object) => Result, stopwatch);
+    return runQuery(this.codec, this.strictness, this.tree, query as (state: object) => Result, stopwatch);
   }
 
   // ---- Snapshots ----

@@ -3,6 +3,8 @@ import { checkOptionNames, invalid, shown } from "../../runtime/api/given-option
 import { MACHINE_OPTIONS } from "../../runtime/api/machine-options.js";
 import { readOption, readOptions, wholeFrom } from "../../runtime/api/option-rules.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
+import { hiddenKeyWarning } from "../drafts/hidden-keys.js";
+import type { Strictness } from "../drafts/scope.js";
 import { kindOf } from "../values/values.js";
 import type { VersioningOptions } from "./types.js";
 
@@ -14,10 +16,14 @@ export interface Versioning {
   readonly allowed: number;
   readonly migrations: ReadonlyMap<number, Migration>;
   readonly limits: { readonly timers: number; readonly events: number };
+  readonly strictness: Strictness;
   readonly timeLimit: TimeLimit;
+  /** A migration works on plain data, so only termination can stop it. */
+  readonly migrationLimit: TimeLimit;
 }
 
 const NAMES = ["version", "migrations", "holdAtVersion", "events", "limits", "timeLimitMs"];
+const VERSIONING_NAME = /^(versions?|verison|migrations|holdAtVersion|events)$/i;
 /** Each version takes a log entry, so this also rules out timestamps and similar numbers. */
 const MAX_VERSION = 10_000;
 
@@ -30,7 +36,7 @@ export function checkVersioning(
   if (typeof version !== "number" || !wholeFrom(1, MAX_VERSION).accepts(version)) {
     // Released versions ignored unknown options, such as the `version` of a spread package.json, so these cannot be errors.
     for (const [name, value] of Object.entries(options))
-      if (value !== undefined && /^(versions?|verison|migrations|holdAtVersion|events)$/i.test(name))
+      if (name === "strict" ? Boolean(value) : value !== undefined && VERSIONING_NAME.test(name))
         process.emitWarning(
           `defineMachine ignores ${name} (${shown(value)}), so the machine is not versioned: set version to a whole number from 1 to ${MAX_VERSION}`,
           "QuorateWarning",
@@ -40,12 +46,15 @@ export function checkVersioning(
   checkOptionNames("defineMachine", options, NAMES, "{ version }");
   checkOptionNames("limits", limits, ["timers", "events"], "{ timers } or { events }");
   const { timers = 1_000_000, events = 100_000 } = readMachineOptions("limits", limits);
+  const isStrict = readMachineOptions("defineMachine", { strict: options.strict }).strict === true;
   return {
     version,
     allowed: checkInteger("holdAtVersion", options.holdAtVersion ?? version, 0, version),
     migrations: checkMigrations(migrations, version),
     limits: { timers, events },
-    timeLimit,
+    strictness: isStrict ? "strict" : { warn: hiddenKeyWarning() },
+    timeLimit: { allowTermination: !isStrict, ...timeLimit },
+    migrationLimit: timeLimit,
   };
 }
 
@@ -53,8 +62,11 @@ export function checkTimeLimit(options: {
   readonly timeLimitMs?: number | undefined;
   readonly allowTermination?: unknown;
 }): TimeLimit {
-  const { timeLimitMs, allowTermination } = readMachineOptions("defineMachine", options);
-  return { ms: timeLimitMs, allowTermination: allowTermination !== false };
+  const { timeLimitMs, allowTermination } = readMachineOptions("defineMachine", {
+    timeLimitMs: options.timeLimitMs,
+    allowTermination: options.allowTermination,
+  });
+  return { ms: timeLimitMs, ...(typeof allowTermination === "boolean" && { allowTermination }) };
 }
 
 export function readMachineOptions<Options extends object>(call: keyof typeof MACHINE_OPTIONS, given: Options): Options {

@@ -1,7 +1,7 @@
 /**
  * Runs a query on a versioned machine's read-only state.
  *
- * Non-strict code cannot tell that its writes to a frozen object have failed, so a query starts on drafts. A long scan of drafts would
+ * Sloppy-mode code cannot tell that its writes to a frozen object have failed, so a query starts on drafts. A long scan of drafts would
  * exceed the time limit, so a query that has only read until then goes on with frozen records (drafts/frozen.ts).
  */
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
@@ -9,6 +9,7 @@ import { RETURN_PLAIN_DATA, synchronous } from "../classic/machine.js";
 import { ArrayDraft } from "../drafts/array-draft.js";
 import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
 import { copyOut } from "../drafts/plain-copy.js";
+import type { Strictness } from "../drafts/scope.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes } from "../values/leaves.js";
 import type { StateTree } from "../values/state-tree.js";
@@ -18,11 +19,13 @@ const PROXIED_READS = 20_000;
 
 export function runQuery<Result>(
   codec: MachineCodec,
+  strictness: Strictness,
   tree: StateTree,
   query: (state: object) => Result,
   stopwatch: Stopwatch | undefined,
 ): Result {
-  const outcome = callWithDrafts(tree.queryBase, { codec, purpose: "query", proxiedReads: PROXIED_READS, stopwatch }, query);
+  const options = { codec, purpose: "query", strictness, proxiedReads: PROXIED_READS, stopwatch } as const;
+  const outcome = callWithDrafts(tree.queryBase, options, query);
   const { revision } = tree;
   let hasInstances = false;
   const ownLeaf = (leaf: object): object => {

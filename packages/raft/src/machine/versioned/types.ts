@@ -11,6 +11,12 @@ export type CommandArguments<Command> = Command extends (state: never, ...args: 
 /** The options of `defineMachine` that require `version`. */
 export interface VersioningOptions<State, Events> {
   /**
+   * Recommended for new programs. Inherited keys such as `constructor` are read as in plain JavaScript, and only migrations are
+   * terminated by default, which makes calls faster. Before you switch, move keys that callers choose from objects to Maps. Members
+   * can switch one at a time, in either direction. Default false.
+   */
+  readonly strict?: boolean | undefined;
+  /**
    * Functions that change the state's shape, keyed by the version that they produce. Each runs once, on the leader, when every member
    * runs at least that version. A version without a migration leaves the state unchanged. Through `this`, a migration can also
    * change the pending timers and events.

@@ -14,7 +14,8 @@ const MAX_PAGE_ITEMS = 10_000;
 export const MACHINE_OPTIONS = {
   defineMachine: {
     timeLimitMs: orInfinity(wholeFrom(1, DAY_MS)),
-    allowTermination: ignoring(BOOLEAN, "termination stays on"),
+    allowTermination: ignoring(BOOLEAN, "the default applies"),
+    strict: ignoring(BOOLEAN, "the machine is not strict"),
   },
   limits: { timers: nullable(wholeFrom(1, MAX_BACKLOG)), events: nullable(wholeFrom(1, MAX_BACKLOG)) },
   page: { after: nullable(wholeFrom(0)), limit: nullable(wholeFrom(1, MAX_PAGE_ITEMS)) },
