@@ -72,6 +72,14 @@ export const MACHINE: readonly Mutant[] = [
       replace: "",
     },
   ]),
+  ...bugsIn("packages/raft/src/machine/values/realms.ts", "machine/realms", [
+    {
+      id: "PD15",
+      title: "a replayed classic command stores data from another realm, which an earlier release refused",
+      find: "isRefused = true;",
+      replace: "",
+    },
+  ]),
   ...bugsIn("packages/raft/src/machine/drafts/array-draft.ts", "machine/plain-data", [
     {
       id: "PD03",

@@ -7,6 +7,7 @@ import { hiddenKeyWarning } from "../drafts/hidden-keys.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { Rejection } from "../values/errors.js";
 import { decodeResult, encodeCommand, MAX_NAME_BYTES } from "../values/messages.js";
+import { localized } from "../values/realms.js";
 import { roundTrip } from "../values/round-trip.js";
 import { InvalidValue, kindOf } from "../values/values.js";
 import { VersionedDefinition } from "../versioned/definition.js";
@@ -49,7 +50,7 @@ export function defineMachine<
   checkOptionNames("defineMachine", options, ["initial", "commands", "codec"], NEEDED);
   const codec = checkCodec(options.codec ?? defaultCodec);
   const functions = checkCommands(options.commands);
-  if (kindOf(options.initial) === null)
+  if (kindOf(localized(options.initial)) === null)
     throw invalid(
       `initial is ${shown(options.initial)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`,
     );

@@ -10,6 +10,7 @@ import { DraftScope, type Strictness } from "../drafts/scope.js";
 import type { MachineCodec } from "../values/codec.js";
 import { describeThrown, Rejection } from "../values/errors.js";
 import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "../values/messages.js";
+import { refusingForeignData } from "../values/realms.js";
 import { decode, isStackOverflow } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
 import { InvalidValue, isPromise } from "../values/values.js";
@@ -130,7 +131,7 @@ export class Machine<State extends object> implements DefinedMachine<State> {
     }
     const args = decode(this.codec, command.args) as unknown[];
     try {
-      return this.#run(handler, args);
+      return refusingForeignData(() => this.#run(handler, args));
     } catch (error) {
       if (isStackOverflow(error)) throw error;
       this.#checksum = FAILED;

@@ -1,5 +1,6 @@
 /** Checks what a command or migration has stored in the state: a tree of containers that their lists of members describe fully. */
 
+import { localized } from "../values/realms.js";
 import { checkDepth, checkShape, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
 import type { Draft } from "./draft.js";
 import type { DraftScope } from "./scope.js";
@@ -11,14 +12,15 @@ export function* walk(
   visit: (container: object, path: () => string) => boolean,
   depth = 0,
 ): Generator<void, void> {
-  const kind = kindOf(value);
+  const local = localized(value as object);
+  const kind = kindOf(local);
   if (kind === null || !visit(value as object, path)) return;
   checkDepth(depth, "the state");
   yield;
   if (kind === "set") return;
-  for (const key of keysIn(value as object)) {
-    const member = memberOf(value as object, key);
-    if (kindOf(member) !== null) yield* walk(member, () => pathTo(path(), kind, key), visit, depth + 1);
+  for (const key of keysIn(local)) {
+    const member = memberOf(local, key);
+    if (kindOf(localized(member)) !== null) yield* walk(member, () => pathTo(path(), kind, key), visit, depth + 1);
   }
 }
 
@@ -41,13 +43,13 @@ export class Placement {
     const placement = new Placement();
     const visit = (container: object, path: () => string): boolean => {
       const draft = drafts.draftOf(container);
-      if (draft === undefined) checkShape(container, path);
+      if (draft === undefined) checkShape(localized(container), path);
       else if (isInState(draft)) return placement.add(container, path, true);
       return placement.add(container, path) && draft?.isChanged !== false;
     };
     for (const [draft, members] of drafts.placed ?? [])
       for (const [key, value] of members)
-        if (kindOf(value) !== null) Array.from(walk(value, () => pathTo(draft.path, draft.kind, key), visit));
+        if (kindOf(localized(value)) !== null) Array.from(walk(value, () => pathTo(draft.path, draft.kind, key), visit));
     return placement;
   }
 }

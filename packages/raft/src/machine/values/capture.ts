@@ -3,6 +3,7 @@
  * container changes for the first time, the capture keeps the list of its members.
  */
 import { unguarded } from "./read-only.js";
+import { localized } from "./realms.js";
 import type { Member } from "./round-trip.js";
 import { checkDepth, isObject, type Kind, kindOf, setOwn } from "./values.js";
 
@@ -61,14 +62,16 @@ export class Capture {
       weight += this.#weight + weightOf(key);
       if (weight < SLICE_WEIGHT) continue;
       if (members.length > 0) yield { members };
-      if (copy === TOO_LARGE) yield { key, large: values?.[index] as object };
+      if (copy === TOO_LARGE) yield { key, large: localized(values?.[index] as object) };
       members = [];
       weight = 0;
     }
     if (members.length > 0) yield { members };
   }
 
-  #copy(value: unknown, depth: number): unknown {
+  #copy(given: unknown, depth: number): unknown {
+    // A migration may have stored foreign data.
+    const value = localized(given);
     this.#weight += weightOf(value);
     if (!isObject(value)) return value;
     const kind = kindOf(value);

@@ -3,6 +3,7 @@
  * Everything else is a leaf, which only the codec understands.
  */
 import { shown } from "../../runtime/api/given-options.js";
+import { localized } from "./realms.js";
 
 export type Kind = "object" | "array" | "map" | "set";
 
@@ -46,8 +47,9 @@ export function pathTo(path: string, kind: Kind | null, key: unknown): string {
  * running member behave differently from one that restored two separate copies from a snapshot. `copyOther` is asked first about
  * every object, and returns its copy or undefined.
  */
-export function copyTree(value: unknown, path: string, depth = 0, copyOther?: (value: object) => unknown): unknown {
-  if (!isObject(value)) return value;
+export function copyTree(given: unknown, path: string, depth = 0, copyOther?: (value: object) => unknown): unknown {
+  if (!isObject(given)) return given;
+  const value = localized(given);
   const other = copyOther?.(value);
   const kind = kindOf(value);
   if (other !== undefined || kind === null) return other ?? value;

@@ -11,6 +11,7 @@ import { Placement, walk } from "../drafts/placement.js";
 import { emptyLike, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
+import { localized } from "../values/realms.js";
 import { checkedMembers, decode } from "../values/round-trip.js";
 import { put, StateTree } from "../values/state-tree.js";
 import { checkShape, entriesOf, InvalidValue, isPromise, type Kind, kindOf } from "../values/values.js";
@@ -44,7 +45,7 @@ export function* runMigration(
   const root = yield* writableCopy(codec, tree);
   const result = withoutPollution(() => migrator.migrate(root));
   const returned = meaningOf(result, root);
-  const migrated = returned === "a container" ? (result as object) : root;
+  const migrated = returned === "a container" ? localized(result as object) : root;
   const found = yield* differences(codec, tree.root, root);
   if (migrated !== root) {
     // Arrow functions return values by accident, as in `(state) => state.list.map(update)`, and that must not replace the state.
@@ -52,7 +53,7 @@ export function* runMigration(
       throw new InvalidValue(`it ${what}: ${RETURN_REMEDY}`);
     };
     if (found?.length !== 0) refuse("both modified the state and returned another");
-    if ((yield* placementOf(root)).containers.has(migrated)) refuse("returned a part of the state");
+    if ((yield* placementOf(root)).containers.has(result as object)) refuse("returned a part of the state");
     if (Array.isArray(migrated) && !Array.isArray(decode(codec, initial))) refuse("returned an array, but initial is not one");
     if (entriesOf(migrated).length === 0 && entriesOf(root).length > 0) refuse("returned an empty container");
   }
@@ -106,7 +107,7 @@ function checkedIfSmall(codec: MachineCodec, tree: StateTree, found: readonly Di
 
 function meaningOf(result: unknown, state: object): "nothing" | "a member" | "a container" {
   if (isPromise(result)) throw new InvalidValue("it returned a promise, but migrations must be synchronous");
-  if (kindOf(result) === null || result === state) return "nothing";
+  if (kindOf(localized(result)) === null || result === state) return "nothing";
   // `(state) => (state.list = [])` returns a member of the state.
   return (state instanceof Map ? [...state.values()] : Object.values(state)).includes(result) ? "a member" : "a container";
 }
@@ -114,7 +115,7 @@ function meaningOf(result: unknown, state: object): "nothing" | "a member" | "a 
 export function* placementOf(root: object, check?: typeof checkShape): Generator<null, Placement> {
   const placement = new Placement();
   const visit = (container: object, path: () => string): boolean => {
-    check?.(container, path);
+    check?.(localized(container), path);
     return placement.add(container, path);
   };
   for (const _ of walk(root, () => "state", visit)) if (placement.containers.size % CONTAINERS_PER_STEP === 0) yield null;
