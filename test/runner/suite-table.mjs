@@ -82,7 +82,11 @@ export const SUITES = {
   },
   drafts: {
     about: "generated programs and real libraries, on the state of a machine and on plain data",
-    files: [`${RAFT}/machine/differential.slow.test.ts`, `${RAFT}/machine/libraries.slow.test.ts`],
+    files: [
+      `${RAFT}/machine/differential.slow.test.ts`,
+      `${RAFT}/machine/libraries.slow.test.ts`,
+      `${RAFT}/machine/one-pass.test.ts`,
+    ],
     numbers: { seeds: "DIFFERENTIAL_SEEDS", "first-seed": "DIFFERENTIAL_FIRST_SEED" },
     env: { DIFFERENTIAL_SEEDS: "1000" },
   },

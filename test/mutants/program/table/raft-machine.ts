@@ -80,6 +80,22 @@ export const MACHINE: readonly Mutant[] = [
       replace: "",
     },
   ]),
+  ...bugsIn("packages/raft/src/machine/values/copier.ts", "machine/one-pass", [
+    {
+      id: "PD16",
+      title: "an object is accepted as the key of a Map, without a round trip",
+      find: "if (isObject(key)) this.#isUnusual = true;",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/values/json-writer.ts", "machine/one-pass", [
+    {
+      id: "PD17",
+      title: "an object with the key $ is logged as if it were a tagged value",
+      find: '!("$" in value)',
+      replace: "true",
+    },
+  ]),
   ...bugsIn("packages/raft/src/machine/drafts/array-draft.ts", "machine/plain-data", [
     {
       id: "PD03",

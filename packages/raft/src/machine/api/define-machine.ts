@@ -62,10 +62,11 @@ export function defineMachine<
   // Bound, so that a command can call another through `this`.
   const commands = definition?.commands ?? new Map(functions.map(([name, command]) => [name, command.bind(options.commands)]));
 
+  const encode = (name: string, args: unknown[]): Uint8Array => asArgument(name, () => encodeCommand(codec, name, args));
   const prepare = (name: string, ...args: unknown[]): PreparedCommand<unknown> => {
     if (!commands.has(name))
       throw invalid(`there is no command ${shown(name)}: the commands are ${[...commands.keys()].join(", ")}`);
-    return { command: asArgument(name, () => encodeCommand(codec, name, args)), decode: (result) => decodeResult(codec, result) };
+    return { command: encode(name, args).slice(), decode: (result) => decodeResult(codec, result) };
   };
   const operation = (name: string, ...args: unknown[]) => {
     const { command, decode } = prepare(name, ...args);
@@ -83,10 +84,8 @@ export function defineMachine<
   const client = (...[node, { session, ...callOptions } = {}]: Parameters<Definition["client"]>): object => {
     const methods = [...commands.keys()].map((name): [string, unknown] => [
       name,
-      async (...args: unknown[]) => {
-        const { command, decode } = prepare(name, ...args);
-        return decode((await (session ?? node).propose(command, callOptions)).result);
-      },
+      async (...args: unknown[]) =>
+        decodeResult(codec, (await (session ?? node).propose(encode(name, args), callOptions)).result),
     ]);
     const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
     const read = (query: (state: State) => unknown, own?: ReadOptions): Promise<unknown> =>

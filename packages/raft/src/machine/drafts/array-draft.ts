@@ -8,6 +8,7 @@ import type { Move } from "../values/change.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import type { Member } from "../values/round-trip.js";
 import { arrayIndex, checkShape, hasGaps, InvalidValue, isObject, kindOf, withLength } from "../values/values.js";
+import { FROZEN_STEPS_PER_COUNT } from "./cursor.js";
 import { Draft, type DraftChange } from "./draft.js";
 import { ArrayOverlay } from "./overlay.js";
 
@@ -20,6 +21,7 @@ type Edits = { readonly members: readonly Member[]; readonly length: number; rea
 const FEW = 64;
 /** How far ahead an element is looked for, which is the number of consecutive elements that `filter` may have removed. */
 const LOOKAHEAD = 16;
+const TIMED_STEPS = 4096;
 const NOWHERE = -1;
 
 export class ArrayDraft extends Draft {
@@ -65,9 +67,19 @@ export class ArrayDraft extends Draft {
     return this.at(Number(key));
   }
 
-  /** Like `get`, for scans. */
+  /** Like `get`, for an index that is a number. */
   at(index: number): unknown {
     this.scope.count(this);
+    return this.#read(index);
+  }
+
+  /** Like `at`, for a scan from the first element. A long query's scan that gets far has quick steps, so few need to be timed. */
+  inScan(index: number): unknown {
+    if (index < TIMED_STEPS || index % FROZEN_STEPS_PER_COUNT === 0 || !this.scope.sharesFrozen) this.scope.count(this);
+    return this.#read(index);
+  }
+
+  #read(index: number): unknown {
     const slot = this.#slotAt(index);
     if (typeof slot !== "number") return slot?.value;
     const value = this.#original.at(slot);
@@ -104,6 +116,13 @@ export class ArrayDraft extends Draft {
 
   override unchangedKeys(): string[] {
     return [...this.keys()] as string[];
+  }
+
+  /** Returns the new length. */
+  push(values: readonly unknown[]): number {
+    this.#change();
+    for (const value of values) this.#put(this.#slots?.length ?? this.#length++, { value });
+    return this.#slots?.length ?? this.#length;
   }
 
   /** `range` holds the first two arguments of `Array.prototype.splice`, as far as they were given. */

@@ -20,7 +20,7 @@ function scan(
   if (typeof callback !== "function") throw new TypeError(`${shown(callback)} is not a function`);
   const { length, view } = draft;
   for (let index = 0; index < length; index += 1) {
-    const value = draft.at(index);
+    const value = draft.inScan(index);
     if (value === undefined && holes === "skip" && !draft.hasAt(index)) continue;
     if (isDone((callback as Callback).call(self, value, index, view), value, index)) return index;
   }
@@ -71,6 +71,10 @@ function reduce(draft: ArrayDraft, callback: unknown, ...initial: unknown[]): un
   return total;
 }
 
+function push(draft: ArrayDraft, ...added: unknown[]): number {
+  return draft.push(added);
+}
+
 function unshift(draft: ArrayDraft, ...added: unknown[]): number {
   draft.splice([0, 0], added);
   return draft.length;
@@ -82,7 +86,7 @@ function values(draft: ArrayDraft): Iterator<unknown> {
     const done = index >= draft.length;
     // An iterator that has ended ignores later elements.
     if (done) index = Number.POSITIVE_INFINITY;
-    return { value: done ? undefined : draft.at(index++), done };
+    return { value: done ? undefined : draft.inScan(index++), done };
   });
 }
 
@@ -139,6 +143,7 @@ export const ARRAY_METHODS: ReadonlyMap<PropertyKey, Method> = new Map<PropertyK
   ...ON_A_COPY,
   ["values", values],
   [Symbol.iterator, values],
+  ["push", push],
   ["shift", (draft) => draft.splice([0, 1], [])[0]],
   ["unshift", unshift],
   ["splice", (draft, ...args) => draft.splice(args.slice(0, 2), args.slice(2))],

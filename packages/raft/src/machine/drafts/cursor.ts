@@ -8,7 +8,7 @@ import type { Draft } from "./draft.js";
 type Step = IteratorResult<unknown, unknown>;
 
 /** Checking the time limit takes longer than a step in a scan of frozen records. */
-const FROZEN_STEPS_PER_COUNT = 16;
+export const FROZEN_STEPS_PER_COUNT = 16;
 const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object;
 
 /** Makes a `next` function iterable, and gives it the runtime's iterator helpers, such as `map` and `toArray`. */

@@ -5,11 +5,10 @@
  * copied, and so are the containers that lead to it.
  */
 
-import { emptyLike } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
-import { writableLeaf } from "../values/read-only.js";
-import { isObject, kindOf, setOwn } from "../values/values.js";
+import { isReadOnlyDate, writableLeaf } from "../values/read-only.js";
+import { isObject, isOwnInLoop, kindOf, shallowCopy } from "../values/values.js";
 
 /** A larger value keeps its proxy, so that the cost of reading it does not depend on its size. */
 const MAX_VALUES = 256;
@@ -52,20 +51,13 @@ function sharedObject(codec: MachineCodec, object: Record<string, unknown>): unk
     budget -= 1;
     if (budget < 0) return TOO_LARGE;
     const member = object[key];
-    if (!isObject(member) || !Object.hasOwn(object, key)) continue;
-    const result = shared(codec, member);
+    if (!isObject(member) || !isOwnInLoop(object, key)) continue;
+    const result = isReadOnlyDate(member) ? new Date(member.getTime()) : shared(codec, member);
     if (result === TOO_LARGE) return TOO_LARGE;
     if (result === member) continue;
     if (copy === object) copy = shallowCopy(object);
-    setOwn(copy, key, result);
+    copy[key] = result;
   }
-  return copy;
-}
-
-/** Spreading takes several times as long for a frozen object. */
-function shallowCopy(object: Record<string, unknown>): Record<string, unknown> {
-  const copy = (object.constructor === Object ? {} : emptyLike(object)) as Record<string, unknown>;
-  for (const key in object) if (Object.hasOwn(object, key)) setOwn(copy, key, object[key]);
   return copy;
 }
 

@@ -1,27 +1,60 @@
 /** Checks what a command or migration has stored in the state: a tree of containers that their lists of members describe fully. */
 
 import { localized } from "../values/realms.js";
-import { checkDepth, checkShape, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
+import { checkDepth, checkShape, isObject, type Kind, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
 import type { Draft } from "./draft.js";
 import type { DraftScope } from "./scope.js";
 
-/** Calls `visit` for a container and those inside it, parents first. It descends where `visit` returns true. */
+/** Visiting this many containers takes a few milliseconds. */
+const CONTAINERS_PER_STEP = 4096;
+
+/** A container whose members are being visited. */
+interface Frame {
+  readonly container: object;
+  readonly kind: Kind;
+  /** Null for an array. */
+  readonly keys: readonly unknown[] | null;
+  readonly length: number;
+  next: number;
+}
+
+/**
+ * Calls `visit` for a container and those inside it, parents first. It descends where `visit` returns true, and yields between slices
+ * of the work. A path is valid only during its visit.
+ */
 export function* walk(
-  value: unknown,
-  path: () => string,
+  root: unknown,
+  rootPath: () => string,
   visit: (container: object, path: () => string) => boolean,
-  depth = 0,
-): Generator<void, void> {
-  const local = localized(value as object);
-  const kind = kindOf(local);
-  if (kind === null || !visit(value as object, path)) return;
-  checkDepth(depth, "the state");
-  yield;
-  if (kind === "set") return;
-  for (const key of keysIn(local)) {
-    const member = memberOf(local, key);
-    if (kindOf(localized(member)) !== null) yield* walk(member, () => pathTo(path(), kind, key), visit, depth + 1);
+): Generator<null, void> {
+  const stack: Frame[] = [];
+  const path = (): string => stack.reduce((outer, frame) => pathTo(outer, frame.kind, keyAt(frame, frame.next - 1)), rootPath());
+  for (let value = root, count = 1; isObject(value); value = nextObject(stack), count += 1) {
+    if (count % CONTAINERS_PER_STEP === 0) yield null;
+    const container = localized(value);
+    const kind = kindOf(container);
+    if (kind === null || !visit(value, path)) continue;
+    checkDepth(stack.length, "the state");
+    if (kind === "set") continue;
+    const keys = kind === "array" ? null : keysIn(container);
+    stack.push({ container, kind, keys, length: (keys ?? (container as unknown[])).length, next: 0 });
   }
+}
+
+function keyAt({ keys }: Frame, index: number): unknown {
+  return keys === null ? index : keys[index];
+}
+
+/** Advances to the next member that is an object, if there is one. */
+function nextObject(stack: Frame[]): object | null {
+  for (; stack.length > 0; stack.pop()) {
+    const frame = stack[stack.length - 1] as Frame;
+    while (frame.next < frame.length) {
+      const member = memberOf(frame.container, keyAt(frame, frame.next++));
+      if (isObject(member)) return member;
+    }
+  }
+  return null;
 }
 
 /** Collects the containers of a new state. Throws InvalidValue for one that cannot be stored whole. */
@@ -49,7 +82,7 @@ export class Placement {
     };
     for (const [draft, members] of drafts.placed ?? [])
       for (const [key, value] of members)
-        if (kindOf(localized(value)) !== null) Array.from(walk(value, () => pathTo(draft.path, draft.kind, key), visit));
+        if (isObject(value)) for (const _ of walk(value, () => pathTo(draft.path, draft.kind, key), visit));
     return placement;
   }
 }

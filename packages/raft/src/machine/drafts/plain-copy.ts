@@ -2,7 +2,8 @@
 
 import { headOf } from "../values/arrays.js";
 import { copyDateOrBytes, copyLeaf } from "../values/leaves.js";
-import { copyTree, kindOf } from "../values/values.js";
+import { unguarded } from "../values/read-only.js";
+import { copyTree, isObject, isOwnInLoop, kindOf, shallowCopy } from "../values/values.js";
 import type { Scope } from "./draft.js";
 import { draftOfView } from "./views.js";
 
@@ -26,15 +27,21 @@ export function copyOut<Value>(value: Value, path: string, ownLeaf: (leaf: objec
     if (draft?.scope.isAsStored(draft) !== true) return undefined;
     // Copying the container itself is many times faster than reading it through proxies.
     draft.scope.count(draft);
-    return copyStored(draft.scope, draft.base, path);
+    return copyStored(draft.scope, draft.base);
   }) as Value;
 }
 
-function copyStored(scope: Scope, stored: object, path: string): unknown {
-  return copyTree(stored, path, 0, (member) => {
-    if (kindOf(member) === null) return copyLeaf(scope.codec, member);
-    scope.checkScan();
-    const head = Array.isArray(member) ? headOf(member) : 0;
-    return head === 0 ? undefined : copyStored(scope, (member as unknown[]).slice(head), path);
-  });
+/** The state has been checked, so it has no cycles, getters, holes or symbols. */
+function copyStored(scope: Scope, stored: unknown): unknown {
+  if (!isObject(stored)) return stored;
+  const kind = kindOf(stored);
+  if (kind === null) return copyLeaf(scope.codec, stored);
+  scope.checkScan();
+  if (kind === "set") return new Set(stored as Set<unknown>);
+  if (kind === "array") return (stored as unknown[]).slice(headOf(stored)).map((member) => copyStored(scope, member));
+  if (kind === "map")
+    return new Map(Array.from(stored as Map<unknown, unknown>, ([key, member]) => [key, copyStored(scope, member)]));
+  const copy = shallowCopy(unguarded(stored));
+  for (const key in copy) if (isObject(copy[key]) && isOwnInLoop(copy, key)) copy[key] = copyStored(scope, copy[key]);
+  return copy;
 }

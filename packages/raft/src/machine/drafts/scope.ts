@@ -64,6 +64,8 @@ export class DraftScope implements ViewScope {
   readonly #stopwatch: Stopwatch | undefined;
   readonly #adjustments: Adjustments;
   #restoreBuiltIns: (() => boolean) | null = null;
+  /** Spares a scan the slower test for a proxy. */
+  #latestReal: object | null = null;
   #state: object | null = null;
   /** It stays negative once it is, so that a value never has both a frozen view and a proxy. */
   #proxiedReads: number;
@@ -105,7 +107,8 @@ export class DraftScope implements ViewScope {
     const real = this.purpose === "query" ? this.#withoutDraft(base, parent) : undefined;
     if (real !== undefined) {
       // Writes to a copy cannot be seen.
-      if (real !== base) parent?.markChanged();
+      if (real !== base && parent?.isChanged === false) parent.markChanged();
+      this.#latestReal = real;
       return real;
     }
     if (this.#copies === null || !(this.#adjustments.copied?.has(base) === true || this.#copies.has(parent?.view)))
@@ -144,6 +147,7 @@ export class DraftScope implements ViewScope {
   }
 
   handOut(view: object): object {
+    if (view === this.#latestReal) return view;
     // Apart from the drafts of real copies, only a query has views that are not proxies.
     if (this.purpose === "query" ? types.isProxy(view) : this.#copies?.has(view) !== true) this.latest = view;
     return view;

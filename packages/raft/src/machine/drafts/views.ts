@@ -218,20 +218,28 @@ class ArrayHandler extends ObjectHandler {
 class MovableArrayHandler extends ArrayHandler {
   override get(base: object, key: PropertyKey): unknown {
     const draft = this.draft as ArrayDraft;
+    if (key === DRAFT) return draft;
     if (key === "length") return draft.length;
     const index = arrayIndex(key);
     if (index >= 0) return draft.at(index);
-    const method = ARRAY_METHODS.get(key);
-    if (method === undefined) return super.get(base, key);
+    return ARRAY_STAND_INS.get(key) ?? super.get(base, key);
+  }
+}
+
+const ARRAY_STAND_INS = new Map(
+  Array.from(ARRAY_METHODS, ([key, method]) => {
     // Unlike a function expression, a method has no `prototype`, which would lead to `Object.prototype`.
     const methods: { call: (...args: never[]) => unknown } = {
       call(this: unknown, ...args: never[]): unknown {
-        return this === draft.view ? method(draft, ...args) : Reflect.apply(Reflect.get([], key) as () => unknown, this, args);
+        const draft = draftOfView(this);
+        return draft instanceof ArrayDraft
+          ? method(draft, ...args)
+          : Reflect.apply(Reflect.get([], key) as () => unknown, this, args);
       },
     };
-    return readOnly(methods.call);
-  }
-}
+    return [key, readOnly(methods.call)];
+  }),
+);
 
 type Method = (draft: Draft, ...args: never[]) => unknown;
 type Methods = ReadonlyMap<PropertyKey, Method>;

@@ -5,7 +5,7 @@
 import { unguarded } from "./read-only.js";
 import { localized } from "./realms.js";
 import type { Member } from "./round-trip.js";
-import { checkDepth, isObject, type Kind, kindOf, setOwn } from "./values.js";
+import { checkDepth, isObject, isOwnInLoop, type Kind, kindOf, setOwn, shallowCopy } from "./values.js";
 
 /** Part of a container: either copies of consecutive members, or one member that is large enough to have slices of its own. */
 export type Slice = { readonly members: readonly Member[] } | { readonly key: unknown; readonly large: object };
@@ -78,13 +78,11 @@ export class Capture {
     if (kind === null) return this.#copyLeaf(value);
     checkDepth(depth, "the state");
     const known = this.#preserved.get(value);
+    if (kind === "object" && known === undefined) return this.#copyObject(value, depth);
     // Do not list a large container only to count its members.
     const count = known === undefined ? sizeOf(value, kind) : (known.keys ?? known.values ?? []).length;
     if (this.#weight + count > SLICE_WEIGHT) return this.#tooLarge();
-    const contents = known ?? contentsOf(value);
-    const { keys, values } = contents;
-    // Listing a large object takes long, so keep the list for its slices.
-    if ((keys?.length ?? 0) > SLICE_WEIGHT) this.#preserved.set(value, contents);
+    const { keys, values } = known ?? contentsOf(value);
     const copy = emptyLike(value);
     for (let index = 0; index < (keys ?? values ?? []).length; index += 1) {
       const member = this.#copy(values?.[index], depth + 1);
@@ -95,6 +93,25 @@ export class Capture {
       else if (kind === "array") (copy as unknown[]).push(member);
       else if (kind === "map") (copy as Map<unknown, unknown>).set(key, member);
       else (copy as Set<unknown>).add(key);
+    }
+    return copy;
+  }
+
+  /** Most of a state consists of small objects, which are quickest to copy as a whole. */
+  #copyObject(container: object, depth: number): unknown {
+    const object = unguarded(container) as Record<string, unknown>;
+    const keys = Object.keys(object);
+    // Listing a large object takes long, so keep the list for its slices.
+    if (keys.length > SLICE_WEIGHT) this.#preserved.set(container, { keys, values: keys.map((key) => object[key]) });
+    if (this.#weight + keys.length > SLICE_WEIGHT) return this.#tooLarge();
+    const copy = shallowCopy(object);
+    for (const key in copy) {
+      if (!isOwnInLoop(copy, key)) continue;
+      const member = copy[key];
+      if (isObject(member)) copy[key] = this.#copy(member, depth + 1);
+      else this.#weight += weightOf(member);
+      this.#weight += weightOf(key) - 1;
+      if (this.#weight > SLICE_WEIGHT) return this.#tooLarge();
     }
     return copy;
   }
@@ -112,9 +129,7 @@ export function emptyLike(container: object): object {
   return Reflect.getPrototypeOf(container) === null ? (Object.create(null) as object) : {};
 }
 
-/** Returns 0 for an object, whose keys cannot be counted without listing them. */
 function sizeOf(container: object, kind: Kind): number {
-  if (kind === "object") return 0;
   return kind === "array" ? (container as unknown[]).length : (container as Set<unknown>).size;
 }
 

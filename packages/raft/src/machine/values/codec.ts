@@ -1,5 +1,5 @@
 /** How a defined machine turns arguments, results and its state into bytes. */
-import { kindOf } from "./values.js";
+import { isOwnInLoop, kindOf } from "./values.js";
 
 /**
  * Converts values to bytes and back. Both functions must be deterministic, and all members must use the same codec. A codec must
@@ -21,7 +21,8 @@ export const defaultCodec: MachineCodec = {
   encode: (value) => Buffer.from(JSON.stringify(toJson(value))),
   decode(bytes): unknown {
     const text = decoder.decode(bytes);
-    return text.includes('"$"') ? fromJson(JSON.parse(text)) : JSON.parse(text);
+    // JSON is full of quotes, which makes the second search slow.
+    return text.includes("$") && text.includes('"$"') ? fromJson(JSON.parse(text)) : JSON.parse(text);
   },
 };
 
@@ -61,9 +62,12 @@ export function toJson(value: unknown): unknown {
 function fromJson(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(fromJson);
-  if (Object.hasOwn(value, "$")) return fromTagged(value as Tagged);
+  if ("$" in value && Object.hasOwn(value, "$")) return fromTagged(value as Tagged);
   const object = value as Record<string, unknown>;
-  for (const key of Object.keys(object)) object[key] = fromJson(object[key]);
+  for (const key in object) {
+    const member = object[key];
+    if (typeof member === "object" && isOwnInLoop(object, key)) object[key] = fromJson(member);
+  }
   return object;
 }
 

@@ -9,6 +9,7 @@
 import { RaftError } from "../../runtime/api/errors.js";
 import type { MachineCodec } from "./codec.js";
 import { CommandError, Rejection } from "./errors.js";
+import { arena } from "./json-writer.js";
 import { decode, encodeChecked } from "./round-trip.js";
 
 export const MAX_NAME_BYTES = 255;
@@ -24,9 +25,16 @@ const MAX_FAILURE_LENGTH = 2000;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
+/** The bytes share their buffer with others. */
 export function encodeCommand(codec: MachineCodec, name: string, args: readonly unknown[]): Uint8Array {
   const nameBytes = Buffer.from(name);
-  return joined([COMMAND, nameBytes.length, ...nameBytes], encodeList(codec, args, "arguments"));
+  const body = encodeList(codec, args, "arguments");
+  const bytes = arena.allocate(2 + nameBytes.length + body.length);
+  bytes[0] = COMMAND;
+  bytes[1] = nameBytes.length;
+  bytes.set(nameBytes, 2);
+  bytes.set(body, 2 + nameBytes.length);
+  return bytes;
 }
 
 /** Returns null if the bytes were not produced by `encodeCommand`. */
@@ -37,26 +45,27 @@ export function splitCommand(bytes: Uint8Array): { readonly name: string; readon
 }
 
 export function encodeResult(codec: MachineCodec, result: unknown): Uint8Array {
-  return joined([RESULT], result === undefined ? new Uint8Array() : encodeChecked(codec, { result }, ""));
+  return joined(RESULT, result === undefined ? new Uint8Array() : encodeChecked(codec, { result }, ""));
 }
 
 export function encodeRejection(codec: MachineCodec, { message, details }: Rejection): Uint8Array {
-  return joined([REJECTION], encodeChecked(codec, { message, ...(details !== undefined && { details }) }, "rejection"));
+  return joined(REJECTION, encodeChecked(codec, { message, ...(details !== undefined && { details }) }, "rejection"));
 }
 
 export function encodeFailure(message: string): Uint8Array {
-  return joined([FAILURE], encoder.encode(message.slice(0, MAX_FAILURE_LENGTH)));
+  return joined(FAILURE, encoder.encode(message.slice(0, MAX_FAILURE_LENGTH)));
 }
 
 export type RefusalCode = "notLeader" | "overloaded" | "outdated";
 
 export function encodeRefusal(code: RefusalCode, message: string): Uint8Array {
-  return joined([REFUSAL], encoder.encode(`${code} ${message}`));
+  return joined(REFUSAL, encoder.encode(`${code} ${message}`));
 }
 
 /** Returns the command's result, or throws its Rejection, CommandError or RaftError. */
 export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
-  const body = bytes.subarray(1);
+  // A view of a short array would make V8 allocate a buffer for it.
+  const body = bytes.slice(1);
   if (bytes[0] === RESULT) return body.length === 0 ? undefined : (decode(codec, body) as { readonly result: unknown }).result;
   if (bytes[0] === FAILURE) throw new CommandError(decoder.decode(body));
   if (bytes[0] === REFUSAL) {
@@ -74,9 +83,9 @@ function encodeList(codec: MachineCodec, values: readonly unknown[], path: strin
   return encodeChecked(codec, values.slice(0, values.findLastIndex((value) => value !== undefined) + 1), path);
 }
 
-function joined(head: readonly number[], body: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(head.length + body.length);
-  bytes.set(head);
-  bytes.set(body, head.length);
+function joined(type: number, body: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(1 + body.length);
+  bytes[0] = type;
+  bytes.set(body, 1);
   return bytes;
 }

@@ -85,7 +85,12 @@ export function unguarded(container: object): object {
   return guardedObjects.get(container) ?? container;
 }
 
+/** V8 inlines `isPrototypeOf`, whereas `getPrototypeOf` is a call into its runtime. */
+export function isReadOnlyDate(value: object): value is Date {
+  return Object.prototype.isPrototypeOf.call(READ_ONLY_DATE, value);
+}
+
 /** Replaces a read-only Date with an ordinary one, which is what a codec expects. Returns any other leaf unchanged. */
 export function writableLeaf(leaf: object): object {
-  return Reflect.getPrototypeOf(leaf) === READ_ONLY_DATE ? new Date((leaf as Date).getTime()) : leaf;
+  return isReadOnlyDate(leaf) ? new Date(leaf.getTime()) : leaf;
 }

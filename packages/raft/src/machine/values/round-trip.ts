@@ -1,10 +1,24 @@
 /**
  * Proves that a codec preserves a value, by decoding the bytes again and comparing. Nothing enters the log or the state without
- * this check, so a member that restores a snapshot has the same state as the member that wrote it, whatever the codec.
+ * this check, so a member that restores a snapshot has the same state as the member that wrote it, whatever the codec. Only values
+ * that the default codec is known to preserve (copier.ts) skip it.
  */
 import { shown } from "../../runtime/api/given-options.js";
 import { defaultCodec, type MachineCodec } from "./codec.js";
-import { checkDepth, copyTree, entriesOf, hasGaps, InvalidValue, isObject, type Kind, kindOf, pathTo } from "./values.js";
+import { Copier, isPrimitive } from "./copier.js";
+import { writeJson } from "./json-writer.js";
+import {
+  arrayIndex,
+  checkDepth,
+  copyTree,
+  entriesOf,
+  hasGaps,
+  InvalidValue,
+  isObject,
+  type Kind,
+  kindOf,
+  pathTo,
+} from "./values.js";
 
 const STACK_OVERFLOW = ["Maximum call stack size exceeded", "Maximum call stack size exceeded."];
 
@@ -29,7 +43,7 @@ export function roundTrip(codec: MachineCodec, value: unknown, path: string, dep
 /** A key and its value in a container. In a set, the value is unused. */
 export type Member = readonly [key: unknown, value: unknown];
 
-/** Passes members through the codec inside a container of this kind, so that their keys are checked too. Returns copies. */
+/** Returns copies of the members of a container. Throws InvalidValue if the codec would change them. */
 export function checkedMembers(
   codec: MachineCodec,
   kind: Kind,
@@ -37,22 +51,51 @@ export function checkedMembers(
   path: () => string,
   depth: number,
 ): readonly Member[] {
-  if (codec === defaultCodec && members.every(([key, value]) => isPrimitive(key) && isPrimitive(value))) return members;
+  if (codec !== defaultCodec || !members.every((member) => isPrimitive(member[0])))
+    return roundTripMembers(codec, kind, members, path, depth);
+  if (members.every((member) => isPrimitive(member[1]))) return members;
+  if (kind === "set") return roundTripMembers(codec, kind, members, path, depth);
+  const copier = new Copier(path);
+  const ordered = kind === "map" ? members : inKeyOrder(members);
+  const copies = ordered.map((member): Member => [member[0], copier.copy(member[1], depth + 1)]);
+  return copier.isPreserved ? copies : roundTripMembers(codec, kind, copies, path, depth);
+}
+
+/** An object lists its integer keys first, in ascending order. */
+function inKeyOrder(members: readonly Member[]): readonly Member[] {
+  let previous = -1;
+  for (const member of members) {
+    const index = arrayIndex(member[0]);
+    if (index >= 0 && index < previous) return Object.entries(Object.fromEntries(members as [string, unknown][]));
+    previous = index < 0 ? Number.POSITIVE_INFINITY : index;
+  }
+  return members;
+}
+
+/** Passes members through the codec inside a container of this kind, so that their keys are checked too. */
+function roundTripMembers(
+  codec: MachineCodec,
+  kind: Kind,
+  members: readonly Member[],
+  path: () => string,
+  depth: number,
+): readonly Member[] {
   const through = <Value>(value: Value): Value => roundTrip(codec, value, path(), depth).copy as Value;
   if (kind === "map") return [...through(new Map(members))];
   if (kind === "set") return Array.from(through(new Set(members.map(([key]) => key))), (key) => [key, undefined]);
   return Object.entries(through(Object.fromEntries(members as [string, unknown][])));
 }
 
-/** Encodes the array of a command's arguments, or the wrapper of its result. Throws InvalidValue if the codec would change it. */
-export function encodeChecked(codec: MachineCodec, value: object, path: string): Uint8Array {
-  const isSafe = codec === defaultCodec && Object.values(value).every(isPrimitive);
-  return isSafe ? codec.encode(value) : roundTrip(codec, value, path).bytes;
-}
-
-/** The default codec preserves these values, so they need no round trip. */
-function isPrimitive(value: unknown): boolean {
-  return !isObject(value) && typeof value !== "function" && typeof value !== "symbol";
+/**
+ * Encodes the array of a command's arguments, or the wrapper of its result. Throws InvalidValue if the codec would change it. The bytes
+ * are valid only until something else is encoded.
+ */
+export function encodeChecked(codec: MachineCodec, wrapper: object, path: string): Uint8Array {
+  if (codec !== defaultCodec) return roundTrip(codec, wrapper, path).bytes;
+  if (Object.values(wrapper).every(isPrimitive)) return writeJson(wrapper);
+  const copier = new Copier(() => path);
+  const copy = Array.isArray(wrapper) ? wrapper.map((each) => copier.copy(each, 1)) : copier.copy(wrapper, 0);
+  return copier.isPreserved ? writeJson(copy) : roundTrip(codec, copy, path).bytes;
 }
 
 function encodeAndDecode(codec: MachineCodec, value: unknown, path: string): RoundTrip {

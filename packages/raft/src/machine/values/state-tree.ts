@@ -5,7 +5,7 @@ import { Capture } from "./capture.js";
 import type { Change } from "./change.js";
 import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded, writableLeaf } from "./read-only.js";
 import type { Member } from "./round-trip.js";
-import { kindOf, memberOf, setOwn } from "./values.js";
+import { memberOf, setOwn, shallowCopy } from "./values.js";
 
 /** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
 const MAX_THAWED = 16_384;
@@ -90,8 +90,9 @@ export class StateTree {
     const target = this.#open(container);
     if (Array.isArray(target)) rearrange(target, change, this.isReadOnly);
     else for (const each of deleted) remove(target, each);
-    for (const [each, value] of members) put(target, storedKey(target, each), value);
-    if (this.isReadOnly) protect([...containers, container], members);
+    for (const member of members) put(target, storedKey(target, member[0]), member[1]);
+    containers.push(container);
+    if (this.isReadOnly) protect(containers, members);
   }
 
   /** Captures the current state, in constant time. Call `release` when the capture is no longer needed. */
@@ -106,11 +107,8 @@ export class StateTree {
   #writable(parent: object, key: unknown, newKeys: number): object {
     const container = memberOf(parent, key) as object;
     if (Object.isExtensible(container) || container instanceof Map || container instanceof Set) return container;
-    let copy: object;
-    if (Array.isArray(container)) copy = Array.from(container);
-    else if (Reflect.getPrototypeOf(container) === null) copy = Object.assign(Object.create(null) as object, container);
-    else copy = { ...container };
-    if (kindOf(copy) === "object" && Object.keys(copy).length + newKeys > MAX_FROZEN_KEYS) copy = guarded(copy);
+    let copy: object = Array.isArray(container) ? Array.from(container) : shallowCopy(container);
+    if (!Array.isArray(copy) && Object.keys(copy).length + newKeys > MAX_FROZEN_KEYS) copy = guarded(copy);
     else this.#thawed.add(copy);
     put(parent === this.#top ? parent : this.#open(parent), key, copy);
     return copy;
@@ -135,22 +133,23 @@ function isLongArray(container: object): boolean {
 /** Makes new members read-only, and notes which of the containers that lead to them now hold something mutable. */
 function protect(containers: readonly object[], members: readonly Member[]): void {
   let holdsMutable = false;
-  for (const [, value] of members) if (!makeReadOnly(value)) holdsMutable = true;
-  for (const container of containers.toReversed()) {
+  for (const member of members) if (!makeReadOnly(member[1])) holdsMutable = true;
+  for (let index = containers.length - 1; index >= 0; index -= 1) {
+    const container = containers[index] as object;
     if (holdsMutable) mapsOfImmutables.delete(container);
     holdsMutable ||= isLongArray(container) || unguarded(container) !== container;
   }
 }
 
 function storedKey(container: object, key: unknown): unknown {
-  const head = Array.isArray(container) ? headOf(container) : 0;
-  return head === 0 ? key : Number(key) + head;
+  return Array.isArray(container) ? Number(key) + headOf(container) : key;
 }
 
 // A read-only map or set hides the methods of its prototype, so these functions call them directly.
 
 export function put(container: object, key: unknown, value: unknown): void {
-  if (container instanceof Map) Map.prototype.set.call(container, key, value);
+  if (Array.isArray(container)) container[Number(key)] = value;
+  else if (container instanceof Map) Map.prototype.set.call(container, key, value);
   else if (container instanceof Set) Set.prototype.add.call(container, key);
   else setOwn(container, key as string, value);
 }

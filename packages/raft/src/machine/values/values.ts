@@ -8,7 +8,7 @@ import { localized } from "./realms.js";
 export type Kind = "object" | "array" | "map" | "set";
 
 /** Far below any stack size, so that all members agree on which values are too deep. */
-const MAX_DEPTH = 100;
+export const MAX_DEPTH = 100;
 const CODE_OF_ZERO = 48;
 
 /** A value that cannot be replicated. The message says where it is. */
@@ -66,7 +66,8 @@ export function copyTree(given: unknown, path: string, depth = 0, copyOther?: (v
 
 /** An array of holes. */
 export function withLength<Item>(length: number): Item[] {
-  return Object.assign([], { length });
+  // oxlint-disable-next-line unicorn/no-new-array -- Array.from would fill the holes
+  return new Array<Item>(length);
 }
 
 export function checkDepth(depth: number, path: string): void {
@@ -77,9 +78,10 @@ export function checkDepth(depth: number, path: string): void {
 }
 
 /** The enumerable own keys, including symbols. */
-function keysOf(value: object): readonly PropertyKey[] {
-  const symbols = Object.getOwnPropertySymbols(value).filter((key) => Object.prototype.propertyIsEnumerable.call(value, key));
-  return symbols.length === 0 ? Object.keys(value) : [...Object.keys(value), ...symbols];
+export function keysOf(value: object): readonly PropertyKey[] {
+  const symbols = Object.getOwnPropertySymbols(value);
+  if (symbols.length === 0) return Object.keys(value);
+  return [...Object.keys(value), ...symbols.filter((key) => Object.prototype.propertyIsEnumerable.call(value, key))];
 }
 
 /** The keys of a container, without symbols. */
@@ -134,12 +136,24 @@ export function memberOf(container: object, key: unknown): unknown {
 
 /** Also marks the promise as handled, so that its rejection cannot crash the process. */
 export function isPromise(value: unknown): boolean {
-  if (value instanceof Promise) value.catch(() => undefined);
-  return value instanceof Promise;
+  if (!(value instanceof Promise)) return false;
+  value.catch(() => undefined);
+  return true;
 }
 
 /** An assignment that treats `__proto__` like any other key. */
 export function setOwn(target: object, key: PropertyKey, value: unknown): void {
   if (key === "__proto__") Object.defineProperty(target, key, { value, writable: true, enumerable: true, configurable: true });
   else (target as Record<PropertyKey, unknown>)[key] = value;
+}
+
+/** Copies a plain object. Even `__proto__` stays an own property, so assigning to the keys of the copy is safe. */
+export function shallowCopy(object: object): Record<string, unknown> {
+  return object instanceof Object ? { ...object } : Object.assign(Object.create(null) as Record<string, unknown>, object);
+}
+
+/** For a key from `for...in`, V8 optimizes this check away, but not `Object.hasOwn`. */
+export function isOwnInLoop(object: object, key: string): boolean {
+  // biome-ignore lint/suspicious/noPrototypeBuiltins: see above
+  return Object.prototype.hasOwnProperty.call(object, key);
 }

@@ -8,6 +8,7 @@ import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.
 import { isPartEntry, PART_PREFIX } from "../classic/versioned-markers.js";
 import type { Change, Move } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
+import { arena, writeJson } from "../values/json-writer.js";
 import { splitCommand } from "../values/messages.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
 import { describeChanges } from "./describe-changes.js";
@@ -59,7 +60,7 @@ const EMPTY = new Uint8Array(0);
 export const PART_HEADER_BYTES = PART_PREFIX.length + 23;
 
 export function encodeEffects({ base, stamp }: Link, { name, result, changes, steps }: Effects): Uint8Array {
-  const writer = new ByteWriter(26 + name.length + result.length + changes.length);
+  const writer = new ByteWriter(arena.allocate(26 + name.length + result.length + changes.length));
   writer.u8(EFFECTS);
   writer.u64(base);
   writer.u64(stamp);
@@ -151,30 +152,29 @@ export function decodeAcknowledgement(data: Uint8Array): number[] | null {
 
 type EncodedChange = readonly [path: unknown[], deleted: unknown[], members: Member[], length: string, moves?: string];
 
-/** Uses only arrays and strings besides the user's values, because every codec supports those. */
+/**
+ * Uses only arrays and strings besides the user's values, because every codec supports those. The bytes are valid only until something
+ * else is encoded.
+ */
 export function encodeChanges(codec: MachineCodec, changes: readonly Change[], isChecked = true): Uint8Array {
   if (changes.length === 0) return EMPTY;
-  const list = changes.map(({ path, deleted, members, length, moves = [] }) => [
-    path,
-    deleted,
-    members.map((member) => (member[1] === undefined ? [member[0]] : member)),
-    String(length),
-    ...(moves.length === 0 ? [] : [moves.join(" ")]),
-  ]);
+  const list = changes.map(({ path, deleted, members, length, moves = [] }) => {
+    const fields = [path, deleted, members.map((member) => (member[1] === undefined ? [member[0]] : member)), String(length)];
+    return moves.length === 0 ? fields : [...fields, moves.join(" ")];
+  });
+  if (codec === defaultCodec) return writeJson(list);
   // A custom codec may treat a value differently here than in the container in which it was checked.
-  return codec === defaultCodec || !isChecked ? codec.encode(list) : roundTrip(codec, list, "the changes").bytes;
+  return isChecked ? roundTrip(codec, list, "the changes").bytes : codec.encode(list);
 }
 
 export function decodeChanges(codec: MachineCodec, bytes: Uint8Array): Change[] {
   if (bytes.length === 0) return [];
   const list = decode(codec, bytes) as EncodedChange[];
-  return list.map(([path, deleted, members, length, moves]) => ({
-    path,
-    deleted,
-    members,
-    length: Number(length),
-    ...(moves !== undefined && { moves: moves.split(" ").map((move) => move.split(",").map(Number) as unknown as Move) }),
-  }));
+  return list.map(([path, deleted, members, length, moves]) => {
+    const change = { path, deleted, members, length: Number(length) };
+    if (moves === undefined) return change;
+    return { ...change, moves: moves.split(" ").map((move) => move.split(",").map(Number) as unknown as Move) };
+  });
 }
 
 /** Describes a log entry of a machine from `defineMachine`, starting with its command's name. Returns null for any other bytes. */

@@ -20,9 +20,6 @@ import { type Difference, differences } from "./difference.js";
 import type { Migration } from "./options.js";
 import { stateRecords } from "./snapshot.js";
 
-/** Visiting this many containers takes a few milliseconds. */
-const CONTAINERS_PER_STEP = 4096;
-
 const RETURN_REMEDY = "either modify the state and return nothing, or leave it unchanged and return a new one";
 
 export interface Migrator {
@@ -118,7 +115,7 @@ export function* placementOf(root: object, check?: typeof checkShape): Generator
     check?.(localized(container), path);
     return placement.add(container, path);
   };
-  for (const _ of walk(root, () => "state", visit)) if (placement.containers.size % CONTAINERS_PER_STEP === 0) yield null;
+  yield* walk(root, () => "state", visit);
   return placement;
 }
 

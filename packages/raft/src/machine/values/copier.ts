@@ -1,0 +1,87 @@
+/**
+ * Copies values and, in the same pass, recognizes those that the default codec preserves, which then need no round trip.
+ *
+ * It never refuses a value itself. Whatever is unusual is copied as `copyTree` does, and left to the round trip, so classic commands
+ * have the same outcomes and error messages as in every release.
+ */
+import { types } from "node:util";
+import { copyTree, isObject, keysOf, MAX_DEPTH, setOwn, withLength } from "./values.js";
+
+/** Beyond this many values, characters and bytes, the encoding might exceed the maximum length of a string. */
+const MAX_SIZE = 2 ** 23;
+/** The codec reads these properties of bytes, so bytes that override one are unusual. */
+const BYTE_PROPERTIES = ["valueOf", "length", "buffer", "byteOffset", "byteLength"];
+
+export class Copier {
+  readonly #path: () => string;
+  #isUnusual = "toJSON" in Array.prototype;
+  #size = 0;
+
+  constructor(path: () => string) {
+    this.#path = path;
+  }
+
+  /** Whether every copy so far is exactly what the default codec would restore. */
+  get isPreserved(): boolean {
+    return !this.#isUnusual && this.#size <= MAX_SIZE;
+  }
+
+  copy(value: unknown, depth: number): unknown {
+    this.#size += typeof value === "string" ? 1 + value.length : 1;
+    if (isPrimitive(value)) return value;
+    const copy = isObject(value) && depth < MAX_DEPTH ? this.#copyUsual(value, depth + 1) : null;
+    if (copy !== null) return copy;
+    this.#isUnusual = true;
+    return copyTree(value, this.#path(), depth);
+  }
+
+  /** Returns null, without having read a member, if the value is unusual. `depth` is that of the members. */
+  #copyUsual(value: object, depth: number): object | null {
+    const prototype = Reflect.getPrototypeOf(value);
+    if (Array.isArray(value)) return prototype === Array.prototype ? this.#copyArray(value, depth) : null;
+    if (prototype === Object.prototype) return this.#fill({}, value, depth);
+    if (prototype === null) return this.#fill(Object.create(null) as object, value, depth);
+    if (prototype === Set.prototype) return new Set(Array.from(value as Set<unknown>, (key) => this.#copyKey(key, depth)));
+    if (prototype !== Map.prototype) return this.#copyLeaf(value, prototype);
+    return new Map(
+      Array.from(value as Map<unknown, unknown>, ([key, member]) => [this.#copyKey(key, depth), this.copy(member, depth)]),
+    );
+  }
+
+  #copyKey(key: unknown, depth: number): unknown {
+    if (isObject(key)) this.#isUnusual = true;
+    return this.copy(key, depth);
+  }
+
+  #copyArray(array: readonly unknown[], depth: number): object | null {
+    const { length } = array;
+    const keys = keysOf(array);
+    // Indexes come first among the keys, so this rules out both holes and other properties.
+    if (keys.length !== length || (length > 0 && keys[length - 1] !== String(length - 1))) return null;
+    const copy = withLength(length);
+    for (let index = 0; index < length; index += 1) copy[index] = this.copy(array[index], depth);
+    return copy;
+  }
+
+  #fill(copy: object, object: object, depth: number): object {
+    for (const key of keysOf(object))
+      setOwn(copy, this.copy(key, depth) as PropertyKey, this.copy((object as Record<PropertyKey, unknown>)[key], depth));
+    return copy;
+  }
+
+  #copyLeaf(leaf: object, prototype: object): object | null {
+    if (prototype === Date.prototype)
+      return types.isDate(leaf) && !Object.hasOwn(leaf, "getTime") ? new Date(leaf.getTime()) : null;
+    if (prototype !== Uint8Array.prototype && prototype !== Buffer.prototype) return null;
+    // Bytes whose buffer was detached look empty.
+    if (!types.isUint8Array(leaf) || BYTE_PROPERTIES.some((name) => Object.hasOwn(leaf, name)) || leaf.length === 0) return null;
+    this.#size += leaf.length;
+    const copy = new Uint8Array(leaf);
+    return prototype === Buffer.prototype ? Buffer.from(copy.buffer) : copy;
+  }
+}
+
+/** The default codec preserves these values. */
+export function isPrimitive(value: unknown): boolean {
+  return !isObject(value) && typeof value !== "function" && typeof value !== "symbol";
+}
