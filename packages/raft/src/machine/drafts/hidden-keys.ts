@@ -50,8 +50,10 @@ export function hiddenKeyWarning(): (key: string, site: string) => void {
   return (key, site) => {
     if (hasWarned) return;
     hasWarned = true;
+    // A built-in function has no position.
+    const where = /:\d+$/.test(site) ? ` from the code at ${site}` : "";
     process.emitWarning(
-      `a state machine hid the inherited key ${key} from the code at ${site}, guessing that a caller chose the key. To stop guessing, keep such keys in a Map, and pass version and strict: true to defineMachine`,
+      `a state machine hid the inherited key ${key}${where}, guessing that a caller chose the key. To stop guessing, keep such keys in a Map, and pass version and strict: true to defineMachine`,
       "QuorateWarning",
     );
   };
