@@ -158,6 +158,20 @@ export const VERSIONED: readonly Mutant[] = [
       replace: 'this.#hasLeftDamaged = "never" in',
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/machine/migration-attempts.ts", "machine/long-migration", [
+    {
+      id: "VL27",
+      title: "a migration that elections keep interrupting is attempted forever",
+      find: "const MAX_INTERRUPTIONS = 2;",
+      replace: "const MAX_INTERRUPTIONS = -1;",
+    },
+    {
+      id: "VL28",
+      title: "planned leadership transfers make a process give up a migration",
+      find: "!attempt.isTransferring && ",
+      replace: "",
+    },
+  ]),
   ...bugsIn("packages/raft/src/platform/termination.ts", "platform/termination", [
     {
       id: "VL26",

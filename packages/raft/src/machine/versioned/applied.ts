@@ -12,5 +12,7 @@ export interface Applied {
   readonly events: Backlog;
   /** True until the state has been logged, or an unversioned command has run. */
   readonly isPristine: boolean;
+  /** True if some parts of a migrated state have been applied, but not the last. */
+  readonly isPartlyMigrated: boolean;
   readonly refusal: string | null;
 }

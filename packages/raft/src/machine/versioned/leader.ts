@@ -9,7 +9,7 @@ import { InvalidValue } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
 import { CommandBatch } from "./command-batch.js";
-import { PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
+import { encodeAcknowledgement, PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
 import { describeFailure } from "./location.js";
 import { type Migrated, runMigration, stateChunks } from "./migration.js";
 import type { Migration } from "./options.js";
@@ -22,6 +22,9 @@ import { WarningLimit } from "./warning-limit.js";
 const OWN_ENTRIES = 1024;
 const OWN_BYTES = 1024 * 1024;
 const MAX_PART_BYTES = 128 * 1024;
+
+const INTERRUPTED =
+  "elections kept interrupting it. Raise electionTimeoutMs or reduce the load, and restart the members to try again";
 
 /** A migration that may fit in one entry. The rewrite goes on with parts only if it does not. */
 interface SmallMigration {
@@ -53,7 +56,7 @@ export class Leader implements MachineLeader {
 
   idleMs(): number {
     if (this.#applied.refusal !== null) return Number.POSITIVE_INFINITY;
-    if (this.#rewrite !== null || this.#mayChangeVersion()) return 0;
+    if (this.#rewrite !== null || this.#mayChangeVersion() || this.#applied.isPartlyMigrated) return 0;
     const now = Date.now();
     return this.#timers.refresh(now) - now;
   }
@@ -81,6 +84,9 @@ export class Leader implements MachineLeader {
     if (this.#rewrite !== null || this.#mayChangeVersion())
       return { own: this.#changeVersion(batch), commands: "hold", execute, ...common };
     if (header.version === 0) return { own: [], commands: "log", execute, ...common };
+    // Any other entry makes the members discard the parts of an abandoned migration, and stop reporting it.
+    if (this.#applied.isPartlyMigrated)
+      return { own: [execute(encodeAcknowledgement([]))], commands: "execute", execute, ...common };
     return { own: this.#fireTimers(batch), commands: "execute", execute, ...common };
   }
 
@@ -103,6 +109,8 @@ export class Leader implements MachineLeader {
   *#changeVersion(batch: CommandBatch): Generator<Uint8Array | null, void> {
     const { header, definition, isPristine } = this.#applied;
     const version = isPristine ? definition.versioning.version : header.version + 1;
+    if (this.#rewrite === null && !isPristine && this.#context.migrations?.tryStart(version) === false)
+      return this.#fail(version, INTERRUPTED);
     // Timers that have been failing on the old state are tried again right after the migration.
     this.#timers = new TimerQueue(this.#applied.timers);
     try {
@@ -116,10 +124,15 @@ export class Leader implements MachineLeader {
         yield entry;
       }
     } catch (error) {
-      this.#rewrite = null;
-      this.#versionFailure = `the migration to version ${version} failed and changed nothing: ${describeFailure(error)}. Deploy a fixed migration, or roll back`;
-      this.#context.warn(this.#versionFailure);
+      this.#fail(version, `${describeFailure(error)}. Deploy a fixed migration, or roll back`);
     }
+  }
+
+  #fail(version: number, reason: string): void {
+    this.#rewrite = null;
+    this.#versionFailure = `the migration to version ${version} failed and changed nothing: ${reason}`;
+    this.#context.migrations?.failed();
+    this.#context.warn(this.#versionFailure);
   }
 
   /** Returns the migrated state, and the migration's changes to timers and events. */

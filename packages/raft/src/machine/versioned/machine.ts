@@ -45,6 +45,10 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
     return this.header.convertedAt;
   }
 
+  get isPartlyMigrated(): boolean {
+    return this.#incoming !== null && this.header.version > 0;
+  }
+
   // ---- Applying ----
 
   protected override applyEntry(entry: CommittedEntry): Uint8Array | undefined {
@@ -194,6 +198,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
       stateVersion: header.version,
       timers: timers.items.size,
       events: events.items.size,
+      ...(this.isPartlyMigrated && { migratingTo: header.version + 1 }),
     };
   }
 

@@ -67,6 +67,10 @@ export function describeEvent(event: NodeEvent): EventLine | null {
       return warning(describeDivergence(event));
     case "divergenceResolved":
       return info(`the members agree again on the command at index ${event.index}`);
+    case "migrationStarted":
+      return info(`started the migration to version ${event.version}: commands wait until it ends`);
+    case "migrationEnded":
+      return info(`ended the migration to version ${event.version} after ${event.ms} ms: ${event.outcome}`);
     case "loopLate":
       return {
         ...warning(`was delayed by ${Math.round(event.byMs)} ms: the machine is overloaded, or the process was paused`),

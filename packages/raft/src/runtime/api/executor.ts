@@ -44,6 +44,11 @@ export interface MachineStatus {
   readonly events: number;
   /** The members that the next migration is waiting for. Reported only on the leader. */
   readonly waitingFor: readonly string[];
+  /**
+   * The version that a running migration produces. Commands wait while it is present. A follower reports it only once the leader
+   * has started to send the migrated state.
+   */
+  readonly migratingTo?: number;
 }
 
 export interface Executor {
@@ -63,10 +68,19 @@ export interface LeaderContext {
   readonly electionTimeoutMs: number;
   /** Absent where user code cannot stall anything, as in offline tools. */
   readonly slices?: UserCodeSlices;
+  /** Absent where there are no elections. */
+  readonly migrations?: MigrationListener;
   /** The members of the latest configuration. `code` is null unless the member is connected and has announced it. */
   members(): readonly { readonly name: string; readonly code: CodeVersion | null }[];
   nextUint32(): number;
   warn(message: string): void;
+}
+
+/** Follows migrations and conversions across terms (group/machine/migration-attempts.ts). */
+export interface MigrationListener {
+  /** Returns false if this process has given up on the migration. */
+  tryStart(version: number): boolean;
+  failed(): void;
 }
 
 /** Runs user code so that heartbeats continue (group/machine/time-slices.ts). */

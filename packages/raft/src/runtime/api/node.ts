@@ -405,6 +405,14 @@ export type NodeEvent =
   /** Emitted on every member when the leader detects a divergence, and again whenever its sides change. */
   | ({ readonly type: "diverged" } & Divergence)
   | { readonly type: "divergenceResolved"; readonly index: Index }
+  /** Emitted on the leader of a versioned machine, for each attempt at a migration or a conversion. */
+  | { readonly type: "migrationStarted"; readonly version: number }
+  | {
+      readonly type: "migrationEnded";
+      readonly version: number;
+      readonly outcome: "finished" | "failed" | "interrupted";
+      readonly ms: number;
+    }
   | { readonly type: "loopLate"; readonly byMs: number }
   | { readonly type: "warning"; readonly message: string }
   | { readonly type: "failed"; readonly reason: string };

@@ -96,7 +96,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
    * kept for as long as the ID, and nobody is there to empty the directory of a member that was removed while it was down.
    */
   readonly mayReturn: boolean;
-  readonly proposals: Proposals = new Proposals(() => this.blocker ?? this.#started?.driver.dispatcher.congestion ?? null);
+  readonly proposals: Proposals = new Proposals(
+    () => this.blocker ?? this.#started?.execution?.blocker ?? this.#started?.driver.dispatcher.congestion ?? null,
+  );
   readonly reads = new Reads(
     () => this.hostProcess.slices,
     () => this.#started?.driver.schedule(),

@@ -10,11 +10,14 @@ import type { Raft } from "../../../core/raft.js";
 import type { ProposeOutcome, ProposeRefusal } from "../../../core/replication/log-append.js";
 import { EMPTY_BYTES, type MemberId, type Micros, type ProposedType, type Term } from "../../../core/types.js";
 import { type Batch, type Executor, executorOf, type MachineLeader } from "../../api/executor.js";
+import type { NodeEvent } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { GroupContext } from "../context.js";
+import { WHO_IS_UP } from "../outcomes.js";
 import { decodeSessionRequest, encodeSessionRequest } from "../sessions/request.js";
 import type { CodeVersions } from "./code-versions.js";
 import type { MachineHost } from "./machine-host.js";
+import { MigrationAttempts } from "./migration-attempts.js";
 import { SLICE_MICROS, sliceLimitOf } from "./time-slices.js";
 
 /** Commands of one type from one member. They are appended consecutively, or not at all. */
@@ -26,7 +29,7 @@ export interface Request {
 }
 
 export interface ExecutionParts {
-  readonly group: Pick<GroupContext, "clock" | "hostProcess" | "options" | "warning">;
+  readonly group: Pick<GroupContext, "clock" | "hostProcess" | "options" | "publish">;
   readonly raft: Raft;
   readonly host: MachineHost<StateMachine>;
   readonly versions: CodeVersions;
@@ -65,10 +68,32 @@ export class Execution {
   /** A process that a termination may have damaged gives up leadership only once, because every member may be in that state. */
   #hasLeftDamaged = false;
   /** Published after the slice, because the program's listeners must not be stopped at its time limit. */
-  readonly #warnings: string[] = [];
+  readonly #events: NodeEvent[] = [];
+  readonly #migrations: MigrationAttempts;
 
   constructor(parts: ExecutionParts) {
     this.#parts = parts;
+    this.#migrations = new MigrationAttempts({
+      clock: parts.group.clock,
+      raft: parts.raft,
+      stateVersion: () => this.#executor.status().stateVersion,
+      publish: (event) => void this.#events.push(event),
+    });
+  }
+
+  get migratingTo(): number | undefined {
+    return this.#migrations.version ?? this.#executor.status().migratingTo;
+  }
+
+  /** Names the migration that commands are waiting for. A follower cannot know of it while the leader is still computing it. */
+  get blocker(): string | null {
+    const { role, leaderId } = this.#parts.raft;
+    const { migratingTo } = this;
+    if (leaderId === null) return null;
+    if (migratingTo !== undefined) return `The migration to version ${migratingTo} is running, and commands wait until it ends.`;
+    const { stateVersion } = this.#executor.status();
+    if (role === "leader" || stateVersion === 0 || stateVersion >= this.#executor.code.allowed) return null;
+    return `Is the leader running the migration to version ${stateVersion + 1}? ${WHO_IS_UP}`;
   }
 
   get leader(): MachineLeader | null {
@@ -96,6 +121,7 @@ export class Execution {
   /** When `step` should be called next. `hasLocal` is true if commands are waiting on this node. */
   deadline(hasLocal: boolean): Micros {
     const leader = this.#leader;
+    if (this.#migrations.hasFinished) return 0;
     if (!this.#mayAppend) return leader !== null || this.#queue.length > 0 ? 0 : NEVER;
     if (!this.#mayRun) return NEVER;
     if (this.#steps !== null) return 0;
@@ -122,6 +148,12 @@ export class Execution {
 
   /** Starts or continues a batch. `takeLocal` removes and returns the commands that are waiting on this node. */
   step(hasLocal: boolean, takeLocal: () => Request): void {
+    this.#migrations.review();
+    this.#work(hasLocal, takeLocal);
+    for (const event of this.#events.splice(0)) this.#parts.group.publish(event);
+  }
+
+  #work(hasLocal: boolean, takeLocal: () => Request): void {
     const { raft, group } = this.#parts;
     if (this.#leader !== null && this.#term !== raft.currentTerm) this.#abandon("notLeader");
     if (this.#mayAppend) this.#handOverIfOutdated();
@@ -133,10 +165,11 @@ export class Execution {
     this.#leader ??= this.#lead();
     if (this.#steps === null && this.deadline(hasLocal) === 0)
       this.#steps = this.#run(this.#leader.begin(), hasLocal ? takeLocal : null);
-    const until = group.clock.now() + SLICE_MICROS;
-    while (this.#steps !== null && group.clock.now() < until && this.#mayRun)
+    if (this.#steps === null) return;
+    const start = group.clock.now();
+    while (this.#steps !== null && group.clock.now() - start < SLICE_MICROS && this.#mayRun)
       if (this.#steps.next().done === true) this.#steps = null;
-    for (const message of this.#warnings.splice(0)) group.warning(message);
+    this.#migrations.worked(group.clock.now() - start);
   }
 
   #lead(): MachineLeader {
@@ -148,9 +181,10 @@ export class Execution {
       maxEntryBytes: group.options.maxEntryBytes,
       electionTimeoutMs: group.options.electionTimeoutMs,
       slices: { run: (limit, step) => group.hostProcess.slices.run(sliceLimitOf(limit, raft, group.options), step) },
+      migrations: this.#migrations,
       members: () => raft.configuration.members.map(({ id, name }) => ({ name, code: versions.of(id) })),
       nextUint32: () => group.hostProcess.random.nextUint32(),
-      warn: (message) => this.#warnings.push(message),
+      warn: (message) => this.#events.push({ type: "warning", message }),
     });
   }
 
@@ -194,7 +228,10 @@ export class Execution {
     // A damaged leader starts a batch only if it has found no successor, and must then run all of it.
     const wasDamaged = this.#mustLeave;
     const isNewlyDamaged = (): boolean => this.#mustLeave && !wasDamaged;
-    if (batch.commands !== "hold") this.#choose(takeLocal);
+    if (batch.commands !== "hold") {
+      this.#migrations.postponed();
+      this.#choose(takeLocal);
+    }
     const own: Uint8Array[] = [];
     for (const entry of batch.own) {
       if (entry !== null) own.push(entry);

@@ -158,7 +158,12 @@ function configurationStatusOf(raft: Raft | null): ConfigurationStatus {
  * restart would replay that log with the changed commands, so the conversion is not reported yet.
  */
 function machineStatusOf({ running }: StatusSource, executor: Executor): MachineStatus {
-  const status = { ...executor.status(), waitingFor: running?.execution?.leader?.waitingFor() ?? [] };
+  const migratingTo = running?.execution?.migratingTo;
+  const status = {
+    ...executor.status(),
+    ...(migratingTo !== undefined && { migratingTo }),
+    waitingFor: running?.execution?.leader?.waitingFor() ?? [],
+  };
   const mayReplay = running !== null && running.raft.logStart.index < (running.host.machine.logBarrier ?? 0);
   return mayReplay ? { ...status, stateVersion: 0 } : status;
 }
