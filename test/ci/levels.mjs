@@ -73,7 +73,7 @@ export const RELEASE = [
   ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
 
   onNode(OLDEST_NODE, suite("install --from git --npm 10")),
-  ...["install --from git --npm 12.2.3", "frameworks", "portability"].map(suite),
+  ...["install --from git --npm 12.2.3", "frameworks", "loaders", "portability"].map(suite),
   "npm test --silent",
   ...OTHER_NODES.slice(1).map((version) => onNode(version, "npm test --silent")),
   ...OTHER_NODES.flatMap((version) => ["platform", "etcdctl"].map((name) => onNode(version, suite(name)))),

@@ -236,6 +236,11 @@ export const SUITES = {
     program: "test/frameworks/run.mjs",
     synopsis: "[--only nestjs,nextjs,fastify] [--from tarballs|git]",
   },
+  loaders: {
+    about: "libraries work in a strict machine from the installed package, under tsx, under Jest and in a minified bundle",
+    program: "test/loaders/run.mjs",
+    synopsis: "",
+  },
   package: { about: "publint and arethetypeswrong check the packed packages", program: "test/package/run.mjs", synopsis: "" },
   portability: {
     about: "an application runs with pnpm, as esbuild bundles, on Bun and Deno, and on an emulation of Windows",
