@@ -1,0 +1,58 @@
+/** Unit tests of the ledger. They run in memory, and advance the clock instead of waiting. */
+import { createTestMachine } from "@quorate/raft/testing";
+import { expect, test } from "vitest";
+import { type Entry, ledger, statement } from "./ledger.js";
+
+/** Ada gets the entries with odd IDs, and Bob the others. */
+async function withEntries(count: number) {
+  const machine = createTestMachine(ledger);
+  for (let id = 1; id <= count; id += 1) await machine.client.transfer(`key-${id}`, "bank", id % 2 === 1 ? "ada" : "bob", 10);
+  return machine;
+}
+
+test("a repeated key moves money once, and a rejected transfer leaves no trace", async () => {
+  const { client } = await withEntries(1);
+  expect(await client.transfer("key-1", "bank", "ada", 10)).toBe(1);
+  await expect(client.transfer("key-1", "bank", "ada", 99)).rejects.toThrow("another transfer");
+  await expect(client.transfer("constructor", "ada", "bob", 11)).rejects.toMatchObject({ details: { balance: 10 } });
+  expect(await client.transfer("constructor", "ada", "bob", 10)).toBe(2);
+});
+
+test("the pages of a statement are not shifted by new entries, and show no other account", async () => {
+  const { client } = await withEntries(120);
+  const first = await client.read((state) => statement(state, "ada"));
+  await client.transfer("new", "ada", "bob", 1);
+  const second = await client.read((state) => statement(state, "ada", first.next));
+  expect([...first.entries, ...second.entries].map(({ id }) => id)).toEqual(
+    Array.from({ length: 60 }, (_, back) => 119 - 2 * back),
+  );
+  expect(second.next).toBe(0);
+  await expect(client.read((state) => statement(state, "bob", first.next))).rejects.toThrow("invalid start");
+});
+
+test("old entries reach the archive even if it fails at first", async () => {
+  const machine = await withEntries(250);
+  machine.advance(1000);
+  await machine.client.transfer("new", "ada", "bob", 1);
+  await machine.client.archive(machine.now);
+  machine.advance(1000);
+  await expect(machine.handle({ archived: () => Promise.reject(new Error("down")) })).rejects.toThrow("down");
+  const archive: Entry[] = [];
+  await machine.handle({ archived: (batch) => archive.push(...batch) });
+  expect(new Set(archive.map(({ id }) => id)).size).toBe(250);
+  expect(await machine.client.read((state) => [state.entries.size, state.idByKey.size])).toEqual([1, 1]);
+  expect(await machine.client.read((state) => statement(state, "ada"))).toMatchObject({ next: 249, isNextArchived: true });
+});
+
+test("a backfill lets transfers pass, and continues after a restart", async () => {
+  let machine = await withEntries(250);
+  const missing = () => machine.client.read((state) => [...state.entries.values()].filter(({ currency }) => !currency).length);
+  await machine.admin.repair((state) => {
+    for (const entry of state.entries.values()) delete entry.currency;
+  });
+  await machine.client.backfill(1);
+  expect([await machine.client.transfer("new", "ada", "bob", 1), await missing()]).toEqual([251, 50]);
+  machine = machine.deploy(ledger);
+  machine.advance(1000);
+  expect([await missing(), machine.timers()]).toEqual([0, []]);
+});
