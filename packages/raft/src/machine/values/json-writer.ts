@@ -2,12 +2,8 @@
  * Writes the default codec's format straight into bytes, without the intermediate tree and text of `defaultCodec.encode`. It gives
  * the same bytes, but only for values that have been checked, which contain no drafts, getters or holes.
  */
-import { PayloadArena } from "../../runtime/log/record.js";
 import { toJson } from "./codec.js";
 import { isOwnInLoop } from "./values.js";
-
-/** Holds commands and entries. Allocating a buffer for each would take longer than encoding it. */
-export const arena: PayloadArena = new PayloadArena();
 
 /** The runtime escapes and encodes a longer string faster than a loop does. */
 const MAX_SHORT_STRING = 64;

@@ -7,9 +7,9 @@
  *   without running it. The body is then the code of a RaftError, a space and its message.
  */
 import { RaftError } from "../../runtime/api/errors.js";
+import { PayloadArena } from "../../runtime/log/record.js";
 import type { MachineCodec } from "./codec.js";
 import { CommandError, Rejection } from "./errors.js";
-import { arena } from "./json-writer.js";
 import { decode, encodeChecked } from "./round-trip.js";
 
 export const MAX_NAME_BYTES = 255;
@@ -22,6 +22,8 @@ const REFUSAL = 3;
 /** Keeps a failure small enough for a session to store it. */
 const MAX_FAILURE_LENGTH = 2000;
 
+/** Holds commands until a node has copied them. Allocating a buffer for each would take longer than encoding it. */
+const arena = new PayloadArena();
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 

@@ -5,6 +5,7 @@
 import type { CodeVersion, LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
 import { describeOverrun, NO_LIMIT, type Overrun, type Stopwatch, type TimeLimit } from "../../runtime/api/time-limit.js";
+import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../classic/machine.js";
 import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
 import type { DraftChange } from "../drafts/draft.js";
@@ -26,7 +27,16 @@ import { InvalidValue, isPromise } from "../values/values.js";
 import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
 import { decodeRepair } from "./definition.js";
-import { decodeAcknowledgement, encodeChanges, encodeEffects, encodePart, type Link, type Part, type Step } from "./entries.js";
+import {
+  decodeAcknowledgement,
+  type Effects,
+  encodeChanges,
+  encodeEffects,
+  encodePart,
+  type Link,
+  type Part,
+  type Step,
+} from "./entries.js";
 import { describeFailure } from "./location.js";
 import { BacklogFull, type Scope, StagedBacklog } from "./staged-backlog.js";
 
@@ -62,6 +72,7 @@ export class CommandBatch {
   readonly #applied: Applied;
   readonly #context: LeaderContext;
   readonly #listener: BatchListener;
+  readonly #arena: PayloadArena;
   readonly #overlays: Overlays = new Map();
   readonly #staged: StagedBacklog;
   #link: Link;
@@ -76,9 +87,10 @@ export class CommandBatch {
   /** Whether every member can apply moves. Otherwise, an element that moves is logged as a copy. */
   readonly #mayMove: boolean;
 
-  constructor(applied: Applied, context: LeaderContext, listener: BatchListener) {
+  constructor(applied: Applied, context: LeaderContext, arena: PayloadArena, listener: BatchListener) {
     this.#applied = applied;
     this.#context = context;
+    this.#arena = arena;
     this.#listener = listener;
     this.#staged = new StagedBacklog(applied);
     this.#mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
@@ -236,12 +248,13 @@ export class CommandBatch {
     // A long array records the support for moves in advance, so that it can be shifted even while a member is down.
     const needsMoves = ({ moves = [], length }: DraftChange): boolean =>
       moves.length > 0 || (length >= LONG_ARRAY && this.#applied.header.hasMoves !== true);
-    const entry = encodeEffects(this.#link, {
+    const effects: Effects = {
       name,
       result,
       changes: encodeChanges(this.#applied.definition.codec, logged),
       steps: this.#mayMove && changes.some(needsMoves) ? [{ kind: "moves" }, ...steps] : steps,
-    });
+    };
+    const entry = encodeEffects(this.#link, effects, this.#arena);
     const { maxEntryBytes } = this.#context;
     if (entry.length > maxEntryBytes)
       return {

@@ -5,10 +5,11 @@
  * which the entry was computed. Stamps start at a random number in each batch, so two different states do not share one.
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
+import type { PayloadArena } from "../../runtime/log/record.js";
 import { isPartEntry, PART_PREFIX } from "../classic/versioned-markers.js";
 import type { Change, Move } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
-import { arena, writeJson } from "../values/json-writer.js";
+import { writeJson } from "../values/json-writer.js";
 import { splitCommand } from "../values/messages.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
 import { describeChanges } from "./describe-changes.js";
@@ -59,8 +60,13 @@ const EMPTY = new Uint8Array(0);
 
 export const PART_HEADER_BYTES = PART_PREFIX.length + 23;
 
-export function encodeEffects({ base, stamp }: Link, { name, result, changes, steps }: Effects): Uint8Array {
-  const writer = new ByteWriter(arena.allocate(26 + name.length + result.length + changes.length));
+export function encodeEffects(
+  { base, stamp }: Link,
+  { name, result, changes, steps }: Effects,
+  arena?: PayloadArena,
+): Uint8Array {
+  const length = 26 + name.length + result.length + changes.length;
+  const writer = new ByteWriter(arena !== undefined && steps.length === 0 ? arena.allocate(length) : length);
   writer.u8(EFFECTS);
   writer.u64(base);
   writer.u64(stamp);

@@ -1,6 +1,7 @@
 /** Decides what each of a leader's batches contains: a change of the state's version, or due timers followed by commands. */
 import type { Batch, LeaderContext, MachineLeader } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
+import { PayloadArena } from "../../runtime/log/record.js";
 import { cut } from "../classic/snapshot.js";
 import type { DraftChange } from "../drafts/draft.js";
 import { splitCommand } from "../values/messages.js";
@@ -45,6 +46,8 @@ export class Leader implements MachineLeader {
   #versionFailure: string | null = null;
   #migrationWarning: string | null = null;
   #timerFailure: { readonly id: number; readonly message: string } | null = null;
+  /** Holds nothing but this log's entries, because one retained entry keeps a whole buffer alive. */
+  readonly #arena = new PayloadArena();
   readonly #warnings: WarningLimit;
 
   constructor(applied: Applied, context: LeaderContext) {
@@ -63,7 +66,7 @@ export class Leader implements MachineLeader {
 
   begin(): Batch {
     const { refusal, header } = this.#applied;
-    const batch = new CommandBatch(this.#applied, this.#context, {
+    const batch = new CommandBatch(this.#applied, this.#context, this.#arena, {
       failed: (command, message) => this.#warn(command, message),
       warned: (title, message) => this.#warnings.report(title, message),
       hint: () => this.#hint(),
