@@ -73,7 +73,7 @@ class Values {
   }
 
   key(): unknown {
-    return this.#random.chance(30) ? this.pick(ODD_LEAVES)() : this.pick(PRIMITIVES);
+    return this.#random.chance(50) ? this.pick([...ODD_LEAVES, ...LEAVES, () => ({})])() : this.pick(PRIMITIVES);
   }
 
   value(depth = 0): unknown {
