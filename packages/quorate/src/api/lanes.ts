@@ -7,7 +7,7 @@ import type { CommandKind } from "../store/index.js";
 export const Lane = {
   renewals: "keep-alive",
   expiries: "lease-expiry",
-  /** Grants and revocations. A batch has entries of one type, so those in a session have a lane of their own. */
+  /** Grants. A batch has entries of one type, so those in a session have a lane of their own. */
   leases: "leases",
   sessionLeases: "leases in sessions",
   /** Logins, users and roles. */
@@ -16,8 +16,8 @@ export const Lane = {
   system: "system",
 } as const;
 
-/** The lane of a client's command. */
+/** The lane of a client's command. A revocation deletes keys, so it gets no priority over other writes of keys. */
 export function laneOf(kind: CommandKind, isInSession: boolean): string {
-  if (kind === "leaseGrant" || kind === "leaseRevoke") return isInSession ? Lane.sessionLeases : Lane.leases;
+  if (kind === "leaseGrant") return isInSession ? Lane.sessionLeases : Lane.leases;
   return kind === "auth" ? Lane.auth : "";
 }

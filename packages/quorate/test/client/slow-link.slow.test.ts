@@ -105,6 +105,12 @@ test.concurrent("writes that are slowly committed in turn are proposed once", as
   expect(attempts).toHaveBeenCalledTimes(16);
 });
 
+test("a small write does not pass the upload of an earlier one", async (context) => {
+  const { store } = await setUp(context);
+  await Promise.all([store.put("a", "x".repeat(400_000), PATIENT), store.delete("a", PATIENT)]);
+  expect((await store.get("a", PATIENT))?.length).toBeUndefined();
+});
+
 test("a stuck call is retried although its connection is busy", async ({ onTestFinished }) => {
   let ranges = 0;
   const server = await mockServer((stream, headers) => {

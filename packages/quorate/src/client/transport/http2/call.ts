@@ -4,10 +4,10 @@
  * Sources: "gRPC over HTTP2" (request headers, trailers, status) and "HTTP to gRPC Status Code Mapping".
  */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
-import { setImmediate } from "node:timers";
 import { CallCode, CallError, type ClientStream, HttpError, RefusedCall, type StreamListener } from "../channel.js";
 import { describeConnectionError } from "./connection-errors.js";
 import { FrameCutter, frame } from "./frames.js";
+import type { Uploads } from "./uploads.js";
 
 const HEADERS = {
   ":method": "POST",
@@ -17,9 +17,6 @@ const HEADERS = {
 } as const;
 /** With this header, a member that knows no leader rejects the call at once, before it executes anything. */
 const NEEDS_LEADER = { ...HEADERS, hasleader: "true" } as const;
-
-/** Large requests are written in chunks of at least a full frame. */
-const MIN_CHUNK_BYTES = 16 * 1024;
 
 /** Any other status maps to UNKNOWN. */
 const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
@@ -47,14 +44,7 @@ export interface Http2Call extends ClientStream {
 export interface CallHost {
   /** Something arrived from the server. */
   onActivity(): void;
-  /** The socket has accepted a chunk of a large request. `writtenAt` is the value of `ticks` when the chunk was written. */
-  onUploaded(bytes: number, writtenAt: number): void;
-  /** How often the connection has checked for silence. */
-  readonly ticks: number;
-  /** How many bytes all uploads together may write at a time. */
-  readonly uploadBudget: number;
-  /** The calls that are sending a large request. */
-  readonly uploads: Set<GrpcCall>;
+  readonly uploads: Uploads;
   /** The connection was ended by an error. Node.js then copies the error code of the GOAWAY frame to every open stream. */
   readonly isBroken: boolean;
   /** Whether the last successful unary call was served by the leader. Only Quorate servers say so. */
@@ -98,35 +88,9 @@ export class GrpcCall {
     if (!this.#stream.destroyed && !this.#stream.writableEnded) this.#stream.write(frame(message));
   }
 
-  sendLast(message: Uint8Array): void {
+  sendLast(message: Uint8Array, isWrite: boolean): void {
     this.isLongLived = false;
-    if (message.length > MIN_CHUNK_BYTES) {
-      this.#host.uploads.add(this);
-      this.#upload(frame(message));
-    } else {
-      this.send(message);
-      this.#stream.end();
-    }
-  }
-
-  /**
-   * Node.js passes all pending data to the socket in one write, and reads nothing until that write completes. On a slow link, a
-   * large write would therefore hide every sign of life, and hold up the other calls.
-   */
-  #upload(rest: Buffer): void {
-    const stream = this.#stream;
-    if (stream.destroyed || stream.writableEnded) return;
-    const { uploads, uploadBudget, ticks } = this.#host;
-    const length = Math.max(MIN_CHUNK_BYTES, Math.floor(uploadBudget / uploads.size));
-    const isLast = length >= rest.length;
-    stream.write(rest.subarray(0, length), (error) => {
-      if (error instanceof Error || this.#isOver) return;
-      this.#host.onUploaded(Math.min(length, rest.length), ticks);
-      this.#listener.heard?.();
-      if (isLast) uploads.delete(this);
-      else setImmediate(() => this.#upload(rest.subarray(length)));
-    });
-    if (isLast) stream.end();
+    this.#host.uploads.send(this.#stream, frame(message), isWrite, () => this.#listener.heard?.());
   }
 
   /** Ends the call and notifies the listener. A null error means status OK. */
@@ -139,7 +103,7 @@ export class GrpcCall {
   /** Ends the call without telling the listener. */
   cancel(): void {
     this.#isOver = true;
-    this.#host.uploads.delete(this);
+    this.#host.uploads.cancel(this.#stream);
     if (this.#stream.destroyed) return;
     this.#stream.close(constants.NGHTTP2_CANCEL);
     // A paused stream with unread data would never close.

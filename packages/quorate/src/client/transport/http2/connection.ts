@@ -8,6 +8,7 @@ import { CallCode, CallError, type StreamListener } from "../channel.js";
 import { type CallHost, GrpcCall, type Http2Call, requestHeaders } from "./call.js";
 import { describeConnectionError, withPortHint } from "./connection-errors.js";
 import { Progress } from "./progress.js";
+import { Uploads } from "./uploads.js";
 
 const TICK_MS = 500;
 /** After this much silence, a server with open calls is pinged. */
@@ -26,9 +27,6 @@ const DRAIN_SILENCE_MS = 10_000;
  */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 1024 * 1024;
-/** Uploads write this share of a tick's throughput at a time, so that a fast link does not pay for small chunks. */
-const UPLOAD_SHARE = 1 / 4;
-const MIN_UPLOAD_BUDGET = 256 * 1024;
 /** How much memory Node.js may use for a connection, in MB. */
 const SESSION_MEMORY_MB = 1024;
 /** Stream IDs have 31 bits and are never reused (RFC 9113, 5.1.1). A busy client exhausts them within days. */
@@ -57,9 +55,7 @@ export class Connection implements CallHost {
   isLeader = false;
   /** A call timed out, and nothing has arrived since. */
   isSilent = false;
-  readonly uploads = new Set<GrpcCall>();
-  uploadBudget = MIN_UPLOAD_BUDGET;
-  ticks = 0;
+  readonly uploads = new Uploads();
 
   readonly #socket: Socket;
   readonly #session: ClientHttp2Session;
@@ -74,9 +70,6 @@ export class Connection implements CallHost {
   #pingAgeMs: number | null = null;
   #lastPingAt = Number.NEGATIVE_INFINITY;
   #bytesRead = 0;
-  /** Both are reset at each tick. */
-  #hasUploaded = false;
-  #uploadedBytes = 0;
 
   constructor(url: string, socket: Socket, connectTimeoutMs: number) {
     this.#socket = socket;
@@ -152,7 +145,7 @@ export class Connection implements CallHost {
         this.#progress.sent(tracked);
         call.send(message);
       },
-      sendLast: (message) => call.sendLast(message),
+      sendLast: (message) => call.sendLast(message, isWrite),
       pause: () => stream.pause(),
       resume: () => stream.resume(),
       cancel: (reason) => {
@@ -166,14 +159,6 @@ export class Connection implements CallHost {
   onActivity(): void {
     this.#silenceMs = 0;
     this.isSilent = false;
-  }
-
-  onUploaded(bytes: number, writtenAt: number): void {
-    // Uploads that take turns can keep Node.js from reading at all, so they must count as a sign of life. But the operating
-    // system also accepts data for a dead server: only a write that had to wait shows that the server reads.
-    if (writtenAt !== this.ticks) this.#hasUploaded = true;
-    this.#uploadedBytes += bytes;
-    this.uploadBudget = Math.max(this.uploadBudget, this.#uploadedBytes * UPLOAD_SHARE);
   }
 
   /**
@@ -213,13 +198,9 @@ export class Connection implements CallHost {
     if (this.#session.destroyed) return this.destroy(null);
     if (this.#session.connecting) return;
     // During a large upload, the ping waits behind the data. The server's window updates show that it is alive.
-    const isMoving = this.#hasUploaded || this.#socket.bytesRead !== this.#bytesRead;
+    const isMoving = this.uploads.tick() || this.#socket.bytesRead !== this.#bytesRead;
     this.#silenceMs = isMoving ? 0 : this.#silenceMs + TICK_MS;
     this.#bytesRead = this.#socket.bytesRead;
-    this.uploadBudget = Math.max(MIN_UPLOAD_BUDGET, this.#uploadedBytes * UPLOAD_SHARE);
-    this.#uploadedBytes = 0;
-    this.#hasUploaded = false;
-    this.ticks += 1;
     this.#progress.tick(isMoving);
     if (this.#pingAgeMs !== null) this.#pingAgeMs += TICK_MS;
 
