@@ -31,5 +31,5 @@ test("slow commands yield after every slice", () => {
 });
 
 test("cheap commands share a slice", () => {
-  expect(mostInOneTurn(500, 1)).toBe(500);
+  expect(mostInOneTurn(100, 1)).toBe(100);
 });

@@ -33,7 +33,7 @@ export const RETURNED_PROMISE = "it returned a promise, but commands must be syn
 export const RETURN_PLAIN_DATA = "return plain data, such as [...map.keys()]";
 const NEEDS_VERSION = "the cluster's state is versioned, but this member's definition is not: deploy the definition with version";
 
-/** A program that wraps the machine calls `applyInSteps` without a clock. A step then ends after this many entries or bytes. */
+/** A step also ends after this many entries or bytes, because a wrapper passes no clock, and simulated time stands still. */
 const ENTRIES_PER_STEP = 128;
 const BYTES_PER_STEP = 128 * 1024;
 
@@ -90,7 +90,7 @@ export class Machine<State extends object> implements DefinedMachine<State> {
     for (const entry of entries) {
       bytes += entry.data.length;
       const count = results.push(this.#applyWithChecksum(entry, checksums));
-      const endsStep = isSliceOver?.() ?? (count % ENTRIES_PER_STEP === 0 || bytes >= BYTES_PER_STEP);
+      const endsStep = isSliceOver?.() === true || count % ENTRIES_PER_STEP === 0 || bytes >= BYTES_PER_STEP;
       if (!endsStep) continue;
       bytes = 0;
       yield;
