@@ -8,7 +8,7 @@
  */
 import type { Index, Micros } from "../../../core/types.js";
 
-const QUEUE_MICROS = 500_000;
+const QUEUE_MICROS = 400_000;
 const MIN_BYTES = 256 * 1024;
 /** Enough to keep the replication window full through a follower, and half of what the transport queues. */
 const MAX_BYTES = 32 * 1024 * 1024;
@@ -46,7 +46,7 @@ export class AdmissionWindow {
 
   constructor(electionMicros: Micros) {
     // The load of other members looks like distance. Without a limit, busy members would keep lengthening each other's queues.
-    this.#maxUnloaded = Math.max(electionMicros, 2 * QUEUE_MICROS);
+    this.#maxUnloaded = Math.max(0.8 * electionMicros, 2 * QUEUE_MICROS);
     this.#unloaded = this.#maxUnloaded;
   }
 
