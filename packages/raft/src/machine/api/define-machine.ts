@@ -66,7 +66,7 @@ export function defineMachine<
   const prepare = (name: string, ...args: unknown[]): PreparedCommand<unknown> => {
     if (!commands.has(name))
       throw invalid(`there is no command ${shown(name)}: the commands are ${[...commands.keys()].join(", ")}`);
-    return { command: encode(name, args).slice(), decode: (result) => decodeResult(codec, result) };
+    return { command: encode(name, args), decode: (result) => decodeResult(codec, result) };
   };
   const operation = (name: string, ...args: unknown[]) => {
     const { command, decode } = prepare(name, ...args);

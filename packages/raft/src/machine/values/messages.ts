@@ -7,7 +7,6 @@
  *   without running it. The body is then the code of a RaftError, a space and its message.
  */
 import { RaftError } from "../../runtime/api/errors.js";
-import { PayloadArena } from "../../runtime/log/record.js";
 import type { MachineCodec } from "./codec.js";
 import { CommandError, Rejection } from "./errors.js";
 import { decode, encodeChecked } from "./round-trip.js";
@@ -22,16 +21,14 @@ const REFUSAL = 3;
 /** Keeps a failure small enough for a session to store it. */
 const MAX_FAILURE_LENGTH = 2000;
 
-/** Holds commands until a node has copied them. Allocating a buffer for each would take longer than encoding it. */
-const arena = new PayloadArena();
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** The bytes share their buffer with others. */
+/** The bytes have a buffer of their own, because a program's `propose` may transfer it. */
 export function encodeCommand(codec: MachineCodec, name: string, args: readonly unknown[]): Uint8Array {
   const nameBytes = Buffer.from(name);
   const body = encodeList(codec, args, "arguments");
-  const bytes = arena.allocate(2 + nameBytes.length + body.length);
+  const bytes = new Uint8Array(2 + nameBytes.length + body.length);
   bytes[0] = COMMAND;
   bytes[1] = nameBytes.length;
   bytes.set(nameBytes, 2);
