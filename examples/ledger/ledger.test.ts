@@ -44,6 +44,38 @@ test("old entries reach the archive even if it fails at first", async () => {
   expect(await machine.client.read((state) => statement(state, "ada"))).toMatchObject({ next: 249, isNextArchived: true });
 });
 
+test.each([undefined, 7, "", "x".repeat(129)])("an invalid key or account name is rejected (%#)", async (value) => {
+  const { client } = await withEntries(0);
+  const name = value as string;
+  await expect(client.transfer(name, "bank", "ada", 1)).rejects.toThrow(/key is .+: pass a string of 1 to 128/);
+  await expect(client.transfer("key", name, "ada", 1)).rejects.toThrow(/from is .+: pass a string/);
+  await expect(client.transfer("key", "bank", name, 1)).rejects.toThrow(/to is .+: pass a string/);
+});
+
+test.each([undefined, Number.NaN, Number.POSITIVE_INFINITY])("archive(%s) is rejected, and forgets no key", async (before) => {
+  const { client } = await withEntries(1);
+  await expect(client.archive(before as number)).rejects.toThrow(`before is ${before}: pass a timestamp`);
+  expect(await client.transfer("key-1", "bank", "ada", 10)).toBe(1);
+});
+
+test("a full batch with the longest names can be archived, even if JSON escapes them", async () => {
+  const machine = createTestMachine(ledger);
+  const longest = (name: string) => name.padEnd(128, "\0");
+  await machine.client.transfer(longest("0"), "bank", longest("a"), 200);
+  for (let id = 1; id < 200; id += 1) await machine.client.transfer(longest(`${id}`), longest("a"), longest("b"), 1);
+  await machine.client.archive(machine.now + 1);
+  const archive: Entry[] = [];
+  await machine.handle({ archived: (batch) => archive.push(...batch) });
+  expect(archive).toHaveLength(200);
+  expect(JSON.stringify([archive, archive.map(({ key }) => key)]).length).toBeLessThan(1024 * 1024);
+});
+
+test.each([undefined, Number.NaN, 0, 1.5])("backfill(%s) is rejected, and sets no timer", async (fromId) => {
+  const machine = await withEntries(1);
+  await expect(machine.client.backfill(fromId as number)).rejects.toThrow(`fromId is ${fromId}: pass an entry ID`);
+  expect(machine.timers()).toEqual([]);
+});
+
 test("a backfill lets transfers pass, and continues after a restart", async () => {
   let machine = await withEntries(250);
   const missing = () => machine.client.read((state) => [...state.entries.values()].filter(({ currency }) => !currency).length);

@@ -1,4 +1,5 @@
 /** A ledger whose commands and statements never scan the state. docs/guides/ledger.md explains it. */
+import { inspect } from "node:util";
 import { defineMachine, Rejection } from "@quorate/raft";
 
 export interface Entry {
@@ -24,6 +25,20 @@ export const initial = {
 };
 
 const BATCH = 200;
+/**
+ * A batch of `archive` must fit in `maxEntryBytes` (2 MiB), or it fails on every attempt. Each entry contributes two account
+ * names and its key twice, and a JSON escape takes 6 bytes, so these strings take at most 200 * 4 * 128 * 6 bytes, or 600 KiB.
+ */
+const MAX_NAME_LENGTH = 128;
+
+function invalid(argument: string, value: unknown, expected: string): Rejection {
+  return new Rejection(`${argument} is ${inspect(value, { maxStringLength: 40, depth: -1 })}: pass ${expected}`);
+}
+
+function checkName(argument: string, value: unknown): void {
+  if (typeof value !== "string" || value === "" || value.length > MAX_NAME_LENGTH)
+    throw invalid(argument, value, `a string of 1 to ${MAX_NAME_LENGTH} characters`);
+}
 
 export const ledger = defineMachine({
   version: 1,
@@ -32,7 +47,9 @@ export const ledger = defineMachine({
   events: {} as { archived: Entry[] },
   commands: {
     transfer(state, key: string, from: string, to: string, amount: number): number {
-      if (typeof key !== "string" || key === "") throw new Rejection("the idempotency key is missing");
+      checkName("key", key);
+      checkName("from", from);
+      checkName("to", to);
       const earlier = state.entries.get(state.idByKey.get(key) ?? 0);
       if (earlier !== undefined) {
         if (earlier.from === from && earlier.to === to && earlier.amount === amount) return earlier.id;
@@ -54,6 +71,8 @@ export const ledger = defineMachine({
     },
 
     archive(state, before: number): void {
+      // Otherwise every entry would be archived and its key forgotten, so a retried transfer would pay twice.
+      if (!Number.isFinite(before)) throw invalid("before", before, "a timestamp in milliseconds");
       const batch: Entry[] = [];
       for (; batch.length < BATCH; state.firstId += 1) {
         const entry = state.entries.get(state.firstId);
@@ -67,6 +86,7 @@ export const ledger = defineMachine({
     },
 
     backfill(state, fromId: number): void {
+      if (!Number.isSafeInteger(fromId) || fromId < 1) throw invalid("fromId", fromId, "an entry ID, or 1 for all entries");
       const first = Math.max(fromId, state.firstId);
       for (let id = first; id < first + BATCH; id += 1) {
         const entry = state.entries.get(id);
