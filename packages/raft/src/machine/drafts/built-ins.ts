@@ -1,6 +1,7 @@
 /**
  * Detects and undoes prototype pollution. Plain data, the real `constructor` and the methods of `Object.prototype` all lead to the
  * built-in classes, so `state[group][key] = value` could modify them with keys that a caller has chosen.
+ * A path through a primitive, a date, bytes or a new object passes no proxy, and is not detected.
  *
  * Any of the built-in functions may have been overwritten, so the code that checks and restores uses only indexes, and functions
  * that it has saved.

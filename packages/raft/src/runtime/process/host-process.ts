@@ -433,7 +433,8 @@ export class HostProcess implements TransportHandler {
       if (running === null) continue;
       const { raft, driver } = running;
       // The traffic of other groups must not delay the election in a group whose leader has stopped.
-      if (raft.leaderId !== member || raft.quiescent || (raft.leaderHeardAt ?? 0) >= dueSince) driver.signOfLife(member, direction);
+      if (raft.leaderId !== member || raft.quiescent || (raft.leaderHeardAt ?? 0) >= dueSince)
+        driver.signOfLife(member, direction);
     }
   }
 

@@ -92,7 +92,7 @@ export interface Run {
 
 /** The plan of a seed, and a workload for one run of it. */
 export function runOf(seed: number): Run {
-  const drawn = drawPlan(seed);
+  const drawn = drawPlan(seed, { slowNetworks: true });
   const [stateMachine, ...deploys] = HISTORIES[seed % HISTORIES.length] ?? HISTORIES[0];
   const reached: Run["reached"] = { stateVersion: 0, fired: 0, canceled: 0, pending: 0, handled: new Map() };
   const workload: Run["workload"] = {

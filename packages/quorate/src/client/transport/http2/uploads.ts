@@ -2,7 +2,7 @@
  * Writes a connection's large requests in chunks. Node.js passes all pending data to the socket in one write, and reads nothing until
  * that write completes. On a slow link, a large write would therefore hide every sign of life, and hold up reads and renewals.
  *
- * Requests are written first in, first out, so that writes reach the server in call order.
+ * Requests are written first in, first out, so that chunking does not reorder writes.
  */
 import type { ClientHttp2Stream } from "node:http2";
 import { setImmediate } from "node:timers";
