@@ -53,7 +53,7 @@ describe("a monitored connection", () => {
   });
 
   test("reports progress only for a receipt that ends within a write", () => {
-    const progressed = vi.fn();
+    const progressed = vi.fn<() => void>();
     watch = new ReceiptWatch(2000, () => undefined, progressed);
     for (const bytes of [100, 100, 1000]) watch.wrote(bytes);
     const counts = [100, 200, 700, 1200].map((confirmed) => watch.take(encodeReceipt(confirmed)) ?? progressed.mock.calls.length);

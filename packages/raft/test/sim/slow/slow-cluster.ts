@@ -147,7 +147,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
   writeInSession(calls: Calls, node: NodeHost<StateMachine>, writers: number, bytes: number): void {
     const command = this.#command(bytes);
     openClientSession(node, {}, (error, session) => {
-      if (session === null) throw error;
+      if (session === null) throw new Error("the session was not opened", { cause: error });
       for (let writer = 0; writer < writers; writer += 1)
         this.#repeat(calls, 0, (done) => session.propose(command, undefined, done));
     });
