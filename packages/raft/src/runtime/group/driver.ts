@@ -278,8 +278,9 @@ export class Driver implements GroupLogHandler {
       this.#sendNotices();
       this.#parts.flush();
       if (!this.#stopped && this.#parts.host.isBusy) this.#applyNext();
-      this.#dispatcher.endTurn();
-      this.#setTimer();
+      const now = this.#clock.now();
+      this.#dispatcher.endTurn(now);
+      this.#setTimer(now);
       this.afterTurn?.();
     } catch (error) {
       this.#parts.group.fail(asError(error).message, causeOf(error));
@@ -442,10 +443,9 @@ export class Driver implements GroupLogHandler {
 
   // ---- Time ----
 
-  #setTimer(): void {
+  #setTimer(now: Micros): void {
     if (this.#stopped) return;
     const { proposals, reads } = this.#parts;
-    const now = this.#clock.now();
     let at = this.#coreDeadline ?? Number.MAX_SAFE_INTEGER;
     // Finding expired proposals requires a full scan, so scans are throttled. With many pending, some time out a few milliseconds
     // late.

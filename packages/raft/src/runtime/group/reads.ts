@@ -64,7 +64,7 @@ export class Reads {
     return this.#count;
   }
   get hasUnasked(): boolean {
-    return this.#unasked.length > 0 || (this.#mustRepeat && this.hasAsked);
+    return this.#unasked.length > 0 || (this.#mustRepeat && this.#asked.size > 0);
   }
   get nextExpiry(): Micros {
     return this.#nextExpiry;

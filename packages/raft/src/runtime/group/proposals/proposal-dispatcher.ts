@@ -93,11 +93,14 @@ export class ProposalDispatcher {
 
   dispatch(): void {
     const { raft, proposals, execution, schedule, electionMicros } = this.#parts;
-    if (this.#windowTerm !== raft.currentTerm) this.#window = new AdmissionWindow(electionMicros);
-    this.#windowTerm = raft.currentTerm;
-    proposals.refuseOtherTerms(raft.role === "leader" && !raft.transferring ? raft.currentTerm : 0);
+    const { currentTerm } = raft;
+    if (this.#windowTerm !== currentTerm) this.#window = new AdmissionWindow(electionMicros);
+    this.#windowTerm = currentTerm;
+    proposals.refuseOtherTerms(raft.role === "leader" && !raft.transferring ? currentTerm : 0);
     // A batch starts only once the whole log is applied, so the window is empty then, and only limits its size.
     execution?.step(proposals.hasWaiting, this.#takeForExecution);
+    this.#isThrottled = false;
+    if (!proposals.hasWaiting) return;
     while (!this.#isBlocked && this.#hasAdmissible && raft.leaderId !== null && !raft.failed) {
       if (raft.role === "leader") {
         if (execution === null && this.#proposeHere() && this.#hasAdmissible) schedule();
@@ -109,10 +112,9 @@ export class ProposalDispatcher {
   }
 
   /** Frees the part of the window that has been applied or lost. */
-  endTurn(): void {
+  endTurn(now: Micros): void {
     if (this.#window.isEmpty && !this.#isThrottled) return;
-    const { raft, clock, schedule } = this.#parts;
-    const now = clock.now();
+    const { raft, schedule } = this.#parts;
     this.#dropLost(now);
     this.#window.applied(raft.lastApplied, now);
     if (this.#isThrottled && this.#hasAdmissible) schedule();
