@@ -29,8 +29,6 @@ const COMPATIBILITY = [suite("contract"), suite(`upgrade --from ${RELEASES[0]}`)
 
 /** On GitHub, TEST_SHARD divides the slow tests among several jobs. */
 const TESTS = [
-  // The count includes Node's own functions, so its limit holds for one version.
-  onNode(OLDEST_NODE, "npm run bench --silent -- calls"),
   onNode(OLDEST_NODE, "npm test --silent"),
   // Some of these tests are skipped without etcd 3.7.
   'node test/tools/build-etcd.mjs 3.7.5; TESTS=slow WITHOUT_CONTRACT=1 npm test --silent -- --shard "$TEST_SHARD"',
@@ -60,6 +58,8 @@ export const RELEASE = [
   ...TESTS,
   ...RELEASES.slice(1).map((release) => suite(`upgrade --from ${release}`)),
   `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
+  // The count includes Node's own functions, so its limit holds for one version.
+  onNode(OLDEST_NODE, "npm run bench --silent -- calls"),
 
   "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
   `bash test/same-runs/run.sh ${OTHER_NODES.join(" ")}`,
