@@ -33,7 +33,7 @@ export const RETURNED_PROMISE = "it returned a promise, but commands must be syn
 export const RETURN_PLAIN_DATA = "return plain data, such as [...map.keys()]";
 const NEEDS_VERSION = "the cluster's state is versioned, but this member's definition is not: deploy the definition with version";
 
-/** A step also ends after this many entries or bytes, because a wrapper passes no clock, and simulated time stands still. */
+/** A step also ends after this many entries or bytes, because a wrapper passes no clock, and a simulated step takes no time. */
 const ENTRIES_PER_STEP = 128;
 const BYTES_PER_STEP = 128 * 1024;
 
