@@ -1,5 +1,5 @@
 /** Unit tests of the seat service's rules. They run in memory, and advance the clock instead of waiting. */
-import { createTestMachine } from "@quorate/raft/testing";
+import { createTestCluster, createTestMachine } from "@quorate/raft/testing";
 import { expect, test } from "vitest";
 import { type Booking, HOLD_MS } from "./rules.js";
 import { seats as v1 } from "./seats-v1.js";
@@ -57,4 +57,47 @@ test("the second release books seats before the migration has run", async () => 
   await expect(machine.client.joinWaitlist("bob")).rejects.toThrow("the waitlist is not open yet");
   await machine.client.book("S1", code);
   expect(machine.events()).toMatchObject([{ payload: { id: "S1", customer: "ada" } }]);
+});
+
+test("an isolated leader cannot hold a seat that the majority gives to someone else", async () => {
+  await using cluster = await createTestCluster(v1);
+  const old = await cluster.leader();
+  cluster.partition([old]);
+  await expect(v1.client(old).hold("S1", "ada")).rejects.toMatchObject({ outcome: "unknown" });
+  await v1.client(await cluster.leader()).hold("S1", "bob");
+
+  cluster.heal();
+  await cluster.settle();
+  expect(await v1.client(old).read((state) => state.seats.get("S1"))).toMatchObject({ customer: "bob" });
+  expect(cluster.log(old)).toEqual(cluster.log(await cluster.leader()));
+});
+
+test("a ticket is sent again, with the same key, if the leader crashes while sending it", async () => {
+  await using cluster = await createTestCluster(v1);
+  const first = await cluster.leader();
+  const keys: string[] = [];
+  for (const node of cluster.nodes)
+    v1.handle(node, {
+      booked(_booking, { key }) {
+        keys.push(key);
+        if (node === first) cluster.crash(node);
+      },
+    });
+  const client = v1.client(first);
+  await client.book("S1", await client.hold("S1", "ada"));
+
+  await cluster.settle();
+  expect(keys).toEqual([keys[0], keys[0]]);
+  expect(await v1.admin(await cluster.leader()).events()).toEqual([]);
+});
+
+test("a hold expires after a rolling deploy", async () => {
+  await using cluster = await createTestCluster(v1);
+  await v1.client(await cluster.leader()).hold("S1", "ada");
+  for (const node of cluster.nodes) await cluster.restart(node, v2);
+
+  await cluster.advance(HOLD_MS);
+  const client = v2.client(await cluster.leader());
+  expect(await client.read((state) => state.seats.get("S1"))).toEqual({ status: "free" });
+  expect(await client.joinWaitlist("bob")).toBe(1);
 });

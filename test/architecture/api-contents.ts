@@ -36,7 +36,10 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
       "loadDirectory",
     ],
   },
-  "@quorate/raft/testing": { "Run a state machine in a unit test": ["createTestMachine"] },
+  "@quorate/raft/testing": {
+    "Run a state machine in a unit test": ["createTestMachine"],
+    "Run a cluster in a unit test": ["createTestCluster"],
+  },
   "@quorate/raft/sim": {
     "Simulate a workload": ["simulate", "Workload"],
     "Replay a failure": ["runPlan", "explainPlan"],
@@ -69,7 +72,7 @@ export const EVERYDAY: Readonly<Record<string, readonly string[]>> = {
   quorate: ["openStore", "connect", "json", "openServer"],
   "quorate/testing": ["openMemoryStore", "startCluster"],
   "@quorate/raft": ["defineMachine", "openRaftNode", "openReplica", "openRaftHost", "writeBackupFile", "restoreDirectory"],
-  "@quorate/raft/testing": ["createTestMachine"],
+  "@quorate/raft/testing": ["createTestMachine", "createTestCluster"],
   "@quorate/raft/sim": ["simulate"],
   "@quorate/raft/check": ["checkHistory"],
 };
@@ -178,6 +181,7 @@ export const ESSENTIALS: readonly { task: string; from: string; entries: Readonl
     from: "@quorate/raft/testing",
     entries: {
       createTestMachine: "Runs a versioned machine in memory",
+      createTestCluster: "Runs a cluster that a test can crash and partition",
     },
   },
   {

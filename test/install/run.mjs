@@ -66,9 +66,9 @@ function firstExample(folder) {
   if (printed !== "5\n") throw new Error(`the counter example printed ${JSON.stringify(printed)} and not 5`);
 }
 
-/** The program at the top of the README, which goes on until it is ended. @param {string} folder */
+/** The README's program with a store, which goes on until it is ended. @param {string} folder */
 async function stories(folder) {
-  const [, program = ""] = /```js\n(.*?)```/s.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
+  const [, program = ""] = /```js\n(import { openStore.*?)```/s.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
   writeFileSync(join(folder, "try.mjs"), program);
   const child = spawn(process.execPath, ["try.mjs"], { cwd: folder, stdio: ["ignore", "pipe", "pipe"], timeout: LIMIT_MS });
   let printed = "";
@@ -82,11 +82,11 @@ async function stories(folder) {
     throw new Error(`the README's stories printed ${JSON.stringify(printed)}`);
 }
 
-/** The README's second program. Its second run must find what the first one stored. @param {string} folder */
+/** The README's state machine, on a test cluster. @param {string} folder */
 function seats(folder) {
-  const [, [, program = ""] = []] = readFileSync(join(ROOT, "README.md"), "utf8").matchAll(/```js\n(.*?)```/gs);
-  writeFileSync(join(folder, "seats.mjs"), program.replace("7400", String(7400 + shift)));
-  const printed = run([process.execPath, "seats.mjs"], folder) + run([process.execPath, "seats.mjs"], folder);
+  const [, program = ""] = /```js\n(import { defineMachine.*?)```/s.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
+  writeFileSync(join(folder, "seats.mjs"), program);
+  const printed = run([process.execPath, "seats.mjs"], folder);
   if (printed !== "booked\ntaken\n") throw new Error(`the README's state machine printed ${JSON.stringify(printed)}`);
 }
 

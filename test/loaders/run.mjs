@@ -1,5 +1,5 @@
-// Runs the library cases in a strict machine from the installed package, where the running code differs from its source file:
-// `npm run suite -- loaders`.
+// Runs the library cases in a strict machine from the installed package, where the running code differs from its source file, and
+// a test cluster under each test runner: `npm run suite -- loaders`.
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -29,10 +29,19 @@ try {
   bundle(join(ROOT, "packages/raft/test/machine/library-cases.cjs"), "node_modules/library-cases/index.js");
   for (const name of ["compare.ts", "compare.test.js"]) cpSync(join(ROOT, "test/loaders/compare.cjs"), join(folder, name));
   await check("tsx", () => compare(tool("tsx", "4.23.18", "dist/cli.mjs"), "compare.ts"));
-  await check("Jest", () =>
-    compare(tool("jest", "30.5.2", "bin/jest.js"), "--runInBand", "--no-watchman", "--cacheDirectory=cache"),
-  );
+  const jest = [tool("jest", "30.5.2", "bin/jest.js"), "--runInBand", "--no-watchman", "--cacheDirectory=cache"];
+  await check("Jest", () => compare(...jest));
   await check("a minified bundle", () => compare(bundle("compare.ts", "minified.cjs", "--minify")));
+
+  cpSync(join(ROOT, "test/loaders/cluster.cjs"), join(folder, "cluster.test.js"));
+  const runners = {
+    Vitest: [join(ROOT, "node_modules/vitest/vitest.mjs"), "run", "--globals"],
+    Jest: jest,
+    "Jest with fake timers": [...jest, '--config={"fakeTimers":{"enableGlobally":true}}'],
+    "node:test": ["--test"],
+  };
+  for (const [name, words] of Object.entries(runners))
+    await check(`a test cluster in ${name}`, () => void run([process.execPath, ...words, "cluster.test.js"], folder));
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }

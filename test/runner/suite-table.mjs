@@ -237,7 +237,7 @@ export const SUITES = {
     synopsis: "[--only nestjs,nextjs,fastify] [--from tarballs|git]",
   },
   loaders: {
-    about: "libraries work in a strict machine from the installed package, under tsx, under Jest and in a minified bundle",
+    about: "strict machines and test clusters work from the installed package, under tsx, test runners and a minifier",
     program: "test/loaders/run.mjs",
     synopsis: "",
   },

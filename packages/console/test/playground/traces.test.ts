@@ -1,5 +1,6 @@
 /** Opens the files of `quorate simulate` in the playground's engine. */
-import { drawPlan, printTrace, type TraceRecord } from "@quorate/raft/sim";
+import { drawPlan, printTrace, Registers, type TraceRecord } from "@quorate/raft/sim";
+import { createTestCluster } from "@quorate/raft/testing";
 import { expect, test } from "vitest";
 import { Finding, forgetfulRegisters, World } from "../../src/playground/engine/raft.js";
 import { Session } from "../../src/playground/engine/session.js";
@@ -46,6 +47,17 @@ test("a trace stops at the first step that the reference model rejects", async (
 
 test("a trace without a finding has no violation", async () => {
   expect((await playToEnd(open(printTrace(records)))).frame.violation).toBeNull();
+});
+
+test("the trace of a test cluster plays to its end", async () => {
+  const cluster = await createTestCluster(() => new Registers());
+  cluster.crash("a");
+  await cluster.add();
+  await cluster.restart("a");
+  await cluster.close();
+  const { frame } = await playToEnd(open(cluster.trace()));
+  expect(frame.violation).toBeNull();
+  expect(frame.nodes.map(({ name }) => name).sort()).toEqual(["a", "b", "c", "d"]);
 });
 
 test("a node shows the entries that it applies, and a message is shown in flight until it is received", async () => {

@@ -57,6 +57,7 @@ test.each([
     "state-machines.md",
     ["70", "30", "insufficient funds { balance: 30 }", "65", "sending the ticket for A1", "expire", "0", "nothing found"],
   ],
+  ["test-clusters.md", ["[ 'coffee' ]", "true", "[ 1, 2, 3 ]"]],
   ["state-machine-interface.md", ["reserved", "Ada"]],
 ])(
   "the state machine of docs/guides/%s runs as one program",
@@ -72,7 +73,7 @@ test.each([
 );
 
 test.each([
-  ["README.md", /```js\n(import { defineMachine.*?)```/s, ["booked"]],
+  ["README.md", /```js\n(import { defineMachine.*?)```/s, ["booked", "taken"]],
   ["packages/raft/README.md", /```ts\n(.*?)```/s, ["5"]],
 ])("the state machine of %s runs", async (page, pattern, expected) => {
   const [, example = ""] = pattern.exec(readFileSync(join(ROOT, page), "utf8")) ?? [];
@@ -86,8 +87,8 @@ const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
-test("the README's three opening examples run as printed", async () => {
-  const [, program = ""] = /```js\n(.*?)```/s.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
+test("the README's three examples of coordination run as printed", async () => {
+  const [, program = ""] = /```js\n(import { openStore.*?)```/s.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
   const [opening = "", ...stories] = program.split("\n\n");
   expect(stories.length).toBe(3);
   // With the two lines that open the store.

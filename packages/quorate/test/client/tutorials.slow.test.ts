@@ -12,7 +12,6 @@ import { expect, onTestFinished, test } from "vitest";
 
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const TUTORIALS = join(ROOT, "docs/tutorials");
-/** This tutorial runs the repository's own tests, and writes no files. */
 const TOUR = "learn-raft.md";
 
 class Terminal {
@@ -88,7 +87,6 @@ test.each(readdirSync(TUTORIALS))(
   async (page) => {
     // Below node_modules, so that the packages and the command are found as they are in a clone.
     const scratch = mkdtempSync(join(ROOT, "node_modules", ".tutorial-"));
-    const folder = page === TOUR ? ROOT : scratch;
     const { PATH, HOME } = process.env;
     const environment = { PATH, HOME, NO_COLOR: "1", npm_config_offline: "true", QUORATE_ENDPOINTS: `127.0.0.1:${base}` };
     const terminals = new Map<string, Terminal>();
@@ -103,6 +101,7 @@ test.each(readdirSync(TUTORIALS))(
       if (file !== undefined || (page === TOUR && language === "ts")) continue;
       const [name = "", ...lines] = body.split("\n");
       expect(`${language} ${name}`, "a block that this test can run").toMatch(/^console # terminal \d$/);
+      const folder = body.includes("npx vitest") ? ROOT : scratch;
       const terminal = terminals.get(name) ?? new Terminal(folder, environment);
       terminals.set(name, terminal);
       for (const line of lines) await terminal.enter(line);

@@ -9,6 +9,7 @@
 import { matchAcrossCopies } from "../core/error-identity.js";
 import type { Micros } from "../core/types.js";
 import { type ErrorReason, StructuredError } from "./api/structured-error.js";
+import type { Stopwatch } from "./api/time-limit.js";
 
 /** A timer that can be cleared. */
 export interface TimerHandle {
@@ -31,6 +32,8 @@ export interface Clock {
   runWithin?(limitMs: number, body: () => void): boolean;
   /** Tells the operator of a termination, by a way that works even if the termination has left the process's streams stuck. */
   alert?(message: string): void;
+  /** @internal Calls the user's functions in place of the stopwatch that enforces their time limit. Test clusters set it. */
+  readonly stopwatch?: Stopwatch;
 }
 
 /** Randomness, for election timeouts and identities. */

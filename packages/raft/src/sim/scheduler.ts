@@ -26,6 +26,12 @@ export class Scheduler {
     return this.#now;
   }
 
+  /** The time of the next step, or null if none is scheduled. */
+  get nextAt(): Micros | null {
+    while (this.#heap.first?.cancelled === true) this.#heap.pop();
+    return this.#heap.first?.at ?? null;
+  }
+
   /** Runs `run` after `delay` (0: after everything already planned for this moment). */
   schedule(delay: Micros, run: () => void): Cancel {
     const planned: Planned = { at: this.#now + Math.max(0, Math.floor(delay)), order: this.#order, run, cancelled: false };

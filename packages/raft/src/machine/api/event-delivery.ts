@@ -6,7 +6,6 @@
  * or a stream of the program half updated.
  */
 import { setMaxListeners } from "node:events";
-import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { RaftError } from "../../runtime/api/errors.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import { DAY_MS, MAX_RETRY_DELAY_MS } from "../../runtime/api/machine-options.js";
@@ -21,6 +20,7 @@ import { keyOf, nameOf, pendingEvent } from "../versioned/pending.js";
 import type { EventContext, EventHandling, HandleOptions } from "../versioned/types.js";
 import { WarningLimit } from "../versioned/warning-limit.js";
 import { type Delivery, EventQueue } from "./event-queue.js";
+import { backgroundOf, type Timing } from "./timing.js";
 import { ChangeFeed, type WatchedNode } from "./watch.js";
 
 type EventHandler = (payload: unknown, context: EventContext) => unknown;
@@ -30,7 +30,8 @@ interface Term {
   readonly number: number;
   readonly ended: AbortController;
   readonly queue: EventQueue;
-  readonly retries: Set<NodeJS.Timeout>;
+  /** Each function cancels a retry. */
+  readonly retries: Set<() => void>;
   /** The events that have yet to be queued, newest first. */
   unqueued: Item[];
   nextId: number;
@@ -44,6 +45,7 @@ const handledNodes = new WeakSet<object>();
 
 export class EventDelivery implements EventHandling {
   readonly #node: WatchedNode;
+  readonly #timing: Timing;
   readonly #codec: MachineCodec;
   readonly #handlers: ReadonlyMap<string, EventHandler>;
   readonly #options: Required<HandleOptions>;
@@ -54,8 +56,10 @@ export class EventDelivery implements EventHandling {
   /** While closing, no handler starts, but those that are running still learn of a lost leadership. */
   #state: "open" | "closing" | "closed" = "open";
 
-  constructor(node: WatchedNode, codec: MachineCodec, handlers: object, options: HandleOptions = {}) {
+  constructor(given: WatchedNode, codec: MachineCodec, handlers: object, options: HandleOptions = {}) {
+    const { node, timing } = backgroundOf(given);
     this.#node = node;
+    this.#timing = timing;
     this.#codec = codec;
     this.#handlers = checkHandlers(handlers);
     this.#options = checkOptions(options, this.#handlers);
@@ -64,14 +68,14 @@ export class EventDelivery implements EventHandling {
         "handle was already called for this node: pass all handlers in one call, or first close the result of the earlier call",
       );
     handledNodes.add(node);
-    void this.#follow();
+    void this.#follow(ChangeFeed.of(given));
   }
 
   async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
-    const deadline = setTimeout(() => this.#stop(), readMachineOptions("close", options).timeoutMs ?? DAY_MS);
+    const clearDeadline = this.#timing.setTimer(readMachineOptions("close", options).timeoutMs ?? DAY_MS, () => this.#stop());
     this.#leave("closing");
-    await Promise.all(this.#running);
-    clearTimeout(deadline);
+    await Promise.all(this.#running).finally(this.#timing.begin("call"));
+    clearDeadline();
     this.#stop();
   }
 
@@ -89,8 +93,7 @@ export class EventDelivery implements EventHandling {
     this.#endTerm();
   }
 
-  async #follow(): Promise<void> {
-    const feed = ChangeFeed.of(this.#node);
+  async #follow(feed: ChangeFeed): Promise<void> {
     while (this.#state !== "closed") {
       try {
         const seen = feed.count;
@@ -99,7 +102,7 @@ export class EventDelivery implements EventHandling {
       } catch (error) {
         // A node that has stopped or is outdated reports that itself, and another member takes over its events.
         if (!(error instanceof RaftError) || error.retry !== "now") return this.#stop();
-        await sleep(ACKNOWLEDGEMENT_RETRY_MS);
+        await this.#timing.sleep(ACKNOWLEDGEMENT_RETRY_MS);
       }
     }
   }
@@ -119,7 +122,7 @@ export class EventDelivery implements EventHandling {
 
   #endTerm(): void {
     this.#term?.ended.abort();
-    for (const timer of this.#term?.retries ?? []) clearTimeout(timer);
+    for (const cancel of this.#term?.retries ?? []) cancel();
     this.#term = null;
   }
 
@@ -128,16 +131,16 @@ export class EventDelivery implements EventHandling {
     if (this.#isDispatching) return;
     this.#isDispatching = true;
     for (let hasMore = true; hasMore; ) {
-      await nextTurn();
+      await this.#timing.nextTurn();
       const term = this.#term;
       if (term === null) break;
-      const until = performance.now() + SLICE_MS;
+      const until = this.#timing.now() + SLICE_MS;
       hasMore = this.#enqueue(term);
-      while (performance.now() < until && this.#startNext(term));
-      if (performance.now() < until) continue;
+      while (this.#timing.now() < until && this.#startNext(term));
+      if (this.#timing.now() < until) continue;
       // A node whose timer is late needs a timer phase and one more turn to send its heartbeats.
-      await sleep(1);
-      await nextTurn();
+      await this.#timing.sleep(1);
+      await this.#timing.nextTurn();
       hasMore = true;
     }
     this.#isDispatching = false;
@@ -181,7 +184,7 @@ export class EventDelivery implements EventHandling {
       const handler = this.#handlers.get(name);
       if (handler === undefined) throw new Error(`this member has no handler for the event ${shown(name)}`);
       const { payload } = pendingEvent(this.#codec, event);
-      await withTimeout(this.#options.timeoutMs, term.ended.signal, (signal) => handler(payload, { key, attempt, signal }));
+      await this.#withTimeout(term.ended.signal, (signal) => handler(payload, { key, attempt, signal }));
     } catch (error) {
       if (term.ended.signal.aborted) return false;
       this.#retry(term, delivery);
@@ -192,16 +195,44 @@ export class EventDelivery implements EventHandling {
     return true;
   }
 
+  /** Stops waiting at the timeout, even if `body` ignores the signal. Aborting `outer` only passes the request on. */
+  async #withTimeout(outer: AbortSignal, body: (signal: AbortSignal) => unknown): Promise<void> {
+    const { timeoutMs } = this.#options;
+    const controller = new AbortController();
+    const finished = this.#timing.begin("handler");
+    const abort = (): void => {
+      finished();
+      controller.abort();
+    };
+    outer.addEventListener("abort", abort);
+    let clearTimer = (): void => undefined;
+    const timedOut = new Promise<never>((_resolve, reject) => {
+      const timeOut = (): void => {
+        const error = new Error(`the handler did not finish within timeoutMs (${timeoutMs})`);
+        reject(error);
+        controller.abort(error);
+      };
+      clearTimer = this.#timing.setTimer(timeoutMs, timeOut, { ref: false });
+    });
+    try {
+      await Promise.race([timedOut, body(controller.signal)]);
+    } finally {
+      finished();
+      clearTimer();
+      outer.removeEventListener("abort", abort);
+    }
+  }
+
   #retry(term: Term, delivery: Delivery): void {
     const delayMs = Math.min(this.#options.retryDelayMs * 2 ** (delivery.attempt - 1), MAX_RETRY_DELAY_MS);
     const retry = (): void => {
-      term.retries.delete(timer);
+      term.retries.delete(cancel);
       term.queue.add(delivery);
       void this.#dispatch();
     };
     // The jitter spreads out the retries of events that failed together.
-    const timer = setTimeout(retry, Math.round(delayMs * (1 + Math.random() / 4)));
-    term.retries.add(timer);
+    const cancel = this.#timing.setTimer(Math.round(delayMs * (1 + this.#timing.random() / 4)), retry);
+    term.retries.add(cancel);
   }
 
   #report(...failure: Parameters<Required<HandleOptions>["onError"]>): void {
@@ -221,7 +252,7 @@ export class EventDelivery implements EventHandling {
       } catch {
         // The loop retries while this node leads. Otherwise the next leader delivers the event again.
       }
-      await sleep(ACKNOWLEDGEMENT_RETRY_MS);
+      await this.#timing.sleep(ACKNOWLEDGEMENT_RETRY_MS);
     } while (!term.ended.signal.aborted);
   }
 }
@@ -231,27 +262,6 @@ function newTerm(number: number, handlerCount: number): Term {
   // Each running handler listens.
   setMaxListeners(0, ended.signal);
   return { number, ended, queue: new EventQueue(handlerCount), retries: new Set(), unqueued: [], nextId: 1 };
-}
-
-/** Stops waiting at the timeout, even if `body` ignores the signal. Aborting `outer` only passes the request on. */
-async function withTimeout(timeoutMs: number, outer: AbortSignal, body: (signal: AbortSignal) => unknown): Promise<void> {
-  const controller = new AbortController();
-  const abort = (): void => controller.abort();
-  outer.addEventListener("abort", abort);
-  let timer: NodeJS.Timeout | undefined;
-  const timedOut = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => {
-      const error = new Error(`the handler did not finish within timeoutMs (${timeoutMs})`);
-      reject(error);
-      controller.abort(error);
-    }, timeoutMs).unref();
-  });
-  try {
-    await Promise.race([timedOut, body(controller.signal)]);
-  } finally {
-    clearTimeout(timer);
-    outer.removeEventListener("abort", abort);
-  }
 }
 
 function checkHandlers(handlers: unknown): ReadonlyMap<string, EventHandler> {

@@ -1,5 +1,4 @@
 /** Reads and watches a defined machine's state through a node's public API. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
@@ -11,6 +10,7 @@ import { entriesOf, isObject, kindOf } from "../values/values.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import { VersionedMachine } from "../versioned/machine.js";
 import type { WatchQueryOptions } from "./definition.js";
+import { type Background, backgroundOf, type Timing } from "./timing.js";
 
 export type WatchedNode<State = unknown> = Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">;
 
@@ -42,16 +42,18 @@ export async function readState<State, Result>(
 export class ChangeFeed {
   static readonly #feeds = new WeakMap<object, ChangeFeed>();
   count = 0;
+  readonly timing: Timing;
   readonly #node: WatchedNode;
   #appliedIndex = 0;
   #waiting: Promise<void> | null = null;
 
-  private constructor(node: WatchedNode) {
+  private constructor({ node, timing }: Background<WatchedNode>) {
+    this.timing = timing;
     this.#node = node;
   }
 
   static of(node: WatchedNode): ChangeFeed {
-    const feed = ChangeFeed.#feeds.get(node) ?? new ChangeFeed(node);
+    const feed = ChangeFeed.#feeds.get(node) ?? new ChangeFeed(backgroundOf(node));
     ChangeFeed.#feeds.set(node, feed);
     return feed;
   }
@@ -72,7 +74,7 @@ export class ChangeFeed {
     try {
       await this.#node.read(advance, { consistency: { atLeast: this.#appliedIndex + 1 }, timeoutMs: WAIT_MS });
     } catch (error) {
-      if (hasCode(error, "overloaded")) await sleep(WAIT_MS / 10);
+      if (hasCode(error, "overloaded")) await this.timing.sleep(WAIT_MS / 10);
       else if (!hasCode(error, "timeout")) throw error;
     }
   }
@@ -132,7 +134,7 @@ export async function* watch<State, Result>(
         await new Promise<void>((resolve, reject) => {
           wake = resolve;
           feed.wait().then(resolve, reject);
-        });
+        }).finally(feed.timing.begin("subscription"));
     }
   } catch (error) {
     if (!hasCode(error, "closed") && !hasCode(error, "aborted")) throw error;

@@ -7,7 +7,21 @@
  * - A library whose first use is to read a `constructor` is examining values, and sees the real class.
  * - All other code sees the stand-in.
  */
+import { invalid, shown } from "../../runtime/api/given-options.js";
+import { NO_LIMIT, type Stopwatch } from "../../runtime/api/time-limit.js";
 import { isLibrary, siteOfCaller } from "../values/caller.js";
+
+/** The last time that a `Date` can hold. */
+export const MAX_TIME = 8.64e15;
+/** Every user's function is called through a stopwatch. This one has no limit, and sets the clock. */
+export const TEST_STOPWATCH: Stopwatch = { ...NO_LIMIT, time: withStandIn };
+
+/** Reads the option `now`. */
+export function checkStartTime(given: Date | string | number): number {
+  const now = new Date(given).getTime();
+  if (now >= 0) return now;
+  throw invalid(`now is ${shown(given)}: it must be a Date, an ISO 8601 string or milliseconds, from 1970 onward`);
+}
 
 /**
  * Calls `body` while `Date.now` reports a fixed time. A library may have kept a reference to `Date`, so the method is replaced on
@@ -18,7 +32,7 @@ export function atTime<Result>(now: number, body: () => Result): Result {
 }
 
 /** Calls a user's function inside `atTime`, so that `new Date()` reports that time too. */
-export function withStandIn<Result>(body: () => Result): Result {
+function withStandIn<Result>(body: () => Result): Result {
   const real = Date;
   const now = real.now();
   const realConstructor = real.prototype.constructor;

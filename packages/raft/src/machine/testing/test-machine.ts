@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import { executorOf, type MachineLeader } from "../../runtime/api/executor.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
-import { NO_LIMIT, type Stopwatch } from "../../runtime/api/time-limit.js";
+import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import type { MachineClient, MachineDefinition } from "../api/definition.js";
 import type { WatchedNode } from "../api/watch.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
@@ -11,16 +11,12 @@ import type { VersionedMachine } from "../versioned/machine.js";
 import { checkInteger } from "../versioned/options.js";
 import { pendingEvent, pendingTimer } from "../versioned/pending.js";
 import type { EventContext, EventHandlers, MachineAdmin, PendingEvent, PendingTimer } from "../versioned/types.js";
-import { atTime, withStandIn } from "./clock.js";
+import { atTime, checkStartTime, MAX_TIME, TEST_STOPWATCH } from "./clock.js";
 import type { DeployOptions, TestMachine, TestMachineOptions } from "./types.js";
 
-/** The last time that a `Date` can hold. */
-const MAX_TIME = 8.64e15;
 /** The clock does not move by itself, so a timer that keeps setting another without a delay would hang the test. */
 const MAX_BATCHES_AT_ONCE = 100_000;
 const NAME = "test";
-/** Every user's function is called through a stopwatch. This one has no limit, and sets the clock. */
-const STOPWATCH: Stopwatch = { ...NO_LIMIT, time: withStandIn };
 
 /**
  * Runs a versioned definition in memory, without files, sockets or real timers. Commands, timers and migrations go through the same
@@ -38,9 +34,7 @@ export function createTestMachine<State, Commands, Events>(
   options: TestMachineOptions = {},
 ): TestMachine<State, Commands, Events> {
   checkOptionNames("createTestMachine", options, ["now", "maxEntryBytes"], "{ now }");
-  const now = new Date(options.now ?? Date.now()).getTime();
-  if (!(now >= 0))
-    throw invalid(`now is ${shown(options.now)}: it must be a Date, an ISO 8601 string or milliseconds, from 1970 onward`);
+  const now = checkStartTime(options.now ?? Date.now());
   const [usualBytes, , maxBytes] = NUMERIC_OPTIONS.maxEntryBytes;
   const maxEntryBytes = checkInteger("maxEntryBytes", options.maxEntryBytes ?? usualBytes, 1024, maxBytes);
   return new MemoryMachine(definition, { now, maxEntryBytes, snapshot: [], migrate: true });
@@ -83,7 +77,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
       electionTimeoutMs: Number.POSITIVE_INFINITY,
       slices: {
         run(_limit, step) {
-          while (step(STOPWATCH));
+          while (step(TEST_STOPWATCH));
           return null;
         },
       },
@@ -94,7 +88,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     const node = {
       propose: async (command: Uint8Array) => ({ result: this.#execute(command), index: this.#index, term: 1 }),
       read: async (query: (machine: unknown, stopwatch: Stopwatch) => unknown) =>
-        atTime(this.#now, () => query(machine, STOPWATCH)),
+        atTime(this.#now, () => query(machine, TEST_STOPWATCH)),
       status: () => ({ id: NAME, role: "leader", currentTerm: 1 }),
     } as unknown as WatchedNode<State>;
     this.client = definition.client(node);

@@ -139,7 +139,7 @@ const snapshotEnd = { lastIncludedIndex: count, lastIncludedTerm: count };
 const snapshot = { ...snapshotEnd, configuration, configurationIndex: count };
 const lastLog = { lastLogIndex: count, lastLogTerm: count };
 
-const MESSAGES: { readonly [Type in TraceMessage["type"]]: Checks<Extract<TraceMessage, { readonly type: Type }>> } = {
+export const MESSAGES: { readonly [Type in TraceMessage["type"]]: Checks<Extract<TraceMessage, { readonly type: Type }>> } = {
   RequestPreVote: { term: count, proposedTerm: count, ...lastLog },
   RequestPreVoteResponse: { term: count, proposedTerm: count, voteGranted: flag },
   RequestVote: { term: count, ...lastLog, leadershipTransfer: flag },

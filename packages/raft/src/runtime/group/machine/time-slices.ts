@@ -58,9 +58,10 @@ export class TimeSlices {
    */
   run(limit: SliceLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null {
     const start = this.#clock.now();
+    const { stopwatch } = this.#clock;
     try {
-      if (Number.isFinite(limit.ms)) return this.#runLimited(start, limit, step);
-      while (step(NO_LIMIT) && this.#clock.now() - start < SLICE_MICROS);
+      if (stopwatch === undefined && Number.isFinite(limit.ms)) return this.#runLimited(start, limit, step);
+      while (step(stopwatch ?? NO_LIMIT) && this.#clock.now() - start < SLICE_MICROS);
       return null;
     } finally {
       this.#charge(this.#clock.now() - start);

@@ -1,0 +1,18 @@
+/**
+ * @quorate/raft/testing: runs a state machine, or a whole cluster, in memory and in virtual time.
+ *
+ * ```ts
+ * const machine = createTestMachine(seats);
+ * await machine.client.hold("A1");
+ * machine.advance(30_000);
+ * ```
+ */
+
+// The bundler creates a chunk for each combination of entry points that share code. Sharing all of the main entry point keeps it
+// from splitting the chunks that every program loads.
+import "../index.js";
+
+export { createTestMachine } from "../machine/testing/test-machine.js";
+export type { DeployOptions, TestMachine, TestMachineOptions } from "../machine/testing/types.js";
+export { createTestCluster } from "./test-cluster.js";
+export type { NodeOrId, SentMessage, TestCluster, TestClusterOptions, TestNode, WaitOptions } from "./types.js";

@@ -1,0 +1,77 @@
+/** What the members of a test cluster share: the time, the network, the safety checks, and the record of the run. */
+import type { Message } from "../core/message.js";
+import type { Raft } from "../core/raft.js";
+import { ruleObserver, traceCheck } from "../sim/checks.js";
+import type { Observer } from "../sim/cluster.js";
+import { PersistentStateChecker } from "../sim/persistent-state-checker.js";
+import { RaftRules } from "../sim/raft-rules.js";
+import { SeededRandom } from "../sim/random.js";
+import type { TraceRecord } from "../sim/reference/index.js";
+import { VirtualNetwork } from "../sim/virtual-network.js";
+import type { SentMessage } from "./types.js";
+import { VirtualTime } from "./virtual-time.js";
+
+/** The playground opens no more than this. */
+const MAX_RECORDS = 500_000;
+
+export class Run {
+  readonly seed: number;
+  readonly time: VirtualTime;
+  readonly network: VirtualNetwork;
+  readonly checks: Observer;
+  /** Adds a record to the trace, and checks it against the reference model. */
+  readonly record: ((record: TraceRecord) => void) | null;
+  /** The first failed check. It is kept, because a node may catch the error, and a test may expect a call to fail. */
+  failure: Error | null = null;
+  readonly #failed: () => void;
+  /** Null once the run has outgrown the limit. */
+  #history: { readonly records: TraceRecord[]; readonly messages: SentMessage[] } | null = { records: [], messages: [] };
+  #streams = 0;
+
+  /** `failed` is called after the step in which a check has failed. */
+  constructor(seed: number, epoch: number, failed: () => void) {
+    this.seed = seed;
+    this.#failed = failed;
+    this.time = new VirtualTime(epoch, this.newRandom(), (error) => this.#fail(error.message, { cause: error }));
+    this.network = new VirtualNetwork({ scheduler: this.time.scheduler, random: this.newRandom() });
+    const complain = (text: string): never => {
+      throw this.#fail(`a safety check failed: ${text}`);
+    };
+    this.checks = ruleObserver(new RaftRules(complain), new PersistentStateChecker(complain));
+    const trace = (record: TraceRecord): void => {
+      if (this.failure === null && (this.#history?.records.push(record) ?? 0) > MAX_RECORDS) this.#history = null;
+    };
+    this.record = traceCheck({ trace }, complain);
+  }
+
+  get history(): { readonly records: readonly TraceRecord[]; readonly messages: readonly SentMessage[] } {
+    if (this.#history !== null) return this.#history;
+    throw new Error(
+      `the run exceeded ${MAX_RECORDS} trace records, so its trace and messages were discarded: shorten the test, or use skip instead of advance`,
+    );
+  }
+
+  newRandom(): SeededRandom {
+    this.#streams += 1;
+    return new SeededRandom(this.seed, this.#streams);
+  }
+
+  sent(from: string, to: string, message: Message, raft: Raft | null): void {
+    this.#history?.messages.push({ from, to, ...message });
+    this.checks.sent?.(from, to, message, raft);
+  }
+
+  /** Lets time pass until the promise settles. A failed check replaces its outcome. */
+  readonly call = <Result>(promise: Promise<Result>): Promise<Result> =>
+    promise.finally(this.time.begin("call")).finally(() => this.throwIfFailed());
+
+  throwIfFailed(): void {
+    if (this.failure !== null) throw this.failure;
+  }
+
+  #fail(text: string, options?: ErrorOptions): Error {
+    if (this.failure === null) this.time.scheduler.schedule(0, this.#failed);
+    this.failure ??= new Error(`${text} (seed ${this.seed}, after ${Math.floor(this.time.now())} ms)`, options);
+    return this.failure;
+  }
+}

@@ -1,0 +1,291 @@
+/** A cluster that a unit test scripts: its members, its partitions, and the conditions that a test waits for. */
+import { quorumValue } from "../core/membership/quorum.js";
+import type { MessageType } from "../core/message.js";
+import type { Entry } from "../core/types.js";
+import { checkStartTime, MAX_TIME } from "../machine/testing/clock.js";
+import { checkInteger } from "../machine/versioned/options.js";
+import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
+import { checkFactory } from "../runtime/api/machine-factory.js";
+import { checkNodeOptions } from "../runtime/api/options.js";
+import { memberName, type RaftNodeOptions, type StateMachine } from "../runtime/index.js";
+import { firstAddress } from "../sim/cluster.js";
+import { MESSAGES, printTrace } from "../sim/reference/trace-lines.js";
+import { VirtualDisk } from "../sim/virtual-disk.js";
+import { Run } from "./run.js";
+import { TestProcess } from "./test-process.js";
+import type { NodeOrId, SentMessage, TestCluster, TestClusterOptions, TestNode, WaitOptions } from "./types.js";
+
+/** The playground shows no more nodes than this. */
+const IDS = Array.from("abcdefghijklmnop");
+const WAIT_MS = 60_000;
+/** Every heartbeat is simulated, so a longer time would look like a hang. */
+const MAX_WAIT_MS = 3_600_000;
+/** Several round trips: enough for a forwarded command to reach the leader, and for a new leader to start its handlers. */
+const SETTLE_MS = 200;
+
+type Factory = (id: string) => StateMachine;
+
+/**
+ * Starts a cluster of real nodes on a simulated network, disks and clock, and resolves once it has a leader. `stateMachine` is a
+ * definition, or a function that creates a `StateMachine` for the node with the given ID. See docs/guides/test-clusters.md.
+ *
+ * ```ts
+ * await using cluster = await createTestCluster(counter, { seed: 7 });
+ * cluster.crash(await cluster.leader());
+ * await counter.client(await cluster.leader()).add(1);
+ * ```
+ */
+export async function createTestCluster<Machine extends StateMachine>(
+  stateMachine: (id: string) => Machine,
+  options: TestClusterOptions = {},
+): Promise<TestCluster<Machine>> {
+  const known = ["nodes", "seed", "now", "nodeOptions"];
+  checkOptionNames("createTestCluster", options, known, "{ seed: 1 }");
+  const unknown = Object.keys(options).find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw invalid(`createTestCluster has no option ${unknown}: use nodes, seed or now, and pass a node's options in nodeOptions`);
+  const cluster = new ScriptedCluster(stateMachine, options);
+  try {
+    await cluster.start();
+  } catch (error) {
+    await cluster.close();
+    throw error;
+  }
+  return cluster as TestCluster<StateMachine> as TestCluster<Machine>;
+}
+
+class ScriptedCluster implements TestCluster<StateMachine> {
+  readonly #run: Run;
+  readonly #factory: Factory;
+  readonly #common: Omit<RaftNodeOptions, "id" | "directory" | "stateMachine">;
+  /** The latest process of each node. */
+  readonly #processes = new Map<string, TestProcess>();
+  /** The sides of the partition. The nodes that are not listed form one more. */
+  #sides: readonly (readonly string[])[] = [];
+  #healers: (() => void)[] = [];
+  #isClosed = false;
+
+  constructor(factory: Factory, { nodes = 3, seed = 1, now = "2030-01-01T00:00:00Z", nodeOptions }: TestClusterOptions) {
+    const cluster = IDS.slice(0, checkInteger("nodes", nodes, 1, 9)).map((name) => ({ name, address: firstAddress(name) }));
+    this.#factory = factory;
+    // Segments are filled with zeros in advance, which takes memory here.
+    this.#common = { segmentBytes: 65_536, ...nodeOptions, cluster };
+    this.#run = new Run(checkInteger("seed", seed, 0, 2 ** 32 - 1), checkStartTime(now), () => this.#endAll());
+  }
+
+  async start(): Promise<void> {
+    await Promise.all(this.#common.cluster.map(({ name }) => this.#create(name, this.#factory, false)));
+    const { electionTimeoutMs } = checkNodeOptions(this.#process("a").options);
+    await this.settle({ timeoutMs: Math.min(MAX_WAIT_MS, WAIT_MS + 10 * electionTimeoutMs) });
+  }
+
+  // ---- Nodes ----
+
+  get nodes(): TestNode[] {
+    return this.#alive.map(({ node }) => node);
+  }
+
+  node<Current extends StateMachine>(id: string): TestNode<Current> {
+    return this.#process(id).node as TestNode<Current>;
+  }
+
+  crash(node: NodeOrId): void {
+    this.#process(node).crash();
+  }
+
+  async restart<Next extends StateMachine>(node: NodeOrId, factory?: (id: string) => Next): Promise<TestNode<Next>> {
+    const old = this.#process(node);
+    const stateMachine = factory === undefined ? old.options.stateMachine : machineOf(old.id, factory);
+    await old.node.close();
+    if (this.#process(node) !== old) throw invalid(`${old.id} is already being restarted: await the first call`);
+    await this.#open({ ...old.options, stateMachine }, old.disk);
+    return this.node(old.id);
+  }
+
+  async add<Next extends StateMachine>(factory?: (id: string) => Next): Promise<TestNode<Next>> {
+    const id = IDS[this.#processes.size];
+    if (id === undefined) throw invalid(`a test cluster can have at most ${IDS.length} nodes, including removed ones`);
+    await this.#create(id, factory ?? this.#factory, true);
+    await (await this.leader()).membership.add({ name: id, address: firstAddress(id) });
+    return this.node(id);
+  }
+
+  async #create(id: string, factory: Factory, join: boolean): Promise<void> {
+    const { scheduler } = this.#run.time;
+    const disk = new VirtualDisk({ scheduler, random: this.#run.newRandom(), location: `/${id}`, syncMicros: 500 });
+    const own = { id, join, address: firstAddress(id), directory: id, stateMachine: machineOf(id, factory) };
+    await this.#open({ ...this.#common, ...own }, disk);
+  }
+
+  #open(options: RaftNodeOptions, disk: VirtualDisk): Promise<void> {
+    this.#throwIfOver();
+    const started = new TestProcess(this.#run, options, disk);
+    this.#processes.set(started.id, started);
+    this.#cutLinks();
+    return this.#run.call(started.open());
+  }
+
+  get #alive(): TestProcess[] {
+    return [...this.#processes.values()].filter(({ isAlive }) => isAlive);
+  }
+
+  #process(node: NodeOrId): TestProcess {
+    const found = this.#processes.get(typeof node === "string" ? node : node?.id);
+    if (found !== undefined) return found;
+    throw invalid(`the node is ${shown(node)}: pass a node, or one of the IDs ${[...this.#processes.keys()].join(", ")}`);
+  }
+
+  // ---- The network ----
+
+  partition(...sides: readonly (readonly NodeOrId[])[]): void {
+    const ids = sides.map((side) => [side].flat().map((node) => this.#process(node).id));
+    const twice = ids.flat().find((id, index, all) => all.indexOf(id) !== index);
+    if (twice !== undefined) throw invalid(`the partition lists ${twice} twice: a node can be on only one side`);
+    this.#sides = ids;
+    this.#cutLinks();
+  }
+
+  heal(): void {
+    this.partition();
+  }
+
+  #reaches(from: string, to: string): boolean {
+    return this.#sides.every((side) => side.includes(from) === side.includes(to));
+  }
+
+  /** The new cuts come first, so that a link that stays cut releases none of its messages. */
+  #cutLinks(): void {
+    const earlier = this.#healers;
+    const ids = [...this.#processes.keys()];
+    this.#healers = ids.flatMap((from) =>
+      ids.filter((to) => !this.#reaches(from, to)).map((to) => this.#run.network.cut(firstAddress(from), firstAddress(to))),
+    );
+    for (const heal of earlier) heal();
+  }
+
+  // ---- Time ----
+
+  get now(): number {
+    return this.#run.time.date;
+  }
+
+  async advance(ms: number): Promise<void> {
+    if (ms > MAX_WAIT_MS) throw invalid(`ms is ${ms}: advance simulates at most an hour, so use skip to reach a later timer`);
+    await this.#run.call(this.#run.time.sleep(checkInteger("ms", ms, 0, MAX_WAIT_MS)));
+  }
+
+  async skip(ms: number): Promise<void> {
+    this.#run.time.epoch += checkInteger("ms", ms, 0, MAX_TIME - this.now);
+    for (const each of this.#alive) each.wake();
+    await this.advance(SETTLE_MS);
+  }
+
+  async until(condition: () => unknown, options?: WaitOptions): Promise<void> {
+    if (typeof condition !== "function") throw invalid(`the condition is ${shown(condition)}: pass a function`);
+    await this.#wait("the condition did not become true", condition, options);
+  }
+
+  async leader<Current extends StateMachine>(options?: WaitOptions): Promise<TestNode<Current>> {
+    return this.node((await this.#wait("no leader was elected", () => this.#leader(), options)).id);
+  }
+
+  async settle(options?: WaitOptions): Promise<void> {
+    const settled = () => this.#wait("the cluster did not settle", () => this.#isSettled(), options);
+    await settled();
+    await this.advance(SETTLE_MS);
+    await settled();
+  }
+
+  /** Resolves with the first truthy result of `find`, which is called after every step. */
+  async #wait<Found>(problem: string, find: () => Found | undefined, options: WaitOptions = {}): Promise<Awaited<Found>> {
+    checkOptionNames("a wait", options, ["timeoutMs"], "{ timeoutMs }");
+    const timeoutMs = checkInteger("timeoutMs", options.timeoutMs ?? WAIT_MS, 0, MAX_WAIT_MS);
+    const { time, call } = this.#run;
+    let isOver = false;
+    const poll = async (): Promise<Awaited<Found> | undefined> => {
+      for (; !isOver; await time.nextStep()) {
+        this.#throwIfOver();
+        const found = await find();
+        if (found) return found;
+      }
+      return undefined;
+    };
+    const found = await call(Promise.race([poll(), time.sleep(timeoutMs)]));
+    isOver = true;
+    if (found) return found;
+    const lines = Array.from(this.#processes.values(), (each) => each.describe());
+    for (const side of this.#sides) lines.push(`partitioned from the rest: ${side.join(", ")}`);
+    if (time.runningHandlers > 0) lines.push(`event handlers still running: ${time.runningHandlers}`);
+    throw new Error([`${problem} within ${timeoutMs} ms of virtual time (seed ${this.#run.seed})`, ...lines].join("\n  "));
+  }
+
+  /** A deposed or isolated leader keeps its role for a while, so the role alone is not enough. */
+  #leader(): TestProcess | undefined {
+    return this.#alive.find(({ id, running: raft }) => {
+      if (raft?.role !== "leader" || raft.transferring || raft.termAt(raft.commitIndex) !== raft.currentTerm) return false;
+      const follows = (peer: string): boolean =>
+        this.#reaches(id, peer) && this.#processes.get(peer)?.running?.currentTerm === raft.currentTerm;
+      return quorumValue(raft.configuration, (member) => Number(follows(memberName(member)))) === 1;
+    });
+  }
+
+  #isSettled(): boolean {
+    const { scheduler, runningHandlers } = this.#run.time;
+    const leader = this.#leader();
+    if (leader?.raft == null || runningHandlers > 0 || scheduler.nextAt === scheduler.now()) return false;
+    const { id: leaderId, lastLogIndex, configuration } = leader.raft;
+    return this.#alive
+      .filter(({ id }) => this.#reaches(leader.id, id) && configuration.members.some(({ name }) => name === id))
+      .every(({ running }) => running?.leaderId === leaderId && running.lastApplied === lastLogIndex);
+  }
+
+  // ---- Looking ----
+
+  log(node: NodeOrId): Entry[] {
+    const { id, raft, isAlive } = this.#process(node);
+    if (!isAlive) throw invalid(`${id} is down: restart it to see what its disk has kept`);
+    if (raft === null) return [];
+    return Array.from({ length: raft.lastLogIndex - raft.logStart.index }, (_, offset) => {
+      const { index, term, type, data } = raft.entryAt(raft.logStart.index + 1 + offset) as Entry;
+      return { index, term, type, data: new Uint8Array(data) };
+    });
+  }
+
+  messages<Type extends MessageType>(...types: readonly Type[]): SentMessage<Type>[] {
+    for (const type of types)
+      if (!Object.hasOwn(MESSAGES, type))
+        throw invalid(`the message type is ${shown(type)}: use ${Object.keys(MESSAGES).join(", ")}`);
+    const { messages } = this.#run.history;
+    return messages.filter(({ type }) => types.length === 0 || types.includes(type as Type)) as SentMessage<Type>[];
+  }
+
+  trace(): string {
+    return printTrace(this.#run.history.records, this.#run.failure?.message);
+  }
+
+  // ---- Closing ----
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#endAll();
+    await this.advance(0);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #endAll(): void {
+    for (const each of this.#alive) each.end();
+  }
+
+  #throwIfOver(): void {
+    this.#run.throwIfFailed();
+    if (this.#isClosed) throw invalid("the test cluster is closed: await every call before the test ends");
+  }
+}
+
+function machineOf(id: string, factory: Factory): () => StateMachine {
+  checkFactory(factory);
+  return () => factory(id);
+}

@@ -1,0 +1,104 @@
+/**
+ * Runs the simulator's scheduler underneath a test's promises, by three rules:
+ *
+ * 1. Time passes only while a call or a subscription is pending.
+ * 2. Each step gets a turn of the event loop. Everything that a step resolves has therefore run before the next step, so the order
+ *    of events does not depend on real time.
+ * 3. If only subscriptions are pending, or an event handler is running, time passes no faster than real time. The test may be
+ *    waiting for real I/O then, and must not find that hours have gone by.
+ */
+import timers from "node:timers/promises";
+import type { Activity, Timing } from "../machine/api/timing.js";
+import { atTime } from "../machine/testing/clock.js";
+import { asError } from "../runtime/task.js";
+import type { SeededRandom } from "../sim/random.js";
+import { Scheduler } from "../sim/scheduler.js";
+
+// Saved before a test can install fake timers.
+const { setImmediate: realTurn, setTimeout: realSleep } = timers;
+
+export class VirtualTime implements Timing {
+  readonly scheduler = new Scheduler();
+  /** The date at time 0, in milliseconds since 1970. */
+  epoch: number;
+  readonly #random: SeededRandom;
+  readonly #failed: (error: Error) => void;
+  readonly #pending: Record<Activity, Set<unknown>> = { call: new Set(), subscription: new Set(), handler: new Set() };
+  readonly #afterStep: (() => void)[] = [];
+  #isRunning = false;
+
+  /** `failed` receives whatever a step throws. */
+  constructor(epoch: number, random: SeededRandom, failed: (error: Error) => void) {
+    this.epoch = epoch;
+    this.#random = random;
+    this.#failed = failed;
+  }
+
+  get date(): number {
+    return this.epoch + Math.floor(this.now());
+  }
+
+  get runningHandlers(): number {
+    return this.#pending.handler.size;
+  }
+
+  now(): number {
+    return this.scheduler.now() / 1000;
+  }
+
+  random(): number {
+    return this.#random.nextUint32() / 2 ** 32;
+  }
+
+  nextTurn(): Promise<void> {
+    return this.sleep(0);
+  }
+
+  nextStep(): Promise<void> {
+    return new Promise((resolve) => this.#afterStep.push(resolve));
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.setTimer(ms, resolve));
+  }
+
+  setTimer(ms: number, callback: () => void): () => void {
+    // The callback can reach the user's code, which must see the real `Date`, so it runs after the step.
+    return this.scheduler.schedule(ms * 1000, () => this.#afterStep.unshift(callback));
+  }
+
+  begin(activity: Activity): () => void {
+    const end = (): void => void this.#pending[activity].delete(end);
+    this.#pending[activity].add(end);
+    if (!this.#isRunning) void this.#run();
+    return end;
+  }
+
+  async #run(): Promise<void> {
+    const { call, subscription, handler } = this.#pending;
+    this.#isRunning = true;
+    // How far time may pass under rule 3.
+    let horizon = this.scheduler.now();
+    for (await realTurn(); call.size + subscription.size > 0; await realTurn()) {
+      const next = this.scheduler.nextAt;
+      const isPaced = call.size === 0 || handler.size > 0;
+      if (next === null || (isPaced && next > horizon)) {
+        await realSleep(1);
+        horizon += 1000;
+      } else {
+        if (!isPaced) horizon = next;
+        this.#step(next);
+      }
+    }
+    this.#isRunning = false;
+  }
+
+  #step(at: number): void {
+    try {
+      atTime(this.epoch + Math.floor(at / 1000), () => this.scheduler.step());
+    } catch (error) {
+      this.#failed(asError(error));
+    }
+    for (const callback of this.#afterStep.splice(0)) callback();
+  }
+}
