@@ -1,7 +1,9 @@
 /** Checks that the seeded bugs still match the sources and the tests, so that a refactoring is noticed before the long run. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { edited, type Mutant, testPathOf, testStemOf } from "./program/mutant.js";
 import { readOptions } from "./program/options.js";
 import { MUTANTS } from "./program/table/index.js";
@@ -45,8 +47,15 @@ test("a row is rejected if its fragment is missing, ambiguous or unchanged, or i
   expect(() => testPathOf(mutant, ROOT)).toThrow("no test file has the stem packages/raft/test/missing");
 });
 
+test("a fragment matches however the formatter has wrapped it", () => {
+  const [flat, wrapped] = ["f(a, [b])", "f(\n  a,\n  [b],\n)"];
+  const mutant = { id: "XX01", title: "", file: "", replace: "g()", caughtBy: { file: "" } };
+  expect(edited({ ...mutant, find: flat }, `x = ${wrapped};`)).toBe("x = g();");
+  expect(edited({ ...mutant, find: wrapped }, `x = ${flat};`)).toBe("x = g();");
+});
+
 describe("the options", () => {
-  const select = (...args: string[]): readonly Mutant[] => readOptions(args, MUTANTS).mutants;
+  const select = (...args: string[]): readonly Mutant[] => readOptions(args, MUTANTS, ROOT).mutants;
   const idsOf = (mutants: readonly Mutant[]): string[] => mutants.map(({ id }) => id).sort();
 
   test("--part selects each bug once, and keeps the bugs of a test file together", () => {
@@ -58,6 +67,33 @@ describe("the options", () => {
 
   test("--only selects bugs of both packages", () => {
     expect(idsOf(select("--only", "EL01,CW03"))).toEqual(["CW03", "EL01"]);
+  });
+
+  test("--since selects the bugs of changed and new sources and tests", () => {
+    const cwd = mkdtempSync(join(tmpdir(), "quorate-since-"));
+    onTestFinished(() => rmSync(cwd, { recursive: true }));
+    const git = (...words: string[]): string => execFileSync("git", words, { cwd, encoding: "utf8", stdio: "pipe" }).trim();
+    const write = (path: string, text: string): void => {
+      mkdirSync(dirname(join(cwd, path)), { recursive: true });
+      writeFileSync(join(cwd, path), text);
+    };
+    const table = ["a", "b", "c"].map((id) => ({
+      id,
+      title: "",
+      file: `p/src/${id}.ts`,
+      find: "",
+      replace: "",
+      caughtBy: { file: id },
+    }));
+    for (const { file } of table) write(file, "old");
+    git("init");
+    git("add", ".");
+    const args = ["--since", git("write-tree")];
+    expect(readOptions(args, table, cwd).mutants).toEqual([]);
+    write("p/src/a.ts", "new");
+    write("p/test/c.slow.test.ts", "new");
+    expect(idsOf(readOptions(args, table, cwd).mutants)).toEqual(["a", "c"]);
+    expect(() => readOptions(["--since", "nowhere"], table, cwd)).toThrow("nowhere");
   });
 
   test.each(["--part=0/3", "--part=4/3", "--part=3", "--part=9999/9999", "--only=XX00"])("%s is rejected", (option) => {

@@ -74,7 +74,7 @@ function optionsOrExit(args: readonly string[]): Options {
     process.exit(0);
   }
   try {
-    return readOptions(args, MUTANTS);
+    return readOptions(args, MUTANTS, ROOT);
   } catch (error) {
     console.error(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}`);
     process.exit(2);

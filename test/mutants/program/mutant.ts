@@ -9,7 +9,7 @@ export interface Mutant {
   readonly title: string;
   /** The source file, relative to the repository's root. */
   readonly file: string;
-  /** Must occur in the file exactly once. */
+  /** Must occur in the file exactly once, regardless of whitespace and trailing commas. */
   readonly find: string;
   readonly replace: string;
   /** The only tests that run for this bug. One of them must fail. */
@@ -35,11 +35,25 @@ export function bugsIn(file: string, test: string | NamedTest, rows: readonly Ro
 
 /** Returns the source with the bug in it. Throws unless the edit applies exactly once. */
 export function edited({ id, file, find, replace }: Mutant, source: string): string {
-  const at = source.indexOf(find);
-  if (at === -1) throw new Error(`${id}: its fragment is not in ${file}; update its row`);
-  if (source.includes(find, at + 1)) throw new Error(`${id}: its fragment is in ${file} more than once; make it longer`);
-  if (find === replace) throw new Error(`${id}: its edit changes nothing`);
-  return source.slice(0, at) + replace + source.slice(at + find.length);
+  const [match, ...others] = source.matchAll(patternOf(find));
+  if (match === undefined) throw new Error(`${id}: its fragment is not in ${file}; update its row`);
+  if (others.length > 0) throw new Error(`${id}: its fragment is in ${file} more than once; make it longer`);
+  if (withoutLayout(find) === withoutLayout(replace)) throw new Error(`${id}: its edit changes nothing`);
+  return source.slice(0, match.index) + replace + source.slice(match.index + match[0].length);
+}
+
+/** Removes what the formatter adds when it wraps or indents code. */
+function withoutLayout(code: string): string {
+  return code.replaceAll(/\s|,(?=\s*[)\]}])/g, "");
+}
+
+/** Matches the fragment in any layout. */
+function patternOf(fragment: string): RegExp {
+  const tokens = Array.from(withoutLayout(fragment), (character, index) => {
+    const gap = ")]}".includes(character) ? ",?\\s*" : "\\s*";
+    return (index === 0 ? "" : gap) + character.replace(/[$()*+.?[\\\]^{|}]/, "\\$&");
+  });
+  return new RegExp(tokens.join(""), "g");
 }
 
 /** The path of the bug's test file without its suffix, relative to the repository's root. */

@@ -1,12 +1,14 @@
 /** Parses the options of `npm run suite -- mutants`. */
+import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { groupBy, type Mutant, testStemOf } from "./mutant.js";
 
-export const USAGE = `Usage: npm run suite -- mutants [--only IDS] [--part K/N] [--compile]
+export const USAGE = `Usage: npm run suite -- mutants [--only IDS] [--since REV] [--part K/N] [--compile]
 
 Plants each seeded bug in a copy of the source, and runs the test that must catch it.
 
   --only IDS   only these bugs, such as EL01,CW03
+  --since REV  only the bugs whose source file or test file differs from that Git revision
   --part K/N   only part K of N; the parts are disjoint, and together contain every bug
   --compile    type-check each edit instead of running its test`;
 
@@ -15,11 +17,11 @@ export interface Options {
   readonly compile: boolean;
 }
 
-/** Throws if an option is unknown or invalid, or if the options select no bug. */
-export function readOptions(args: readonly string[], table: readonly Mutant[]): Options {
+/** Throws if an option is unknown or invalid, or if the options select no bug. A change may touch none. */
+export function readOptions(args: readonly string[], table: readonly Mutant[], root: string): Options {
   const { values } = parseArgs({
     args: [...args],
-    options: { only: { type: "string" }, part: { type: "string" }, compile: { type: "boolean" } },
+    options: { only: { type: "string" }, since: { type: "string" }, part: { type: "string" }, compile: { type: "boolean" } },
   });
   const inPart = values.part === undefined ? table : partOf(table, values.part);
   const ids = values.only?.split(",").map((id) => id.trim().toUpperCase());
@@ -27,7 +29,19 @@ export function readOptions(args: readonly string[], table: readonly Mutant[]): 
   if (unknown !== undefined) throw new Error(`--only names "${unknown}", but no bug has that ID`);
   const mutants = inPart.filter(({ id }) => ids?.includes(id) ?? true);
   if (mutants.length === 0) throw new Error(`"${args.join(" ")}" selects no bug`);
-  return { mutants, compile: values.compile === true };
+  return {
+    mutants: values.since === undefined ? mutants : touched(mutants, values.since, root),
+    compile: values.compile === true,
+  };
+}
+
+function touched(mutants: readonly Mutant[], revision: string, cwd: string): Mutant[] {
+  const list = (...words: string[]): string[] => execFileSync("git", words, { cwd, encoding: "utf8", stdio: "pipe" }).split("\n");
+  const paths = [
+    ...list("diff", "--name-only", "--end-of-options", revision, "--"),
+    ...list("ls-files", "--others", "--exclude-standard"),
+  ];
+  return mutants.filter((mutant) => paths.some((path) => path === mutant.file || path.startsWith(`${testStemOf(mutant)}.`)));
 }
 
 /** Deals out whole test files, so that no two parts need to run the same test on the unmodified source. */

@@ -175,8 +175,8 @@ export const LEADERSHIP: readonly Mutant[] = [
     {
       id: "LE28",
       title: "a peer's restart while it was not a member is detected once it leads, and cancels the promise to its lease",
-      find: "      this.#boots.delete(name);\n",
-      replace: "",
+      find: "this.#boots.delete(name); return false;",
+      replace: "return false;",
       caughtBy: { file: "runtime/members", test: "a restart between a peer's removal and its return" },
     },
   ]),

@@ -214,7 +214,7 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL07",
       title: "a backlog of failing events is dispatched without yielding to the event loop",
-      find: "      await nextTurn();\n      const term",
+      find: "      await this.#timing.nextTurn();\n      const term",
       replace: "      await Promise.resolve();\n      const term",
     },
     {
