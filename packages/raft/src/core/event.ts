@@ -20,7 +20,7 @@ export const STEP_DOWN = {
   diskStalled: "a disk write has stalled for an election timeout",
 } as const;
 
-/** Why a message was ignored. All of these are normal in a network that delays, duplicates and reorders messages. */
+/** Why a message was ignored. All but `malformed` are normal in a network that delays, duplicates and reorders messages. */
 export type IgnoreReason =
   | "staleTerm"
   | "staleResponse"

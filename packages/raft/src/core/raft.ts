@@ -17,6 +17,7 @@ import { changeMembership, isLeftOutBy, type MembershipOutcome, memberAt, reacha
 import { isPossibleChange, type MembershipChange } from "./membership/membership-change.js";
 import { replicationTargets } from "./membership/quorum.js";
 import type { Message } from "./message.js";
+import { isMessage } from "./message-shape.js";
 import { releaseHeld, send } from "./outbox.js";
 import type { Output, SnapshotMetadata, SnapshotPieceRead } from "./output.js";
 import { campaignsFrom, leaseEnd, leaseHolds, readByLease, usesLeases } from "./reads/lease.js";
@@ -41,11 +42,17 @@ import { type ConfigurationAt, configurationOf, emit, latestConfiguration, newOu
 import { finishTurn, fireTimers, hasOutput, hasWork } from "./turn.js";
 import type { Entry, Index, LogPosition, MemberId, Micros, ProposedType, Role, Term } from "./types.js";
 
-/** One Raft server, as a deterministic state machine. Method calls are its inputs, and `take` returns its output. */
+/**
+ * One Raft server, as a deterministic state machine. Method calls are its inputs, and `take` returns its output. See
+ * docs/guides/own-loop.md for a complete driver.
+ */
 export class Raft {
   readonly #state: RaftState;
 
-  /** Throws a RangeError if an option is out of range, and an InvariantViolation if the start state is inconsistent. */
+  /**
+   * Throws a RangeError if an option is out of range, a TypeError if an entry does not match its type, and an InvariantViolation
+   * if the start state is inconsistent.
+   */
   constructor(start: RaftStart) {
     this.#state = createState(start);
     checkIndexes(this.#state);
@@ -68,9 +75,15 @@ export class Raft {
     this.reportPause(now, micros);
   }
 
-  /** Handles a message from a peer. Never throws, whatever the message contains. */
+  /**
+   * Handles a message from a peer. Never throws, whatever the message contains. A message that does not match its type, such as
+   * one whose bytes went through JSON, only causes a `messageIgnored` event with the reason `malformed`.
+   */
   receive(now: Micros, from: MemberId, message: Message): void {
-    this.#enter(now, (state) => receive(state, from, message));
+    this.#enter(now, (state) => {
+      if (typeof from === "string" && isMessage(message)) receive(state, from, message);
+      else emit(state, { type: "messageIgnored", from, message: message?.type, reason: "malformed" });
+    });
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import { Repair } from "./damaged-log/repair.js";
 import { resetElectionTimer } from "./election/role.js";
+import { isEntry } from "./message-shape.js";
 import type { RaftOptions } from "./options.js";
 import type { SnapshotMetadata } from "./output.js";
 import { mayHavePromised } from "./reads/lease.js";
@@ -12,7 +13,7 @@ import type { Entry, HardState, LogItem, LogPosition, MemberId, Micros } from ".
 export interface RaftStart {
   readonly id: MemberId;
   readonly options?: Partial<RaftOptions>;
-  /** Returns 32 random bits per call. Used to randomize election timeouts. */
+  /** Randomizes election timeouts. Returns a fraction in [0, 1), as `Math.random` does, or an unsigned 32-bit integer. */
   readonly random: () => number;
   readonly now: Micros;
   readonly hardState: HardState;
@@ -28,6 +29,11 @@ export interface RaftStart {
 }
 
 export function createState(start: RaftStart): RaftState {
+  const invalid = start.entries.findIndex((entry) => !isEntry(entry));
+  if (invalid !== -1)
+    throw new TypeError(
+      `entries[${invalid}] is not an entry: restore its type, its index and term as numbers, and its data as a Uint8Array`,
+    );
   const state = new RaftState(start);
   const { recovering } = start;
   if (recovering !== undefined) state.repair = new Repair(state, recovering.remaining, recovering.firstRequestId);

@@ -203,10 +203,10 @@ export class RaftState {
   failed = false;
 
   constructor(start: RaftStart) {
-    const { hardState, snapshot, now } = start;
+    const { hardState, snapshot, now, random } = start;
     this.id = start.id;
     this.options = checkOptions(start.options ?? {});
-    this.random = start.random;
+    this.random = () => toUint32(random());
     this.currentTerm = hardState.currentTerm;
     this.votedFor = hardState.votedFor;
     this.log = new RaftLog(start.logStart, start.entries);
@@ -224,6 +224,11 @@ export class RaftState {
     this.persistence = new Persistence(this.log.lastIndex + 1);
     if (start.logReset === true) this.persistence.logStart = { position: start.logStart, keepSuffix: false };
   }
+}
+
+/** Scales a fraction to 32 bits. The two ranges that `RaftStart.random` allows share only 0, which means the same in both. */
+function toUint32(drawn: number): number {
+  return drawn > 0 && drawn < 1 ? Math.floor(drawn * 2 ** 32) : drawn;
 }
 
 /** Tracks what must be written and what is already durable (rule: sync before you speak). */

@@ -2,6 +2,14 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const REPLICATION: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/core/message-shape.ts", "core/own-driver", [
+    {
+      id: "RC90",
+      title: "a follower acknowledges an entry whose data are not bytes",
+      find: " && bytes(data)",
+      replace: "",
+    },
+  ]),
   ...bugsIn("packages/raft/src/core/replication/commit.ts", "core/replicated-log", [
     {
       id: "RC01",
