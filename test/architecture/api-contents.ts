@@ -64,6 +64,7 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
   "@quorate/raft/core": { "Drive the algorithm yourself": ["Raft"] },
   "@quorate/raft/runtime": {
     "Run a node on your own disk, network and clock": ["openHost", "createNodeApi", "Ports", "DiskError", "ProbeRefused"],
+    "Encode and decode messages": ["encodeMessage", "decodeMessage", "PROTOCOL_VERSION"],
   },
 };
 

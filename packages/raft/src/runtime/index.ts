@@ -52,7 +52,10 @@ export { GroupHost, type HostedGroup } from "./process/group-host.js";
 export { NodeHost, openHost } from "./process/host.js";
 export { awaitsFounders } from "./process/imported.js";
 export { call, perform, runTask, type Task } from "./task.js";
+export { PROTOCOL_VERSION } from "./wire/handshake.js";
+export { encodeMessage } from "./wire/messages.js";
 export type { FounderRecord, FoundingNotice } from "./wire/notes.js";
+export { decodeMessage } from "./wire/payload.js";
 
 /** @deprecated Use `createNodeApi`. */
 export const createFace = createNodeApi;

@@ -166,6 +166,7 @@ export interface Hello {
 
 /** A peer's hello, and the negotiated protocol version. */
 export interface PeerHello extends Hello {
+  /** The lower of the two members' `PROTOCOL_VERSION`. A node uses no feature of a later version with this peer. */
   readonly version: number;
 }
 

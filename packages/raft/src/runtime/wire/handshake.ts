@@ -22,8 +22,10 @@ export interface VersionRange {
   readonly max: number;
 }
 
+/** The newest version of the peer protocol that this release supports. Later releases may raise it. */
+export const PROTOCOL_VERSION: number = 10;
 /** The protocol versions that this build supports. */
-export const PROTOCOL_VERSIONS: VersionRange = { min: 5, max: 10 };
+export const PROTOCOL_VERSIONS: VersionRange = { min: 5, max: PROTOCOL_VERSION };
 /** The first version whose hello has the address, the zone and the process ID. */
 const PROCESS_ID_SINCE = 8;
 

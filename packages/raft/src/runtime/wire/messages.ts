@@ -273,6 +273,11 @@ export function isRequestToLeader({ type }: Message): boolean {
   return type === "ProposeRequest" || type === "ReadIndexRequest" || type === "ChangeRequest" || type === "TransferRequest";
 }
 
+/**
+ * Encodes a message of the core, without framing, a checksum or the sender's ID. `group` is a 32-bit number that distinguishes
+ * Raft groups on a shared connection: pass 0 if there is only one. The format holds only request IDs that are non-negative safe
+ * integers, and snapshot hashes of 32 lowercase hexadecimal digits.
+ */
 export function encodeMessage(group: number, message: Message): Uint8Array {
   const writer = new ByteWriter(64 + dataBytes(message));
   const isOfSessions = message.type === "ProposeRequest" && message.entryType === "session";

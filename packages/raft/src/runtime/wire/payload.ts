@@ -134,3 +134,12 @@ export function decodePayload(bytes: Uint8Array): Payload {
   });
   return decoded.ok ? decoded.value : { ok: false, reason: `it ${decoded.reason}` };
 }
+
+/**
+ * Decodes the output of `encodeMessage`, or a payload on a node's transport. Returns null if the bytes are invalid, or hold one of
+ * the notes that nodes exchange besides Raft's messages. The message's data are views into `bytes`, so do not reuse that buffer.
+ */
+export function decodeMessage(bytes: Uint8Array): { readonly group: number; readonly message: Message } | null {
+  const payload = decodePayload(bytes);
+  return payload.ok && payload.kind === "message" ? { group: payload.group, message: payload.message } : null;
+}
