@@ -20,7 +20,8 @@ export async function assemble(parent) {
 /** @param {string} parent */
 function assembleRaft(parent) {
   return assemblePackage("raft", parent, (entries) => [
-    { format: "esm", entries, chunks: "chunks" },
+    // The core, the runtime and the simulator also run in browsers.
+    { format: "esm", platform: "neutral", entries, chunks: "chunks" },
     { format: "cjs", entries, chunks: "chunks" },
   ]);
 }

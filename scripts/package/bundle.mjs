@@ -7,6 +7,7 @@ import { esmExternalRequirePlugin } from "rolldown/plugins";
 /**
  * @typedef {object} Bundle
  * @property {"esm" | "cjs"} format
+ * @property {"node" | "neutral"} [platform] for "node", the default, the helpers that all entries share import node:module
  * @property {readonly string[]} entries modules that keep their paths, without an extension
  * @property {string} chunks the folder for the code that entries share or load on first use
  * @property {readonly string[]} [workers] modules that a chunk starts as a thread, and expects next to itself
@@ -16,7 +17,7 @@ import { esmExternalRequirePlugin } from "rolldown/plugins";
  * Resolves with the paths of all modules that the output contains.
  * @param {{ from: string, to: string }} folders @param {Bundle} options
  */
-export async function bundle({ from, to }, { format, entries, chunks, workers = [] }) {
+export async function bundle({ from, to }, { format, platform = "node", entries, chunks, workers = [] }) {
   const extension = format === "esm" ? "js" : "cjs";
   const { output } = await build({
     cwd: from,
@@ -24,7 +25,7 @@ export async function bundle({ from, to }, { format, entries, chunks, workers = 
       ...Object.fromEntries(entries.map((entry) => [entry, `./${entry}.js`])),
       ...Object.fromEntries(workers.map((worker) => [`${chunks}/${basename(worker)}`, `./${worker}.js`])),
     },
-    platform: "node",
+    platform,
     // Both packages must use the same copy of the library.
     external: /^@quorate\/raft/,
     // prom-client requires "http", which must not become an import. node-http.ts says why.
