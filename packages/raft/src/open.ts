@@ -20,7 +20,10 @@ import {
 
 /** Hooks for tests and tools. Applications do not need them. */
 export interface OpenExtras {
-  /** Wraps the node's I/O ports (clock, disk, transport and random), for example to record metrics or inject faults. */
+  /**
+   * Wraps the node's I/O ports (clock, disk, transport and random), for example to record metrics or inject faults. The ports are
+   * plain objects, so you can spread them. `secret` and `tls` do not apply to a transport that replaces the built-in one.
+   */
   readonly wrapPorts?: (ports: Ports) => Ports;
   /** @internal Declares that `wrapPorts` never uses a buffer after passing it on, so that large buffers can be freed early. */
   readonly keepsNoBuffers?: boolean;
@@ -101,5 +104,5 @@ function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, extras: OpenExt
     disk: createDisk(options.directory),
     transport: createTransport(options, own),
   };
-  return wrappedPorts(ports, extras);
+  return wrappedPorts(ports, extras, options);
 }

@@ -133,7 +133,7 @@ export async function openReplica<Machine extends StateMachine>(
     lookup,
     findOwnAddress: (addresses, done) => void findOwnAddress(addresses, options.listenAddress).then(done, () => done(null)),
     transportAt: (address) => createTransport(options, address),
-    wrapNodePorts: (nodePorts) => wrappedPorts(nodePorts, extras),
+    wrapNodePorts: (nodePorts) => wrappedPorts(nodePorts, extras, options),
   };
   const started = deferred<RaftNode<Machine>>();
   const ready = deferred<RaftNode<Machine>>();

@@ -1,17 +1,77 @@
 /** Applies a program's `wrapPorts` hook. */
-import type { Ports } from "../runtime/ports.js";
+import { shown } from "../runtime/api/given-options.js";
+import type { RaftNodeOptions } from "../runtime/api/node-options.js";
+import { overriding } from "../runtime/overriding.js";
+import type { Disk, PeerHello, Ports, Transport, TransportHandler } from "../runtime/ports.js";
+import { PROTOCOL_VERSION } from "../runtime/wire/handshake.js";
+import { warnThrough } from "./log/logger.js";
 
 interface Hooks {
   readonly wrapPorts?: (ports: Ports) => Ports;
+  /** Set for Quorate's own wrappers, which need none of the precautions below. */
   readonly keepsNoBuffers?: boolean;
 }
 
-/**
- * A wrapper may delay or record payloads, or serve reads from a cache, and may forward `Transport.free` without knowing of it.
- * Buffers are therefore left to the garbage collector, unless the wrapper is known to keep none.
- */
-export function wrappedPorts(ports: Ports, { wrapPorts, keepsNoBuffers = false }: Hooks): Ports {
+type Options = Pick<RaftNodeOptions, "secret" | "tls" | "logger">;
+
+/** The transport, its handler and the files are class instances. A wrapper gets plain objects instead, which it can spread. */
+export function wrappedPorts(ports: Ports, { wrapPorts, keepsNoBuffers = false }: Hooks, options: Options): Ports {
   if (wrapPorts === undefined) return ports;
-  if (!keepsNoBuffers) ports.transport.free = () => undefined;
-  return wrapPorts(ports);
+  if (keepsNoBuffers) return wrapPorts(ports);
+  let usesBuiltIn = false;
+  const transport = overriding(ports.transport, {
+    // A wrapper may delay or record payloads, or serve reads from a cache, and may forward `free` without knowing of it.
+    // Buffers are therefore left to the garbage collector.
+    free: () => undefined,
+    start(handler) {
+      usesBuiltIn = true;
+      ports.transport.start(handler);
+    },
+  });
+  const open: Disk["open"] = (path, mode, done) =>
+    ports.disk.open(path, mode, (error, file) => done(error, file === null ? null : overriding(file, {})));
+  const wrapped = wrapPorts({ ...ports, transport, disk: overriding(ports.disk, { open }) });
+
+  const warned = new Set<string>();
+  // Only once a peer is connected is it certain that the program has replaced the transport, and that this matters.
+  const check = (hello: PeerHello): void => {
+    if (usesBuiltIn) return;
+    for (const [subject, warning] of warningsOfReplacement(options, hello)) {
+      if (!warned.has(subject)) warnThrough(options.logger, warning);
+      warned.add(subject);
+    }
+  };
+  return { ...wrapped, transport: observed(wrapped.transport, check) };
+}
+
+function* warningsOfReplacement(options: Options, { name, version }: PeerHello): Iterable<[subject: string, warning: string]> {
+  for (const option of ["secret", "tls"] as const) {
+    if (options[option] === undefined) continue;
+    yield [
+      option,
+      `the option ${option} does not protect this node's messages, because wrapPorts replaced the built-in transport: ` +
+        "authenticate and encrypt peer connections in your own transport",
+    ];
+  }
+  if (version === PROTOCOL_VERSION) return;
+  yield [
+    "version",
+    `the transport from wrapPorts reports protocol version ${shown(version)} for ${name}, but this release uses ` +
+      `${PROTOCOL_VERSION}. A wrong version can block migrations and other features: report the lower of the two members' ` +
+      "PROTOCOL_VERSION, which @quorate/raft/runtime exports",
+  ];
+}
+
+/** Unlike `overriding`, this looks up a method on each call, because a program may replace it later to inject a fault. */
+function observed(transport: Transport, onPeer: (hello: PeerHello) => void): Transport {
+  const start = (handler: TransportHandler): void => {
+    const opened: TransportHandler["opened"] = (peer, channel, hello) => {
+      onPeer(hello);
+      handler.opened(peer, channel, hello);
+    };
+    transport.start(overriding(handler, { opened }));
+  };
+  return new Proxy({} as Transport, {
+    get: (_target, name: keyof Transport) => (name === "start" ? start : transport[name]?.bind(transport)),
+  });
 }

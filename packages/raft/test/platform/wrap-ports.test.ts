@@ -1,37 +1,59 @@
-/** A program's `wrapPorts` may keep the buffers that pass through it, so the node must not free them. */
+/** A program's `wrapPorts` may keep the buffers that pass through it, spread the ports, or replace the transport. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts, GENEROUS_MS } from "@quorate/test-support";
-import { expect, onTestFinished, test } from "vitest";
-import { type OpenExtras, openRaftNode } from "../../src/index.js";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { type OpenExtras, openRaftNode, type RaftNodeOptions } from "../../src/index.js";
+import { createTransport } from "../../src/platform/index.js";
+import { type Ports, PROTOCOL_VERSION } from "../../src/runtime/index.js";
+import { overriding } from "../../src/runtime/overriding.js";
 import { Tally } from "../runtime/virtual-nodes.js";
 
 const COMMAND_BYTES = 100_000;
 
-/** Replicates a large command between two nodes, and returns the large payloads that a wrapper has seen. */
-async function payloadsOfLargeCommand(extras: OpenExtras): Promise<readonly Uint8Array[]> {
+const secret = "4f1c9a7be2d05836c1aa90e47b3d62f8";
+
+type Wrap = (ports: Ports, address: string) => Ports;
+
+/** Replicates a large command in a new cluster, and returns the process warnings. */
+async function replicate(wrap: Wrap, own: Partial<RaftNodeOptions> = {}, extras: OpenExtras = {}, size = 2) {
+  const emitWarning = vi.spyOn(process, "emitWarning").mockReturnValue();
   const directory = mkdtempSync(join(tmpdir(), "quorate-wrap-ports-"));
-  const cluster = (await freePorts(2)).map((port, index) => ({ name: `n${index}`, address: `127.0.0.1:${port}` }));
-  const payloads: Uint8Array[] = [];
-  const wrapPorts: OpenExtras["wrapPorts"] = (ports) => {
-    const send = ports.transport.send.bind(ports.transport);
-    ports.transport.send = (peer, channel, payload) => {
-      if (payload.length > COMMAND_BYTES) payloads.push(payload);
-      return send(peer, channel, payload);
-    };
-    return ports;
-  };
-  const options = { cluster, stateMachine: () => new Tally(), heartbeatIntervalMs: 20, electionTimeoutMs: 200 };
+  const cluster = (await freePorts(size)).map((port, index) => ({ name: `n${index}`, address: `127.0.0.1:${port}` }));
+  const options = { cluster, stateMachine: () => new Tally(), heartbeatIntervalMs: 20, electionTimeoutMs: 200, ...own };
   const nodes = await Promise.all(
-    cluster.map(({ name }) => openRaftNode({ ...options, id: name, directory: join(directory, name) }, { ...extras, wrapPorts })),
+    cluster.map(({ name, address }) =>
+      openRaftNode(
+        { ...options, id: name, directory: join(directory, name) },
+        { ...extras, wrapPorts: (ports) => wrap(ports, address) },
+      ),
+    ),
   );
   onTestFinished(async () => {
+    emitWarning.mockRestore();
     await Promise.all(nodes.map((node) => node.close({ handOver: false })));
     rmSync(directory, { recursive: true });
   });
   // A busy machine may cause an election, which fails the proposal.
   await expect.poll(() => nodes[0]?.propose(new Uint8Array(COMMAND_BYTES)), { timeout: GENEROUS_MS }).toBeDefined();
+  return emitWarning.mock.calls.map(([warning]) => warning);
+}
+
+/** Returns the large payloads that a wrapper has seen. It replaces `send` after `wrapPorts` has returned, as a fault injector would. */
+async function payloadsOfLargeCommand(extras: OpenExtras): Promise<readonly Uint8Array[]> {
+  const payloads: Uint8Array[] = [];
+  const wrap: Wrap = (ports) => {
+    const send = ports.transport.send.bind(ports.transport);
+    queueMicrotask(() => {
+      ports.transport.send = (peer, channel, payload) => {
+        if (payload.length > COMMAND_BYTES) payloads.push(payload);
+        return send(peer, channel, payload);
+      };
+    });
+    return ports;
+  };
+  await replicate(wrap, {}, extras);
   expect(payloads).not.toHaveLength(0);
   return payloads;
 }
@@ -43,4 +65,39 @@ test("a payload that a wrapper keeps stays intact", async () => {
 test("payloads are freed if the wrapper declares that it keeps none", async () => {
   const payloads = await payloadsOfLargeCommand({ keepsNoBuffers: true });
   await expect.poll(() => payloads[0]?.length, { timeout: GENEROUS_MS }).toBe(0);
+});
+
+test("the ports, the files and the handler can be spread, and a wrapper that starts late causes no warning", async () => {
+  const wrap: Wrap = ({ clock, random, disk, transport }) => ({
+    clock: { ...clock },
+    random: { ...random },
+    disk: { ...disk, open: (path, mode, done) => disk.open(path, mode, (error, file) => done(error, file && { ...file })) },
+    transport: { ...transport, start: (handler) => void setImmediate(() => transport.start({ ...handler })) },
+  });
+  expect(await replicate(wrap, { secret })).toEqual([]);
+});
+
+/** Replaces the transport with an unprotected one that reports this version. */
+function replacing(version: number): Wrap {
+  return (ports, address) => {
+    const own = createTransport({}, address);
+    const start: typeof own.start = (handler) =>
+      own.start({ ...handler, opened: (peer, channel, hello) => handler.opened(peer, channel, { ...hello, version }) });
+    return { ...ports, transport: overriding(own, { start }) };
+  };
+}
+
+test("each node warns once that a replaced transport ignores the secret", async () => {
+  const warning = expect.stringContaining("the option secret does not protect");
+  expect(await replicate(replacing(PROTOCOL_VERSION), { secret })).toEqual([warning, warning]);
+});
+
+test("a node without peers does not warn about its transport", async () => {
+  expect(await replicate(replacing(1), { secret }, {}, 1)).toEqual([]);
+});
+
+test.each([1, 8, PROTOCOL_VERSION + 1])("the logger hears of a transport that reports protocol version %i", async (version) => {
+  const logger = { info() {}, warn: vi.fn<(line: string) => void>(), error() {} };
+  expect(await replicate(replacing(version), { logger })).toEqual([]);
+  expect(logger.warn).toHaveBeenCalledWith(expect.stringContaining(`reports protocol version ${version} for n1`));
 });

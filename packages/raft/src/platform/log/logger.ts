@@ -45,6 +45,13 @@ function warn(message: string): void {
   process.emitWarning(message, "QuorateWarning");
 }
 
+/** Logs a warning, or emits it as a process warning if there is no logger. */
+export function warnThrough(logger: NodeLogger | undefined, message: string): void {
+  const write = writerOf(logger);
+  if (write === null) warn(message);
+  else write("warn", {}, message);
+}
+
 /** Members that have diverged give wrong answers, so a program must hear of it even if it has no logger. */
 function warnOfDivergence(event: NodeEvent, group?: string): void {
   if (event.type === "diverged") warn(`${group === undefined ? "" : `in group ${group}, `}${describeDivergence(event)}`);
