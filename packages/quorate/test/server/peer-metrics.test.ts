@@ -2,14 +2,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts, until } from "@quorate/test-support";
-import { afterEach, test } from "vitest";
+import { freePorts, GENEROUS_MS, until } from "@quorate/test-support";
+import { afterEach, expect, test } from "vitest";
 import { openServer, type QuorateServer } from "../../src/server/index.js";
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-peers-"));
 const servers: QuorateServer[] = [];
 afterEach(async () => {
-  await Promise.all(servers.map((server) => server.close()));
+  await Promise.all(servers.splice(0).map((server) => server.close()));
   rmSync(directory, { recursive: true, force: true });
 });
 
@@ -19,7 +19,7 @@ async function sampleOf({ clientAddress }: QuorateServer, sample: string): Promi
   return Number(line?.split(" ").at(-1) ?? 0);
 }
 
-test("bytes, round trips and failures are counted by the other member's id", async () => {
+async function openPair(): Promise<[QuorateServer, QuorateServer]> {
   const ports = await freePorts(2);
   const cluster = ports.map((port, index) => ({ name: `m${index}`, address: `127.0.0.1:${port}` }));
   const open = ({ name }: { readonly name: string }): Promise<QuorateServer> =>
@@ -27,6 +27,11 @@ test("bytes, round trips and failures are counted by the other member's id", asy
   servers.push(...(await Promise.all(cluster.map(open))));
   const [here, there] = servers;
   if (here === undefined || there === undefined) throw new Error("two servers were opened");
+  return [here, there];
+}
+
+test("bytes, round trips and failures are counted by the other member's id", async () => {
+  const [here, there] = await openPair();
   const other = BigInt(`0x${there.node.status().incarnation}`).toString(16);
   const grows = (name: string, label: string, above = 0): Promise<void> =>
     until(
@@ -39,4 +44,16 @@ test("bytes, round trips and failures are counted by the other member's id", asy
   const failures = await sampleOf(here, `etcd_network_peer_sent_failures_total{To="${other}"}`);
   await there.close();
   await grows("etcd_network_peer_sent_failures_total", "To", failures);
+});
+
+test("a removed member is not reported as a disconnected peer", async () => {
+  const [here, there] = await openPair();
+  const peers = async () =>
+    (await (await fetch(`http://${here.clientAddress}/metrics`)).text()).match(/^etcd_network_active_peers.*/gm) ?? [];
+  await here.node.read(() => null, { timeoutMs: GENEROUS_MS });
+  expect(await peers()).toHaveLength(1);
+  await here.node.membership.remove("m1");
+  await there.close();
+  await expect.poll(peers, { timeout: GENEROUS_MS }).not.toContainEqual(expect.stringMatching(/ 1$/));
+  expect(await peers()).toEqual([]);
 });

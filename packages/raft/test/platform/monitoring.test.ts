@@ -164,6 +164,25 @@ test("a random number that no result shows is reported in the log and the metric
   }
 });
 
+test("an election and a removal are logged in sentences, and the removed member leaves the metrics", async () => {
+  const options = await optionsOf("a", "b");
+  const lines: string[] = [];
+  const logger = Object.assign(new Recorder(), { debug: (line: string) => void lines.push(line) });
+  const open = (index: number) => closedLater(openRaftNode({ ...options(index), logger }));
+  const [a, b] = await Promise.all([open(0), open(1)]);
+  await counter.client(a, { timeoutMs: LONG_TIMEOUT.timeout }).add();
+  const [leader, follower] = a.status().role === "leader" ? [a, b] : [b, a];
+  const { id, currentTerm } = leader.status();
+  expect(lines).toContain(`member ${follower.status().id}: voted for ${id} in term ${currentTerm}`);
+  expect(lines).toContain(`member ${id}: ${follower.status().id} granted its vote for term ${currentTerm}`);
+
+  expect(follower.metrics()).toContain(`peer="${id}"`);
+  await follower.membership.remove(id);
+  await leader.close();
+  expect(follower.metrics()).not.toContain("peer=");
+  expect(lines.filter((line) => /[a-z][A-Z]|#/.test(line))).toEqual([]);
+});
+
 test("a host reports each of its groups, and logs their elections at the debug level", async () => {
   const debug = vi.fn<(message: string) => void>();
   const host = await closedLater(openRaftHost({ ...(await optionsOf("a"))(), logger: Object.assign(new Recorder(), { debug }) }));

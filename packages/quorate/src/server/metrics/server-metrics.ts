@@ -98,7 +98,10 @@ export class ServerMetrics implements HealthTally {
 
   #peerText({ memberId }: Backend, { id, members }: NodeStatus): string {
     for (const { name, address } of members) if (name !== id) this.#probe.probe(name, address);
-    const peers = [...this.#peers].map(([name, traffic]) => {
+    // A removed member is still dialed for a while, but its absence must not raise an alert.
+    const isExpected = (name: string): boolean => members.length === 0 || members.some((member) => member.name === name);
+    const reported = [...this.#peers].filter(([name, { isConnected }]) => isConnected || isExpected(name));
+    const peers = reported.map(([name, traffic]) => {
       // A peer that is not a member yet has only a name.
       const incarnation = members.find((member) => member.name === name)?.incarnation;
       const remote = incarnation === undefined ? name : BigInt(`0x${incarnation}`).toString(16);

@@ -1,4 +1,5 @@
 /** Formats a node's events as log lines. Most events are meant for programs and are not logged. */
+import type { MemberId, TransferEnd, VoteRefusal } from "../../core/index.js";
 import { describeDivergence } from "../../runtime/group/divergence/divergence.js";
 import { memberName, type NodeEvent } from "../../runtime/index.js";
 
@@ -89,6 +90,61 @@ export function describeEvent(event: NodeEvent): EventLine | null {
     default:
       return null;
   }
+}
+
+const VOTE_REFUSALS: Readonly<Record<VoteRefusal, string>> = {
+  votedForOther: "this member has voted for another candidate",
+  logNotUpToDate: "the candidate's log is not up to date",
+  staleTerm: "the candidate's term is stale",
+  leaderAlive: "the current leader is still alive",
+  justStarted: "this member has just started, and may have promised a lease before",
+  leasePromised: "this member has promised a lease to the leader",
+  noConfiguration: "this member has not joined the cluster yet",
+  recovering: "this member's log is being repaired",
+};
+
+const TRANSFER_ENDS: Readonly<Record<TransferEnd, string>> = {
+  steppedDown: "this member stepped down",
+  timedOut: "it timed out",
+  targetLost: "the target became unreachable",
+};
+
+/** The debug line for a detail of an election or a membership change, or null. Events that occur for every write have none. */
+export function describeDetail(event: NodeEvent): string | null {
+  switch (event.type) {
+    case "termChanged":
+      return `moved from term ${event.previous} to term ${event.term}`;
+    case "electionTimeout":
+      return `its election timer expired in term ${event.term}`;
+    case "voteCast":
+      return `voted for ${memberName(event.candidate)} in term ${event.term}`;
+    case "voteRefused":
+      return `refused its ${ballot(event)} to ${memberName(event.candidate)}: ${VOTE_REFUSALS[event.reason]}`;
+    case "voteReceived":
+      return `${memberName(event.voter)} ${event.granted ? "granted" : "refused"} its ${ballot(event)}`;
+    case "transferStarted":
+      return `is transferring leadership to ${memberName(event.target)} in term ${event.term}`;
+    case "transferEnded":
+      return `the leadership transfer to ${memberName(event.target)} ended in term ${event.term}: ${TRANSFER_ENDS[event.reason]}`;
+    case "configurationChanged": {
+      const outgoing = event.votersOutgoing.length === 0 ? "" : `, outgoing voters ${names(event.votersOutgoing)}`;
+      return `uses the configuration at index ${event.index}: voters ${names(event.voters)}${outgoing}, learners ${names(event.learners)}`;
+    }
+    case "configurationCommitted":
+      return `the configuration at index ${event.index} is committed`;
+    case "logCompacted":
+      return `compacted its log up to index ${event.purgedIndex}`;
+    default:
+      return null;
+  }
+}
+
+function ballot({ preVote, term }: { readonly preVote: boolean; readonly term: number }): string {
+  return `${preVote ? "pre-vote" : "vote"} for term ${term}`;
+}
+
+function names(ids: readonly MemberId[]): string {
+  return `[${ids.map(memberName).join(", ")}]`;
 }
 
 function info(text: string): EventLine {

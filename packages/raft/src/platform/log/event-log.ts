@@ -1,24 +1,10 @@
 /** Decides which of a member's events are logged, and at which level. */
 import type { NodeEvent, NodeStatus } from "../../runtime/index.js";
-import { describeEvent, type EventLine } from "./event-lines.js";
+import { describeDetail, describeEvent, type EventLine } from "./event-lines.js";
 import { RepeatedWarnings } from "./repeated-warnings.js";
 
 /** Writes one line. It must not throw. */
 export type WriteLog = (level: "debug" | "info" | "warn" | "error", fields: object, message: string) => void;
-
-/** Details of elections and membership changes. Events that occur for every write are never logged. */
-const DEBUG_EVENTS: ReadonlySet<NodeEvent["type"]> = new Set([
-  "termChanged",
-  "electionTimeout",
-  "voteCast",
-  "voteRefused",
-  "voteReceived",
-  "transferStarted",
-  "transferEnded",
-  "configurationChanged",
-  "configurationCommitted",
-  "logCompacted",
-]);
 
 interface Subject {
   readonly event: NodeEvent;
@@ -43,11 +29,12 @@ export class EventLog {
 
   log(event: NodeEvent, group?: string): void {
     const line = describeEvent(event);
-    if (line === null && !DEBUG_EVENTS.has(event.type)) return;
+    const text = line?.text ?? describeDetail(event);
+    if (text === null) return;
     const subject = group === undefined ? { event } : { group, event };
-    if (line === null) this.#line("debug", subject, event.type);
+    if (line === null) this.#line("debug", subject, text);
     // A host can have thousands of groups, each of which sees every connection and has its own elections.
-    else if (line.level === "info" && group !== undefined) this.#line("debug", subject, line.text);
+    else if (line.level === "info" && group !== undefined) this.#line("debug", subject, text);
     else this.#lines.say({ ...line, subject });
   }
 

@@ -60,9 +60,17 @@ const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts }>[] 
   ],
 ];
 
-/** While a member is being replaced, two peers can have the same name, but Prometheus rejects a repeated series. */
-function perPeer({ peers }: NodeStatus, read: (peer: PeerStatus) => number | boolean | null): [Labels, number | boolean][] {
-  const values = new Map(peers.toReversed().map((peer) => [peer.name || peer.address, read(peer)]));
+/**
+ * Reports only members, once the node knows them. It also dials others, such as a removed member that it wants to notify, but
+ * their absence must not raise an alert.
+ */
+function perPeer(
+  { peers, members }: NodeStatus,
+  read: (peer: PeerStatus) => number | boolean | null,
+): [Labels, number | boolean][] {
+  const listed = peers.filter((peer) => members.length === 0 || members.some(({ name }) => name === peer.name));
+  // While a member is being replaced, two peers can have the same name, but Prometheus rejects a repeated series.
+  const values = new Map(listed.toReversed().map((peer) => [peer.name || peer.address, read(peer)]));
   return [...values].flatMap(([peer, value]) => (value === null ? [] : [[{ peer }, value]]));
 }
 
