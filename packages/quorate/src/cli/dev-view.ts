@@ -108,17 +108,23 @@ function consoleLines(state: ViewState): readonly string[] {
 /** Example commands for the user to copy. Each lists as many endpoints as fit on one line. */
 export function tryLines(state: ViewState, columns = Number.POSITIVE_INFINITY): readonly string[] {
   const { authority, nodes } = state;
-  const commands =
-    authority === undefined
-      ? [(endpoints: string) => `try: etcdctl --endpoints=${endpoints} put k v`]
-      : [
-          (endpoints: string) => `try: quorate put k v --cacert ${authority} --endpoints ${endpoints}`,
-          (endpoints: string) => `or: etcdctl --cacert=${authority} --endpoints=${endpoints} put k v`,
-        ];
+  const cacert = authority === undefined ? "" : ` --cacert=${authority}`;
+  const commands = [
+    (endpoints: string) => `try: npx quorate put k v${cacert} --endpoints=${endpoints}`,
+    (endpoints: string) => `then: npx quorate get k${cacert} --endpoints=${endpoints}`,
+    (endpoints: string) => `or: etcdctl${cacert} --endpoints=${endpoints} put k v`,
+  ];
+  const endpointOf = ({ clientAddress }: NodeView): string =>
+    authority === undefined ? clientAddress : urlOf(state, clientAddress);
   return commands.map((command) => {
-    const endpoints = nodes.map(({ clientAddress }) => (authority === undefined ? clientAddress : urlOf(state, clientAddress)));
-    while (endpoints.length > 1 && command(endpoints.join(",")).length > columns) endpoints.pop();
-    return command(endpoints.join(","));
+    const listed = [...nodes];
+    const line = (): string => command(listed.map(endpointOf).join(","));
+    while (listed.length > 1 && line().length > columns) {
+      // Omit a node that is down, or else the first one, which the next line suggests killing.
+      const down = listed.findIndex((node) => !isUp(node));
+      listed.splice(Math.max(0, down), 1);
+    }
+    return line();
   });
 }
 

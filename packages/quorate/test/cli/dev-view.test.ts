@@ -58,7 +58,9 @@ describe("the terminal view", () => {
       "",
       "leader: a (term 2), clients: http://127.0.0.1:2379,http://127.0.0.1:22379,http://127.0.0.1:32379",
       "console: http://127.0.0.1:2379/console",
-      "try: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v",
+      "try: npx quorate put k v --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379",
+      "then: npx quorate get k --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379",
+      "or: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v",
       "commands: kill a, restart a, stop a, cont a, help, quit (kill is -9; stop and cont are SIGSTOP and SIGCONT)",
       "",
     ]);
@@ -66,13 +68,20 @@ describe("the terminal view", () => {
 
   it("includes the CA in the suggested commands with TLS", () => {
     const secure = { ...state([A, B]), authority: "data/tls/ca.crt" };
-    expect(renderView(secure, 200).slice(6, 10)).toEqual([
+    expect(renderView(secure, 200).slice(6, 11)).toEqual([
       "leader: a (term 2), clients: https://127.0.0.1:2379,https://127.0.0.1:22379",
       "console: https://127.0.0.1:2379/console",
-      "try: quorate put k v --cacert data/tls/ca.crt --endpoints https://127.0.0.1:2379,https://127.0.0.1:22379",
+      "try: npx quorate put k v --cacert=data/tls/ca.crt --endpoints=https://127.0.0.1:2379,https://127.0.0.1:22379",
+      "then: npx quorate get k --cacert=data/tls/ca.crt --endpoints=https://127.0.0.1:2379,https://127.0.0.1:22379",
       "or: etcdctl --cacert=data/tls/ca.crt --endpoints=https://127.0.0.1:2379,https://127.0.0.1:22379 put k v",
     ]);
-    expect(renderView(secure, 90)).toContain("or: etcdctl --cacert=data/tls/ca.crt --endpoints=https://127.0.0.1:2379 put k v");
+    expect(renderView(secure, 90)).toContain("or: etcdctl --cacert=data/tls/ca.crt --endpoints=https://127.0.0.1:22379 put k v");
+  });
+
+  it("keeps the endpoints that survive the suggested kill, or an earlier one, if not all of them fit", () => {
+    expect(renderView(state([A, B, C]), 80)).toContain("then: npx quorate get k --endpoints=127.0.0.1:22379,127.0.0.1:32379");
+    const dead = node("c", { processState: { phase: "dead", how: "SIGKILL", reason: null } });
+    expect(renderView(state([A, B, dead]), 60)).toContain("then: npx quorate get k --endpoints=127.0.0.1:22379");
   });
 
   it("shows a dead node, a starting node, and that no leader can be elected", () => {
@@ -88,7 +97,9 @@ describe("the terminal view", () => {
       "",
       "leader: none, and none can be elected: 1 of 3 nodes are up, 2 are needed",
       "console: http://127.0.0.1:22379/console",
-      "try: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v",
+      "try: npx quorate put k v --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379",
+      "then: npx quorate get k --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379",
+      "or: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v",
       "commands: kill a, restart a, stop a, cont a, help, quit (kill is -9; stop and cont are SIGSTOP and SIGCONT)",
       "",
       "b: warning: slow",
@@ -146,13 +157,13 @@ describe("the terminal view", () => {
     expect(whole).toContain("stop and cont are SIGSTOP and SIGCONT)");
     expect(whole).toMatch(/long end$/);
     // It is there to be copied.
-    expect(lines).toContain("try: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v");
+    expect(lines).toContain("or: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v");
   });
 
   it("drops the oldest messages if the terminal is too short", () => {
     const recent = ["first", "second", "last"].map((text) => ({ source: "node", name: "a", level: "info", text }) as const);
-    const lines = renderView(state([A, B, C], recent), 200, 14);
-    expect(lines).toHaveLength(14);
+    const lines = renderView(state([A, B, C], recent), 200, 16);
+    expect(lines).toHaveLength(16);
     expect(lines.slice(-2)).toEqual(["a: second", "a: last"]);
   });
 
@@ -201,7 +212,9 @@ describe("piped output", () => {
     expect(led.lines.slice(1)).toEqual([
       "leader: a (term 2), clients: http://127.0.0.1:2379,http://127.0.0.1:22379,http://127.0.0.1:32379",
       "console: http://127.0.0.1:2379/console",
-      "try: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v",
+      "try: npx quorate put k v --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379",
+      "then: npx quorate get k --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379",
+      "or: etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 put k v",
     ]);
     const dead = (name: string): NodeView =>
       node(name, { pid: null, processState: { phase: "dead", how: "SIGKILL", reason: null } });

@@ -262,7 +262,7 @@ describe("quorate dev", () => {
     const bases = await freeBases();
     const first = start(bases);
     const leader = /^leader: (.)/.exec(await first.hear(THREE_UP))?.[1] ?? "";
-    await first.hear(/^try: etcdctl --endpoints=/);
+    await first.hear(/^or: etcdctl --endpoints=/);
     const client = new Etcd3({ hosts: first.endpoints.map((endpoint) => `http://${endpoint}`) });
     ends.push(() => client.close());
     await client.put("k").value("v");
@@ -298,7 +298,7 @@ describe("quorate dev", () => {
 
   it("with --tls, the printed commands work, and the CA's key is not kept", async () => {
     const { child, hear } = start(await freeBases(), ["--tls"]);
-    const words = (await hear(/^try: quorate put k v --cacert /)).split(" ").slice(2);
+    const words = (await hear(/^try: npx quorate put k v --cacert=/)).split(" ").slice(3);
     expect(await outcome(words)).toMatchObject({ code: 0, out: ["OK"] });
     expect((await outcome(["get", "k", "--print-value-only", ...words.slice(3)])).out).toEqual(["v"]);
     expect(readdirSync(join(folder, "data", "tls"))).toEqual(["ca.crt", "node.crt", "node.key"]);
