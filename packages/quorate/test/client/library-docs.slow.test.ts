@@ -1,0 +1,25 @@
+/** Compiles and runs the examples in the guides to operating a Raft node. */
+import { freePorts } from "@quorate/test-support";
+import { expect, test } from "vitest";
+import { examplesIn, promised, runProgram } from "./page-program.js";
+
+test("the guide to membership and backups prints what it promises", async () => {
+  const ports = await freePorts(2);
+  const program = examplesIn("docs/guides/operating-a-node.md")
+    .join("\n")
+    .replaceAll(/:740(\d)/g, (_port, position) => `:${ports[Number(position)]}`);
+  expect(await runProgram(program)).toEqual(promised(program));
+});
+
+test("the monitoring guide's wrapper prints a node's RPCs", async () => {
+  const cluster = (await freePorts(2)).map((port, position) => ({ name: "ab"[position], address: `127.0.0.1:${port}` }));
+  const lines = await runProgram(`
+    import { defineMachine, openRaftNode } from "@quorate/raft";
+    const stateMachine = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
+    const [id, directory, cluster] = ["a", "a", ${JSON.stringify(cluster)}];
+    ${examplesIn("docs/guides/monitoring.md").find((example) => example.includes("wrapPorts"))}
+    const other = await openRaftNode({ id: "b", cluster, directory: "b", stateMachine });
+    await stateMachine.client(node, { timeoutMs: 60_000 }).add();
+    await Promise.all([node, other].map((each) => each.close({ handOver: false })));`);
+  expect(lines.join("\n")).toMatch(/a -> b \{\s+type: 'RequestVote.*a -> b \{\s+type: 'AppendEntries/s);
+});
