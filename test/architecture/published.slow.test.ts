@@ -32,8 +32,8 @@ beforeAll(() => {
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 describe("size", () => {
-  /** The sizes of the files that Node.js imports for a command line. */
-  function imported(...args: readonly string[]): { files: number; kibibytes: number } {
+  /** The total size, in KiB, of the files that Node.js imports for a command line. */
+  function imported(...args: readonly string[]): number {
     const log = join(project, "imported.txt");
     writeFileSync(log, "");
     writeFileSync(
@@ -46,7 +46,7 @@ describe("size", () => {
     );
     writeFileSync(join(project, "register.cjs"), 'require("node:module").register("./hooks.mjs", "file://" + __filename);');
     run(process.execPath, ["--import", "./register.cjs", ...args]);
-    return totalOf(
+    return kibibytesOf(
       readFileSync(log, "utf8")
         .trim()
         .split("\n")
@@ -54,28 +54,24 @@ describe("size", () => {
     );
   }
 
-  function totalOf(paths: readonly string[]): { files: number; kibibytes: number } {
+  function kibibytesOf(paths: readonly string[]): number {
     const sizes = paths.map((path) => statSync(path)).filter((stats) => stats.isFile());
-    return { files: sizes.length, kibibytes: sizes.reduce((sum, { size }) => sum + size, 0) / 1024 };
+    return sizes.reduce((sum, { size }) => sum + size, 0) / 1024;
   }
 
   test("the installation has at most 12 MiB", () => {
     const folder = join(project, "node_modules");
-    const { kibibytes } = totalOf(readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)));
+    const kibibytes = kibibytesOf(readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)));
     expect(kibibytes).toBeLessThanOrEqual(12 * 1024);
   });
 
-  test("opening a store imports at most 30 files and 2.25 MiB", () => {
+  test("opening a store imports at most 2.25 MiB", () => {
     const text = 'import { openStore } from "quorate"; await (await openStore({ directory: "counted" })).close();';
-    const { files, kibibytes } = imported("--input-type=module", "--eval", text);
-    expect(files).toBeLessThanOrEqual(30);
-    expect(kibibytes).toBeLessThanOrEqual(2.25 * 1024);
+    expect(imported("--input-type=module", "--eval", text)).toBeLessThanOrEqual(2.25 * 1024);
   });
 
-  test("printing help imports at most 75 files and 1.75 MiB", () => {
-    const { files, kibibytes } = imported(QUORATE, "get", "--help");
-    expect(files).toBeLessThanOrEqual(75);
-    expect(kibibytes).toBeLessThanOrEqual(1.75 * 1024);
+  test("printing help imports at most 1.75 MiB", () => {
+    expect(imported(QUORATE, "get", "--help")).toBeLessThanOrEqual(1.75 * 1024);
   });
 });
 

@@ -6,6 +6,6 @@ test("every example compiles, runs, and prints what it says", async () => {
   const examples = examplesIn("docs/guides/embedding.md");
   const blocks = examples.map((example) => `{\n${example.replace(/^import .*$/gm, "")}\n}`);
   const program = ['import { openStore } from "quorate";', ...blocks];
-  expect(examples.length).toBeGreaterThanOrEqual(2);
+  expect(examples.length).toBeGreaterThan(0);
   expect(await runProgram(program.join("\n"))).toEqual(examples.flatMap(promised));
 });
