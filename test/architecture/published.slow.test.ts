@@ -12,10 +12,12 @@ const SPECIFIERS = [...ENTRY_FOLDERS.keys(), "quorate", "quorate/testing"];
 const QUORATE = "node_modules/quorate/dist/cli/main.js";
 /** Without require(esm), `require` resolves as in Jest. */
 const LIKE_JEST = "--no-experimental-require-module";
+/** Only catches hangs. Packing and installing take minutes on a busy machine. */
+const INSTALL_TIMEOUT_MS = 600_000;
 const project = mkdtempSync(join(tmpdir(), "quorate-published-"));
 
-function run(command: string, args: readonly string[], cwd = project): string {
-  return execFileSync(command, args, { cwd, encoding: "utf8", stdio: "pipe", timeout: 100_000 }).trim();
+function run(command: string, args: readonly string[], cwd = project, timeout = 100_000): string {
+  return execFileSync(command, args, { cwd, encoding: "utf8", stdio: "pipe", timeout }).trim();
 }
 
 /** Runs an ES module that also has `require`, and returns what it printed. */
@@ -25,10 +27,10 @@ function evaluate(text: string, flags: readonly string[] = [], cwd = project): s
 }
 
 beforeAll(() => {
-  const tarballs = run(process.execPath, ["scripts/pack.mjs", project], ROOT).split("\n");
+  const tarballs = run(process.execPath, ["scripts/pack.mjs", project], ROOT, INSTALL_TIMEOUT_MS).split("\n");
   writeFileSync(join(project, "package.json"), "{}");
-  run("npm", ["install", "--offline", ...tarballs]);
-});
+  run("npm", ["install", "--offline", ...tarballs], project, INSTALL_TIMEOUT_MS);
+}, INSTALL_TIMEOUT_MS);
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 describe("size", () => {

@@ -40,7 +40,7 @@ function run(endpoints: readonly string[], change: WantedMemberChange | null, ti
 }
 
 async function real() {
-  const single = await openSingle();
+  const single = await openSingle(true, { electionTimeoutMs: 2000 });
   ends.push(() => single.close());
   // Until it has committed something, it takes no change from a program that does not ask again.
   await single.server.node.read(() => null);
@@ -56,7 +56,7 @@ async function real() {
       directory: join(folder, name),
       listenClient: `127.0.0.1:${client}`,
       segmentBytes: 1024 * 1024,
-      electionTimeoutMs: 200,
+      electionTimeoutMs: 2000,
       heartbeatIntervalMs: 20,
     });
     ends.push(() => server.close());

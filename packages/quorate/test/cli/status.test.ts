@@ -147,17 +147,18 @@ describe("quorate status", () => {
     const closed = await closedPort();
     const mute = await rawServer(createServer((socket) => socket.on("error", () => {}).resume()));
     const rude = await rawServer(createServer((socket) => socket.on("error", () => {}).destroy()));
-    const { code, lines } = await ask([good, closed, mute, rude], 500);
+    const { code, lines } = await ask([good, closed, rude]);
     expect(code).toBe(1);
     expect(lines.slice(2)).toEqual([
       `unreachable: ${closed}: connection refused; is the node running?`,
-      `unreachable: ${mute}: no response within 500 ms`,
       expect.stringMatching(
         new RegExp(
           `^unreachable: ${rude}: the connection was (reset|closed without a response); check that this is the client port, not the peer port$`,
         ),
       ),
     ]);
+    // Asked separately, so that the others need not respond within the short timeout.
+    expect(await ask([mute], 500)).toEqual({ code: 1, lines: [`unreachable: ${mute}: no response within 500 ms`] });
   });
 
   it("reports an endpoint that is not a compatible server", async () => {

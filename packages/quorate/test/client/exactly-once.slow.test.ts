@@ -1,5 +1,6 @@
 /** Writes in a session: lost responses, servers without sessions, ended sessions and the limits. */
 import type { RaftNodeOptions } from "@quorate/raft";
+import { GENEROUS_MS } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
 import { Calls } from "../../src/client/calls/calls.js";
 import { put, txn } from "../../src/client/data/kv.js";
@@ -41,7 +42,7 @@ async function setUp(options: Partial<ServerOptions & RaftNodeOptions> = {}) {
   };
   const closeSession: Fault = async (send, request) => {
     const session = BigInt(decodeSessionWrite(request).session);
-    await direct.unary(pathOf(Session.method.close), encode(Session.method.close.input, { session }), { timeoutMs: 5000 });
+    await direct.unary(pathOf(Session.method.close), encode(Session.method.close.input, { session }), { timeoutMs: GENEROUS_MS });
     return send();
   };
   return { server, direct, faults, sent, closeSession, store: Store.over(channel, text), calls: new Calls(channel) };
@@ -192,7 +193,7 @@ test("a client never gets the results of another client with the same session ID
     const { session } = decodeSessionWrite(request);
     const call = { sequence: 2 ** 50, method: 1, request: encodePutRequest(putRequest({ key: bytes("other") })) };
     const write = encodeSessionWrite({ session, lowestWaiting: call.sequence, calls: [call] });
-    await direct.unary(pathOf(Session.method.write), write, { timeoutMs: 5000 });
+    await direct.unary(pathOf(Session.method.write), write, { timeoutMs: GENEROUS_MS });
     return send();
   });
   expect(await store.put("a", "1")).toBe(3);
@@ -237,7 +238,7 @@ test.each([
   const { direct, store } = await setUp();
   const request = encodePutRequest(putRequest({ key: bytes("a") }));
   const write = encodeSessionWrite({ session: 1, lowestWaiting: 1, calls: calls.map((call) => ({ ...call, request })) });
-  await expect(direct.unary(pathOf(Session.method.write), write, { timeoutMs: 5000 })).rejects.toThrow(message);
+  await expect(direct.unary(pathOf(Session.method.write), write, { timeoutMs: GENEROUS_MS })).rejects.toThrow(message);
   expect(await store.revision()).toBe(1);
 });
 

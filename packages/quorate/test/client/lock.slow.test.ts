@@ -200,9 +200,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     const { store, other } = reached;
     await using lock = await store.lock("try", { timeoutMs: 0 });
     await expect(other.lock("try", { timeoutMs: 0 })).rejects.toMatchObject({ code: "timeout", outcome: "not-executed" });
-    await expect
-      .poll(() => store.list("try/", { includeLockKeys: true }), { timeout: 5000 })
-      .toMatchObject([{ createRevision: lock.token }]);
+    await expect.poll(() => store.list("try/", { includeLockKeys: true })).toMatchObject([{ createRevision: lock.token }]);
   });
 
   test("options may come before the function, as in Web Locks", async () => {

@@ -54,6 +54,15 @@ function setUp(auth: ConnectAuthOptions = { user: "app", password: "secret" }) {
   return { server, store };
 }
 
+/** Lets a call time out in virtual time, so that it makes the same attempts however busy the machine is. */
+async function timeOut(call: (options: { timeoutMs: number }) => Promise<unknown>): Promise<unknown> {
+  vi.useFakeTimers();
+  const result = call({ timeoutMs: 200 });
+  await Promise.allSettled([result, vi.advanceTimersByTimeAsync(1000)]);
+  vi.useRealTimers();
+  return result;
+}
+
 const inBatch = ({ code, message }: CallError, isRecorded: boolean): CallResult => ({ code, message, isRecorded });
 const times = <T>(count: number, value: T): T[] => Array.from({ length: count }, () => value);
 
@@ -100,7 +109,10 @@ test("a login is retried on a busy or unreachable server, and a failed login giv
   expect([server.passwords.length, server.tokens]).toEqual([3, ["t3"]]);
   server.script.push(INVALID);
   server.loginScript.push(...times(100, RESET));
-  await expect(store.put("a", "2", { timeoutMs: 200 })).rejects.toMatchObject({ code: "unavailable", outcome: "not-executed" });
+  await expect(timeOut((options) => store.put("a", "2", options))).rejects.toMatchObject({
+    code: "unavailable",
+    outcome: "not-executed",
+  });
 });
 
 test("a permission error triggers a login only if the request had no token", async () => {
@@ -137,7 +149,7 @@ test("a token function is called again when its token is rejected", async () => 
   await store.get("a");
   expect([server.passwords, server.tokens]).toEqual([[], ["first", "second"]]);
   server.script.push(INVALID);
-  await expect(store.get("a", { timeoutMs: 200 })).rejects.toThrow(/^the token is not valid in a header/);
+  await expect(timeOut((options) => store.get("a", options))).rejects.toThrow(/^the token is not valid in a header/);
 });
 
 // Earlier releases ignored this key in an application's configuration.

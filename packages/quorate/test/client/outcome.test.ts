@@ -132,7 +132,7 @@ test.each(INTERRUPTIONS)("a watch opens a new stream after %s", async (_, fail) 
   });
   const store = connect({ endpoints: server.address });
   const next = store.watch("a", { after: 1 }).next();
-  await expect.poll(() => server.requests, { timeout: 10_000, interval: 10 }).toBe(2);
+  await expect.poll(() => server.requests, { interval: 10 }).toBe(2);
   await store.close();
   expect(await next).toEqual({ done: true, value: undefined });
 });

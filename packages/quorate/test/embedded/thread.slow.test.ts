@@ -1,4 +1,5 @@
 /** With `thread`, an application that blocks its event loop loses its own locks, and does not disturb the cluster. */
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts, Processes, until } from "@quorate/test-support";
 import { openStore } from "quorate";
@@ -8,14 +9,15 @@ const processes = new Processes();
 afterAll(() => processes.endAll());
 
 const BLOCKING = `
-import { writeSync } from "node:fs";
+import { existsSync, writeSync } from "node:fs";
 import { openStore } from "quorate";
 const store = await openStore({ directory: process.argv[1], name: "a", cluster: process.argv[2], thread: true });
 await store.node.transferLeadership({ to: "a", timeoutMs: 60000 });
 const lock = await store.lock("job", { ttlMs: 2000 });
 process.stdin.once("data", () => {
   writeSync(1, "blocked\\n");
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5000);
+  do Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5000);
+  while (!existsSync(process.argv[1] + ".resume"));
   writeSync(1, "resumed, aborted: " + lock.signal.aborted + "\\n");
 });
 console.log("leads with token " + lock.token);
@@ -44,6 +46,7 @@ test("blocking the leader's application for 5 s causes no election", async () =>
   await b.put("written", "while the leader's application is blocked");
   expect(app.lines).toEqual([]);
   expect((await c.lock("job")).token).toBeGreaterThan(token);
+  writeFileSync(join(folder, "a.resume"), "");
   expect(await app.waitForLine((line) => line.startsWith("resumed"), "that it has resumed")).toBe("resumed, aborted: true");
   expect(leadership()).toEqual(before);
 });

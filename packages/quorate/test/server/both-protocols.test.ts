@@ -82,11 +82,11 @@ describe.skipIf(!hasOpenssl)("a client that offers both protocols", () => {
       events += String(chunk);
     });
     watch.write('{"create_request":{"key":"YQ=="}}\n');
-    await expect.poll(() => events, { timeout: 10_000 }).toContain('"created":true');
+    await expect.poll(() => events).toContain('"created":true');
     const value = Buffer.alloc(1_200_000, "x").toString("base64");
     expect(await send("POST", "/v3/kv/put", JSON.stringify({ key: "YQ==", value }))).toMatchObject({ status: 200 });
     expect((await send("POST", "/v3/kv/range", '{"key":"YQ=="}')).text.includes(value)).toBe(true);
-    await expect.poll(() => events.includes(value), { timeout: 10_000 }).toBe(true);
+    await expect.poll(() => events.includes(value)).toBe(true);
     expect(await send("POST", "/v3/kv/range", "{}", { origin: "https://page.example" })).toMatchObject({ status: 403 });
   });
 

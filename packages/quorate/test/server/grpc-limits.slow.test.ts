@@ -1,7 +1,8 @@
 /** Limits on the resources that gRPC clients can tie up with unread responses and dead connections. */
 import { type ClientHttp2Session, connect } from "node:http2";
-import { createServer, type Server, connect as tcpConnect } from "node:net";
-import { afterEach, expect, test } from "vitest";
+import { createServer, type Server } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { afterEach, expect, test, vi } from "vitest";
 import { type GrpcLimits, GrpcServer } from "../../src/transport/grpc/server.js";
 import { FrameType } from "../../src/transport/http2/frames.js";
 import { frameOf, RawClient } from "../transport/raw-client.js";
@@ -75,45 +76,30 @@ test("unread responses use bounded memory, and the oldest are dropped", async ()
   for (const { ended } of late) expect(await ended).toEqual({ bytes: MEBIBYTE + 5, reset: 0 });
 });
 
-test("an idle connection is pinged repeatedly, not just once", {
-  timeout: 20_000,
-}, async () => {
-  const { port } = await open({ idleMs: 50, pingTimeoutMs: 100 });
-  const ANSWERED = 20;
-  let asked = 0;
-  const socket = tcpConnect(port, "127.0.0.1");
-  ends.push(() => void socket.destroy());
-  const closed = new Promise<void>((resolve) => socket.once("close", () => resolve()));
-  const SETTINGS = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]);
-  socket.write(Buffer.concat([Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), SETTINGS]));
-  let rest = Buffer.alloc(0);
-  socket.on("data", (chunk: Buffer) => {
-    rest = Buffer.concat([rest, chunk]);
-    while (rest.length >= 9 && rest.length >= 9 + rest.readUIntBE(0, 3)) {
-      const whole = rest.subarray(0, 9 + rest.readUIntBE(0, 3));
-      rest = rest.subarray(whole.length);
-      const PING = 6;
-      if (whole[3] !== PING) continue;
-      asked += 1;
-      const answer = Buffer.from(whole);
-      answer[4] = 1;
-      if (asked <= ANSWERED) socket.write(answer);
-    }
-  });
-  await closed;
-  expect(asked).toBe(ANSWERED + 1);
-});
-
-test("a ping response that arrived while this process was paused keeps the connection alive", async () => {
-  const { port } = await open({ idleMs: 20, pingTimeoutMs: 40 });
+test("an idle connection is pinged until it stops responding, even if its responses arrive while this process is paused", async () => {
+  const { port } = await open({ idleMs: 1000, pingTimeoutMs: 2000 });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  ends.push(() => void vi.useRealTimers());
   const client = await RawClient.open(port);
   ends.push(() => void client.socket.destroy());
-  const isPing = ({ type, flags }: { type: number; flags: number }): boolean => type === FrameType.PING && flags === 0;
-  for (let answered = 0; answered < 3; answered++) {
-    expect(await client.find(isPing)).not.toBeNull();
+  /** Null if the connection was closed. */
+  const nextPing = async (): Promise<unknown> => {
+    const ping = await client.find(({ type, flags }) => type === FrameType.PING && flags === 0);
     client.frames.length = 0;
-    await new Promise((resolve) => client.socket.write(frameOf(FrameType.PING, 1, 0, Buffer.alloc(8)), resolve));
-    for (const until = performance.now() + 100; performance.now() < until; );
+    return ping;
+  };
+  await client.find(({ type, flags }) => type === FrameType.SETTINGS && flags === 1);
+  for (let answered = 0; answered < 20; answered++) {
+    vi.advanceTimersByTime(1000);
+    expect(await nextPing()).not.toBeNull();
+    // As after a pause, the timeout fires before the event loop polls the socket that holds the response.
+    await nextTurn();
+    client.socket.write(frameOf(FrameType.PING, 1, 0, Buffer.alloc(8)));
+    vi.advanceTimersByTime(2000);
+    await nextTurn();
   }
-  expect(await client.find(isPing)).not.toBeNull();
+  vi.advanceTimersByTime(1000);
+  expect(await nextPing()).not.toBeNull();
+  vi.advanceTimersByTime(2000);
+  expect(await nextPing()).toBeNull();
 });

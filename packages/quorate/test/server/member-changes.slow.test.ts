@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts, until } from "@quorate/test-support";
+import { freePorts, GENEROUS_MS, until } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { idOfAddress } from "../../src/api/cluster/ids.js";
 import { WireReader, WireWriter } from "../../src/protocol/index.js";
@@ -24,7 +24,7 @@ let portB: number;
 let other: QuorateServer | null;
 
 beforeEach(async () => {
-  single = await openSingle();
+  single = await openSingle(true, { electionTimeoutMs: 2000 });
   folder = mkdtempSync(join(tmpdir(), "quorate-changes-"));
   const [peer = 0, client = 0] = await freePorts(2);
   peerB = `127.0.0.1:${peer}`;
@@ -84,7 +84,7 @@ function request(fields: {
 }
 
 const ask = (method: string, message: Uint8Array): Promise<Answer> =>
-  call(single.port, `/etcdserverpb.Cluster/${method}`, frame(message), { "grpc-timeout": "5000m" });
+  call(single.port, `/etcdserverpb.Cluster/${method}`, frame(message), { "grpc-timeout": `${GENEROUS_MS}m` });
 
 async function done(method: string, message: Uint8Array): Promise<ReturnType<typeof decodeMembers>> {
   const answer = await ask(method, message);
@@ -109,7 +109,7 @@ async function startB(): Promise<QuorateServer> {
     directory: join(folder, "b"),
     listenClient: `127.0.0.1:${portB}`,
     segmentBytes: 1024 * 1024,
-    electionTimeoutMs: 200,
+    electionTimeoutMs: 2000,
     heartbeatIntervalMs: 20,
   });
   return other;

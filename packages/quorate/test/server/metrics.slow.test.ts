@@ -105,8 +105,8 @@ test("operations, keys and expired leases are counted as in etcd", async () => {
 test("a linearizable read without a quorum is counted, and a stale one is not", async () => {
   const cluster = (await freePorts(2)).map((port, index) => ({ name: `m${index}`, address: `127.0.0.1:${port}` }));
   const [alone, other] = await Promise.all([
-    openSingle(true, { name: "m0", cluster }),
-    openSingle(true, { name: "m1", cluster }),
+    openSingle(true, { name: "m0", cluster, electionTimeoutMs: 2000 }),
+    openSingle(true, { name: "m1", cluster, electionTimeoutMs: 2000 }),
   ]);
   onTestFinished(() => alone.close());
   expect((await call(alone.port, "/etcdserverpb.KV/Put", frame(PUT))).code).toBe(0);

@@ -29,7 +29,7 @@ function play(): { readonly backend: Backend; readonly letGo: Promise<void> } {
   return { backend: { node: { backup }, clusterId: 1n, memberId: 1n, term: 1 } as unknown as Backend, letGo };
 }
 
-test("the snapshot is eventually released if the client stops reading", { timeout: 10_000 }, async () => {
+test("the snapshot is eventually released if the client stops reading", async () => {
   const { backend, letGo } = play();
   let chunks = 0;
   const failures: GrpcError[] = [];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { encodeDeleteRangeRequest, encodePutRequest, encodeTxnRequest } from "../../src/protocol/index.js";
 import {
   Access,
@@ -19,6 +19,7 @@ import {
   FeatureVersion,
   type Identity,
   KvMachine,
+  type Lease,
   type Permission,
   raiseFeatureVersionCommand,
   SYSTEM,
@@ -177,12 +178,11 @@ test("repeated requests for a large lease do not check all of its keys again", (
   const { store, alice } = AuthStore.with([permission(2, "a", "b"), permission(2, "c", "d")]);
   store.run(SYSTEM, encodeCommand("leaseGrant", encodeLeaseGrant({ id: 1n, ttl: 60 })));
   for (let index = 0; index < 20_000; index += 1) store.run(SYSTEM, put(`a${index}`, 1n));
-  // With a scan for each request, this takes tens of seconds.
-  const before = process.cpuUsage();
+  const scans = vi.spyOn(store.machine.leases.get(1n) as Lease & { keys(): Iterable<string> }, "keys");
   for (let index = 0; index < 2000; index += 1) expect(store.run(alice, put(`c${index}`, 1n))).toBe("ok");
   store.run(SYSTEM, put("b", 1n));
   for (let index = 0; index < 2000; index += 1) expect(store.run(alice, put("c", 1n))).toBe(DENIED);
-  expect(process.cpuUsage(before).user).toBeLessThan(2_000_000);
+  expect(scans).toHaveBeenCalledTimes(1);
 });
 
 test("granting a range again replaces its type", () => {

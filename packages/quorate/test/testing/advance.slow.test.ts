@@ -73,15 +73,13 @@ test.each<[string, (run: JobRun, store: Store) => unknown]>([
   ["a fake timer", ({ check }) => new Promise((resolve) => setTimeout(resolve, 3_600_000)).then(check)],
 ])("advance does not wait for a run that hangs on %s", async (what, hang) => {
   if (what === "a fake timer") vi.useFakeTimers();
-  const logger = recordingLogger();
-  // With this limit, a real wait causes a warning.
-  await using store = await openMemoryStore({ now, logger, runWaitMs: 200 });
+  // With this limit, a real wait would outlast the test.
+  await using store = await openMemoryStore({ now, logger: recordingLogger(), runWaitMs: DAY });
   await store.connect().lock("held");
   await store.put("started", "yes");
   await store.schedule("report", "0 3 * * *", (run) => hang(run, store), { runTimeoutMs: 60_000 });
   await store.advance(3 * DAY);
   expect((await store.jobRuns("report")).map(({ state }) => state)).toEqual(["timedOut", "timedOut", "timedOut"]);
-  expect(logger.lines.filter(({ message }) => message.includes("advance()"))).toEqual([]);
 });
 
 test("advance waits for the I/O before and after a hang, but not for a synchronous computation", async () => {

@@ -169,7 +169,7 @@ describe("the option", () => {
   test("protects the peer port of a working cluster", async () => {
     const ports = await freePorts(2);
     const cluster = ports.map((port, index) => ({ name: `n${index}`, address: `127.0.0.1:${port}` }));
-    const common = { cluster, stateMachine, secret: OLD, electionTimeoutMs: 300 };
+    const common = { cluster, stateMachine, secret: OLD, electionTimeoutMs: 10_000 };
     const nodes = await Promise.all(
       cluster.map(({ name }) => openRaftNode({ ...common, id: name, directory: join(folder.path, name) })),
     );

@@ -113,7 +113,7 @@ describe("commands", () => {
   });
 
   test("a leader without a quorum neither rejects a command nor shows its changes", async () => {
-    const { deployAll } = await startCluster(3, { electionTimeoutMs: 3000 });
+    const { deployAll } = await startCluster(3, { electionTimeoutMs: GENEROUS_MS });
     const machine = counter({ version: 1 });
     const [a, b, c] = await deployAll(machine);
     await machine.client(a, LONG_TIMEOUT).add(1);
@@ -121,7 +121,7 @@ describe("commands", () => {
     const impatient = machine.client(a, { timeoutMs: 200 });
     const outcomes = await Promise.allSettled([impatient.add(-1), impatient.add(5)]);
     expect(outcomes).toMatchObject([{ reason: { code: "timeout" } }, { reason: { code: "timeout" } }]);
-    expect(await impatient.read(({ count }) => count, { consistency: "stale" })).toBe(1);
+    expect(await machine.client(a, LONG_TIMEOUT).read(({ count }) => count, { consistency: "stale" })).toBe(1);
   });
 
   test("a batch of slow commands lets the event loop run between them", async () => {

@@ -1,8 +1,9 @@
 /**
  * A leader with a stalled disk must be replaced, although its process and its network still work (etcd #15247). From a certain
- * sync on, strace delays each fdatasync of the leader by ten seconds. The test is skipped without strace.
+ * sync on, strace delays each fdatasync of the leader for longer than the test runs. The test is skipped without strace.
+ * D27 in runtime/log/disk-faults-cluster.slow.test.ts checks, in virtual time, how soon the leader steps down.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Processes, until } from "@quorate/test-support";
 import { afterEach, describe, expect, test } from "vitest";
@@ -14,7 +15,7 @@ if (missing !== null) console.warn(`The proof of the stalled disk is left out: $
 
 const ELECTION_TIMEOUT_MS = 1500;
 const OPTIONS = { electionTimeoutMs: ELECTION_TIMEOUT_MS, heartbeatIntervalMs: 150, segmentBytes: 1024 * 1024 };
-const HELD_MS = 10_000;
+const HELD_MS = 600_000;
 /** The first of the leader's syncs that strace delays. */
 const HELD_FROM = 60;
 
@@ -26,14 +27,22 @@ function syncsBegun(trace: string): number {
   return Math.max(0, ...byThread.values());
 }
 
+/** The process ID of strace, or 0. A killed member cannot exit while strace delays its sync, so strace must be killed too. */
+let tracer = 0;
+function killTracer(): void {
+  if (tracer > 0 && existsSync(`/proc/${tracer}`)) process.kill(tracer, "SIGKILL");
+  tracer = 0;
+}
+
 let processes = new Processes();
 afterEach(async () => {
+  killTracer();
   await processes.endAll();
   processes = new Processes();
 });
 
 describe.skipIf(missing !== null)("a leader with a stalled disk", () => {
-  test("is replaced within three election timeouts, while it still waits for its sync, and nothing is lost", async () => {
+  test("is replaced while it still waits for its sync, and nothing is lost", async () => {
     const cluster = await Cluster.make(processes, NAMES, { options: OPTIONS });
     const trace = join(cluster.folder, "a.trace");
     // The first initial member leads first. Its syncs are counted by thread, so there is one that makes those of a leader.
@@ -45,6 +54,7 @@ describe.skipIf(missing !== null)("a leader with a stalled disk", () => {
           }
         : {},
     );
+    tracer = Number(/^TracerPid:\s+(\d+)/m.exec(readFileSync(`/proc/${cluster.member("a").pid}/status`, "utf8"))?.[1]);
     expect((await cluster.leader()).name).toBe("a");
     // Whether a write is held up by it is a matter of chance: the two others are a quorum, and the leader's disk need not be asked.
     let acknowledged = 0;
@@ -60,7 +70,6 @@ describe.skipIf(missing !== null)("a leader with a stalled disk", () => {
       60_000,
       1,
     );
-    const begunAt = performance.now();
     const held = write();
     expect(acknowledged).toBeGreaterThan(5);
 
@@ -69,10 +78,6 @@ describe.skipIf(missing !== null)("a leader with a stalled disk", () => {
       async () => ["b", "c"].includes((await cluster.status("c")).leader?.name ?? ""),
       () => "another leader",
     );
-    const passed = performance.now() - begunAt;
-    console.log(`another leads ${Math.round(passed)} ms after the leader's disk stood still`);
-    expect(passed).toBeLessThan(3 * ELECTION_TIMEOUT_MS);
-    expect(passed).toBeLessThan(HELD_MS);
 
     const others = ["b", "c"];
     await held;
@@ -82,6 +87,7 @@ describe.skipIf(missing !== null)("a leader with a stalled disk", () => {
       acknowledged += 1;
     }
     cluster.member("a").kill("SIGKILL");
+    killTracer();
     await cluster.member("a").ended;
     await cluster.restart("a");
     await cluster.leader();

@@ -19,7 +19,6 @@ test("output from child processes still arrives while several slow conditions ar
             return child.lines.length > 0;
           },
           () => `${child.name} to speak`,
-          5_000,
         ),
       ),
     );

@@ -51,10 +51,10 @@ describe("per-caller queues", () => {
     const lanes = new Lanes();
     const given = Array.from({ length: 65_536 }, () => proposal(""));
     for (const each of given) lanes.add(each);
-    const begun = performance.now();
+    const before = process.cpuUsage();
     for (const each of given) lanes.remove(each);
-    // It took a minute and more, in which the node did nothing else.
-    expect(performance.now() - begun).toBeLessThan(5000);
+    // With a scan for each command, this takes over a minute. CPU time does not depend on the machine's load.
+    expect(process.cpuUsage(before).user).toBeLessThan(5_000_000);
     expect(lanes.isEmpty).toBe(true);
   });
 

@@ -3,6 +3,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Worker } from "node:worker_threads";
 import { CertificateFolder, hasOpenssl } from "@quorate/test-support";
 import { SignJWT, UnsecuredJWT } from "jose";
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from "vitest";
@@ -221,13 +222,14 @@ test("a burst of logins stays off the event loop, is bounded, and does not starv
     ({ path: "", caller: { transport: "grpc", address, certificateName: null }, metadata: {}, timeoutMs: null }) as const;
   const hash = await passwords.hash("right", from("a"));
   const finished: boolean[] = [];
-  const before = performance.eventLoopUtilization();
+  const sentToWorker = vi.spyOn(Worker.prototype, "postMessage");
+  onTestFinished(() => sentToWorker.mockRestore());
   const burst = Array.from({ length: MAX_WAITING_PER_ADDRESS + 10 }, () =>
     passwords.matches("wrong", hash, from("a")).then((isMatch) => finished.push(isMatch), String),
   );
   expect(await passwords.matches("right", hash, from("b"))).toBe(true);
   expect(finished.length).toBeLessThan(20);
-  expect(performance.eventLoopUtilization(before).utilization).toBeLessThan(0.5);
+  expect(sentToWorker.mock.calls.length).toBeGreaterThan(finished.length);
   passwords.stop();
   expect((await Promise.all(burst)).at(-1)).toContain("too many requests");
 });

@@ -22,7 +22,7 @@ function temporaryDirectory(): string {
 
 async function open(options: ServerOptions): Promise<QuorateServer> {
   const server = await openServer(
-    { listenClient: "127.0.0.1:0", electionTimeoutMs: 400, heartbeatIntervalMs: 40, segmentBytes: 1024 * 1024, ...options },
+    { listenClient: "127.0.0.1:0", electionTimeoutMs: 2000, heartbeatIntervalMs: 40, segmentBytes: 1024 * 1024, ...options },
     { warn: () => undefined },
   );
   onTestFinished(() => server.close({ leave: false }));

@@ -1,7 +1,7 @@
 /** Flow control, limits, cancellation and shutdown, with methods that the tests control. */
 import { connect } from "node:net";
 import { pause, present, until } from "@quorate/test-support";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { implement } from "../../../src/api/pipeline/service.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
 import { Watch } from "../../../src/protocol/gen/watch_pb.js";
@@ -175,7 +175,10 @@ test("pipelined calls are limited, and end with their connection", async () => {
 });
 
 test("a request that is pipelined behind an endless stream does not keep its connection forever", async () => {
-  const { port, grpc, streams } = await openGateway({}, { requestTimeoutMs: 500 });
+  const requestTimeoutMs = 3_600_000;
+  const { port, grpc, streams } = await openGateway({}, { requestTimeoutMs });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"], shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
   const socket = connect(port, "127.0.0.1");
   const send = (path: string): boolean => socket.write(`POST /v3/${path} HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}`);
   send("watch");
@@ -185,6 +188,7 @@ test("a request that is pipelined behind an endless stream does not keep its con
   send("kv/deleterange");
   await eventually(() => grpc.calls === 3);
   socket.destroy();
+  vi.advanceTimersByTime(requestTimeoutMs);
   await eventually(() => grpc.calls === 0);
   expect(streams.length).toBe(1);
 });
