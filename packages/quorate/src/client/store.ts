@@ -1,4 +1,5 @@
 /** The public interface of an embedded or remote store. */
+
 import { asNumber } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
 import { checkName, type Method, readCallOptions } from "./basics/call-options.js";
@@ -6,6 +7,7 @@ import { type Codec, isPending } from "./basics/codec.js";
 import { describeValue, invalid, type StoreError } from "./basics/errors.js";
 import { type Log, PROCESS_LOG } from "./basics/log.js";
 import { Calls, type RequestOptions } from "./calls/calls.js";
+import { named } from "./calls/tracing.js";
 import { listLocks } from "./coordination/inspect.js";
 import { type Leadership, type LeadOptions, lead } from "./coordination/lead.js";
 import { type Leader, type ObserveOptions, observeLeader, readLeader } from "./coordination/leader.js";
@@ -191,6 +193,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
       for (const each of keyValues) {
         calls.check(options.signal);
         const entry = await toEntryOrSkip(this.#codec, each, options);
+        calls.check(options.signal);
         if (entry === null) skipped += 1;
         else yield entry;
       }
@@ -385,7 +388,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   ): Promise<Lock | Result> {
     const { work, options: given } = inEitherOrder(first, second);
     const options = this.#readOptions("lock", given);
-    return this.#holding(acquireLock(this.#shared, name, options), work);
+    return named({ lock: name }, () => this.#holding(acquireLock(this.#shared, name, options), work));
   }
 
   /**
@@ -403,7 +406,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
       return Promise.reject(
         invalid(`tryLock("${name}") takes no function: use the lock that it resolves with, unless that is null`),
       );
-    return this.#shared.callers.own(tryLock(this.#shared, name, options));
+    return this.#shared.callers.own(named({ lock: name }, () => tryLock(this.#shared, name, options)));
   }
 
   /**
@@ -435,7 +438,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   ): Promise<Lock | Result> {
     const { work, options: given } = inEitherOrder(first, second);
     const options = this.#readOptions("semaphore", given);
-    return this.#holding(acquirePermit(this.#shared, name, asNumber(permits), options), work);
+    return named({ lock: name }, () => this.#holding(acquirePermit(this.#shared, name, asNumber(permits), options), work));
   }
 
   /**
@@ -465,7 +468,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    */
   async unlock(name: string, token: number, options: UnlockOptions = {}): Promise<boolean> {
     options = this.#readOptions("unlock", options);
-    return unlock(this.#shared.calls, name, token, options);
+    return named({ lock: name }, () => unlock(this.#shared.calls, name, token, options));
   }
 
   #holding<Result>(acquired: Promise<Lock>, work: Work<Lock, Result> | undefined): Promise<Lock | Result> {
@@ -488,7 +491,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async once(name: string, work: (lock: Lock) => unknown, options: OnceOptions = {}): Promise<boolean> {
     options = this.#readOptions("once", options);
     checkTask("once", name, work);
-    return await this.#shared.callers.own(once(this.#shared, name, work, options));
+    return await this.#shared.callers.own(named({ once: name }, () => once(this.#shared, name, work, options)));
   }
 
   /**
@@ -516,7 +519,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   ): Promise<ScheduledJob> {
     checkTask("schedule", name, work);
     options = this.#readOptions("schedule", options, `job "${name}"`);
-    return await this.#shared.callers.own(schedule(this.#shared, { name, cron, work }, options));
+    return await this.#shared.callers.own(named({ job: name }, () => schedule(this.#shared, { name, cron, work }, options)));
   }
 
   /**
@@ -542,7 +545,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async jobRuns(name: string, options: RequestOptions = {}): Promise<JobAttempt[]> {
     options = this.#readOptions("jobRuns", options);
     checkName("jobRuns", name);
-    return await listRuns(this.#shared.calls, name, options);
+    return await named({ job: name }, () => listRuns(this.#shared.calls, name, options));
   }
 
   /**
@@ -557,7 +560,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async runJob(name: string, options: RunJobOptions = {}): Promise<JobAttempt> {
     options = this.#readOptions("runJob", options);
     checkName("runJob", name);
-    return await this.#shared.callers.own(runJob(this.#shared, name, options));
+    return await this.#shared.callers.own(named({ job: name }, () => runJob(this.#shared, name, options)));
   }
 
   /**
@@ -574,7 +577,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async backfillJob(name: string, options: BackfillJobOptions): Promise<JobAttempt[]> {
     options = this.#readOptions("backfillJob", options);
     checkName("backfillJob", name);
-    return await this.#shared.callers.own(backfillJob(this.#shared, name, { ...options }));
+    return await this.#shared.callers.own(named({ job: name }, () => backfillJob(this.#shared, name, { ...options })));
   }
 
   /**
@@ -589,7 +592,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async pauseJob(name: string, options: RequestOptions = {}): Promise<boolean> {
     options = this.#readOptions("pauseJob", options);
     checkName("pauseJob", name);
-    return await setPaused(this.#shared, name, true, options);
+    return await named({ job: name }, () => setPaused(this.#shared, name, true, options));
   }
 
   /**
@@ -604,7 +607,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async resumeJob(name: string, options: RequestOptions = {}): Promise<boolean> {
     options = this.#readOptions("resumeJob", options);
     checkName("resumeJob", name);
-    return await setPaused(this.#shared, name, false, options);
+    return await named({ job: name }, () => setPaused(this.#shared, name, false, options));
   }
 
   /**
@@ -618,7 +621,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async removeJob(name: string, options: RequestOptions = {}): Promise<boolean> {
     options = this.#readOptions("removeJob", options);
     checkName("removeJob", name);
-    return await removeJob(this.#shared, name, options);
+    return await named({ job: name }, () => removeJob(this.#shared, name, options));
   }
 
   /**
@@ -664,7 +667,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     const { work, options: given } = inEitherOrder(first, second);
     const options = this.#readOptions("lead", given);
     if (work === undefined) return Promise.reject(invalid(`lead("${name}") needs a function to run while this process leads`));
-    return lead(this.#shared, name, work, options);
+    return named({ lock: name }, () => lead(this.#shared, name, work, options));
   }
 
   /**

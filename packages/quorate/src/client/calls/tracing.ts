@@ -1,4 +1,5 @@
 /** Publishes calls on `diagnostics_channel`, so that tracing libraries can observe them without patching the store. */
+import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { tracingChannel } from "node:diagnostics_channel";
 
 /** The context of a call on the tracing channel `quorate:call`. Node.js adds `result` or `error` when the call has ended. */
@@ -9,13 +10,52 @@ export interface CallTrace {
   readonly method: string;
   /** The size of the encoded request. */
   readonly requestBytes: number;
+  /** The name of the innermost lock, semaphore or election that has made the call, or whose function has. */
+  readonly lock?: string;
+  /** The name of the innermost `once` that has made the call, or whose function has. */
+  readonly once?: string;
+  /** The name of the job that the call is about, or whose function has made it. */
+  readonly job?: string;
 }
 
+export type TraceNames = Pick<CallTrace, "lock" | "once" | "job">;
+
 const calls = tracingChannel<unknown, CallTrace>("quorate:call");
+/** It is only used while the channel has subscribers, because it slows down every promise before Node.js 24. */
+const names = new AsyncLocalStorage<TraceNames>();
+/** It is created with the module and not with a store, because applications often open their store in the first request. */
+const background = new AsyncResource("QuorateBackground");
+const NO_NAMES: TraceNames = {};
 
 /** One trace covers a call and all of its retries. */
 export function traced<Result>(path: string, request: Uint8Array, call: () => Promise<Result>): Promise<Result> {
   if (!calls.hasSubscribers) return call();
   const [, service = "", method = ""] = path.split("/");
-  return calls.tracePromise(call, { service, method, requestBytes: request.length });
+  return calls.tracePromise(call, { service, method, requestBytes: request.length, ...currentNames() });
+}
+
+export function currentNames(): TraceNames {
+  return names.getStore() ?? NO_NAMES;
+}
+
+/** The traces of the calls that `work` starts get exactly these names. */
+export function withNames<Result>(all: TraceNames, work: () => Result): Result {
+  return calls.hasSubscribers ? names.run(all, work) : work();
+}
+
+/** Like `withNames`, but keeps the other names of the enclosing work. */
+export function named<Result>(added: TraceNames, work: () => Result): Result {
+  return withNames({ ...currentNames(), ...added }, work);
+}
+
+/** The names for a request that serves several callers: those on which all of them agree. */
+export function commonNames([first = NO_NAMES, ...others]: readonly TraceNames[]): TraceNames {
+  return Object.fromEntries(
+    Object.entries(first).filter(([kind, name]) => others.every((each) => Reflect.get(each, kind) === name)),
+  );
+}
+
+/** Starts the store's own work outside the caller's async context, because that work can outlive the caller's request. */
+export function detached<Result>(work: () => Result): Result {
+  return background.runInAsyncScope(work);
 }

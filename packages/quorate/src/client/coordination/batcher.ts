@@ -1,8 +1,10 @@
 /** Combines the operations that concurrent lock calls submit in one turn of the event loop into shared transactions. */
+
 import { inBatches, type Part, type ResponseHeader, type ResponseOp, transactionOf } from "../../protocol/index.js";
 import { StoreError } from "../basics/errors.js";
 import { untilAborted } from "../basics/signals.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, type RequestOptions } from "../calls/calls.js";
+import { commonNames, currentNames, type TraceNames, withNames } from "../calls/tracing.js";
 import { txn } from "../data/kv.js";
 
 export interface PartResult {
@@ -17,6 +19,7 @@ export interface PartResult {
 interface Pending {
   readonly part: Part;
   readonly options: RequestOptions;
+  readonly names: TraceNames;
   readonly resolve: (result: PartResult) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -32,7 +35,8 @@ export class Batcher {
   /** If the signal is aborted, the call rejects at once, but the part may still be executed. */
   submit(part: Part, options: RequestOptions): Promise<PartResult> {
     const result = new Promise<PartResult>((resolve, reject) => {
-      if (this.#pending.push({ part, options, resolve, reject }) === 1) this.#calls.clock.setImmediate(() => this.#flush());
+      if (this.#pending.push({ part, options, names: currentNames(), resolve, reject }) === 1)
+        this.#calls.clock.setImmediate(() => this.#flush());
     });
     const { signal } = options;
     return signal === undefined ? result : untilAborted(result, signal, () => this.#calls.check(signal, "unknown"));
@@ -48,8 +52,9 @@ export class Batcher {
     const timeoutMs = Math.min(...batch.map(({ options }) => options.timeoutMs ?? DEFAULT_TIMEOUT_MS));
     let sends = earlierSends;
     const options = { timeoutMs, signal: this.#calls.closing, onSend: () => void ++sends };
+    const names = commonNames(batch.map((each) => each.names));
     try {
-      const { header, response } = await txn(this.#calls, transactionOf(batch), "repeatable", options);
+      const { header, response } = await withNames(names, () => txn(this.#calls, transactionOf(batch), "repeatable", options));
       const { succeeded } = response;
       if (!succeeded && batch.length > 1) {
         // The attempt that was answered has written nothing, so it does not count as a copy.

@@ -4,11 +4,13 @@
  * The lease returns to the pool only with proof that the key is gone and cannot come back. In every other case it is no longer
  * renewed and is revoked, so a failed request never leaves a lock held by a lease that lives on.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { candidateKey, keyValuesOf, rangeOp, type TxnRequest, withdrawalOfUntouched } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
 import { StoreError } from "../basics/errors.js";
 import { createController } from "../basics/signals.js";
+import { currentNames, withNames } from "../calls/tracing.js";
 import type { Lease } from "../data/lease.js";
 import type { WatchStart } from "../data/watch/watcher.js";
 import type { LockContext } from "./context.js";
@@ -33,6 +35,8 @@ export class Claim {
   holder: Work | null = null;
   readonly #context: LockContext;
   readonly #name: string;
+  /** A lock without a function is released outside the call that has acquired it. */
+  readonly #traceNames = currentNames();
   /** The requests that may write the key and have not been answered. */
   #inFlight = 0;
   /** Created on first use, because most short locks never read their signal, and a controller is costly. */
@@ -143,7 +147,7 @@ export class Claim {
       if (this.#controller !== null) this.lease.ended.removeEventListener("abort", this.#abort);
       this.#abort();
     }
-    this.#released ??= this.#giveUpLease(isWithdrawn);
+    this.#released ??= withNames(this.#traceNames, () => this.#giveUpLease(isWithdrawn));
     return this.#released;
   }
 

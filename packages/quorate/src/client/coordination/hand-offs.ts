@@ -8,11 +8,13 @@
  * - `untilDue` tells a semaphore's waiter when to read again, because any of several keys may free a permit. It grants nothing, so
  *   it can continue from a new snapshot of the queue whenever its watch fails.
  */
+
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { isCandidate, type KeyValue } from "../../protocol/index.js";
 import type { WatchEvent } from "../../protocol/watch-client.js";
 import { StoreError } from "../basics/errors.js";
 import type { Calls } from "../calls/calls.js";
+import { detached } from "../calls/tracing.js";
 import { type KeyRange, keyId } from "../data/keys.js";
 import { type Replica, replicate } from "../data/watch/replica.js";
 import type { WatchStart } from "../data/watch/watcher.js";
@@ -136,8 +138,9 @@ export class HandOffs {
     const id = `replica ${keyId(waiter.queue.key)}`;
     let followed = this.#queues.get(id);
     if (followed === undefined) {
-      followed = this.#open(id);
-      void replicate({ calls: this.#calls, watches: this.#watches }, waiter.queue, followed, followed.stop.signal);
+      const opened = this.#open(id);
+      void detached(() => replicate({ calls: this.#calls, watches: this.#watches }, waiter.queue, opened, opened.stop.signal));
+      followed = opened;
     }
     await this.#calls.waitFor(followed.join(waiter), timeoutMs, signal);
     followed.leave(waiter);

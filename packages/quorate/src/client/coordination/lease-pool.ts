@@ -2,7 +2,9 @@
  * Keeps the leases of released locks for the next lock, which saves a grant and a revocation. A lease serves one lock call at a
  * time. Callers in one process therefore have different keys, and revoking a lease never affects a second lock.
  */
+
 import type { Clock } from "../basics/clock.js";
+import { detached } from "../calls/tracing.js";
 import { DEFAULT_TTL_MS, type Lease, type LeaseOptions, type Leases } from "../data/lease.js";
 
 /**
@@ -41,7 +43,7 @@ export class LeasePool {
       this.#reusable.delete(lease);
       if (this.#idle.delete(lease)) void lease.release();
     };
-    const cancelTimer = this.#clock.setTimer(REUSE_MS, endReuse, { isBackground: true });
+    const cancelTimer = detached(() => this.#clock.setTimer(REUSE_MS, endReuse, { isBackground: true }));
     this.#reusable.set(lease, { ttlMs, cancelTimer });
     return lease;
   }

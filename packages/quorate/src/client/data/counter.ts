@@ -2,6 +2,7 @@
  * Counters. etcd's protocol cannot add to a value, so an increment is a compare-and-swap. To keep the callers of one store from
  * conflicting with each other, one loop per key writes the sum of all increments that are waiting.
  */
+import { AsyncResource } from "node:async_hooks";
 import { isAtRevision, type KeyValue, keyValuesOf, putOp, rangeOp, type TxnResponse } from "../../protocol/index.js";
 import { type Codec, text } from "../basics/codec.js";
 import { describeValue, invalid, StoreError } from "../basics/errors.js";
@@ -28,6 +29,7 @@ export interface IncrementOptions extends RequestOptions {
 }
 
 interface Increment {
+  readonly context: AsyncResource;
   readonly by: number;
   readonly ttlSeconds: number | null;
   /** The codec of the caller's view. Its schema must accept the new value. */
@@ -64,6 +66,7 @@ export class Counters {
     const result = new Promise<number>((resolve, reject) => {
       increment = {
         ...request,
+        context: new AsyncResource("QuorateIncrement"),
         isSent: false,
         hasConflicted: false,
         resolve: (value) => waiting.delete(increment) && resolve(value),
@@ -94,7 +97,7 @@ export class Counters {
    */
   async #drain(name: string, key: Uint8Array, waiting: Set<Increment>): Promise<void> {
     let backoff = pauses();
-    while (waiting.size > 0) {
+    const round = async (): Promise<void> => {
       const readers = [...waiting];
       try {
         const [current] = (await range(this.#calls, { key }, this.#optionsFor(readers))).response.kvs;
@@ -104,7 +107,9 @@ export class Counters {
         // Only the read can fail, so nothing was written.
         for (const each of readers) each.reject(error);
       }
-    }
+    };
+    // On a busy counter, this loop outlives the call that has started it, so each round is traced for its oldest caller.
+    while (waiting.size > 0) await waiting.values().next().value?.context.runInAsyncScope(round);
     this.#waiting.delete(name);
   }
 

@@ -1,8 +1,10 @@
 /** The I/O around the scheduler of one job: observe, decide, act. Watches and timers only wake it, and never change its state. */
+
 import { isInForce, JobKey, putOp } from "../../protocol/index.js";
 import { now } from "../basics/clock.js";
 import { hasCode, StoreError } from "../basics/errors.js";
 import { link } from "../basics/signals.js";
+import { withNames } from "../calls/tracing.js";
 import { FINISH_MS } from "../coordination/record-result.js";
 import { txn } from "../data/kv.js";
 import { type Replica, replicate } from "../data/watch/replica.js";
@@ -44,7 +46,8 @@ export class JobLoop {
     for (const suffix of [JobKey.record, JobKey.request]) this.#watch(suffix, active.signal);
     while (!active.signal.aborted) {
       try {
-        if ((await this.#step(active.signal)) === "exit") exited.abort();
+        // The name is set for each step, because tracing may have been switched on since the job was scheduled.
+        if ((await withNames({ job: this.job.name }, () => this.#step(active.signal))) === "exit") exited.abort();
       } catch (error) {
         // Calls warns about a long outage.
         const isExpected = signal.aborted || hasCode(error, "lost") || (error instanceof StoreError && error.retry === "now");

@@ -2,11 +2,13 @@
  * Announces the jobs that this process has scheduled. Runs do not depend on it: it serves those who list, request or remove jobs.
  * All announcements share one lease, so that an idle job causes no traffic.
  */
+
 import { once } from "node:events";
 import { deleteOp, JobKey, type JobProcess, putOp, type TxnRequest, wasCreatedAt } from "../../protocol/index.js";
 import { hasCode, isRefusal } from "../basics/errors.js";
 import { link, untilAborted } from "../basics/signals.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
+import { detached } from "../calls/tracing.js";
 import { txn } from "../data/kv.js";
 import type { Lease, Leases } from "../data/lease.js";
 import { emptyTotals } from "./history.js";
@@ -88,7 +90,7 @@ export class Presence {
 
   async #currentLease(): Promise<Lease> {
     if (this.#lease?.isOver === false) return this.#lease;
-    this.#grant ??= this.#grantLease().finally(() => {
+    this.#grant ??= detached(() => this.#grantLease()).finally(() => {
       this.#grant = null;
     });
     return await this.#grant;

@@ -7,6 +7,7 @@
 
 import type { Log } from "../../basics/log.js";
 import type { Calls } from "../../calls/calls.js";
+import { detached } from "../../calls/tracing.js";
 import { currentHeader } from "../kv.js";
 import type { Watcher } from "./watcher.js";
 
@@ -25,7 +26,7 @@ export class RestoreCheck {
   check(watcher: Watcher, revision: number): void {
     if (revision >= Math.max(watcher.clusterRevision, watcher.nextRevision - 1)) return;
     this.#suspects.add(watcher);
-    if (!this.#isRunning) void this.#run();
+    if (!this.#isRunning) void detached(() => this.#run());
   }
 
   /** A reconnect can produce thousands of suspects, so they share one read. */
