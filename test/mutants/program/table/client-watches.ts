@@ -176,8 +176,8 @@ export const CLIENT_WATCHES: readonly Mutant[] = [
     {
       id: "CW28",
       title: "a resume point skips the rest of the initial listing",
-      find: "resumeAfter: undefined };\n      held =",
-      replace: "resumeAfter: revision };\n      held =",
+      find: "checked(held);\n      held =",
+      replace: "checked(held, revision);\n      held =",
     },
     {
       id: "CW29",

@@ -45,7 +45,12 @@ export async function* observeLeader(
   try {
     for (;;) {
       admission.check();
-      const { header, holder } = await findHolder(calls, nameBytes, { signal, timeoutMs: Number.POSITIVE_INFINITY });
+      const { header, holder } = await findHolder(calls, nameBytes, {
+        signal: either.signal,
+        timeoutMs: Number.POSITIVE_INFINITY,
+      });
+      admission.check();
+      calls.check(signal);
       const leader = toLeader(holder);
       if (previous === null || leader?.token !== previous?.token || leader?.value !== previous?.value) yield leader;
       previous = leader;
@@ -59,7 +64,7 @@ export async function* observeLeader(
       );
     }
   } catch (error) {
-    if (!(admission.isOver() && hasCode(error, "closed"))) throw error;
+    if (!(admission.isOver() && (hasCode(error, "closed") || hasCode(error, "aborted")))) throw error;
   }
 }
 

@@ -125,6 +125,7 @@ export async function* watch<State, Result>(
       const seen = feed.count;
       const options = { ...readOptions, ...(signal && { signal }) };
       const result: Result = await (last === null ? readState(node, query, options) : readAgain(node, query, options));
+      if (isAborted()) return;
       const listed = inOrder(result);
       if (last === null || !isDeepStrictEqual(listed, last.listed)) {
         last = { listed };

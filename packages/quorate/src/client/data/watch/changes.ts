@@ -47,23 +47,30 @@ export async function* watchChanges<Value>(
 ): AsyncGenerator<Change<Value>, void> {
   const { calls, watches, codec } = context;
   const { after, signal } = options;
-  const lockKeys = omitsLockKeys(range, options) ? new LockKeyFilter(calls, after === undefined, signal) : null;
   using either = admission.link(signal);
-  try {
+  const lockKeys = omitsLockKeys(range, options) ? new LockKeyFilter(calls, after === undefined, either.signal) : null;
+  // The consumer and an asynchronous codec can both take long, so this runs before a value is decoded, and again before it is yielded.
+  const check = (): void => {
     admission.check();
+    calls.check(signal);
+  };
+  try {
+    check();
     const start =
-      after === undefined ? yield* currentEntries(context, range, lockKeys, options) : await startAfter(calls, after, signal);
+      after === undefined
+        ? yield* currentEntries(context, range, lockKeys, { ...options, signal: either.signal }, check)
+        : await startAfter(calls, after, either.signal);
     for await (const batch of watches.follow(range, start, either.signal)) {
       const events = lockKeys === null ? batch : await lockKeys.filter(batch);
       for (const [index, { isDelete, keyValue }] of events.entries()) {
-        admission.check();
-        calls.check(signal);
+        check();
         const revision = keyValue.modRevision;
         const resumeAfter = events[index + 1]?.keyValue.modRevision === revision ? revision - 1 : revision;
         if (isDelete) yield { type: "delete", key: keyText(keyValue.key), value: undefined, revision, resumeAfter };
         else {
           const decoded = toEntryOrSkip(codec, keyValue, options);
           const entry = isPending(decoded) ? await decoded : decoded;
+          check();
           if (entry !== null) yield { type: "put", ...entry, resumeAfter };
         }
       }
@@ -79,7 +86,12 @@ async function* currentEntries<Value>(
   range: KeyRange,
   lockKeys: LockKeyFilter | null,
   options: WatchOptions,
+  check: () => void,
 ): AsyncGenerator<Change<Value>, WatchStart> {
+  const checked = (entry: Entry<Value>, resumeAfter?: number): Change<Value> => {
+    check();
+    return { type: "put", ...entry, resumeAfter };
+  };
   let start: WatchStart | null = null;
   // Each entry is held back until it is known whether it is the last.
   let held: Entry<Value> | null = null;
@@ -90,21 +102,22 @@ async function* currentEntries<Value>(
     start ??= { revision, clusterId };
     for (const each of keyValues) {
       if (lockKeys?.admits(each) === false) continue;
+      check();
       let entry: Entry<Value> | null;
       try {
         entry = await toEntryOrSkip(codec, each, options);
       } catch (error) {
         // The entries before a bad value are still delivered.
-        if (held !== null) yield { type: "put", ...held, resumeAfter: undefined };
+        if (held !== null) yield checked(held);
         throw error;
       }
       if (entry === null) continue;
-      if (held !== null) yield { type: "put", ...held, resumeAfter: undefined };
+      if (held !== null) yield checked(held);
       held = entry;
     }
   }
   if (start === null) throw new Error("a listing has at least one page");
-  if (held !== null) yield { type: "put", ...held, resumeAfter: start.revision };
+  if (held !== null) yield checked(held, start.revision);
   return start;
 }
 
