@@ -70,6 +70,19 @@ async function refuseStranger() {
   await Promise.all([member.close(), stranger.close()]);
 }
 
+/** Checks that a client reaches an IP address over TLS, and learns why its certificate is refused. */
+async function connectSecurely() {
+  const clientTls = certificate("clients");
+  const store = await openStore({ directory, listenClient: "127.0.0.1:0", clientTls });
+  const endpoints = String(store.clientAddress);
+  const trusted = connect({ endpoints, tls: clientTls });
+  await exercise(trusted);
+  const refused = connect({ endpoints, tls: { ...certificate("retired"), trustedCaFile: clientTls.certFile } });
+  await assert.rejects(refused.get("key"), { code: "refused", message: /certificate/ });
+  await Promise.all([trusted.close(), refused.close()]);
+  await store.close();
+}
+
 /** @type {Record<string, () => Promise<void>>} */
 const SCENARIOS = {
   async embedded() {
@@ -98,6 +111,7 @@ const SCENARIOS = {
   async tls() {
     await replicate({ peerTls: certificate("members") });
     await refuseStranger();
+    await connectSecurely();
   },
   async discover() {
     const discover = (await clusterOf(["a", "b", "c"])).map(({ address }) => address);

@@ -1,8 +1,10 @@
 /** `connect` over TLS: trusted CAs, client certificates, and the errors for mismatched settings. */
 
+import { once } from "node:events";
+import { type AddressInfo, createConnection, createServer } from "node:net";
 import { type Authority, type Certificate, CertificateFolder, freePorts, hasOpenssl, replaceFile } from "@quorate/test-support";
 import { type ConnectTlsOptions, connect } from "quorate";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { clientCredentials, Endpoint, normalizeAddress } from "../../src/client/index.js";
 import type { ServerOptions } from "../../src/server/index.js";
 import { openSingle, type Single } from "../server/single.js";
@@ -123,6 +125,40 @@ describe.skipIf(!hasOpenssl)("connect", () => {
     // A server that is down might accept the certificate.
     await using waiting = connect({ endpoints: [first, `127.0.0.1:${(await freePorts(1))[0]}`], tls: client });
     await expect(waiting.put("a", "1", { timeoutMs: 500 })).rejects.not.toMatchObject({ code: "refused" });
+  });
+
+  test("backs off after its certificate is refused, until the files are replaced", async () => {
+    const port = Number((await start(server, true)).split(":")[1]);
+    let connections = 0;
+    const relay = createServer((near) => {
+      connections += 1;
+      const far = createConnection(port, "127.0.0.1").on("error", () => near.destroy());
+      near
+        .on("error", () => far.destroy())
+        .pipe(far)
+        .pipe(near);
+    });
+    await once(relay.listen(0, "127.0.0.1"), "listening");
+    // The backoff ends only when the test moves this clock.
+    const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+    onTestFinished(() => {
+      clock.mockRestore();
+      relay.close();
+    });
+    const tls = { ...folder.authority("retired").issue("outdated"), trustedCaFile: ours.certFile };
+    await using store = connect({ endpoints: `127.0.0.1:${(relay.address() as AddressInfo).port}`, tls });
+    const connectionsAfterCalls = async (): Promise<number> => {
+      for (let call = 0; call < 10; call += 1)
+        await expect(store.get("a")).rejects.toMatchObject({ code: "refused", message: expect.stringContaining("trusted CA") });
+      return connections;
+    };
+    // Each dial takes a second connection to read the reason.
+    expect(await connectionsAfterCalls()).toBe(6);
+    clock.mockReturnValue(performance.now() + 400);
+    expect(await connectionsAfterCalls()).toBe(8);
+    replaceFile(tls.certFile, client.certFile);
+    replaceFile(tls.keyFile, client.keyFile);
+    expect(await store.get("a")).toBeUndefined();
   });
 
   test("warns that an http:// endpoint is used in plaintext although TLS options are set", async () => {

@@ -32,8 +32,8 @@ export function secureOptions(host: string, credentials: TlsCredentials | null):
   return {
     minVersion: "TLSv1.2",
     ...credentials?.options,
-    // An IP address must not be sent as a server name (RFC 6066, section 3).
-    servername: isIP(host) === 0 ? host : "",
+    // An IP address must not be sent as a server name (RFC 6066, section 3). Deno rejects an empty name.
+    ...(isIP(host) === 0 && { servername: host }),
     checkServerIdentity: (_name, certificate) => checkServerName(host, certificate),
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Finds out whether a server refuses this client's certificate. A Quorate server then sends a GOAWAY frame with the reason in place
- * of its settings (server/tls/refusal.ts). Like every HTTP/2 library, Node.js reports that only as a protocol error, so this reads
+ * of its settings (server/tls/refusal.ts). Like most HTTP/2 libraries, Node.js reports that only as a protocol error, so this reads
  * the frame from a connection of its own.
  */
 import type { Socket } from "node:net";

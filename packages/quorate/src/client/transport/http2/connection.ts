@@ -50,8 +50,8 @@ export class Connection implements CallHost {
   /** Resolves with the reason when the connection has ended. */
   readonly ended: Promise<string>;
   isBroken = false;
-  /** The server sent something that is not valid HTTP/2. */
-  hasProtocolError = false;
+  /** The server may have refused the certificate (ask-refusal.ts). Node.js reports that as a protocol error, and Bun as a GOAWAY. */
+  mayBeRefused = false;
   isLeader = false;
   /** A call timed out, and nothing has arrived since. */
   isSilent = false;
@@ -100,12 +100,13 @@ export class Connection implements CallHost {
       if (!session.destroyed) session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
     });
     session.on("goaway", (code: number) => {
+      this.mayBeRefused ||= code === constants.NGHTTP2_INADEQUATE_SECURITY;
       if (code === constants.NGHTTP2_NO_ERROR) this.drain();
       else this.destroy(new Error(`the server closed the connection with HTTP/2 error ${code}`));
     });
     socket.on("error", (error) => this.destroy(error));
     session.on("error", (error: NodeJS.ErrnoException) => {
-      this.hasProtocolError = error.code === "ERR_HTTP2_ERROR";
+      this.mayBeRefused ||= error.code === "ERR_HTTP2_ERROR";
       this.destroy(error);
     });
     session.once("close", () => this.destroy(null));

@@ -23,6 +23,11 @@ const REPLACE_AFTER_MS = 1000;
 /** A failing endpoint is avoided, and not redialed, for half the time that it has been failing, within these bounds. */
 const MIN_AVOID_MS = 250;
 const MAX_AVOID_MS = 5000;
+/**
+ * How often an endpoint is dialed again, without backoff, before its refusal of a certificate is confirmed. One address may lead to
+ * several members, of which only some refuse.
+ */
+export const REDIALS_AFTER_REFUSAL = 2;
 
 export interface EndpointOptions {
   /** Default 2,000. */
@@ -66,6 +71,9 @@ export class Endpoint {
   #dials = 0;
   #isClosed = false;
   #failedDials = 0;
+  /** The TLS files of the latest dial, and how many consecutive dials with those files were refused. */
+  #presented: TlsCredentials["options"] | undefined;
+  #refusedDials = 0;
   /** These are times of `performance.now()`. */
   #backoffUntil = 0;
   #avoidUntil = 0;
@@ -108,6 +116,12 @@ export class Endpoint {
     if (this.#dialing !== null) return this.#dialing;
     if (this.isConnected) return Promise.resolve();
     return this.#isClosed || (!skipsBackoff && performance.now() < this.#backoffUntil) ? null : this.#redial();
+  }
+
+  /** Whether the server keeps refusing the certificate, and its files have not been replaced. Further dials must then back off. */
+  async isRefusalConfirmed(): Promise<boolean> {
+    await renew(this.#credentials, this.#log);
+    return this.#refusedDials > REDIALS_AFTER_REFUSAL && this.#presented === this.#credentials?.options;
   }
 
   open({ path, isStale, isBackground, isWrite, token }: CallTarget, listener: StreamListener): Http2Call {
@@ -169,6 +183,8 @@ export class Endpoint {
       return new Connection("http://localhost", socket, this.#connectTimeoutMs);
     }
     if (this.#credentials !== null) await renew(this.#credentials, this.#log);
+    if (this.#presented !== this.#credentials?.options) this.#refusedDials = 0;
+    this.#presented = this.#credentials?.options;
     const target = parseAddress(this.address);
     // Validate before creating the socket: `http2.connect` throws for a host such as 127.0.0.256, which would leak the socket.
     if (target === null || !URL.canParse(urlOf(this.address))) {
@@ -194,7 +210,8 @@ export class Endpoint {
     try {
       await connection.ready;
     } catch (error) {
-      this.refusal = connection.hasProtocolError ? await this.#askRefusal() : null;
+      this.refusal = connection.mayBeRefused ? await this.#askRefusal() : null;
+      this.#refusedDials = this.refusal === null ? 0 : this.#refusedDials + 1;
       this.#failedDials += 1;
       this.#backOff();
       if (this.refusal === null) throw error;
@@ -202,6 +219,7 @@ export class Endpoint {
       throw new CallError(CallCode.UNAVAILABLE, this.refusal, false);
     }
     this.refusal = null;
+    this.#refusedDials = 0;
     this.#failedDials = 0;
     this.#current?.drain();
     this.#current = connection;

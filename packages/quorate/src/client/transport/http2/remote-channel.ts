@@ -6,13 +6,7 @@ import type { TlsCredentials } from "@quorate/raft/internal";
 import type { Log } from "../../basics/log.js";
 import { CallCode, CallError, type CallOptions, type Channel, RefusedCall, type StreamListener } from "../channel.js";
 import type { Http2Call } from "./call.js";
-import { type CallTarget, Endpoint } from "./endpoint.js";
-
-/**
- * How often the endpoints are dialed again, without backoff, before their refusal of the client's certificate is final. The files may
- * have been replaced since the last attempt, and one address may lead to several members, of which only some refuse.
- */
-const REDIALS_AFTER_REFUSAL = 2;
+import { type CallTarget, Endpoint, REDIALS_AFTER_REFUSAL } from "./endpoint.js";
 
 export class RemoteChannel implements Channel {
   readonly #endpoints: readonly Endpoint[];
@@ -108,7 +102,8 @@ export class RemoteChannel implements Channel {
     if (next !== null) return next;
     const refusals = this.#endpoints.map(({ refusal }) => refusal);
     if (!refusals.includes(null)) {
-      if (redials < REDIALS_AFTER_REFUSAL) return this.#choose(redials + 1);
+      const confirmed = await Promise.all(this.#endpoints.map((endpoint) => endpoint.isRefusalConfirmed()));
+      if (redials < REDIALS_AFTER_REFUSAL && confirmed.includes(false)) return this.#choose(redials + 1);
       throw new RefusedCall(CallCode.UNAUTHENTICATED, [...new Set(refusals)].join("; "));
     }
     const reasons = this.#endpoints.map(({ address, failure }) => `${address}: ${failure}`);
