@@ -259,6 +259,9 @@ describe.each(RECIPES.filter(([name]) => name === "lead" || name === "schedule")
   test.each<[string, number, (signal: AbortSignal) => Error]>([
     ["the reason of its signal", 0, (signal) => signal.reason as Error],
     ["an AbortError", 0, () => new DOMException("stopped", "AbortError")],
+    ["an aggregate of stops", 0, ({ reason }) => new AggregateError([reason, new Error("step", { cause: reason })])],
+    ["an aggregate with a failure", 1, ({ reason }) => new AggregateError([reason, new Error("disk full")])],
+    ["an empty aggregate", 1, () => new AggregateError([])],
     ["a failed checkpoint", 1, () => new Error("disk full")],
   ])("that is %s is logged %d times", async (_error, count, errorOf) => {
     const result = await track(run(({ signal }) => once(signal, "abort").then(() => Promise.reject(errorOf(signal)))));

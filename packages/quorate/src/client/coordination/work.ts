@@ -61,7 +61,9 @@ const MAX_CAUSES = 10;
 function isCausedBy(error: unknown, stops: readonly unknown[], depth = 0): boolean {
   if (stops.includes(error) || hasCode(error, "closed")) return true;
   if (typeof error !== "object" || error === null || depth === MAX_CAUSES) return false;
-  const { name, cause } = error as Error;
+  const { name, cause, errors } = error as Error & { readonly errors?: unknown };
+  // One real failure among the errors of an AggregateError must still be reported.
+  if (Array.isArray(errors) && errors.length > 0 && errors.every((each) => isCausedBy(each, stops, depth + 1))) return true;
   return name === "AbortError" || isCausedBy(cause, stops, depth + 1);
 }
 
@@ -208,7 +210,12 @@ export class Work {
     if (end.is === "interrupted") this.#notifyCaller(end.reason);
     if ("error" in end) throw end.error;
     // The reason of a user's signal can be any value, but the caller needs an outcome.
-    throw end.reason instanceof StoreError ? withOutcome(end.reason, "executed") : abortedBy(end.reason, "executed");
+    const error = end.reason instanceof StoreError ? withOutcome(end.reason, "executed") : abortedBy(end.reason, "executed");
+    // The error only restates the stop, so a job that passes it on has not failed. The functions in between treat it as a failure,
+    // because their interruption would spread a loss to their callers, and discard the results of unrelated `once` functions.
+    const outermost = this.#chain.at(-1) ?? this;
+    if (outermost.#stops.has(end.reason)) outermost.#stops.add(error);
+    throw error;
   }
 
   /** The argument for a function, with these further fields. */

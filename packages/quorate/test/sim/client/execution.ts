@@ -53,6 +53,8 @@ export class Execution {
   /** The creation of the holder's key. Undefined if that preceded a restore, across which exclusion is not promised. */
   readonly creation: KeyEvent | undefined;
   end: End | null = null;
+  /** The errors of nested calls whose function returned after a stop. They count as that stop. */
+  readonly restatedStops = new Set<unknown>();
   readonly #held: Leadership;
   readonly #taken = new Set<AbortSignal>();
   /** The reasons with which the function was told to stop, in order. */
@@ -194,7 +196,7 @@ export class Execution {
   #isCausedByStop(error: unknown): boolean {
     if (!(error instanceof Error)) return false;
     const isStop = this.#stops.includes(error) || codeOf(error) === "closed" || error.name === "AbortError";
-    return isStop || this.#isCausedByStop(error.cause);
+    return isStop || this.restatedStops.has(error) || this.#isCausedByStop(error.cause);
   }
 
   /** Undefined after a restore. */

@@ -84,6 +84,7 @@ export class Holders {
     const actual = describe(settled);
     world.note(`${value} ${actual}`);
     if (caller !== undefined) passOnStop(call, actual, caller);
+    if ("error" in settled && restatesStop(call, settled.error)) caller?.restatedStops.add(settled.error);
     const allowed = this.#allowedResults(call, settled);
     const isAllowed = allowed.some((each) => (typeof each === "string" ? each === actual : isSame(each, settled)));
     const expected = allowed.map((each) => (typeof each === "string" ? each : describe(each))).join(", or ");
@@ -280,6 +281,13 @@ function passOnStop({ kind, executions }: Call, result: string, caller: Executio
   if (kind !== "once" && "result" in end.settled && result === "rejects lost executed")
     caller.tell("its nested function", { code: "lost" });
   else if (isFromStore) caller.tell("its nested function", end.firstStop);
+}
+
+/** An error with a cause reports a user's signal, which need not have stopped the caller. */
+function restatesStop({ kind, executions }: Call, error: unknown): boolean {
+  const end = executions.at(-1)?.end;
+  if (kind === "lead" || end == null || "error" in end.settled || (error as Error).cause !== undefined) return false;
+  return kind !== "once" || end.verdict !== "finished";
 }
 
 function resultsOfLead({ app, caller, isStopRequested }: Call, end: End): Allowed {
