@@ -2,7 +2,8 @@
 import { once } from "node:events";
 import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { Calls } from "../../src/client/calls/calls.js";
-import { type Leadership, logOf, type ScheduleOptions, Store, text } from "../../src/client/index.js";
+import { MAX_PENDING_RECORDS } from "../../src/client/coordination/record-expiry.js";
+import { type Leadership, logOf, type ScheduleOptions, Store, StoreError, text } from "../../src/client/index.js";
 import { parseTicks } from "../../src/client/jobs/cron.js";
 import { CallCode, CallError } from "../../src/client/transport/channel.js";
 import { pauseOnFakeClock, ScriptedCluster, settle, track } from "./scripted-cluster.js";
@@ -292,6 +293,12 @@ describe("the loss of nested work", () => {
     expect(await track(store.lead("leader", lead))).toMatchObject({ value: [{ code: "lost" }, true] });
   });
 
+  test("inside one once, which then fails, does not discard the result of another", async () => {
+    const lead = (): Promise<unknown[]> =>
+      Promise.all([bill("ann", () => store.lock("account", () => evict("account"))), bill("bob", () => sleep(1500))]);
+    expect(await track(store.lead("leader", lead))).toMatchObject({ value: [{ code: "lost" }, true] });
+  });
+
   test("is inherited by a once that was running, which does not pass it on to later ones", async () => {
     const lead = async (): Promise<unknown[]> => {
       const first = bill("ann", () => sleep(1000));
@@ -313,6 +320,32 @@ test("after a job's timeout, a loop that catches errors loses one result, and st
   await settle();
   expect(results).toMatchObject([{ code: "timeout", outcome: "executed" }, { code: "timeout", outcome: "not-executed" }, false]);
   expect(ran).toEqual(["done", "ann"]);
+});
+
+describe("a job that passes on the rejection of an interrupted once", () => {
+  const charge = (): Promise<unknown> => store.once("ann", () => sleep(DRAIN_MS));
+  const stateAtEnd = async (): Promise<unknown> => {
+    await settle(DRAIN_MS + 5000);
+    return (await track(store.jobRuns("job"))).value?.[0]?.state;
+  };
+
+  test.each<[string, string, () => Promise<unknown>]>([
+    ["directly", "timedOut", charge],
+    ["through a lock", "timedOut", () => store.lock("account", charge)],
+    ["in an AggregateError", "timedOut", () => Promise.any([charge()])],
+    ["with another failure", "failed", () => Promise.any([charge(), Promise.reject(new Error("declined"))])],
+  ])("%s after its timeout is recorded as %s", async (_, state, work) => {
+    await schedule(({ signal }) => signal.aborted || work(), { runTimeoutMs: 1500 });
+    await settle();
+    expect(await stateAtEnd()).toBe(state);
+  });
+
+  test("after job.stop() is recorded as interrupted", async () => {
+    const job = await schedule(({ signal }) => signal.aborted || charge());
+    await settle();
+    void job.stop();
+    expect(await stateAtEnd()).toBe("interrupted");
+  });
 });
 
 test("a once that outlives its interrupted caller is not recorded", async () => {
@@ -361,6 +394,41 @@ describe("with keepMs", () => {
     expect(cluster.requests).toEqual(["Range", "Txn", "Txn"]);
     cluster.revoke(2n);
     expect(isRecorded("second")).toBe(false);
+  });
+
+  describe("if no lease can be granted after the record is written", () => {
+    const stall = (): void => {
+      cluster.beforeRequest = (method) => {
+        if (method === "LeaseGrant") throw new CallError(CallCode.UNAVAILABLE, "connection refused", false);
+      };
+    };
+    const abandoned = (): string[] => warnings().filter((each) => each.includes("may never expire"));
+    beforeEach(async () => {
+      for (const name of ["ann", "bob"]) expect(await track(store.once(name, stall, { keepMs: 2000 }))).toEqual({ value: true });
+      await settle(60_000);
+    });
+
+    test("the record gets its lease after the outage, unless it was deleted", async () => {
+      cluster.store.delete({ key: "_quorate/once/ann" });
+      cluster.beforeRequest = () => undefined;
+      await settle();
+      expect(["ann", "bob"].filter(isRecorded)).toEqual(["bob"]);
+      for (const lease of cluster.leases) cluster.revoke(lease);
+      expect([onceKeys(), abandoned()]).toEqual(["", []]);
+    });
+
+    test("close does not wait, and warns about each record", async () => {
+      expect(["value" in (await track(store.close())), abandoned().length]).toEqual([true, 2]);
+    });
+  });
+
+  test("the number of records that wait for a lease is limited", async () => {
+    const { recordExpiry, expiring, calls } = new ScriptedCluster(logOf(logger)).context;
+    vi.spyOn(expiring, "write").mockRejectedValue(new StoreError("unavailable", "no leader", { retry: "now" }));
+    vi.spyOn(calls, "pause").mockReturnValue(new Promise(() => undefined));
+    const key = Buffer.from("record");
+    for (let count = 0; count <= MAX_PENDING_RECORDS; count += 1) await recordExpiry.add({ key, value: key, seconds: 2 });
+    expect(warnings()).toEqual([expect.stringContaining("10000 other records are waiting")]);
   });
 
   test("the record is written although the shared lease is gone, and gets a new one", async () => {

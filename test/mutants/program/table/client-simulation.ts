@@ -223,12 +223,6 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       replace: "compare: []",
     },
     {
-      id: "CM69",
-      title: "the step that attaches the lease recreates a deleted record",
-      find: "compare: [hasValue(key, value)]",
-      replace: "compare: []",
-    },
-    {
       id: "CM70",
       title: "starting an uncontended once takes a commit of its own",
       find: "if (this.#startedBy === claim) return true;",
@@ -257,6 +251,14 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       title: "a record with keepMs gets no lease",
       find: "keepSeconds === null || hasLease",
       replace: "keepSeconds === null || hasLease || keepSeconds < 20",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/coordination/record-expiry.ts", TEST, [
+    {
+      id: "CM69",
+      title: "the step that attaches the lease recreates a deleted record",
+      find: "compare: [hasValue(key, value)]",
+      replace: "compare: []",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/work.ts", TEST, [

@@ -9,11 +9,13 @@ import type { Claim } from "./claim.js";
 import { HandOffs } from "./hand-offs.js";
 import { HolderRecords } from "./holder-records.js";
 import { LeasePool } from "./lease-pool.js";
+import { RecordExpiry } from "./record-expiry.js";
 
 export interface LockContext {
   readonly calls: Calls;
   readonly leases: Leases;
   readonly expiring: ExpiringKeys;
+  readonly recordExpiry: RecordExpiry;
   readonly watches: Watches;
   /** For held locks and mirrors, which must not keep the process alive. */
   readonly backgroundWatches: Watches;
@@ -34,10 +36,12 @@ export interface LockContext {
 export function createLockContext(calls: Calls, replacesByName = false): LockContext {
   const leases = new Leases(calls);
   const watches = new Watches(calls);
+  const expiring = new ExpiringKeys(calls);
   return {
     calls,
     leases,
-    expiring: new ExpiringKeys(calls),
+    expiring,
+    recordExpiry: new RecordExpiry(calls, expiring),
     watches,
     backgroundWatches: new Watches(calls, true),
     pool: new LeasePool(leases, calls.clock),

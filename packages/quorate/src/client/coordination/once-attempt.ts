@@ -22,9 +22,9 @@ import {
   wasCreatedAt,
 } from "../../protocol/index.js";
 import { timestamp } from "../basics/clock.js";
-import { messageOf, StoreError } from "../basics/errors.js";
+import { StoreError } from "../basics/errors.js";
 import type { RequestOptions } from "../calls/calls.js";
-import { keyBytes, keyText } from "../data/keys.js";
+import { keyBytes } from "../data/keys.js";
 import { txn } from "../data/kv.js";
 import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
@@ -38,7 +38,7 @@ const WITHDRAWAL_OPTIONS = { timeoutMs: FINISH_MS, whileClosing: true };
 export interface Completion {
   /** Rejects if the marker cannot be written. */
   readonly recorded: Promise<unknown>;
-  /** Resolves when the lock is released too, and the marker has its lease. Never rejects. */
+  /** Resolves when the lock is released too, and the first attempt to give the marker its lease has ended. Never rejects. */
   readonly cleanedUp: Promise<unknown>;
 }
 
@@ -111,7 +111,11 @@ export class OnceAttempt implements Opening {
       const message = `the function has finished, but it had lost ${claim.holder?.label}, and another caller has started it again`;
       throw new StoreError("lost", message, { outcome: "executed" });
     });
-    const expiring = recorded.then((hasLease) => (keepSeconds === null || hasLease ? null : this.#expire(value, keepSeconds)));
+    const expiring = recorded.then((hasLease) =>
+      keepSeconds === null || hasLease
+        ? null
+        : this.#context.recordExpiry.add({ key: this.#marker, value, seconds: keepSeconds }),
+    );
     return { recorded, cleanedUp: Promise.allSettled([released, expiring]) };
   }
 
@@ -139,20 +143,6 @@ export class OnceAttempt implements Opening {
   #ending(claim: Claim, writes: TxnRequest["success"]): TxnRequest {
     const success = [...writes, deleteOp({ key: this.#key }), { kind: "txn", request: claim.withdrawal } as const];
     return txnRequest({ compare: [hasValue(this.#key, this.#id)], success });
-  }
-
-  /** If this fails, the marker merely stays. The comparison protects a marker that was deleted or written again meanwhile. */
-  async #expire(value: Uint8Array, seconds: number): Promise<void> {
-    const { calls, expiring } = this.#context;
-    const key = this.#marker;
-    try {
-      await expiring.write([seconds], { timeoutMs: FINISH_MS }, (leases, options) => {
-        const success = [putOp({ key, value, lease: leases.get(seconds) ?? 0n })];
-        return txn(calls, { compare: [hasValue(key, value)], success }, "repeatable", options);
-      });
-    } catch (error) {
-      calls.log.warn(`the record "${keyText(key)}" may never expire, because it got no lease: ${messageOf(error)}`);
-    }
   }
 }
 
