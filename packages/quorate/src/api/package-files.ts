@@ -18,7 +18,10 @@ export function pageDirectory(page: "playground" | "console"): string {
   return builtFile(`web/${page}`);
 }
 
-export function packageVersion(): string {
+/** It is read at startup, because an upgrade replaces the manifest while the old release is still running. */
+export const PACKAGE_VERSION = readVersion();
+
+function readVersion(): string {
   try {
     const { name, version } = JSON.parse(readFileSync(builtFile("../package.json"), "utf8")) as Record<string, unknown>;
     // In an application's bundle, the path may lead to the application's own manifest.

@@ -3,7 +3,7 @@
  * failure is reported here, as one line on standard error and an exit code.
  */
 import { Command, CommanderError } from "commander";
-import { packageVersion } from "../api/package-files.js";
+import { PACKAGE_VERSION } from "../api/package-files.js";
 import { type AskPassword, attachLogin } from "./auth/login-options.js";
 import type { AuthSettings, ResetPasswordSettings } from "./auth/settings.js";
 import type { CheckSettings } from "./check/settings.js";
@@ -135,7 +135,7 @@ async function build(
 ): Promise<Command> {
   const program = new Command("quorate")
     .description("A replicated key-value store that works with every etcd v3 client.")
-    .version(packageVersion(), "-V, --version", "print the version")
+    .version(PACKAGE_VERSION, "-V, --version", "print the version")
     .helpOption("-h, --help", "print this help")
     .configureHelp({ minWidthToWrap: 20 })
     .addHelpText("after", notes(EXAMPLES))

@@ -6,7 +6,10 @@ export interface EndpointStatus {
   /** Null if the member is not in the member list. */
   readonly name: string | null;
   readonly memberId: bigint;
+  /** The version of etcd's API. */
   readonly version: string;
+  /** Null for etcd, and for Quorate 0.6.0 and older. */
+  readonly quorateVersion: string | null;
   readonly dbSizeBytes: number;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
@@ -23,7 +26,7 @@ export interface Unreachable {
 
 export type StatusResponse = EndpointStatus | Unreachable;
 
-const HEADINGS = ["ENDPOINT", "NAME", "MEMBER ID", "VERSION", "DB SIZE", "LEADER", "TERM", "INDEX", "APPLIED"];
+const HEADINGS = ["ENDPOINT", "NAME", "MEMBER ID", "VERSION", "DB SIZE", "LEADER", "TERM", "INDEX", "APPLIED", "QUORATE"];
 const RIGHT_ALIGNED = new Set(["DB SIZE", "TERM", "INDEX", "APPLIED"]);
 
 export function isUnreachable(response: StatusResponse): response is Unreachable {
@@ -60,6 +63,7 @@ function cellsOf(status: EndpointStatus): string[] {
     String(status.term),
     String(status.raftIndex),
     String(status.appliedIndex),
+    status.quorateVersion ?? "-",
   ];
 }
 

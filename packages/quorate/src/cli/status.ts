@@ -25,7 +25,7 @@ async function ask(endpoint: string, settings: StatusSettings): Promise<StatusRe
   try {
     using member = await openMember(settings, endpoint, settings.timeoutMs);
     const [reported, listed] = await Promise.all([
-      member.rpc(Maintenance.method.status, {}),
+      member.rpc(Maintenance.method.status, { quorateVersion: true }),
       // Without `linearizable`, the list needs no leader. A node that cannot list the members may still report its status.
       member.rpc(Cluster.method.memberList, {}).catch(() => null),
     ]);
@@ -35,6 +35,7 @@ async function ask(endpoint: string, settings: StatusSettings): Promise<StatusRe
       name: listed?.members.find(({ ID }) => ID === memberId)?.name ?? null,
       memberId,
       version: reported.version,
+      quorateVersion: reported.quorateVersion || null,
       dbSizeBytes: Number(reported.dbSize),
       isLeader: reported.leader !== 0n && reported.leader === memberId,
       isLearner: reported.isLearner,

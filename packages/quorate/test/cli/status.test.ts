@@ -1,4 +1,5 @@
 /** `quorate status` over real sockets, against a Quorate server, a failing server, and endpoints that are not servers. */
+import { readFileSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { afterEach, describe, expect, it, vi } from "vitest";
@@ -109,9 +110,9 @@ describe("quorate status", () => {
     expect(code).toBe(0);
     const pad = (text: string): string => text.padEnd(Math.max(a.length, b.length));
     expect(lines).toEqual([
-      `${pad("ENDPOINT")}  NAME  MEMBER ID         VERSION  DB SIZE  LEADER  TERM  INDEX  APPLIED`,
-      `${pad(a)}  a     fffffffffffffff1  3.4.30   20.5 kB  yes        2     17       16`,
-      `${pad(b)}  b     2                 3.4.30   20.5 kB  no         2     17       16`,
+      `${pad("ENDPOINT")}  NAME  MEMBER ID         VERSION  DB SIZE  LEADER  TERM  INDEX  APPLIED  QUORATE`,
+      `${pad(a)}  a     fffffffffffffff1  3.4.30   20.5 kB  yes        2     17       16  -`,
+      `${pad(b)}  b     2                 3.4.30   20.5 kB  no         2     17       16  -`,
       `${b} says: etcdserver: no leader`,
     ]);
     const json = await ask([a, "127.0.0.1:1"], 30_000, true);
@@ -122,6 +123,18 @@ describe("quorate status", () => {
         { endpoint: "127.0.0.1:1", reachable: false, error: expect.stringContaining("connection refused") },
       ],
     });
+  });
+
+  it("shows Quorate's release, which etcd's clients do not see", async () => {
+    const { port, close } = await openSingle();
+    ends.push(close);
+    const endpoint = `127.0.0.1:${port}`;
+    const { version } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
+    expect((await ask([endpoint])).lines[1]?.split(" ").at(-1)).toBe(version);
+    const { lines } = await ask([endpoint], 30_000, true);
+    expect(JSON.parse(lines[0] ?? "")).toMatchObject({ endpoints: [{ version: "3.6.0", quorateVersion: version }] });
+    const plain = await (await fetch(`http://${endpoint}/v3/maintenance/status`, { method: "POST", body: "{}" })).text();
+    expect([plain.includes('"version":"3.6.0"'), plain.includes("quorate")]).toEqual([true, false]);
   });
 
   it("shows what a member under repair is waiting for", async () => {

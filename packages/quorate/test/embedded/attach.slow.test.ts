@@ -173,6 +173,18 @@ test("the owner needs no login, but the client port still does", async () => {
   expect((await fetch(`http://${store.clientAddress}/console/`)).status).toBe(404);
 });
 
+test("a console that is attached later shows the disk sync time", async () => {
+  const directory = processes.folder();
+  await using store = await open(directory);
+  const { post } = await startConsole(processes, directory);
+  const syncMs = async (): Promise<unknown> => {
+    await store.put("a", "1");
+    const { members } = (await (await post("cluster", { seconds: 0 })).json()) as ClusterState;
+    return members[0]?.details?.syncMs;
+  };
+  await expect.poll(syncMs, { timeout: 20_000 }).toBeTypeOf("number");
+});
+
 test("a follower of a discovered cluster serves commands, and its console sees the other members", async () => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const directories = addresses.map(() => processes.folder());

@@ -17,7 +17,7 @@ export function maintenanceRoutes(backendNow: () => Backend, snapshotFormat: Sna
   const snapshots = new SnapshotService(snapshotFormat);
   return implement(Maintenance, {
     alarm: (request, context) => alarm(backendNow(), request, context),
-    status: () => status(backendNow()),
+    status: (request) => status(backendNow(), request),
     // Compacted memory is freed automatically, so this only waits until that is done.
     async defragment() {
       await freeCompacted(backendNow().node);

@@ -1,18 +1,19 @@
 /** etcdserverpb.Maintenance/Status. A member's ID is its incarnation: 64 random bits stored in its data directory. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { NodeStatus } from "@quorate/raft";
-import type { StatusResponseSchema } from "../../protocol/gen/maintenance_pb.js";
+import type { StatusRequest, StatusResponseSchema } from "../../protocol/gen/maintenance_pb.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Backend } from "../backend.js";
 import { NO_LEADER } from "../errors.js";
 import { headerAt } from "../header.js";
+import { PACKAGE_VERSION } from "../package-files.js";
 import { API_VERSION } from "../version.js";
 import { alarmText } from "./alarms.js";
 
 /** etcd's database is never empty, and its clients divide by its size. A store has this size after its first write. */
 const MIN_DB_BYTES = 65_536;
 
-export async function status(backend: Backend): Promise<MessageInitShape<typeof StatusResponseSchema>> {
+export async function status(backend: Backend, request: StatusRequest): Promise<MessageInitShape<typeof StatusResponseSchema>> {
   const node = backend.status();
   const leader = node.members.find((member) => member.name === node.leader?.name);
   // There is no store before bootstrap. A user who has started the first of several nodes should learn what it is waiting for.
@@ -37,6 +38,7 @@ export async function status(backend: Backend): Promise<MessageInitShape<typeof 
   return {
     header: headerAt(backend, store.revision, node.currentTerm),
     version: API_VERSION,
+    quorateVersion: request.quorateVersion ? PACKAGE_VERSION : "",
     dbSize: BigInt(Math.max(store.size, MIN_DB_BYTES)),
     leader: leader === undefined ? 0n : BigInt(`0x${leader.incarnation}`),
     raftIndex: BigInt(node.commitIndex),

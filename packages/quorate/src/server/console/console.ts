@@ -1,5 +1,4 @@
 /** The web console's routes under /console: the page, and the calls in wire.ts. The server registers them in its pipeline. */
-import type { Ports } from "@quorate/raft/runtime";
 import { z } from "zod";
 import { type Backend, type HttpEndpoint, withCheck } from "../../api/index.js";
 import { type InnerCall, onBehalfOf } from "../../api/pipeline/inner-call.js";
@@ -35,8 +34,8 @@ export interface ConsoleHost extends ObservedServer {
 
 export interface WebConsole {
   readonly routes: readonly HttpEndpoint[];
-  /** Wraps the node's ports to measure its disk. */
-  meter(ports: Ports): Ports;
+  /** Records how long the sync of a file in the data directory took. */
+  synced(path: string, seconds: number): void;
   /** Called when the node has started, with the URLs that it advertises. */
   start(clientUrls: readonly string[]): void;
   stop(): void;
@@ -145,7 +144,7 @@ export function openConsole(options: ServerOptions, host: ConsoleHost): WebConso
         if (route.method === "POST") checkSameOrigin(context);
       }),
     ),
-    meter: (ports) => recorder.meter(ports),
+    synced: (path, seconds) => recorder.synced(path, seconds),
     start(clientUrls) {
       allowedHosts.push(...hostsOf(clientUrls));
       recorder.start();

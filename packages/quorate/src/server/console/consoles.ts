@@ -5,7 +5,7 @@
 import type { Ports } from "@quorate/raft/runtime";
 import type { Pipeline } from "../../api/pipeline/pipeline.js";
 import type { HttpRoute } from "../../transport/http/route.js";
-import { meterTransport, type PeerTraffic } from "../metrics/metered-ports.js";
+import { meterPorts, type PeerTraffic } from "../metrics/metered-ports.js";
 import type { ServerOptions } from "../options/table.js";
 import type { ConsoleHost, WebConsole } from "./console.js";
 
@@ -39,13 +39,9 @@ export class Consoles {
     return [...this.#pipeline.httpRoutes, ...added.map((route) => this.#pipeline.intercept(route))];
   }
 
-  /**
-   * A console that is loaded later needs the traffic to tell which peers are up. Timing the disk changes how the log is synced, so
-   * only a console that is there from the start does that.
-   */
+  /** The ports cannot be wrapped once the node runs, so they are measured even before the console is loaded. */
   meter(ports: Ports): Ports {
-    const counted = { ...ports, transport: meterTransport(ports.transport, this.#traffic) };
-    return this.#console?.meter(counted) ?? counted;
+    return meterPorts(ports, { peers: this.#traffic, synced: (path, seconds) => this.#console?.synced(path, seconds) });
   }
 
   start(clientUrls: readonly string[]): void {

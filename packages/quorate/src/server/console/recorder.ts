@@ -1,10 +1,9 @@
 /** Samples this member once a second, so that a console that is opened after an incident still shows what led up to it. */
 
-import type { Ports } from "@quorate/raft/runtime";
 import type { Backend } from "../../api/index.js";
-import { packageVersion } from "../../api/package-files.js";
+import { PACKAGE_VERSION } from "../../api/package-files.js";
 import type { KvMachine } from "../../store/index.js";
-import { meterDisk, type PeerTraffic } from "../metrics/metered-ports.js";
+import type { PeerTraffic } from "../metrics/metered-ports.js";
 import { SampleHistory } from "./samples.js";
 import type { DiscoveryAlarm, MemberReport } from "./wire.js";
 
@@ -30,7 +29,6 @@ export function peek<T>({ node }: Backend, query: (machine: KvMachine) => T): Pr
 
 export class Recorder {
   readonly #server: ObservedServer;
-  readonly #version = packageVersion();
   readonly #history = new SampleHistory();
   readonly #traffic: ReadonlyMap<string, PeerTraffic>;
   /** When each peer's count of received bytes was last seen to change. This costs a message nothing, unlike reading the clock. */
@@ -45,13 +43,10 @@ export class Recorder {
     this.#traffic = server.traffic;
   }
 
-  meter(ports: Ports): Ports {
-    const synced = (path: string, seconds: number): void => {
-      if (!path.startsWith("log/")) return;
-      this.#syncs.count += 1;
-      this.#syncs.totalMs += seconds * 1000;
-    };
-    return { ...ports, disk: meterDisk(ports.disk, { synced }) };
+  synced(path: string, seconds: number): void {
+    if (!path.startsWith("log/")) return;
+    this.#syncs.count += 1;
+    this.#syncs.totalMs += seconds * 1000;
   }
 
   /** Samples on the full second, so that the samples of all members line up in a chart. */
@@ -79,7 +74,7 @@ export class Recorder {
       nowMs: Date.now(),
       details: {
         ...{ state, role, leaderHeardMs, commitIndex, lastApplied, lastLogIndex, snapshotIndex, recovering, dataBytes },
-        version: this.#version,
+        version: PACKAGE_VERSION,
         uptimeMs: Math.round(performance.now() - this.#server.startedAt),
         term: node.currentTerm,
         leader: node.leader?.name ?? null,

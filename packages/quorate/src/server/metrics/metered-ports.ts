@@ -28,7 +28,7 @@ export function meterPorts(ports: Ports, meters: PortMeters): Ports {
   return { ...ports, disk: meterDisk(ports.disk, meters), transport: meterTransport(ports.transport, meters.peers, meters.sent) };
 }
 
-export function meterDisk(disk: Disk, meters: Pick<PortMeters, "synced">): Disk {
+function meterDisk(disk: Disk, meters: Pick<PortMeters, "synced">): Disk {
   return overriding(disk, {
     open: (path, mode, callback) =>
       disk.open(path, mode, (error, file) => callback(error, file === null ? null : meterFile(file, path, meters))),
@@ -47,7 +47,7 @@ function meterFile(file: DiskFile, opened: string, meters: Pick<PortMeters, "syn
   });
 }
 
-export function meterTransport(transport: Transport, peers: Map<string, PeerTraffic>, sent?: PortMeters["sent"]): Transport {
+function meterTransport(transport: Transport, peers: Map<string, PeerTraffic>, sent?: PortMeters["sent"]): Transport {
   return overriding(transport, {
     start: (handler) => transport.start(meterHandler(handler, peers)),
     setPeers: (wanted) => {
