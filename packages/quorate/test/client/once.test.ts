@@ -332,7 +332,7 @@ describe("a job that passes on the rejection of an interrupted once", () => {
   test.each<[string, string, () => Promise<unknown>]>([
     ["directly", "timedOut", charge],
     ["through a lock", "timedOut", () => store.lock("account", charge)],
-    ["in an AggregateError", "timedOut", () => Promise.any([charge()])],
+    ["in an AggregateError", "timedOut", () => charge().catch((error: unknown) => Promise.reject(new AggregateError([error])))],
     ["with another failure", "failed", () => Promise.any([charge(), Promise.reject(new Error("declined"))])],
   ])("%s after its timeout is recorded as %s", async (_, state, work) => {
     await schedule(({ signal }) => signal.aborted || work(), { runTimeoutMs: 1500 });
@@ -403,12 +403,13 @@ describe("with keepMs", () => {
       };
     };
     const abandoned = (): string[] => warnings().filter((each) => each.includes("may never expire"));
-    beforeEach(async () => {
+    async function recordDuringOutage(): Promise<void> {
       for (const name of ["ann", "bob"]) expect(await track(store.once(name, stall, { keepMs: 2000 }))).toEqual({ value: true });
       await settle(60_000);
-    });
+    }
 
     test("the record gets its lease after the outage, unless it was deleted", async () => {
+      await recordDuringOutage();
       cluster.store.delete({ key: "_quorate/once/ann" });
       cluster.beforeRequest = () => undefined;
       await settle();
@@ -418,6 +419,7 @@ describe("with keepMs", () => {
     });
 
     test("close does not wait, and warns about each record", async () => {
+      await recordDuringOutage();
       expect(["value" in (await track(store.close())), abandoned().length]).toEqual([true, 2]);
     });
   });

@@ -44,7 +44,7 @@ async function inRequest(handle: () => Promise<unknown>): Promise<void> {
 
 const read = (): Promise<unknown> => store.get("key");
 const namesOf = (some = traces): unknown[] =>
-  [...new Set(some.map(({ lock, once, job }) => JSON.stringify({ lock, once, job })))].map((each) => JSON.parse(each));
+  [...new Set(some.map(({ lock, once, job }) => JSON.stringify({ lock, once, job })))].map((each): unknown => JSON.parse(each));
 
 test("the clean-up of a lock's lease belongs to no request", async () => {
   await track(inRequest(() => store.lock("a", read)));
