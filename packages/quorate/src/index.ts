@@ -3,10 +3,13 @@
  * Leader election, locks and shared configuration for Node.js processes, on a key-value store that those processes replicate.
  *
  * ```ts
- * const store = await openStore({ directory: "data" });
- * await store.lead("scheduler", async ({ signal, token }) => { … });
- * await store.lock("orders/42", async ({ signal, token }) => { … });
- * for await (const change of store.watch("config/")) { … }
+ * await using store = await openStore({ directory: "data" });
+ * using config = await store.mirror("config/");
+ * await store.lock("orders/42", async ({ signal, markFinished }) => {
+ *   signal.throwIfAborted();
+ *   console.log("the limit is", config.get("config/limit") ?? "100"); // the limit is 100
+ *   markFinished();
+ * });
  * ```
  *
  * `connect` provides the same API for a remote cluster, and `openServer` runs a server for etcd clients.
@@ -144,7 +147,12 @@ export async function openStore(options: StoreOptions<unknown>): Promise<Embedde
  * `address` for an unusable port.
  *
  * ```ts
- * await using server = await openServer({ directory: "data", listenClient: "127.0.0.1:2379" });
+ * await using server = await openServer({
+ *   name: "a",
+ *   cluster: [{ name: "a", address: "127.0.0.1:2380" }],
+ *   directory: "data",
+ *   listenClient: "127.0.0.1:2379",
+ * });
  * await server.ready;
  * ```
  */

@@ -93,7 +93,7 @@ export function validateReplicaOptions(given: ReplicaOptions): void {
  * promotes and replaces members by itself. Resolves once the data directory is locked, and rejects like `openRaftNode`.
  *
  * ```ts
- * const replica = await openReplica({ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() });
+ * const replica = await openReplica({ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: counter });
  * process.once("SIGTERM", () => replica.close());
  * const node = await replica.ready;
  * ```

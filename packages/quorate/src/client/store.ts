@@ -374,8 +374,14 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * and resolves with its result. It rejects with code `lost` if the lock was lost before the function finished, and with
    * code `closed` if `close` has told the function to stop, unless it has called `markFinished`.
    *
+   * Do not store data under `<name>/`, because every acquisition would list those keys.
+   *
    * ```ts
-   * await store.lock("orders/42", async ({ signal, token }) => console.log("order 42 is ours")); // order 42 is ours
+   * await store.lock("orders/42", async ({ signal, markFinished }) => {
+   *   signal.throwIfAborted();
+   *   console.log("order 42 is ours"); // order 42 is ours
+   *   markFinished();
+   * });
    * ```
    */
   lock(name: string, options?: LockOptions): Promise<Lock>;
@@ -414,7 +420,11 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * arrival, and a later arrival has a higher token.
    *
    * ```ts
-   * await store.semaphore("exports", 3, async ({ signal }) => console.log("one of at most three")); // one of at most three
+   * await store.semaphore("exports", 3, async ({ signal, markFinished }) => {
+   *   signal.throwIfAborted();
+   *   console.log("one of at most three"); // one of at most three
+   *   markFinished();
+   * });
    * ```
    */
   semaphore(name: string, permits: number, options?: LockOptions): Promise<Lock>;
@@ -480,11 +490,16 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   /**
    * Runs the function unless it has already completed under this name, in any process. Other callers wait for it. If it throws or
    * its process dies, the next caller runs it again. Resolves once it has completed, with whether this call ran it.
+   * Throw to stop early, call `markFinished` when the work is done, and give other systems an idempotency key.
    *
    * Inside a job, a leader or a lock, a shutdown waits up to half of `drainTimeoutMs` for the function before it reaches them.
    *
    * ```ts
-   * await store.once("migrations/0007", async ({ signal }) => console.log("migrating")); // migrating
+   * await store.once("migrations/0007", async ({ signal, markFinished }) => {
+   *   signal.throwIfAborted();
+   *   console.log("migrating"); // migrating
+   *   markFinished();
+   * });
    * console.log(await store.once("migrations/0007", () => console.log("again"))); // false
    * ```
    */
@@ -504,10 +519,13 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * warnings, and the job goes on.
    *
    * ```ts
-   * const job = await store.schedule("report", "0 3 * * *", ({ tick }) => console.log("report for", tick), {
-   *   timeZone: "Europe/Berlin",
-   *   retries: 5,
-   * });
+   * import type { JobRun } from "quorate";
+   * async function report({ tick, signal, markFinished }: JobRun) {
+   *   signal.throwIfAborted();
+   *   console.log("report for", tick);
+   *   markFinished();
+   * }
+   * const job = await store.schedule("report", "0 3 * * *", report, { timeZone: "Europe/Berlin", retries: 5 });
    * await job.stop();
    * ```
    */
@@ -646,7 +664,11 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * reelected. If the function throws while this process is the leader, `lead` resigns and rejects with that error.
    *
    * ```ts
-   * await store.lead("worker", async ({ signal }) => console.log("this process leads")); // this process leads
+   * await store.lead("worker", async ({ signal, markFinished }) => {
+   *   signal.throwIfAborted();
+   *   console.log("this process leads"); // this process leads
+   *   markFinished();
+   * });
    * ```
    */
   lead<Result>(

@@ -10,7 +10,7 @@
  *   const bytes = yield* call<Uint8Array>((done) => file.read(0, 4096, done));
  *   yield* perform((done) => file.close(done));
  *   return bytes;
- * }, (error, bytes) => { … });
+ * }, (error, bytes) => console.log(error ?? bytes));
  * ```
  */
 /** An asynchronous operation, which calls its callback once with an error or a result. */

@@ -8,7 +8,10 @@ import { inspect } from "node:util";
 export type AutoCompaction =
   | {
       readonly mode: "periodic";
-      /** History is kept this long, and from ten seconds on at most a tenth longer. A restart begins the period again. */
+      /**
+       * History is kept this long, and from ten seconds on at most a tenth longer. A restart begins the period again, so a program
+       * that always restarts sooner compacts only when space runs low.
+       */
       readonly periodMs: number;
       /** Compacts only once per period or hour, as etcd does, which keeps up to twice as much. */
       readonly schedule?: "etcd";

@@ -8,8 +8,8 @@ import type { JobReports } from "./reports.js";
 /** The argument of the function passed to `store.schedule`. */
 export interface JobRun extends Held {
   /**
-   * The time for which this run was scheduled or requested. It is the same in every process and for every attempt, so it can serve
-   * as an idempotency key.
+   * The time for which this run was scheduled or requested. It is the same in every process and for every attempt. A manual run
+   * gets the current time by default, so derive idempotency keys from its day or month, not from the whole timestamp.
    */
   readonly tick: Date;
   /** 1 for the first attempt, 2 for the first retry, and so on. */

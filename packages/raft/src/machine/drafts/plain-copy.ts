@@ -12,8 +12,9 @@ import { draftOfView } from "./views.js";
  * can be kept after the command or query has returned, and changing it does not change the state. Instances of other classes than
  * Date and Uint8Array may be shared with the original.
  *
- * @example
+ * ```ts
  * state.history.push(plainCopy(state.current));
+ * ```
  */
 export function plainCopy<Value>(value: Value): Value {
   return copyOut(value, "the value", copyDateOrBytes);

@@ -10,13 +10,16 @@ const CHECKSUMS = Symbol.for("quorate.checksums");
  * different bytes. A checksum is a 32-bit integer. A command whose checksum is null or missing is not compared.
  *
  * ```ts
- * apply(entries: readonly CommittedEntry[]) {
- *   const totals: number[] = [];
- *   const results = entries.map(({ data }) => {
- *     totals.push((this.total += data.length));
- *     return undefined;
- *   });
- *   return withChecksums(results, totals);
+ * class ByteCounter {
+ *   total = 0;
+ *   apply(entries: readonly CommittedEntry[]) {
+ *     const totals: number[] = [];
+ *     const results = entries.map(({ data }) => {
+ *       totals.push((this.total += data.length));
+ *       return undefined;
+ *     });
+ *     return withChecksums(results, totals);
+ *   }
  * }
  * ```
  */
