@@ -18,4 +18,7 @@ const store = await openStore({ name, cluster, directory: join(process.env["DATA
 console.log(`${name} is open`);
 
 // For a real nightly job, use "0 3 * * *" and pass { timeZone: "Europe/Berlin" }.
-await store.schedule("report", "* * * * * *", ({ tick }) => console.log(`${name} reports at ${tick.toISOString()}`));
+await store.schedule("report", "* * * * * *", ({ tick, markFinished }) => {
+  console.log(`${name} reports at ${tick.toISOString()}`);
+  markFinished();
+});

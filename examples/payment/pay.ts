@@ -29,13 +29,16 @@ async function ask(method: "GET" | "POST", token: number): Promise<number> {
 try {
   await store.lock(
     `orders/${order}`,
-    async ({ token }) => {
-      if ((await ask("GET", token)) > 0) return console.log("was paid already");
-      console.log(`pays with token ${token}`);
-      // Stands in for slow work. The test pauses the process here.
-      await new Promise((resolve) => setTimeout(resolve, Number(process.env["THINK_MS"] ?? 0)));
-      await ask("POST", token);
-      console.log("paid");
+    async ({ token, markFinished }) => {
+      if ((await ask("GET", token)) > 0) console.log("was paid already");
+      else {
+        console.log(`pays with token ${token}`);
+        // Stands in for slow work. The test pauses the process here.
+        await new Promise((resolve) => setTimeout(resolve, Number(process.env["THINK_MS"] ?? 0)));
+        await ask("POST", token);
+        console.log("paid");
+      }
+      markFinished();
     },
     SOON,
   );

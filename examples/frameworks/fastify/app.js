@@ -13,9 +13,12 @@ export async function buildApp(store) {
   app.post("/visits", async () => ({ visits: await store.increment("visits") }));
   app.get("/status", async () => ({ report: await store.get("report"), handovers: await store.get("handovers") }));
 
-  await store.schedule("report", "0 3 * * *", ({ tick }) => store.put("report", `Report for ${tick.toISOString()}`));
+  await store.schedule("report", "0 3 * * *", async ({ tick, markFinished }) => {
+    await store.put("report", `Report for ${tick.toISOString()}`);
+    markFinished();
+  });
   void store.lead("worker", async ({ signal }) => {
-    await once(signal, "abort");
+    if (!signal.aborted) await once(signal, "abort");
     // A closing store waits for its leaders, so this is the place to save progress.
     await store.increment("handovers");
   });

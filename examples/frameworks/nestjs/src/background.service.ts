@@ -13,7 +13,10 @@ export class BackgroundService implements OnApplicationBootstrap, OnModuleDestro
   constructor(private readonly store: Store) {}
 
   async onApplicationBootstrap(): Promise<void> {
-    this.job = await this.store.schedule("report", "0 3 * * *", ({ tick }) => this.report(tick));
+    this.job = await this.store.schedule("report", "0 3 * * *", async ({ tick, markFinished }) => {
+      await this.report(tick);
+      markFinished();
+    });
     this.leading = this.store
       .lead("worker", { signal: this.stopping.signal }, ({ signal }) => this.work(signal))
       .catch((error) => {

@@ -3,9 +3,12 @@ import { getStore } from "./store";
 
 export async function start() {
   const store = await getStore();
-  await store.schedule("report", "0 3 * * *", ({ tick }) => store.put("report", `Report for ${tick.toISOString()}`));
+  await store.schedule("report", "0 3 * * *", async ({ tick, markFinished }) => {
+    await store.put("report", `Report for ${tick.toISOString()}`);
+    markFinished();
+  });
   void store.lead("worker", async ({ signal }) => {
-    await once(signal, "abort");
+    if (!signal.aborted) await once(signal, "abort");
     // A closing store waits for its leaders, so this is the place to save progress.
     await store.increment("handovers");
   });

@@ -19,7 +19,7 @@ const STORE_GUIDES = ["store", "keys", "watches", "locks", "connecting", "shutdo
 test.concurrent.each([
   ["the store's guides", STORE_GUIDES.flatMap(examplesIn), 13],
   ["docs/guides/jobs.md", examplesIn("docs/guides/jobs.md"), 3],
-  ["docs/guides/recipes.md", ["docs/guides/store.md", "docs/guides/recipes.md"].flatMap(examplesIn), 2],
+  ["docs/guides/recipes.md", ["docs/guides/store.md", "docs/guides/recipes.md"].flatMap(examplesIn), 5],
   ["the store's doc comments", docCommentExamples(), 11],
 ])("every example of %s compiles, runs, and prints what it says", async (_, [opening = "", ...examples], count) => {
   const imports = examples.flatMap((example) => example.match(/^import .*$/gm) ?? []);

@@ -5,6 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { compileFunction } from "node:vm";
+import { present } from "@quorate/test-support";
+import { transformWithOxc } from "vite";
 
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const run = promisify(execFile);
@@ -16,6 +19,26 @@ export function examplesIn(page: string): readonly string[] {
 /** An example's expected output: the comment after each `console.log`, and lines that contain only a comment. */
 export function promised(example: string): readonly string[] {
   return [...example.matchAll(/(?:^|console\.log\(.*)\/\/ (.*)$/gm)].map(([, text = ""]) => text);
+}
+
+/**
+ * Runs the example that contains `text` in this process, and returns the declarations named in `exported`. The values in `scope`
+ * replace the example's imports, and its one-line declarations of the same names, such as the stub of a payment provider.
+ */
+export async function loadExample<Exports>(
+  page: string,
+  text: string,
+  scope: object,
+  exported: readonly (keyof Exports & string)[] = [],
+): Promise<Exports> {
+  const example = present(
+    examplesIn(page).find((each) => each.includes(text)),
+    `an example with "${text}" in ${page}`,
+  );
+  const names = Object.keys(scope);
+  const body = example.replace(new RegExp(`^(import|(const|async function) (${names.join("|")}))\\b.*`, "gm"), "");
+  const { code } = await transformWithOxc(`async function example() {\n${body}return { ${exported.join()} };\n}`, "example.ts");
+  return await compileFunction(`${code}\nreturn example();`, names)(...Object.values(scope));
 }
 
 /** What the programs print, each in a module of its own, in a new folder. */
@@ -33,7 +56,8 @@ export async function runProgram(text: string): Promise<readonly string[]> {
       types: ["node"],
     };
     writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files: ["page.mts"] }));
-    await run(process.execPath, [join(ROOT, "node_modules", "typescript", "bin", "tsc"), "-p", folder]).catch(
+    // The file is temporary, so --pretty makes each error quote its line.
+    await run(process.execPath, [join(ROOT, "node_modules", "typescript", "bin", "tsc"), "--pretty", "-p", folder]).catch(
       (error: { readonly stdout: string }) => {
         throw new Error(error.stdout);
       },
