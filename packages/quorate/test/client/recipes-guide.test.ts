@@ -100,4 +100,6 @@ test("the OpenTelemetry recipe starts each span in its caller's context, and end
     { name: "etcdserverpb.KV/Range", parent: "first", code: SpanStatusCode.UNSET },
     { name: "etcdserverpb.KV/Range", parent: "second", code: SpanStatusCode.ERROR },
   ]);
+  await store.lock("orders/42");
+  expect(ended.at(-1)).toMatchObject({ attributes: { "quorate.lock": "orders/42" } });
 });
