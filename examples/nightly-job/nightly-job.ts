@@ -18,7 +18,7 @@ const store = await openStore({ name, cluster, directory: join(process.env["DATA
 console.log(`${name} is open`);
 
 // For a real nightly job, use "0 3 * * *" and pass { timeZone: "Europe/Berlin" }.
-await store.schedule("report", "* * * * * *", ({ tick, markFinished }) => {
-  console.log(`${name} reports at ${tick.toISOString()}`);
-  markFinished();
+await store.schedule("report", "* * * * * *", (run) => {
+  console.log(`${name} reports at ${run.tick.toISOString()}`);
+  run.markFinished();
 });

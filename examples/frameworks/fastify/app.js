@@ -13,9 +13,9 @@ export async function buildApp(store) {
   app.post("/visits", async () => ({ visits: await store.increment("visits") }));
   app.get("/status", async () => ({ report: await store.get("report"), handovers: await store.get("handovers") }));
 
-  await store.schedule("report", "0 3 * * *", async ({ tick, markFinished }) => {
-    await store.put("report", `Report for ${tick.toISOString()}`);
-    markFinished();
+  await store.schedule("report", "0 3 * * *", async (run) => {
+    await store.put("report", `Report for ${run.tick.toISOString()}`);
+    run.markFinished();
   });
   void store.lead("worker", async ({ signal }) => {
     if (!signal.aborted) await once(signal, "abort");

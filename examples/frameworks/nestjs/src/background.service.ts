@@ -13,9 +13,9 @@ export class BackgroundService implements OnApplicationBootstrap, OnModuleDestro
   constructor(private readonly store: Store) {}
 
   async onApplicationBootstrap(): Promise<void> {
-    this.job = await this.store.schedule("report", "0 3 * * *", async ({ tick, markFinished }) => {
-      await this.report(tick);
-      markFinished();
+    this.job = await this.store.schedule("report", "0 3 * * *", async (run) => {
+      await this.report(run.tick);
+      run.markFinished();
     });
     this.leading = this.store
       .lead("worker", { signal: this.stopping.signal }, ({ signal }) => this.work(signal))

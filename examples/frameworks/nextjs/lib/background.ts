@@ -3,9 +3,9 @@ import { getStore } from "./store";
 
 export async function start() {
   const store = await getStore();
-  await store.schedule("report", "0 3 * * *", async ({ tick, markFinished }) => {
-    await store.put("report", `Report for ${tick.toISOString()}`);
-    markFinished();
+  await store.schedule("report", "0 3 * * *", async (run) => {
+    await store.put("report", `Report for ${run.tick.toISOString()}`);
+    run.markFinished();
   });
   void store.lead("worker", async ({ signal }) => {
     if (!signal.aborted) await once(signal, "abort");
