@@ -28,7 +28,7 @@ export function promised(example: string): readonly string[] {
 export async function loadExample<Exports>(
   page: string,
   text: string,
-  scope: object,
+  scope: Readonly<Record<string, unknown>>,
   exported: readonly (keyof Exports & string)[] = [],
 ): Promise<Exports> {
   const example = present(
@@ -38,7 +38,8 @@ export async function loadExample<Exports>(
   const names = Object.keys(scope);
   const body = example.replace(new RegExp(`^(import|(const|async function) (${names.join("|")}))\\b.*`, "gm"), "");
   const { code } = await transformWithOxc(`async function example() {\n${body}return { ${exported.join()} };\n}`, "example.ts");
-  return await compileFunction(`${code}\nreturn example();`, names)(...Object.values(scope));
+  const load = compileFunction(`${code}\nreturn example();`, names) as (...values: unknown[]) => Promise<Exports>;
+  return await load(...Object.values(scope));
 }
 
 /** What the programs print, each in a module of its own, in a new folder. */
