@@ -69,6 +69,11 @@ export function oneOf<const T>(values: readonly T[]): Field<T> {
   };
 }
 
+/** Inverts a table of kind numbers, for decoding. */
+export function byNumber<Kind extends string>(numbers: Readonly<Record<Kind, number>>): ReadonlyMap<number, Kind> {
+  return new Map((Object.keys(numbers) as Kind[]).map((kind) => [numbers[kind], kind]));
+}
+
 /** A flag followed by a number, which is 0 if the value is null. */
 export const optionalU64: Field<number | null> = {
   write(writer, value) {

@@ -11,7 +11,7 @@ import type { Entry, EntryType, ProposedType } from "../../core/types.js";
 import { hexadecimal } from "../cluster-id.js";
 import { HASH_BYTES } from "../hash128.js";
 import { checksumOfAppend, ENTRY_HEADER_BYTES } from "./append-checksums.js";
-import { blob, constant, type Field, flag, listOf, notEmpty, oneOf, optionalU64, struct, text, u64 } from "./fields.js";
+import { blob, byNumber, constant, type Field, flag, listOf, notEmpty, oneOf, optionalU64, struct, text, u64 } from "./fields.js";
 import { rememberChecksum, SHARED_BYTES } from "./frame.js";
 
 const MAX_ITEMS = 1_000_000;
@@ -47,7 +47,10 @@ const records = listOf<MemberRecord>(struct({ id, name, address }), MAX_LISTED, 
 
 type ChangeOf<Kind> = Extract<MembershipChange, { readonly kind: Kind }>;
 
-/** Changes of the members, in the order of their numbers. */
+/** Numbers are never reassigned. */
+const CHANGE_NUMBERS = { members: 0, cancel: 1, identify: 2, readdress: 3, leases: 4 };
+const CHANGE_KINDS = byNumber(CHANGE_NUMBERS);
+
 const CHANGES: { readonly [Kind in MembershipChange["kind"]]: Field<ChangeOf<Kind>> } = {
   members: struct({
     kind: constant("members"),
@@ -62,15 +65,14 @@ const CHANGES: { readonly [Kind in MembershipChange["kind"]]: Field<ChangeOf<Kin
   readdress: struct({ kind: constant("readdress"), id, address }),
   leases: struct({ kind: constant("leases"), on: flag }),
 };
-const CHANGE_KINDS = Object.keys(CHANGES) as MembershipChange["kind"][];
 
 const membershipChange: Field<MembershipChange> = {
   write(writer, change) {
-    writer.u8(CHANGE_KINDS.indexOf(change.kind));
+    writer.u8(CHANGE_NUMBERS[change.kind]);
     (CHANGES[change.kind] as Field<MembershipChange>).write(writer, change);
   },
   read(reader) {
-    const kind = CHANGE_KINDS[reader.u8()];
+    const kind = CHANGE_KINDS.get(reader.u8());
     if (kind === undefined) throw new DecodeError("requests an unknown type of change");
     return CHANGES[kind].read(reader);
   },
@@ -86,7 +88,34 @@ function message<Type extends MessageType>(
   return struct<MessageOf<Type>>({ type: constant(type), term: u64, ...fields } as never);
 }
 
-/** Ordered by kind number, starting at 1. Numbers are never reassigned. Kinds from 64 up belong to the runtime (payload.ts). */
+/** Numbers are never reassigned. Kinds from 64 up belong to the runtime (payload.ts). */
+const MESSAGE_NUMBERS = {
+  RequestPreVote: 1,
+  RequestPreVoteResponse: 2,
+  RequestVote: 3,
+  RequestVoteResponse: 4,
+  AppendEntries: 5,
+  AppendEntriesResponse: 6,
+  Heartbeat: 7,
+  HeartbeatResponse: 8,
+  InstallSnapshot: 9,
+  InstallSnapshotResponse: 10,
+  ReadIndexRequest: 11,
+  ReadIndexResponse: 12,
+  ProposeRequest: 13,
+  ProposeResponse: 14,
+  TimeoutNow: 15,
+  ChangeRequest: 16,
+  ChangeResponse: 17,
+  EntryStatusRequest: 18,
+  EntryStatusResponse: 19,
+  TransferRequest: 20,
+  TransferResponse: 21,
+  ProposeSessionRequest: 22,
+  Quiesce: 23,
+};
+const MESSAGE_KINDS = byNumber(MESSAGE_NUMBERS);
+
 const MESSAGES: { readonly [Type in MessageType]: Field<MessageOf<Type>> } & {
   readonly ProposeSessionRequest: Field<MessageOf<"ProposeRequest">>;
 } = {
@@ -264,10 +293,6 @@ function entryStatusResponse(): Field<MessageOf<"EntryStatusResponse">> {
   };
 }
 
-/** The first one has number 1. */
-const FIELDS = Object.values(MESSAGES) as readonly Field<Message>[];
-const NUMBERS = new Map(Object.keys(MESSAGES).map((type, index) => [type, index + 1]));
-
 /** Whether this is a request to the leader, whose sender would get no response if the leader were gone. */
 export function isRequestToLeader({ type }: Message): boolean {
   return type === "ProposeRequest" || type === "ReadIndexRequest" || type === "ChangeRequest" || type === "TransferRequest";
@@ -281,10 +306,10 @@ export function isRequestToLeader({ type }: Message): boolean {
 export function encodeMessage(group: number, message: Message): Uint8Array {
   const writer = new ByteWriter(64 + dataBytes(message));
   const isOfSessions = message.type === "ProposeRequest" && message.entryType === "session";
-  const number = NUMBERS.get(isOfSessions ? "ProposeSessionRequest" : message.type) ?? 0;
-  writer.u8(number);
+  const kind = isOfSessions ? "ProposeSessionRequest" : message.type;
+  writer.u8(MESSAGE_NUMBERS[kind]);
   writer.u32(group);
-  FIELDS[number - 1]?.write(writer, message);
+  (MESSAGES[kind] as Field<Message>).write(writer, message);
   const bytes = writer.finish();
   if (message.type === "AppendEntries" && bytes.length >= SHARED_BYTES)
     rememberChecksum(bytes, checksumOfAppend(bytes, message.entries));
@@ -292,10 +317,10 @@ export function encodeMessage(group: number, message: Message): Uint8Array {
 }
 
 /** Decodes a message from the bytes after its kind and group. */
-export function readMessage(reader: ByteReader, kind: number): Message {
-  const message = FIELDS[kind - 1];
-  if (message === undefined) throw new DecodeError(`has the unknown type ${kind}`);
-  return message.read(reader);
+export function readMessage(reader: ByteReader, number: number): Message {
+  const kind = MESSAGE_KINDS.get(number);
+  if (kind === undefined) throw new DecodeError(`has the unknown type ${number}`);
+  return MESSAGES[kind].read(reader);
 }
 
 /** Estimates the data size, so that the writer need not grow. */

@@ -11,7 +11,7 @@ import type { Message } from "../../core/message.js";
 import type { Index, Term } from "../../core/types.js";
 import type { CodeVersion } from "../api/executor.js";
 import { cacheChecksums } from "./append-checksums.js";
-import { constant, type Field, flag, listOf, struct, text, u8, u32, u64 } from "./fields.js";
+import { byNumber, constant, type Field, flag, listOf, struct, text, u8, u32, u64 } from "./fields.js";
 import { founders } from "./handshake.js";
 import { MAX_MEMBER_ID_BYTES, readMessage } from "./messages.js";
 import type { AppliedBlock, DivergenceNote, FoundingNotice, Mismatch, Moved, ResultRun } from "./notes.js";
@@ -87,7 +87,22 @@ const mismatch = struct<Mismatch>({
   reports: listOf(struct({ member: text(MAX_MEMBER_ID_BYTES), checksum: u32 }), MAX_MEMBERS, "members"),
 });
 
-/** Ordered by kind number. Numbers are never reassigned, and lower ones belong to the core's messages. */
+/** Numbers are never reassigned, and those below 64 belong to the core's messages. */
+const NOTE_NUMBERS = {
+  peerLog: 64,
+  founding: 65,
+  notAMember: 66,
+  address: 67,
+  appliedBlock: 68,
+  alive: 69,
+  noSuchGroup: 70,
+  moved: 71,
+  codeVersion: 72,
+  results: 73,
+  mismatches: 74,
+};
+const NOTE_KINDS = byNumber(NOTE_NUMBERS);
+
 const NOTES: { readonly [Kind in Note["kind"]]: Field<Extract<Note, { readonly kind: Kind }>> } = {
   peerLog: struct({
     kind: constant("peerLog"),
@@ -104,13 +119,11 @@ const NOTES: { readonly [Kind in Note["kind"]]: Field<Extract<Note, { readonly k
   results: struct({ kind: constant("results"), run: struct<ResultRun>({ first: u64, checksums }) }),
   mismatches: struct({ kind: constant("mismatches"), term: u64, mismatches: listOf(mismatch, MAX_MISMATCHES, "mismatches") }),
 };
-const FIRST_NOTE = 64;
-const NOTE_KINDS = Object.keys(NOTES) as Note["kind"][];
 
 /** Notes that concern the whole process are sent as group 0. */
 export function encodeNote(group: number, note: Note): Uint8Array {
   const writer = new ByteWriter(note.kind === "results" ? 64 + 4 * note.run.checksums.length : 64);
-  writer.u8(FIRST_NOTE + NOTE_KINDS.indexOf(note.kind));
+  writer.u8(NOTE_NUMBERS[note.kind]);
   writer.u32(group);
   (NOTES[note.kind] as Field<Note>).write(writer, note);
   return writer.finish();
@@ -122,7 +135,7 @@ export function decodePayload(bytes: Uint8Array): Payload {
     const reader = new ByteReader(bytes);
     const number = reader.u8();
     const group = reader.u32();
-    const kind = number < FIRST_NOTE ? undefined : NOTE_KINDS[number - FIRST_NOTE];
+    const kind = NOTE_KINDS.get(number);
     const payload: Payload =
       kind === undefined
         ? { ok: true, kind: "message", group, message: readMessage(reader, number) }

@@ -12,7 +12,7 @@ import { ByteReader, ByteWriter, DecodeError, decoding } from "../../../core/byt
 import { readStamp } from "../../../core/cluster-time.js";
 import type { Index, Micros } from "../../../core/types.js";
 import type { PayloadArena } from "../../log/record.js";
-import { constant, type Field, struct, u32, u64 } from "../../wire/fields.js";
+import { byNumber, constant, type Field, struct, u32, u64 } from "../../wire/fields.js";
 
 /** A session's limits. They are set when it is opened, and stored in the table. */
 export interface SessionLimits {
@@ -42,7 +42,10 @@ export type SessionRequest =
   | { readonly kind: "keepAlive"; readonly session: Index }
   | { readonly kind: "close"; readonly session: Index };
 
-/** Ordered by kind number, starting at 1. */
+/** These numbers are stored in the log, so they are never reassigned. */
+const NUMBERS = { open: 1, command: 2, keepAlive: 3, close: 4 };
+const KINDS = byNumber(NUMBERS);
+
 const REQUESTS: { readonly [Kind in SessionRequest["kind"]]: Field<Extract<SessionRequest, { readonly kind: Kind }>> } = {
   open: struct({ kind: constant("open"), expireAfter: u64, maxSessions: u32, maxRequests: u32, maxResultBytes: u32 }),
   command: {
@@ -63,13 +66,12 @@ const REQUESTS: { readonly [Kind in SessionRequest["kind"]]: Field<Extract<Sessi
   keepAlive: struct({ kind: constant("keepAlive"), session: u64 }),
   close: struct({ kind: constant("close"), session: u64 }),
 };
-const KINDS = Object.keys(REQUESTS) as SessionRequest["kind"][];
 const COMMAND_HEADER_BYTES = 25;
 
 export function encodeSessionRequest(request: SessionRequest, space?: PayloadArena): Uint8Array {
   const length = COMMAND_HEADER_BYTES + (request.kind === "command" ? request.command.length : 0);
   const writer = new ByteWriter(space?.allocate(length) ?? length);
-  writer.u8(KINDS.indexOf(request.kind) + 1);
+  writer.u8(NUMBERS[request.kind]);
   (REQUESTS[request.kind] as Field<SessionRequest>).write(writer, request);
   return writer.finish();
 }
@@ -78,7 +80,7 @@ export function encodeSessionRequest(request: SessionRequest, space?: PayloadAre
 export function decodeSessionRequest(bytes: Uint8Array): SessionRequest | null {
   const decoded = decoding(() => {
     const reader = new ByteReader(bytes);
-    const kind = KINDS[reader.u8() - 1];
+    const kind = KINDS.get(reader.u8());
     if (kind === undefined) throw new DecodeError("has an unknown type");
     const request = REQUESTS[kind].read(reader);
     reader.end();
