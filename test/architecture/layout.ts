@@ -44,6 +44,7 @@ export const PURE_FUNCTIONS: ReadonlySet<string> = new Set([
   "crc32c",
   "decodeUtf8",
   "encodeUtf8Lossy",
+  "errorMessage",
   "invariant",
   "withChecksums",
 ]);

@@ -1,5 +1,6 @@
 /** Keeps data current by asking for it again. A hidden tab asks for nothing. */
 import { useEffect, useState } from "preact/hooks";
+import { errorMessage } from "../../../raft/src/core/error-message.js";
 import { type Queries, serverMs } from "./api.js";
 import { needsLogin } from "./session.js";
 
@@ -53,7 +54,7 @@ export function usePolled<T>(name: keyof Queries, identity: string, load: (previ
         data = await load(data);
         error = null;
       } catch (thrown) {
-        error = needsLogin.value ? null : messageOf(thrown);
+        error = needsLogin.value ? null : errorMessage(thrown);
       }
       if (!stop.signal.aborted) setState({ identity, data, error });
     };
@@ -62,8 +63,4 @@ export function usePolled<T>(name: keyof Queries, identity: string, load: (previ
     return () => stop.abort();
   }, [identity]);
   return state.identity === identity ? state : { data: null, error: null };
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,7 +1,8 @@
 /** The state that all views share: the cluster, its recent history, and the location in the URL's fragment. */
 import { batch, computed, signal } from "@preact/signals";
+import { errorMessage } from "../../../raft/src/core/error-message.js";
 import { type ClusterState, LoginNeeded, NoResponse, query, type Sample, type Viewer } from "./api.js";
-import { messageOf, poll } from "./poll.js";
+import { poll } from "./poll.js";
 import { needsLogin } from "./session.js";
 
 export const HISTORY_SECONDS = 300;
@@ -49,7 +50,7 @@ export function followCluster(): void {
       });
     } catch (error) {
       failure.value =
-        error instanceof LoginNeeded ? null : { message: messageOf(error), responded: !(error instanceof NoResponse) };
+        error instanceof LoginNeeded ? null : { message: errorMessage(error), responded: !(error instanceof NoResponse) };
     }
   };
   void poll(step, (tookMs) => Math.max(250, 950 - tookMs));

@@ -1,4 +1,5 @@
 /** Sends commands to the worker one at a time. A seek replaces a waiting seek, so that the display never lags behind. */
+import { errorMessage } from "../../../raft/src/core/error-message.js";
 import type { Command, Response } from "./model/frame.js";
 
 /** Far above the longest replay. Only a hand-edited plan should ever take this long. */
@@ -40,7 +41,7 @@ export class WorkerClient {
       this.#worker ??= this.#start();
       this.#worker.postMessage(this.#current);
     } catch (error) {
-      this.#fail(error instanceof Error ? error.message : String(error));
+      this.#fail(errorMessage(error));
     }
   }
 

@@ -12,6 +12,7 @@ import {
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
+import { errorMessage } from "@quorate/raft/core";
 import { ProtobufError } from "./wire-format.js";
 
 /** The `:path` of a method's calls, such as `/etcdserverpb.KV/Put`. */
@@ -28,6 +29,6 @@ export function decode<Schema extends DescMessage>(schema: Schema, bytes: Uint8A
   try {
     return fromBinary(schema, bytes, { readUnknownFields: false });
   } catch (error) {
-    throw new ProtobufError(error instanceof Error ? error.message : String(error));
+    throw new ProtobufError(errorMessage(error));
   }
 }

@@ -2,6 +2,7 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
+import { errorMessage } from "@quorate/raft/core";
 import { invalid } from "@quorate/raft/internal";
 import { type AuthSettings, DEFAULT_AUTH_SETTINGS, type JwtKeys } from "../api/index.js";
 import type { AuthOptions, JwtOptions } from "./auth-options.js";
@@ -75,7 +76,7 @@ function readKey(file: string, what: string, parse: (bytes: Buffer) => KeyObject
   try {
     return parse(readFileSync(file));
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = errorMessage(error);
     throw invalid(`cannot use the JWT key file ${inspect(file)} (${reason}): it must contain ${what}, without a passphrase`);
   }
 }

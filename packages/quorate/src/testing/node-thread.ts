@@ -7,6 +7,7 @@
 
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
+import { errorMessage } from "@quorate/raft/core";
 import { WITHOUT_COMMITS } from "@quorate/raft/internal";
 import { openServer } from "../server/index.js";
 import { Control } from "./control.js";
@@ -66,4 +67,4 @@ async function serve(): Promise<void> {
   for await (const { type } of events) if (type === "leaderChanged" || type === "dropped") postLeadership();
 }
 
-serve().catch((error: unknown) => post({ type: "failed", reason: error instanceof Error ? error.message : String(error) }));
+serve().catch((error: unknown) => post({ type: "failed", reason: errorMessage(error) }));

@@ -1,6 +1,7 @@
 /** One node of a test cluster, as the test sees it: a thread that is started, paused and killed. */
 
 import { Worker } from "node:worker_threads";
+import { errorMessage } from "@quorate/raft/core";
 import { startWorker } from "@quorate/raft/internal";
 import { builtFile } from "../api/package-files.js";
 import type { ServerOptions } from "../server/index.js";
@@ -97,7 +98,7 @@ export class TestNode implements ClusterNode {
         } else if (message.type === "standsStill") this.#standsStill();
         else ended(message.reason);
       });
-      thread.on("error", (error) => ended(error instanceof Error ? error.message : String(error)));
+      thread.on("error", (error) => ended(errorMessage(error)));
       thread.on("exit", (code) => ended(`its thread exited with code ${code}`));
     });
   }

@@ -451,6 +451,10 @@ describe("metrics", () => {
       "quorate_job_paused{name} 0",
       "quorate_job_processes{name} 1",
     ]);
+    expect((await store.jobMetrics()).match(/^# TYPE \S+ (?!gauge).*/gm)).toEqual([
+      "# TYPE quorate_job_runs_total counter",
+      "# TYPE quorate_job_run_duration_seconds summary",
+    ]);
   });
 
   test("the due time stays in the past while a job never runs or fails, until a manual run succeeds", async () => {

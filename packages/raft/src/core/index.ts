@@ -13,6 +13,7 @@
  */
 export { readStamp } from "./cluster-time.js";
 export { isTransferring, type TransferEnd, type TransferRefusal } from "./election/transfer.js";
+export { errorMessage } from "./error-message.js";
 export * from "./event.js";
 export { TABLE } from "./handlers.js";
 export { InvariantViolation, invariant } from "./invariants.js";

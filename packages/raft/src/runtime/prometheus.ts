@@ -1,7 +1,13 @@
 /** Prometheus's text exposition format, version 0.0.4. */
 
 export type Labels = Readonly<Record<string, string>>;
-export type Series = readonly (readonly [Labels, number | boolean | Histogram])[];
+export type Series = readonly (readonly [Labels, number | boolean | Histogram | Summary])[];
+
+/** A summary without quantiles. */
+interface Summary {
+  readonly sum: number;
+  readonly count: number;
+}
 
 /**
  * A metric that is read from a source. By convention, the name of a counter ends in `_total`, and any other number is a gauge.
@@ -50,9 +56,13 @@ export function exposition<Source>(
       return found.map(([labels, value]) => [{ ...shared, ...labels }, value]);
     });
     if (series.length === 0) continue;
-    text += `# HELP ${name} ${help}\n# TYPE ${name} ${series[0]?.[1] instanceof Histogram ? "histogram" : type}\n`;
-    for (const [labels, value] of series)
-      text += value instanceof Histogram ? histogramText(name, labels, value) : line(name, labels, Number(value));
+    const first = series[0]?.[1];
+    const kind = first instanceof Histogram ? "histogram" : typeof first === "object" ? "summary" : type;
+    text += `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`;
+    for (const [labels, value] of series) {
+      if (value instanceof Histogram) text += histogramText(name, labels, value);
+      else text += typeof value === "object" ? summaryText(name, labels, value) : line(name, labels, Number(value));
+    }
   }
   return text;
 }
@@ -63,7 +73,11 @@ function histogramText(name: string, labels: Labels, { bounds, counts, sum }: Hi
     total += count;
     return line(`${name}_bucket`, { ...labels, le: String(bounds[bucket] ?? "+Inf") }, total);
   });
-  return buckets.join("") + line(`${name}_sum`, labels, sum) + line(`${name}_count`, labels, total);
+  return buckets.join("") + summaryText(name, labels, { sum, count: total });
+}
+
+function summaryText(name: string, labels: Labels, { sum, count }: Summary): string {
+  return line(`${name}_sum`, labels, sum) + line(`${name}_count`, labels, count);
 }
 
 function line(name: string, labels: Labels, value: number): string {

@@ -16,6 +16,7 @@
 
 import { checkHistory, explain } from "../check/index.js";
 import { matchAcrossCopies } from "../core/error-identity.js";
+import { errorMessage } from "../core/error-message.js";
 import { isPlaceholder } from "../core/membership/configuration.js";
 import { quorumValue } from "../core/membership/quorum.js";
 import type { MemberId, Micros } from "../core/types.js";
@@ -257,7 +258,7 @@ export class World<Machine extends StateMachine, State> {
       this.#losePowerEverywhere();
       this.#checkHistory();
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
+      const text = errorMessage(error);
       throw new Finding(this.#plan, this.#scheduler.now(), this.#complaint ?? text, error);
     }
     return {

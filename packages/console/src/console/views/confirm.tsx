@@ -2,10 +2,11 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { errorMessage } from "../../../../raft/src/core/error-message.js";
 import { Button, Notice } from "../../ui/components.js";
 import { NoResponse } from "../api.js";
 import { sentence } from "../format.js";
-import { messageOf, refresh } from "../poll.js";
+import { refresh } from "../poll.js";
 
 export interface Question {
   readonly title: string;
@@ -46,7 +47,7 @@ function Dialog({ title, body, verb, destructive = false, run }: Question) {
       outcome.value = { message: await run((name) => (data.get(name) as string | null) ?? "") };
       dialog.current?.close();
     } catch (thrown) {
-      setError(thrown instanceof NoResponse ? UNKNOWN_OUTCOME : sentence(messageOf(thrown)));
+      setError(thrown instanceof NoResponse ? UNKNOWN_OUTCOME : sentence(errorMessage(thrown)));
     }
     setBusy(false);
     refresh();

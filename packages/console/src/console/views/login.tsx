@@ -1,10 +1,11 @@
 /** The login form. It is a modal dialog, so that the view and any unfinished edit below it survive an expired login. */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { errorMessage } from "../../../../raft/src/core/error-message.js";
 import "./login.css";
 import { Button, Notice } from "../../ui/components.js";
 import { logIn, NoResponse } from "../api.js";
 import { sentence } from "../format.js";
-import { messageOf, refresh } from "../poll.js";
+import { refresh } from "../poll.js";
 import { needsLogin } from "../session.js";
 import { viewer } from "../state.js";
 
@@ -82,7 +83,7 @@ export function Login() {
 }
 
 function explain(error: unknown): string {
-  const message = messageOf(error);
+  const message = errorMessage(error);
   if (error instanceof NoResponse) return "The member did not respond. Try again, or open the console of another member.";
   if (message.includes("authentication failed")) return "The user name or the password is wrong.";
   if (message.includes("too many requests")) return "The member is busy with other logins. Try again in a moment.";

@@ -1,6 +1,6 @@
 /** The production code that the playground runs. These modules are internal to @quorate/raft, so they are imported by path. */
 export type { Message, Raft, Role } from "../../../../raft/src/core/index.js";
-export { decodeConfiguration } from "../../../../raft/src/core/index.js";
+export { decodeConfiguration, errorMessage } from "../../../../raft/src/core/index.js";
 export type { WantedChange } from "../../../../raft/src/runtime/group/membership/membership.js";
 export { submitChange, submitProposal, submitRead, submitTransfer } from "../../../../raft/src/runtime/group/requests.js";
 export type { CommittedEntry, NodeEvent, RaftError, StateMachine } from "../../../../raft/src/runtime/index.js";

@@ -14,6 +14,7 @@ import {
   Cluster,
   Coverage,
   EventHash,
+  errorMessage,
   type Member,
   type NodeEvent,
   type Observer,
@@ -119,7 +120,7 @@ export class Sandbox {
     try {
       body();
     } catch (error) {
-      this.#violated(error instanceof Error ? error.message : String(error));
+      this.#violated(errorMessage(error));
     }
   }
 

@@ -2,6 +2,7 @@
 import type { Command, ExplainedEvent, History, Response } from "../model/frame.js";
 import { SHOWN_EVENTS } from "../model/limits.js";
 import type { Player } from "./player.js";
+import { errorMessage } from "./raft.js";
 import { SimulationPlayer } from "./simulation-player.js";
 import { readTrace } from "./trace-file.js";
 import { TracePlayer } from "./trace-player.js";
@@ -17,7 +18,7 @@ export class Session {
       const player = await this.#execute(command);
       return { frame: player.frame(), horizon: player.horizon, end: player.end, history: this.#historyOf(player) };
     } catch (error) {
-      return { error: error instanceof Error ? error.message : String(error) };
+      return { error: errorMessage(error) };
     }
   }
 

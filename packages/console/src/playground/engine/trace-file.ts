@@ -1,6 +1,7 @@
 /** Reads the two kinds of files that `quorate simulate` writes: a trace, and a plan, which is run again to produce a trace. */
 import { InputError, MAX_FILE_BYTES, MAX_TRACE_NODES, MAX_TRACE_RECORDS } from "../model/limits.js";
 import {
+  errorMessage,
   Finding,
   forgetfulRegisters,
   type Plan,
@@ -127,8 +128,7 @@ function runWorkload(plan: Plan, workload: typeof registers): Trace {
       records.length === 0 ||
       error.cause instanceof TypeError ||
       error.cause instanceof RangeError;
-    if (isBroken)
-      throw new InputError(`The plan cannot be run (${error instanceof Error ? error.message : String(error)}). ${REMEDY}`);
+    if (isBroken) throw new InputError(`The plan cannot be run (${errorMessage(error)}). ${REMEDY}`);
     return { records, violation: error.complaint, note: `The plan fails with the workload ${workload.name}.` };
   }
 }

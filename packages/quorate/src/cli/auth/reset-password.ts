@@ -1,6 +1,7 @@
 /** `quorate reset-password`: asks a member to set a new root password at its next start. */
 import { existsSync, lchownSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { errorMessage } from "@quorate/raft/core";
 import { hash } from "bcryptjs";
 import { DEFAULT_AUTH_SETTINGS } from "../../api/auth/settings.js";
 import { passwordResetFile } from "../../server/password-reset.js";
@@ -26,7 +27,7 @@ export async function resetPassword({ directory, password }: ResetPasswordSettin
     if (process.geteuid?.() === 0) lchownSync(draft, uid, gid);
     renameSync(draft, file);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = errorMessage(error);
     throw new CommandFailure(`cannot write ${file} (${reason}): run this command as the owner of the directory`);
   }
   return `Restart the member that uses ${directory}. It will then set the new root password for the whole cluster.\n`;

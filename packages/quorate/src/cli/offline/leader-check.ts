@@ -1,5 +1,6 @@
 /** Asks servers for their leader, to keep a recovery in place from splitting a working cluster. */
 import type { ScannedDirectory } from "@quorate/raft";
+import { errorMessage } from "@quorate/raft/core";
 import { checkLeaderless, hexadecimal, isDirectoryLocked, type ServerStatus } from "@quorate/raft/internal";
 import { hasLiveSocket } from "../../embedded/attach.js";
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
@@ -44,6 +45,6 @@ async function ask(connection: Connection, endpoint: string): Promise<Response> 
     const clusterId = (header?.clusterId ?? 0n).toString(16).padStart(16, "0");
     return { endpoint, clusterId, incarnation: header?.memberId ?? 0n, hasLeader: leader !== 0n };
   } catch (error) {
-    return `${endpoint}: ${error instanceof Error ? error.message : String(error)}`;
+    return `${endpoint}: ${errorMessage(error)}`;
   }
 }

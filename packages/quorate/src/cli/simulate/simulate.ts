@@ -5,6 +5,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
+import { errorMessage } from "@quorate/raft/core";
 import { startWorker } from "@quorate/raft/internal";
 import {
   explainFinding,
@@ -229,7 +230,7 @@ function readPlan(file: string): Plan {
     if (typeof plan === "object" && plan !== null && "seed" in plan && "incidents" in plan && "options" in plan)
       return plan as Plan;
   } catch (error) {
-    throw usage(`--replay is ${file}: it cannot be read as a plan (${error instanceof Error ? error.message : String(error)})`);
+    throw usage(`--replay is ${file}: it cannot be read as a plan (${errorMessage(error)})`);
   }
   throw usage(`--replay is ${file}: it does not contain a plan; pass a plan file written by quorate simulate`);
 }

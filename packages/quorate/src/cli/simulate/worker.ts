@@ -1,5 +1,6 @@
 /** One thread of `quorate simulate`. Runs the seeds it is given, one at a time, and reports each result. */
 import { parentPort, workerData } from "node:worker_threads";
+import { errorMessage } from "@quorate/raft/core";
 import { drawPlan, Finding, type Plan, type RunReport, runPlan } from "@quorate/raft/sim";
 import { isBuiltIn, loadWorkload } from "./workloads.js";
 
@@ -25,7 +26,7 @@ function runTask({ seed, nodes }: Task): Outcome {
     if (!(outcome instanceof Finding)) return { type: "report", report: outcome };
     return { type: "finding", plan: outcome.plan, at: outcome.at, complaint: outcome.complaint };
   } catch (error) {
-    return { type: "broken", seed, message: error instanceof Error ? error.message : String(error) };
+    return { type: "broken", seed, message: errorMessage(error) };
   }
 }
 

@@ -1,5 +1,6 @@
 /** Finds the workload that `--workload` or a saved plan names: a built-in one, or the export of a user's module. */
 import { pathToFileURL } from "node:url";
+import { errorMessage } from "@quorate/raft/core";
 import { forgetfulRegisters, type Plan, registers, type Workload } from "@quorate/raft/sim";
 import { usage } from "../failure.js";
 import { printable } from "../table.js";
@@ -30,7 +31,7 @@ export async function loadWorkload(given: string): Promise<Workload<never>> {
   try {
     exported = (await import(pathToFileURL(given).href)) as typeof exported;
   } catch (error) {
-    throw usage(`--workload is ${shown(given)}: it cannot be loaded (${error instanceof Error ? error.message : String(error)})`);
+    throw usage(`--workload is ${shown(given)}: it cannot be loaded (${errorMessage(error)})`);
   }
   const workload = [exported.workload, exported.default].find(isWorkload);
   if (workload !== undefined) return workload;

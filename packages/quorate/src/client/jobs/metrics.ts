@@ -2,6 +2,7 @@
  * `store.jobMetrics`. The values come from the stored totals instead of this process's memory, so they survive restarts and count
  * the runs of processes that died. Such a run counts once the next attempt starts, because until then it may still record its end.
  */
+import { exposition, type Metric } from "@quorate/raft/internal";
 import { type JobTotals, RUN_RESULTS, type StoredJob } from "../../protocol/index.js";
 import type { RequestOptions } from "../calls/calls.js";
 import type { JobContext } from "./context.js";
@@ -19,69 +20,54 @@ interface Facts extends JobStatus {
   readonly lastDurationMs: number | undefined;
 }
 
-/** A sample without a value is left out. */
-interface Sample {
-  readonly value: number | undefined;
-  readonly suffix?: string;
-  readonly result?: string;
-}
-
-type Family = readonly [name: string, type: "counter" | "gauge" | "summary", help: string, read: (job: Facts) => Sample[]];
-
 const CONFIRM_MS = 500;
 
-const seconds = (ms: number | undefined): number | undefined => (ms === undefined ? undefined : ms / 1000);
+/** An unknown time has no series. */
+const seconds = (ms: number | undefined): number | [] => (ms === undefined ? [] : ms / 1000);
 
-const FAMILIES: readonly Family[] = [
+const METRICS: readonly Metric<Facts>[] = [
   [
     "runs_total",
-    "counter",
     "Attempts whose result is final, by result.",
-    ({ totals }) => RUN_RESULTS.map((result) => ({ result, value: totals?.counts[result] ?? 0 })),
+    ({ totals }) => RUN_RESULTS.map((result) => [{ result }, totals?.counts[result] ?? 0]),
   ],
   [
     "run_duration_seconds",
-    "summary",
     "The duration of the attempts that recorded their end.",
-    ({ totals }) => [
-      { suffix: "_sum", value: seconds(totals?.durationMs ?? 0) },
-      { suffix: "_count", value: totals?.timedCount ?? 0 },
-    ],
+    ({ totals }) => [[{}, { sum: (totals?.durationMs ?? 0) / 1000, count: totals?.timedCount ?? 0 }]],
   ],
   [
     "last_duration_seconds",
-    "gauge",
     "The duration of the latest attempt, once it has recorded its end.",
-    ({ lastDurationMs }) => [{ value: seconds(lastDurationMs) }],
+    ({ lastDurationMs }) => seconds(lastDurationMs),
   ],
   [
     "last_success_timestamp_seconds",
-    "gauge",
     "When the latest successful attempt finished.",
-    ({ lastSuccessAt }) => [{ value: seconds(lastSuccessAt?.getTime()) }],
+    ({ lastSuccessAt }) => seconds(lastSuccessAt?.getTime()),
   ],
   [
     "due_timestamp_seconds",
-    "gauge",
     "The first tick that no success has covered. If it is long past, the job is late.",
-    ({ dueAt }) => [{ value: seconds(dueAt?.getTime()) }],
+    ({ dueAt }) => seconds(dueAt?.getTime()),
   ],
-  ["running", "gauge", "1 while an attempt is in progress.", ({ lastRun }) => [{ value: Number(lastRun?.state === "running") }]],
-  ["paused", "gauge", "1 while the job is paused.", ({ pausedAt }) => [{ value: Number(pausedAt !== null) }]],
-  ["processes", "gauge", "The processes that have scheduled the job.", ({ processes }) => [{ value: processes.length }]],
+  ["running", "1 while an attempt is in progress.", ({ lastRun }) => lastRun?.state === "running"],
+  ["paused", "1 while the job is paused.", ({ pausedAt }) => pausedAt !== null],
+  ["processes", "The processes that have scheduled the job.", ({ processes }) => processes.length],
 ];
 
 export async function jobMetrics(context: JobContext, options: JobMetricsOptions): Promise<string> {
   const { calls } = context;
   const stored = await readMonotonic(context, options);
-  if (stored.length === 0) return "";
   const jobs = await Promise.all(
     stored.map(async (job): Promise<Facts> => {
       const lastDurationMs = job.record === null ? undefined : durationMsOf(job.record);
       return { ...(await statusOf(job, calls.clock.wallMs())), totals: job.totals, lastDurationMs };
     }),
   );
-  return FAMILIES.map((family) => familyText(family, jobs)).join("");
+  // Prometheus reserves the label `job` for the scrape target.
+  const sources = jobs.map((job) => [{ job_name: job.name }, job] as const);
+  return exposition(METRICS, sources, "quorate_job_");
 }
 
 /**
@@ -100,20 +86,4 @@ async function readMonotonic({ calls, reportedTotals }: JobContext, options: Job
   for (const name of reportedTotals.keys()) if (name.startsWith(options.prefix ?? "")) reportedTotals.delete(name);
   for (const { name, totals } of jobs) reportedTotals.set(name, totals);
   return jobs;
-}
-
-function familyText([shortName, type, help, read]: Family, jobs: readonly Facts[]): string {
-  const name = `quorate_job_${shortName}`;
-  const lines = jobs.flatMap((job) =>
-    read(job).flatMap(({ value, suffix = "", result }) => {
-      // Prometheus reserves the label `job` for the scrape target.
-      const labels = `job_name="${escaped(job.name)}"${result === undefined ? "" : `,result="${result}"`}`;
-      return value === undefined ? [] : [`${name}${suffix}{${labels}} ${value}\n`];
-    }),
-  );
-  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join("")}`;
-}
-
-function escaped(label: string): string {
-  return label.replaceAll(/[\\"]/g, "\\$&").replaceAll("\n", "\\n");
 }

@@ -4,6 +4,7 @@
  *
  * Source: etcd 3.6, server/etcdserver/api/etcdhttp/health.go, for paths, parameters, statuses and texts.
  */
+import { errorMessage } from "@quorate/raft/core";
 import { type Backend, nodeError } from "../../api/index.js";
 import { type HttpHandler, type HttpResponse, jsonResponse } from "../../transport/http/route.js";
 
@@ -144,5 +145,5 @@ async function failureOf(backendNow: () => Backend, check: Check): Promise<strin
 
 function wordsOf(error: unknown): string {
   const known = nodeError(error);
-  return known instanceof Error ? known.message : String(known);
+  return errorMessage(known);
 }

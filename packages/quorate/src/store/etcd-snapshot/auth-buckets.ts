@@ -9,10 +9,11 @@
  */
 import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
 import { type Permission_Type, PermissionSchema, UserAddOptionsSchema } from "../../protocol/gen/authpb_pb.js";
+import { compareBytes } from "../../protocol/keys.js";
 import { decode, encode } from "../../protocol/rpc.js";
 import { WireReader, WireWriter } from "../../protocol/wire-format.js";
 import type { AuthData, Permission, RoleData, UserData } from "../auth/data.js";
-import { type BoltEntry, compareBytes, corrupt, EtcdSnapshotError, viewOf } from "./bolt-format.js";
+import { type BoltEntry, corrupt, EtcdSnapshotError, viewOf } from "./bolt-format.js";
 import type { BoltReader } from "./bolt-reader.js";
 import type { BoltBuckets } from "./bolt-writer.js";
 import { encodeUint64 } from "./schema.js";

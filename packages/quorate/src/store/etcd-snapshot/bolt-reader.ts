@@ -4,13 +4,13 @@
  * which bounds the work for any file by its size.
  */
 import { decodeUtf8 } from "@quorate/raft/core";
+import { compareBytes } from "../../protocol/keys.js";
 import {
   BOLT_MAGIC,
   BOLT_VERSION,
   type BoltEntry,
   BUCKET_FLAG,
   BUCKET_HEADER_BYTES,
-  compareBytes,
   corrupt,
   ELEMENT_BYTES,
   EtcdSnapshotError,

@@ -1,12 +1,13 @@
 /** Converts the state of a store into an etcd database (schema.ts). */
 import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { compareBytes } from "../../protocol/keys.js";
 import { type FrozenLeases, freezeLeases } from "../leases/records.js";
 import type { KvMachine } from "../machine.js";
 import { type RecordView, walking } from "../mvcc/records.js";
 import { sorting } from "../sorting.js";
 import { STEP_KEYS, type Steps } from "../steps.js";
 import { authBuckets } from "./auth-buckets.js";
-import { type BoltEntry, compareBytes } from "./bolt-format.js";
+import type { BoltEntry } from "./bolt-format.js";
 import { type BoltBuckets, type BoltFile, planningBoltFile } from "./bolt-writer.js";
 import { encodeAlarm, encodeLease, encodeRevision, encodeUint64, MEMBERSHIP_BUCKETS, MetaKey } from "./schema.js";
 

@@ -5,6 +5,7 @@
  * Source: "gRPC over HTTP2" and "gRPC Compression". The error messages are those of gRPC for Go.
  */
 import { gunzipSync } from "node:zlib";
+import { errorMessage } from "@quorate/raft/core";
 import { GrpcCode, GrpcError } from "./status.js";
 
 const IDENTITY = "identity";
@@ -28,10 +29,7 @@ export function decompress(message: Uint8Array, encoding: string | undefined, ma
   } catch (error) {
     if (isTooLarge(error))
       throw new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, `grpc: received message after decompression larger than max ${maxBytes}`);
-    throw new GrpcError(
-      GrpcCode.INTERNAL,
-      `grpc: failed to decompress the received message: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    throw new GrpcError(GrpcCode.INTERNAL, `grpc: failed to decompress the received message: ${errorMessage(error)}`);
   }
 }
 

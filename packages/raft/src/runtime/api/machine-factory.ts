@@ -2,6 +2,7 @@
  * Validates the `stateMachine` factory and its result when the node opens. Otherwise, a missing `snapshot` or `restore` method
  * would surface only after thousands of entries, and on all nodes at about the same time.
  */
+import { errorMessage } from "../../core/error-message.js";
 import { RaftError } from "./errors.js";
 import { executorOf } from "./executor.js";
 import { classOf, invalid, shown } from "./given-options.js";
@@ -33,7 +34,7 @@ export function createMachine<Machine>(make: () => Machine): Machine {
   try {
     machine = make();
   } catch (error) {
-    const message = `the function stateMachine threw: ${error instanceof Error ? error.message : String(error)}`;
+    const message = `the function stateMachine threw: ${errorMessage(error)}`;
     throw new RaftError("failed", message, { outcome: "not-executed", retry: "never", cause: error });
   }
   if (typeof machine !== "object" || machine === null)

@@ -10,6 +10,7 @@
  * their votes, acknowledgments and entries have no effect. The old directory is unchanged, except for a marker file that prevents
  * a node from starting there.
  */
+import { errorMessage } from "../../core/error-message.js";
 import type { Index, LogPosition } from "../../core/types.js";
 import { clusterIdOf, hexadecimal } from "../cluster-id.js";
 import { memberId } from "../member-id.js";
@@ -181,7 +182,7 @@ export function* recoverDirectory(
           `recovered: this directory's cluster was recovered as cluster ${plan.newClusterId}, with the token "${request.token}", in ${target.location}; a node started here would belong to the old cluster. Remove this file only if you abandon the new cluster`,
         );
       } catch (error) {
-        unmarked = error instanceof Error ? error.message : String(error);
+        unmarked = errorMessage(error);
       }
     };
     const member = { ...owner, address: request.address };

@@ -6,6 +6,7 @@
  * Everything runs in one thread without clocks or randomness. The first error names the effect and what the disk kept, so that it
  * can be reproduced.
  */
+import { errorMessage } from "../../core/error-message.js";
 import type { Disk } from "../../runtime/ports.js";
 import { applyEffect, copyOf, type DiskState, describeEffect, stateOf } from "./disk-state.js";
 import { imagesOf } from "./images.js";
@@ -135,7 +136,7 @@ function checkDisk<Expected, Found>(
   try {
     found = recover(disk.mount());
   } catch (error) {
-    throw new Complaint(`${words}: it fails to open: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Complaint(`${words}: it fails to open: ${errorMessage(error)}`);
   }
   const complaint = judge(found, expected);
   if (complaint !== null) throw new Complaint(`${words}: ${complaint}`);

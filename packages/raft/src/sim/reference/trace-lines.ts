@@ -3,6 +3,7 @@
  * Unknown fields and empty lines are ignored. A missing or invalid field is an error.
  */
 import { matchAcrossCopies } from "../../core/error-identity.js";
+import { errorMessage } from "../../core/error-message.js";
 import type { TraceMessage, TraceRecord } from "./trace.js";
 
 const FORMAT = "quorate-raft-trace";
@@ -48,7 +49,7 @@ function parseLine(content: string, line: number): unknown {
   try {
     return JSON.parse(content);
   } catch (error) {
-    throw new TraceError(line, `not JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw new TraceError(line, `not JSON: ${errorMessage(error)}`);
   }
 }
 

@@ -2,6 +2,7 @@
  * Wraps calls into the user's state machine. An exception or an invalid return value fails the node, with an error that says what
  * happened and where. The same input would fail on every node, and continuing would only let the nodes diverge.
  */
+import { errorMessage } from "../../../core/error-message.js";
 import type { Entry } from "../../../core/types.js";
 import type { CommittedEntry, Results } from "../../api/state-machine.js";
 
@@ -36,7 +37,7 @@ export function guardApply<T>(what: string, entries: readonly Entry[], commands:
   try {
     return guard(what, body);
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = errorMessage(error);
     throw new StateMachineFailure(`${message}. ${describeBatch(entries, commands)}`, causeOf(error));
   }
 }
