@@ -9,7 +9,7 @@ export interface MachineFacts {
   readonly kernel: string;
   readonly fileSystem: string;
   readonly node: string;
-  /** Tasks that wanted a core in the minute before the run; much above 0 means that the machine was not quiet. */
+  /** The one-minute load average before the run. A value well above 0 means that the machine was busy. */
   readonly loadBefore: number;
   /** The first line of `--version`; null where the program is not installed. */
   readonly etcd: string | null;

@@ -24,7 +24,7 @@ export function wrongImports(sources: Sources, allowed: Allowed): string[] {
   for (const [path, imports] of importsOf(sources)) {
     const folder = folderOf(path);
     if (folder === null) {
-      wrong.push(`${path}: no such folder in the house`);
+      wrong.push(`${path}: no such folder in layout.ts`);
       continue;
     }
     for (const each of imports) {

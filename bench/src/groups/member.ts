@@ -1,4 +1,4 @@
-/** One of the three processes of `npm run bench -- groups`: it opens its part, makes groups if it is told to, and says how they are. */
+/** One of the three processes of `npm run bench -- groups`. It opens a host, creates groups on request, and reports their status. */
 import { type Founder, openRaftHost, type RaftHost } from "@quorate/raft";
 import { TallyMachine } from "../embedded/tally-machine.js";
 

@@ -1,6 +1,6 @@
 /**
- * As much of HTTP/2 (RFC 9113) as it takes to hold many gRPC calls open and count what comes, for little processor time: what is measured
- * shares the machine with this client. The windows are opened once, as far as they go: 2 GiB for a connection.
+ * A minimal HTTP/2 client (RFC 9113) that holds many gRPC calls open and counts their messages. It must use little CPU, because it
+ * shares the machine with the server. Flow-control windows are set once, to their maximum of 2 GiB per connection.
  */
 import { connect, type Socket } from "node:net";
 import { BenchFailure } from "../failure.js";
@@ -93,7 +93,7 @@ export class RawHttp2 {
   }
 }
 
-/** The headers of a gRPC call, each as a literal that no table remembers (RFC 7541 section 6.2.2), so they serve for every call. */
+/** The headers of a gRPC call, as literals without indexing (RFC 7541 section 6.2.2), so every call can reuse the block. */
 export function headerBlock(path: string): Buffer {
   const headers = {
     ":method": "POST",

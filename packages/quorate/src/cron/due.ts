@@ -54,8 +54,8 @@ export function dueAtOf(job: StoredJob, after: TickAfter): number | null {
   const first = parsed === undefined ? stored : parsed;
   // A tick that has been attempted stays due, whatever the pattern is now. If a job's first run is manual, its record has no real tick.
   const tick = Date.parse(record?.tick ?? EPOCH);
-  const isOwed = record !== null && covered < tick && (record.manualTick === undefined || after(record, tick - 1) === tick);
-  if (isOwed) return earliest([first, tick]);
+  const isStillDue = record !== null && covered < tick && (record.manualTick === undefined || after(record, tick - 1) === tick);
+  if (isStillDue) return earliest([first, tick]);
   // Any other tick is due only if the pattern still has it.
   const current = first === null ? null : after(job, first - 1);
   return earliest([current === undefined ? first : current, ...added]);

@@ -34,7 +34,7 @@ function run(endpoints: readonly string[], change: WantedMemberChange | null, ti
       nowMs: () => performance.now(),
     },
   );
-  // It is looked at later, maybe after it has failed.
+  // The test may await this promise after it has been rejected, which must not count as an unhandled rejection.
   code.catch(() => {});
   return { lines, drawn, code };
 }
@@ -42,7 +42,7 @@ function run(endpoints: readonly string[], change: WantedMemberChange | null, ti
 async function real() {
   const single = await openSingle(true, { electionTimeoutMs: 2000 });
   ends.push(() => single.close());
-  // Until it has committed something, it takes no change from a program that does not ask again.
+  // A new leader rejects membership changes until its first commit, and not every caller retries.
   await single.server.node.read(() => null);
   const folder = mkdtempSync(join(tmpdir(), "quorate-member-"));
   ends.push(async () => rmSync(folder, { recursive: true, force: true }));
@@ -95,7 +95,7 @@ describe("quorate member, with real nodes", () => {
       () => "both to know it",
     );
 
-    // Asked by way of b, it is a that is asked in the end, because it leads: only it knows how far the logs are.
+    // A command that is sent to b ends up querying a, because only the leader knows the replication progress.
     await until(
       () => b.node.status().commitIndex === single.server.node.status().commitIndex,
       () => "b to have caught up",
@@ -108,7 +108,7 @@ describe("quorate member, with real nodes", () => {
       expect.stringMatching(/^b +[0-9a-f]+ +voter +127\.0\.0\.1:\d+ .* \d+ of \d+$/),
     ]);
 
-    // The leader leaves by way of itself; what was asked is told all the same.
+    // The leader handles its own removal, and the command still reports the result.
     const removing = run([endpoint, endpointB], { kind: "remove", names: ["a"] });
     expect(await removing.code).toBe(0);
     expect(removing.lines.at(-1)).toMatch(/^done \(configuration \d+\): voters b$/);
@@ -197,7 +197,7 @@ describe("quorate member, with real nodes", () => {
   });
 });
 
-// ---- Played nodes ----
+// ---- Mock nodes ----
 
 const VIEW: MembersView = {
   clusterId: "00000000000000ff",
@@ -233,7 +233,7 @@ const VIEW: MembersView = {
 };
 const WITHOUT_B: MembersView = { ...VIEW, members: VIEW.members.slice(0, 1) };
 
-async function played(
+async function mockNode(
   list: (response: ServerResponse) => void,
   change: (body: string, response: ServerResponse) => void,
 ): Promise<string> {
@@ -255,7 +255,7 @@ describe("quorate member, with nodes that fail during a change", () => {
   it("after losing the connection, checks the membership instead of submitting the change twice", async () => {
     let asked = 0;
     let views = 0;
-    const endpoint = await played(
+    const endpoint = await mockNode(
       (response) => {
         views += 1;
         response.end(JSON.stringify(views === 1 ? VIEW : WITHOUT_B));
@@ -274,7 +274,7 @@ describe("quorate member, with nodes that fail during a change", () => {
   it("after an unknown outcome, waits for the change in progress instead of submitting it again", async () => {
     const bodies: unknown[] = [];
     const underWay: MembersView = { ...VIEW, configuration: { ...VIEW.configuration, joint: true } };
-    const endpoint = await played(
+    const endpoint = await mockNode(
       (response) => response.end(JSON.stringify(bodies.length === 0 ? VIEW : bodies.length === 1 ? underWay : WITHOUT_B)),
       (body, response) => {
         bodies.push((JSON.parse(body) as { readonly change: unknown }).change);
@@ -293,7 +293,7 @@ describe("quorate member, with nodes that fail during a change", () => {
 
   it("a final request that times out does not hide why the change failed", async () => {
     let isAsked = false;
-    const endpoint = await played(
+    const endpoint = await mockNode(
       (response) => {
         if (!isAsked) response.end(JSON.stringify(VIEW));
       },
@@ -308,7 +308,7 @@ describe("quorate member, with nodes that fail during a change", () => {
 
   it("--json prints only the final membership, without progress", async () => {
     let asked = false;
-    const endpoint = await played(
+    const endpoint = await mockNode(
       (response) => response.end(JSON.stringify(asked ? WITHOUT_B : VIEW)),
       (_body, response) => {
         asked = true;
@@ -327,19 +327,19 @@ describe("quorate member, with nodes that fail during a change", () => {
   });
 
   it("reports an unparsable response, and a missing one", async () => {
-    const rubbish = await played(
+    const rubbish = await mockNode(
       (response) => response.end("{}"),
       () => {},
     );
     await expect(run([rubbish], null).code).rejects.toThrow(
       `no endpoint is available (check --endpoints): ${rubbish}: sent a malformed response`,
     );
-    const mute = await played(
+    const mute = await mockNode(
       () => {},
       () => {},
     );
     await expect(run([mute], null, 200).code).rejects.toThrow(`${mute}: no response within 200 ms`);
-    const none = await played(
+    const none = await mockNode(
       (response) => {
         response.statusCode = 404;
         response.end("404 page not found");
@@ -359,7 +359,7 @@ describe("the output of quorate member", () => {
       "a     1   leader   h:1       http://h:2  1,234 of 1,234",
       "b     2   learner  h:3       -           7 of 1,234, not connected",
     ]);
-    // A new leader has heard nobody yet: that is not an empty log.
+    // A member that has not responded to a new leader yet must not be shown as having an empty log.
     const silent = VIEW.members.map((member) => ({ ...member, matchIndex: 0, connected: true }));
     expect(renderMembers({ ...VIEW, members: silent })[2]).toMatch(/ no response yet$/);
     const staged = { promote: ["b"], remove: ["a"], demote: [] };

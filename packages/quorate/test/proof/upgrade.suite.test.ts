@@ -122,7 +122,7 @@ test.skipIf(OLD === "")(
     servers.startAll(OLD);
     await servers.waitForLeader();
     const clients = servers.endpoints.map((endpoint) => connect([endpoint], 5000));
-    /** Through every server, enough for several snapshots; tells how many were taken. */
+    /** Writes enough through every server for several snapshots. Returns the number of accepted writes. */
     const write = async (round: string): Promise<number> => {
       let taken = 0;
       for (let each = 0; each < 60; each += 1) {
@@ -171,7 +171,7 @@ test.skipIf(OLD === "")(
   },
 );
 
-/** LeaseGrant of an hour at one member, with a second to answer; its code and text. */
+/** Requests a one-hour lease from one member, with a one-second timeout. Returns the status code and text. */
 async function grantLease(endpoint: string): Promise<Pick<Answer, "code" | "text">> {
   const request = new WireWriter(8);
   request.int64Field(1, 3600);

@@ -17,14 +17,14 @@ import type { Member } from "./member.js";
 export function agree<Machine extends StateMachine>(
   cluster: Cluster<Machine>,
   members: readonly Member<Machine>[],
-  everybody = false,
+  areAllUp = false,
 ): boolean {
   const leader = members
     .map((member) => (member.instance?.opened === true && !member.instance.clock.isPaused ? cluster.raftOf(member) : null))
     .find((raft) => raft?.role === "leader");
   if (leader === undefined || leader === null) return false;
   const { configuration, lastLogIndex: last } = leader;
-  if (isJoint(configuration) || (everybody && waitsFor(configuration, members))) return false;
+  if (isJoint(configuration) || (areAllUp && waitsFor(configuration, members))) return false;
   for (const member of membersOf(configuration, members)) {
     const raft = member.instance?.opened === true ? cluster.raftOf(member) : null;
     if (raft === null || raft.recovering !== null) return false;
@@ -84,11 +84,11 @@ export function compareStates<Machine extends StateMachine>(
 
 /** Describes a member, for a failure report. */
 export function describeMember<Machine extends StateMachine>({ instance, outOfService }: Member<Machine>): string {
-  const aside = outOfService === null ? "" : ` (${outOfService})`;
-  if (instance === null) return `down${aside}`;
+  const serviceNote = outOfService === null ? "" : ` (${outOfService})`;
+  if (instance === null) return `down${serviceNote}`;
   const { state, role, currentTerm, leader, lastLogIndex, commitIndex, lastApplied, peers, recovering } = instance.host.status();
   const links = peers.filter(({ connected }) => connected).map(({ name }) => name);
-  return `${recovering === null ? "" : `${recovering}; `}${state}${aside}${instance.clock.isPaused ? ", paused" : ""}, ${role} in term ${currentTerm} under ${leader?.name ?? "nobody"}, log ${lastLogIndex}, committed ${commitIndex}, applied ${lastApplied}, connected to ${links.join(" ")}`;
+  return `${recovering === null ? "" : `${recovering}; `}${state}${serviceNote}${instance.clock.isPaused ? ", paused" : ""}, ${role} in term ${currentTerm} under ${leader?.name ?? "nobody"}, log ${lastLogIndex}, committed ${commitIndex}, applied ${lastApplied}, connected to ${links.join(" ")}`;
 }
 
 /** A checksum of the session table as a snapshot would hold it. */

@@ -350,12 +350,12 @@ export class VirtualNetwork<Note = never> {
 
   #flush(connection: Connection<Note>): void {
     if (!connection.open || connection.queue.length === 0) return;
-    const parcels = connection.queue;
+    const packets = connection.queue;
     connection.queue = [];
     // Once a connection has a flow, it keeps it, so that its order survives a change of the weather.
     const flow = this.#flows.get(connection) ?? (this.#weather.links === undefined ? null : this.#addFlow(connection));
-    if (flow === null) this.#propagate(connection, parcels, false);
-    else this.#links.send(flow, parcels);
+    if (flow === null) this.#propagate(connection, packets, false);
+    else this.#links.send(flow, packets);
   }
 
   #addFlow(connection: Connection<Note>): Flow<Note> {
@@ -364,8 +364,8 @@ export class VirtualNetwork<Note = never> {
       to: hostOf(connection.to.address),
       packets: [],
       sentBytes: 0,
-      departed: (parcels, isPartial) => {
-        if (connection.open) this.#propagate(connection, parcels, isPartial);
+      departed: (packets, isPartial) => {
+        if (connection.open) this.#propagate(connection, packets, isPartial);
         else flow.packets.length = 0;
       },
     };
@@ -373,22 +373,22 @@ export class VirtualNetwork<Note = never> {
     return flow;
   }
 
-  #propagate(connection: Connection<Note>, parcels: readonly Packet<Note>[], isPartial: boolean): void {
+  #propagate(connection: Connection<Note>, packets: readonly Packet<Note>[], isPartial: boolean): void {
     const { scheduler } = this.#options;
     let bytes = 0;
-    for (const { payload } of parcels) bytes += payload.length;
+    for (const { payload } of packets) bytes += payload.length;
     const extra =
       this.#slowness.size === 0 ? 0 : (this.#slowness.get(pairOf(connection.from.address, connection.to.address)) ?? 0);
     const arrival = Math.max(connection.lastArrival, scheduler.now() + this.#delay() + extra);
     connection.lastArrival = arrival;
-    for (const { note } of parcels)
+    for (const { note } of packets)
       if (note !== null) this.onDeparted?.(connection.from.address, connection.to.address, note, arrival);
     this.#later(connection.to, arrival - scheduler.now(), () => {
       connection.queuedBytes -= bytes;
       if (this.#isGone(connection)) return;
       if (connection.stalled.length > 0 || this.isCut(connection.from.address, connection.to.address))
-        return this.#stall(connection, parcels);
-      for (const parcel of parcels) this.#arrive(connection, parcel);
+        return this.#stall(connection, packets);
+      for (const packet of packets) this.#arrive(connection, packet);
       if (isPartial && connection.channel === "main" && !this.#isGone(connection)) this.#reportProgress(connection);
     });
   }
@@ -414,14 +414,14 @@ export class VirtualNetwork<Note = never> {
   }
 
   /** A protocol message may be lost, duplicated or late. Everything else arrives. */
-  #arrive(connection: Connection<Note>, parcel: Packet<Note>): void {
+  #arrive(connection: Connection<Note>, packet: Packet<Note>): void {
     const { lossPerMille, duplicatePerMille, reorderPerMille } = this.#weather;
-    if (parcel.note !== null && lossPerMille + duplicatePerMille + reorderPerMille > 0) {
+    if (packet.note !== null && lossPerMille + duplicatePerMille + reorderPerMille > 0) {
       const { random } = this.#options;
       const report = (what: NetworkIncident): void => this.onIncident?.(what, connection.from.address, connection.to.address);
       const later = (): void =>
         this.#later(connection.to, this.#delay() * random.between(1, 20), () => {
-          if (!this.#isGone(connection)) this.#deliver(connection, parcel);
+          if (!this.#isGone(connection)) this.#deliver(connection, packet);
         });
       if (random.chance(lossPerMille)) return report("lost");
       if (random.chance(duplicatePerMille)) {
@@ -433,7 +433,7 @@ export class VirtualNetwork<Note = never> {
         return later();
       }
     }
-    this.#deliver(connection, parcel);
+    this.#deliver(connection, packet);
   }
 
   #deliver({ from, to, channel, hello }: Connection<Note>, { payload, note }: Packet<Note>): void {
@@ -446,13 +446,13 @@ export class VirtualNetwork<Note = never> {
   }
 
   /** Holds messages back during a partition. If it heals before the connection breaks, they arrive late. */
-  #stall(connection: Connection<Note>, parcels: readonly Packet<Note>[]): void {
+  #stall(connection: Connection<Note>, packets: readonly Packet<Note>[]): void {
     const first = connection.stalled.length === 0;
-    connection.stalled.push(...parcels);
-    if (!first || parcels.length === 0) return;
+    connection.stalled.push(...packets);
+    if (!first || packets.length === 0) return;
     this.onIncident?.("stalled", connection.from.address, connection.to.address);
-    const patience = this.#options.random.between(20_000, 2_000_000);
-    this.#options.scheduler.schedule(patience, () => {
+    const timeoutMicros = this.#options.random.between(20_000, 2_000_000);
+    this.#options.scheduler.schedule(timeoutMicros, () => {
       if (connection.stalled.length > 0 && connection.open) this.#break(connection, "the connection was lost");
     });
   }
@@ -460,12 +460,12 @@ export class VirtualNetwork<Note = never> {
   #releaseStalled(from: string, to: string): void {
     for (const connection of this.#on(from)?.dialled.values() ?? []) {
       if (hostOf(connection.to.address) !== hostOf(to) || connection.stalled.length === 0) continue;
-      const parcels = connection.stalled;
+      const packets = connection.stalled;
       this.onIncident?.("arrivedLate", from, to);
       this.#later(connection.to, this.#delay(), () => {
         connection.stalled = [];
         if (this.#isGone(connection)) return;
-        for (const parcel of parcels) this.#arrive(connection, parcel);
+        for (const packet of packets) this.#arrive(connection, packet);
       });
     }
   }

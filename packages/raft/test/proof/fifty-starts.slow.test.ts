@@ -15,7 +15,7 @@ afterEach(async () => {
 
 /** Starts all processes, releases them at the same time, and resolves with the one that acquires the directory. */
 async function compete(cluster: Cluster): Promise<Child> {
-  // At the lowest priority: fifty programs must not take the time that other tests measure.
+  // The lowest priority keeps fifty processes from starving concurrent tests.
   const start = (): Child => cluster.start("a", { environment: { HOLD: "1" }, under: ["nice", "-n", "19"] });
   const children = Array.from({ length: STARTS }, start);
   for (const child of children) await child.waitForLine((line) => line === '{"type":"holding"}', "that it is ready");
@@ -45,7 +45,7 @@ test("exactly one of fifty simultaneous starts succeeds, even if a killed proces
   second.kill("SIGKILL");
   await second.ended;
 
-  // And one alone starts at once, finds the two lives before it, and tidies up behind itself.
+  // Without competition, a process starts immediately, recovers the data of both earlier runs, and cleans up when it exits.
   await cluster.restart("a");
   await cluster.leader();
   expect((await cluster.add("a", 7)).ok).toBe(true);

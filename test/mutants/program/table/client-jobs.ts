@@ -149,8 +149,8 @@ export const CLIENT_JOBS: readonly Mutant[] = [
     {
       id: "CJ08",
       title: "a tick that has failed is no longer due after an edit of the pattern",
-      find: "if (isOwed) return earliest([first, tick]);",
-      replace: "void isOwed;",
+      find: "if (isStillDue) return earliest([first, tick]);",
+      replace: "void isStillDue;",
     },
     {
       id: "CJ09",

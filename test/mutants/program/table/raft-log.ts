@@ -198,8 +198,8 @@ export const LOG: readonly Mutant[] = [
     {
       id: "WL25",
       title: "files from another incarnation of the node are accepted",
-      find: "if (is.incarnation !== owner.incarnation)",
-      replace: "if (is.incarnation !== owner.incarnation && is.name !== owner.name)",
+      find: "if (found.incarnation !== owner.incarnation)",
+      replace: "if (found.incarnation !== owner.incarnation && found.name !== owner.name)",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/joint-commit.ts", "runtime/log/log-joint", [

@@ -72,14 +72,14 @@ export const READS: readonly Mutant[] = [
     {
       id: "RD07",
       title: "a read with a minimum index is served before that index is applied",
-      find: "if (isThere && atLeast !== null && atLeast <= running.raft.lastApplied)",
-      replace: "if (isThere && atLeast !== null)",
+      find: "if (canReadNow && atLeast !== null && atLeast <= running.raft.lastApplied)",
+      replace: "if (canReadNow && atLeast !== null)",
     },
     {
       id: "RD17",
       title: "a local read sees a partially applied command",
-      find: "const isThere = running !== null && !running.host.isBusy &&",
-      replace: "const isThere = running !== null &&",
+      find: "const canReadNow = running !== null && !running.host.isBusy &&",
+      replace: "const canReadNow = running !== null &&",
       caughtBy: { file: "runtime/apply-in-steps" },
     },
   ]),

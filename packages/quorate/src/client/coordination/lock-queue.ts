@@ -23,10 +23,10 @@ import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
 import type { Lock, TryLockOptions } from "./lock.js";
 import { POLL_MS } from "./own-key.js";
-import { MIN_REQUEST_MS, type Opening, Queue, type QueueOptions, type QueuePosition } from "./queue.js";
+import { type FirstTxn, MIN_REQUEST_MS, Queue, type QueueOptions, type QueuePosition } from "./queue.js";
 
-export async function acquireLock(context: LockContext, name: string, options: QueueOptions, opening?: Opening): Promise<Lock> {
-  return await new LockQueue(context, name, options, opening).acquire();
+export async function acquireLock(context: LockContext, name: string, options: QueueOptions, firstTxn?: FirstTxn): Promise<Lock> {
+  return await new LockQueue(context, name, options, firstTxn).acquire();
 }
 
 export async function tryLock(context: LockContext, name: string, options: TryLockOptions): Promise<Lock | null> {
@@ -40,11 +40,11 @@ export async function tryLock(context: LockContext, name: string, options: TryLo
 }
 
 class LockQueue extends Queue {
-  readonly #opening: Opening | undefined;
+  readonly #firstTxn: FirstTxn | undefined;
 
-  constructor(context: LockContext, name: string, options: QueueOptions, opening: Opening | undefined) {
+  constructor(context: LockContext, name: string, options: QueueOptions, firstTxn: FirstTxn | undefined) {
     super(context, name, options);
-    this.#opening = opening;
+    this.#firstTxn = firstTxn;
   }
 
   protected get label(): string {
@@ -52,16 +52,16 @@ class LockQueue extends Queue {
   }
 
   protected async enter(claim: Claim): Promise<QueuePosition> {
-    if (this.#opening !== undefined || this.remainingMs() <= 0) {
-      const entry = entryIfFree(this.nameBytes, this.candidate(claim), this.#opening?.request);
+    if (this.#firstTxn !== undefined || this.remainingMs() <= 0) {
+      const entry = entryIfFree(this.nameBytes, this.candidate(claim), this.#firstTxn?.request);
       const { header, responses, isRepeated } = await this.submit(claim, [entry]).catch((error: unknown) => {
-        this.#opening?.abandoned();
+        this.#firstTxn?.abandoned();
         throw error;
       });
       const { succeeded, found } = conditionalOf(responses[0]);
       claim.answered(succeeded ? header.revision : 0, isRepeated);
       if (succeeded) {
-        this.#opening?.executed(claim);
+        this.#firstTxn?.executed(claim);
         return { header, others: [], isAcquired: true };
       }
       if (found !== undefined && found.lease !== claim.lease.id && isCandidate(this.nameBytes, found))

@@ -28,7 +28,7 @@ import { keyBytes } from "../data/keys.js";
 import { txn } from "../data/kv.js";
 import type { Claim } from "./claim.js";
 import type { LockContext } from "./context.js";
-import type { Opening } from "./queue.js";
+import type { FirstTxn } from "./queue.js";
 import { FINISH_MS, recordResult } from "./record-result.js";
 
 /** `close` does not wait for a call that is acquiring its lock, so the withdrawal of that call may come after the drain. */
@@ -42,7 +42,7 @@ export interface Completion {
   readonly cleanedUp: Promise<unknown>;
 }
 
-export class OnceAttempt implements Opening {
+export class OnceAttempt implements FirstTxn {
   readonly #context: LockContext;
   readonly #marker: Uint8Array;
   readonly #key: Uint8Array;
@@ -60,7 +60,7 @@ export class OnceAttempt implements Opening {
   }
 
   /** Starts the attempt, unless the previous holder has completed the work. */
-  get request(): Opening["request"] {
+  get request(): FirstTxn["request"] {
     return { compare: [wasCreatedAt(this.#marker, 0)], success: [putOp({ key: this.#key, value: this.#id })] };
   }
 

@@ -39,7 +39,7 @@ export interface QueueOptions extends LockOptions {
 }
 
 /** The holder's first transaction. If the lock is free, it travels with the entry, which saves a commit. */
-export interface Opening {
+export interface FirstTxn {
   /** If a comparison fails, the call joins the queue without it. */
   readonly request: Pick<TxnRequest, "compare" | "success">;
   executed(claim: Claim): void;

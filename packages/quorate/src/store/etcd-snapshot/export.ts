@@ -3,7 +3,7 @@ import { encodeUtf8Lossy } from "@quorate/raft/core";
 import { compareBytes } from "../../protocol/keys.js";
 import { type FrozenLeases, freezeLeases } from "../leases/records.js";
 import type { KvMachine } from "../machine.js";
-import { type RecordView, walking } from "../mvcc/records.js";
+import { type RecordView, walkRecords } from "../mvcc/records.js";
 import { sorting } from "../sorting.js";
 import { STEP_KEYS, type Steps } from "../steps.js";
 import { authBuckets } from "./auth-buckets.js";
@@ -59,7 +59,7 @@ function* keyEntries(
   revision: number,
   compactedRevision: number,
 ): Generator<BoltEntry | null, void, undefined> {
-  for (const cursor of walking(view, revision)) {
+  for (const cursor of walkRecords(view, revision)) {
     if (cursor === null) yield null;
     else if (!cursor.isDead(compactedRevision)) {
       const { modRevision, sub, isTombstone, bytes, bodyStart, bodyLength } = cursor;

@@ -8,7 +8,7 @@ import { LEASES_LIMIT } from "../leases/table.js";
 import { KvMachine } from "../machine.js";
 import type { MvccStore } from "../mvcc/mvcc.js";
 import { leaseOf } from "../mvcc/record-fields.js";
-import { walking } from "../mvcc/records.js";
+import { walkRecords } from "../mvcc/records.js";
 import { isValidRecord } from "../mvcc/valid-record.js";
 import { STEP_KEYS, type Steps } from "../steps.js";
 import { readAuth } from "./auth-buckets.js";
@@ -176,7 +176,7 @@ class Load {
   private *replacingMissingLeases(): Steps<void> {
     const { records, leases, currentRevision } = this.store;
     const before = leases.size;
-    for (const cursor of walking(records.freeze(), currentRevision)) {
+    for (const cursor of walkRecords(records.freeze(), currentRevision)) {
       if (cursor === null) yield;
       else if (cursor.supersededAt === 0) {
         const id = leaseOf(cursor);

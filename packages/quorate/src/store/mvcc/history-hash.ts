@@ -15,7 +15,7 @@ import { encodeUtf8Lossy } from "@quorate/raft/core";
 import { crc32c } from "@quorate/raft/runtime";
 import { COMPACTED, FUTURE_REVISION, type StoreFault } from "../../protocol/faults.js";
 import { STEP_KEYS, type Steps } from "../steps.js";
-import { type RecordCursor, type RecordLog, type RecordView, walking } from "./records.js";
+import { type RecordCursor, type RecordLog, type RecordView, walkRecords } from "./records.js";
 
 const BUCKET = encodeUtf8Lossy("key");
 const UNDERSCORE = 0x5f;
@@ -68,7 +68,7 @@ export class CompactionHashes {
     if (this.known.length > MAX_COMPACTION_HASHES) this.known.shift();
   }
 
-  *finding(revision: number): Steps<KnownHash | undefined> {
+  *lookUp(revision: number): Steps<KnownHash | undefined> {
     while (this.pending?.revision === revision) {
       this.step();
       yield;
@@ -79,7 +79,7 @@ export class CompactionHashes {
 
 /** Hashes up to the revision `asked` (0: the current one), as the store is at the first step. */
 export function* hashingHistory(store: HashedStore, asked: number): Steps<HistoryHash | StoreFault> {
-  const known = asked > 0 ? yield* store.compactionHashes.finding(asked) : undefined;
+  const known = asked > 0 ? yield* store.compactionHashes.lookUp(asked) : undefined;
   const { currentRevision, compactedRevision } = store;
   if (known !== undefined) return { ...known, currentRevision };
   if (asked > 0 && asked < compactedRevision) return COMPACTED;
@@ -99,7 +99,7 @@ function* hashing(records: RecordView, compactedRevision: number, revision: numb
   const headView = new DataView(head.buffer);
   head[8] = UNDERSCORE;
   head[17] = TOMBSTONE_MARK;
-  for (const cursor of walking(records, revision, isCompaction ? Number.POSITIVE_INFINITY : STEP_KEYS)) {
+  for (const cursor of walkRecords(records, revision, isCompaction ? Number.POSITIVE_INFINITY : STEP_KEYS)) {
     if (cursor === null) {
       yield;
       continue;
@@ -107,7 +107,7 @@ function* hashing(records: RecordView, compactedRevision: number, revision: numb
     const { modRevision, isTombstone, sub } = cursor;
     if (cursor.isDead(compactedRevision) || (isTombstone && modRevision === compactedRevision)) continue;
     if (modRevision <= compactedRevision && !isNewest(cursor)) {
-      leavesOut ??= yield* finding(records, revision, isKept);
+      leavesOut ??= yield* someRecord(records, revision, isKept);
       if (leavesOut) continue;
     }
     headView.setUint32(0, Math.floor(modRevision / TWO_TO_32));
@@ -119,8 +119,8 @@ function* hashing(records: RecordView, compactedRevision: number, revision: numb
   return { hash: crc, revision, compactedRevision };
 }
 
-function* finding(records: RecordView, revision: number, isWanted: (cursor: RecordCursor) => boolean): Steps<boolean> {
-  for (const cursor of walking(records, revision)) {
+function* someRecord(records: RecordView, revision: number, isWanted: (cursor: RecordCursor) => boolean): Steps<boolean> {
+  for (const cursor of walkRecords(records, revision)) {
     if (cursor === null) yield;
     else if (isWanted(cursor)) return true;
   }

@@ -432,7 +432,7 @@ export function walkSlab(slab: Slab, end: number, cursor: RecordCursor, visit: (
 }
 
 /** Yields a cursor on each record up to a revision, in order, and null when it is time for a pause. */
-export function* walking(
+export function* walkRecords(
   { slabs, lastUsed }: RecordView,
   revision: number,
   stepRecords = STEP_KEYS,

@@ -73,7 +73,7 @@ export function refuseProposal(
     checkTimeout(timeoutMs) ??
     checkCaller(caller) ??
     refuseSize(node, command) ??
-    refuseMore(node, command, caller)
+    refuseOverload(node, command, caller)
   );
 }
 
@@ -104,7 +104,7 @@ export function submitSessionRequest(
   settle: SettleProposal,
   caller: string,
 ): GiveUp | null {
-  const refusal = unavailable(node) ?? outdated(node) ?? refuseMore(node, request, caller);
+  const refusal = unavailable(node) ?? outdated(node) ?? refuseOverload(node, request, caller);
   if (refusal !== null) return settleNow(settle, refusal);
   const proposal = add(node, createProposal("session", caller, request, expiry, 0, settle));
   return (code) => node.proposals.abandon(proposal, code);
@@ -112,7 +112,7 @@ export function submitSessionRequest(
 
 function add(node: RequestTarget, proposal: Proposal): Proposal {
   node.proposals.add(proposal);
-  if (node.running === null) expireUndriven(node, expiryOf(proposal));
+  if (node.running === null) expireWithoutDriver(node, expiryOf(proposal));
   else node.running.driver.schedule();
   return proposal;
 }
@@ -137,8 +137,8 @@ export function submitRead<Machine extends StateMachine>(
   const atLeast = wanted === null ? null : Math.max(wanted, replayIndex);
   // While a batch is partly applied, the state is inconsistent, so all reads wait for the batch to finish. A query with a
   // time limit always waits for the next turn, in which concurrent queries share a slice.
-  const isThere = running !== null && !running.host.isBusy && query === undefined;
-  if (isThere && atLeast !== null && atLeast <= running.raft.lastApplied) return settleNow(settle, null, running.host.machine);
+  const canReadNow = running !== null && !running.host.isBusy && query === undefined;
+  if (canReadNow && atLeast !== null && atLeast <= running.raft.lastApplied) return settleNow(settle, null, running.host.machine);
   if (reads.count >= options.maxPendingReads)
     return settleNow(
       settle,
@@ -155,7 +155,7 @@ export function submitRead<Machine extends StateMachine>(
     },
   };
   reads.add(read, atLeast);
-  if (running === null) expireUndriven(node, read.expiresAt);
+  if (running === null) expireWithoutDriver(node, read.expiresAt);
   else running.driver.schedule();
   return () => reads.settle(read, notExecuted("aborted", "the signal was aborted before the read was confirmed"));
 }
@@ -180,12 +180,12 @@ export function submitQuery<Machine extends StateMachine, T>(
   timeLimit?: ReadOptions["timeLimit"],
 ): (() => void) | null {
   let giveUp: (() => void) | null = null;
-  const usually = (asked: Exclude<Consistency, "lease">, leftMs: number | undefined): void => {
+  const readWithoutLease = (asked: Exclude<Consistency, "lease">, leftMs: number | undefined): void => {
     giveUp = readAndQuery(node, asked, leftMs, query, settle, timeLimit);
   };
   const index = consistency === "lease" ? (node.running?.driver.readByLease() ?? null) : null;
   if (index === null) {
-    usually(consistency === "lease" ? "linearizable" : consistency, timeoutMs);
+    readWithoutLease(consistency === "lease" ? "linearizable" : consistency, timeoutMs);
     return giveUp;
   }
   const begun = node.clock.now();
@@ -194,7 +194,7 @@ export function submitQuery<Machine extends StateMachine, T>(
     isOver = true;
     if (result === null || node.running?.driver.leaseHolds() === true) return settle(error, result);
     const leftMs = (timeoutMs ?? DEFAULT_TIMEOUT_MS) - (node.clock.now() - begun) / 1000;
-    usually("linearizable", Math.max(1, leftMs));
+    readWithoutLease("linearizable", Math.max(1, leftMs));
   };
   const waiting = readAndQuery(node, { atLeast: index }, timeoutMs, query, checkLease, timeLimit);
   if (!isOver) giveUp = waiting;
@@ -304,7 +304,7 @@ function checkChange(wanted: WantedChange): RaftError | null {
 }
 
 /** Enforces deadlines until the cluster has bootstrapped, because there is no driver yet. */
-function expireUndriven(node: RequestTarget, at: Micros): void {
+function expireWithoutDriver(node: RequestTarget, at: Micros): void {
   const { clock, proposals, reads, whenStopped } = node;
   const timer = clock.setTimer(at, () => {
     whenStopped.delete(stop);
@@ -346,7 +346,7 @@ export function refuseSize({ options }: Pick<GroupContext, "options">, command: 
   return null;
 }
 
-function refuseMore({ options, proposals, running }: RequestTarget, command: Uint8Array, caller: string): RaftError | null {
+function refuseOverload({ options, proposals, running }: RequestTarget, command: Uint8Array, caller: string): RaftError | null {
   const lag = running === null ? 0 : running.raft.commitIndex - running.raft.lastApplied;
   if (lag > options.maxApplyLag) {
     const message = `the state machine is ${lag} entries behind the commit index (maxApplyLag): try again shortly`;

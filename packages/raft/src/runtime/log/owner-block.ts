@@ -65,11 +65,11 @@ export function decodeOwnerBlock(
 }
 
 /** Describes the file's owner if it is another node. Otherwise returns null. */
-export function foreignOwner(owner: Owner, is: Owner): string | null {
-  if (hexadecimal(is.clusterId) !== hexadecimal(owner.clusterId))
-    return `belongs to cluster ${hexadecimal(is.clusterId)}, but this node belongs to ${hexadecimal(owner.clusterId)}`;
-  if (is.name !== owner.name) return `belongs to node ${is.name}, but this node is ${owner.name}`;
-  if (is.incarnation !== owner.incarnation)
+export function foreignOwner(owner: Owner, found: Owner): string | null {
+  if (hexadecimal(found.clusterId) !== hexadecimal(owner.clusterId))
+    return `belongs to cluster ${hexadecimal(found.clusterId)}, but this node belongs to ${hexadecimal(owner.clusterId)}`;
+  if (found.name !== owner.name) return `belongs to node ${found.name}, but this node is ${owner.name}`;
+  if (found.incarnation !== owner.incarnation)
     return `belongs to another incarnation of node ${owner.name}: files from two data directories were mixed`;
   return null;
 }

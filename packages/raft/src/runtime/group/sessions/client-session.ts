@@ -105,9 +105,9 @@ export class ClientSession<Machine extends StateMachine> {
           )
         : null);
     // Even if this attempt was not executed, an attempt from before the client restarted may have been.
-    const ofAll = (error: RaftError | null): RaftError | null =>
+    const acrossAttempts = (error: RaftError | null): RaftError | null =>
       error !== null && sequence < this.#inDoubtBelow ? asUnknown(error) : error;
-    if (refusal !== null) return settleNow(settle, ofAll(refusal));
+    if (refusal !== null) return settleNow(settle, acrossAttempts(refusal));
     this.#nextSequence += 1;
     this.#waiting.add(sequence);
     let asked = false;
@@ -117,7 +117,7 @@ export class ClientSession<Machine extends StateMachine> {
       // The command was refused before being submitted, so its sequence number can be reused.
       if (!asked && error?.outcome === "not-executed") this.#nextSequence = sequence;
       if (reply?.type === "result") settle(null, reply);
-      else settle(ofAll(error), null);
+      else settle(acrossAttempts(error), null);
     });
     asked = true;
     return giveUp;
@@ -125,7 +125,7 @@ export class ClientSession<Machine extends StateMachine> {
 
   /** Resets the session's expiry, as any other request does. */
   keepAlive(timeoutMs: number | undefined, settle: (error: RaftError | null) => void): GiveUp | null {
-    return this.#simple("keepAlive", timeoutMs, settle);
+    return this.#sendControl("keepAlive", timeoutMs, settle);
   }
 
   /** Stops keeping the session alive. Unless another client resumes it, it expires. */
@@ -136,13 +136,17 @@ export class ClientSession<Machine extends StateMachine> {
   /** Closes the session. Succeeds even if the session has already ended. */
   close(timeoutMs: number | undefined, settle: (error: RaftError | null) => void): GiveUp | null {
     if (this.#over !== null) return settleNow(settle, null);
-    return this.#simple("close", timeoutMs, (error) => {
+    return this.#sendControl("close", timeoutMs, (error) => {
       this.#end(ended(this.id, "was closed", false));
       settle(error?.code === "sessionExpired" ? null : error);
     });
   }
 
-  #simple(kind: "keepAlive" | "close", timeoutMs: number | undefined, settle: (error: RaftError | null) => void): GiveUp | null {
+  #sendControl(
+    kind: "keepAlive" | "close",
+    timeoutMs: number | undefined,
+    settle: (error: RaftError | null) => void,
+  ): GiveUp | null {
     const refusal = this.#over ?? checkTimeout(timeoutMs);
     return refusal === null ? this.#ask({ kind, session: this.id }, timeoutMs, settle) : settleNow(settle, refusal);
   }

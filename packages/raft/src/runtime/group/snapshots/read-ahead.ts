@@ -5,7 +5,7 @@ import type { MemberId } from "../../../core/types.js";
 type ChunkRead = (chunk: SnapshotPieceRead | null, isDamaged: boolean) => void;
 export type ReadChunk = (request: SnapshotReadRequest, done: ChunkRead) => void;
 
-interface Ahead {
+interface Prefetch {
   readonly request: SnapshotReadRequest;
   /** Null until it has been read. */
   chunk: SnapshotPieceRead | null;
@@ -18,29 +18,29 @@ interface Ahead {
  */
 export function readingAhead(read: ReadChunk, isReceiving: (follower: MemberId) => boolean): ReadChunk {
   /** The chunk of an abandoned transfer stays here until the next request for any follower. */
-  const aheads = new Map<MemberId, Ahead>();
+  const prefetches = new Map<MemberId, Prefetch>();
 
   const readNext = (request: SnapshotReadRequest): void => {
-    const ahead: Ahead = { request, chunk: null, waiting: null };
-    aheads.set(request.to, ahead);
+    const prefetch: Prefetch = { request, chunk: null, waiting: null };
+    prefetches.set(request.to, prefetch);
     read(request, (chunk, isDamaged) => {
-      ahead.chunk = chunk;
+      prefetch.chunk = chunk;
       // A failure that nobody is waiting for may be out of date by the time the chunk is requested.
-      if (chunk === null && aheads.get(request.to) === ahead) aheads.delete(request.to);
-      ahead.waiting?.(chunk, isDamaged);
+      if (chunk === null && prefetches.get(request.to) === prefetch) prefetches.delete(request.to);
+      prefetch.waiting?.(chunk, isDamaged);
     });
   };
 
   return (request, done) => {
-    const ahead = aheads.get(request.to);
-    for (const follower of aheads.keys()) if (follower === request.to || !isReceiving(follower)) aheads.delete(follower);
+    const prefetch = prefetches.get(request.to);
+    for (const follower of prefetches.keys()) if (follower === request.to || !isReceiving(follower)) prefetches.delete(follower);
     const deliver: ChunkRead = (chunk, isDamaged) => {
       if (chunk?.done === false) readNext({ ...request, offset: request.offset + chunk.data.length });
       done(chunk, isDamaged);
     };
-    if (ahead === undefined || !isSameChunk(ahead.request, request)) read(request, deliver);
-    else if (ahead.chunk === null) ahead.waiting = deliver;
-    else deliver(ahead.chunk, false);
+    if (prefetch === undefined || !isSameChunk(prefetch.request, request)) read(request, deliver);
+    else if (prefetch.chunk === null) prefetch.waiting = deliver;
+    else deliver(prefetch.chunk, false);
   };
 }
 

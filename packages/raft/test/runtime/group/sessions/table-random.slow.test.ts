@@ -121,7 +121,7 @@ test("the session table does not depend on how the log is split into batches and
 
 /** The open sessions after each entry, each recomputed from the start of the log. */
 function openBy(log: readonly Entry[], steps: readonly Step[]): readonly (readonly number[])[] {
-  // Cluster time at each entry: within a term what the stamps say, over terms the sum of what each has brought.
+  // The cluster time at an entry is its term's latest stamp, plus the last stamp of each earlier term.
   const times: number[] = [];
   let before = 0;
   let ledFor = 0;
