@@ -56,12 +56,12 @@ export const ELECTION: readonly Mutant[] = [
       replace: "some(({ configuration }) => configuration.members.some((member) => member.id === state.id));",
     },
   ]),
-  ...bugsIn("packages/raft/src/sim/reference/traced-raft.ts", "sim/reference/trace-lines", [
+  ...bugsIn("packages/raft/src/core/state.ts", "sim/reference/traced-raft", [
     {
       id: "EL03",
       title: "a restart forgets the vote",
-      find: "    votedFor: hardState.votedFor,",
-      replace: "    votedFor: null,",
+      find: "this.votedFor = hardState.votedFor;",
+      replace: "this.votedFor = null;",
     },
   ]),
   ...bugsIn("packages/raft/src/core/election/vote.ts", "core/votes", [

@@ -119,17 +119,20 @@ export class TracedRaft extends Raft {
   constructor(start: RaftStart, record: (record: TraceRecord) => void) {
     super(start);
     this.#record = record;
-    const { id, hardState, snapshot, logStart, entries, recovering } = start;
+    // The record describes the core instead of `start`, so that the model notices what the core fails to restore.
+    const { id, currentTerm, votedFor, commitIndex, snapshot, logStart, lastLogIndex, recovering } = this;
+    const entries = Array.from({ length: lastLogIndex - logStart.index }, (_, at) => this.entryAt(logStart.index + 1 + at));
     record({
       type: "start",
       node: id,
-      currentTerm: hardState.currentTerm,
-      votedFor: hardState.votedFor,
-      commitIndex: hardState.commitIndex,
+      currentTerm,
+      votedFor,
+      // The core caps the stored index at the end of its log, which would hide an index that the disk has invented.
+      commitIndex: Math.max(commitIndex, start.hardState.commitIndex),
       snapshot: traceSnapshot(snapshot),
       logStart,
-      entries: entries.map(traceEntry),
-      ...(recovering === undefined ? {} : { recovering: true }),
+      entries: entries.filter((entry) => entry !== null).map(traceEntry),
+      ...(recovering === null ? {} : { recovering: true }),
     });
   }
 
