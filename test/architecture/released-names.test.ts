@@ -1,6 +1,6 @@
 /**
- * Every name that a release has published must keep working. released-names.json lists those of release 0.5.0. To pin the names
- * of a new release, run this test on it with PIN_NAMES=1, and then `npm run format`. The test reads the build.
+ * Every name that a release has published must keep working. released-names.json lists those of the latest release. To pin the
+ * names of a new release, run this test on it with PIN_NAMES=1, and then `npm run format`. The test reads the build.
  */
 import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";

@@ -49,7 +49,7 @@ import type { Workload } from "./workload.js";
 import { codesOf, factoryOf, planOf } from "./workload-plan.js";
 
 const SECOND = 1_000_000;
-/** Once the faults end, the cluster must recover within this many election timeouts plus PATIENCE_MICROS. */
+/** Once the faults end, the cluster must recover within this many election timeouts plus GRACE_MICROS. */
 const GRACE_TIMEOUTS = 40;
 const GRACE_MICROS = 5 * SECOND;
 const PROBE_MICROS = 10_000;

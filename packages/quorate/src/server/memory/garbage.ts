@@ -7,7 +7,7 @@ const CHECK_INTERVAL_MS = 25;
 /** Null unless the process is ours. V8 flags are process-wide, so a server inside an application must not change them. */
 let setV8Flag: ((flag: string) => void) | null = null;
 
-/** Only `quorate serve` may call this. */
+/** Only commands that own their process may call this: `quorate serve` and `quorate etcd`. */
 export function allowV8Flags(): void {
   setV8Flag = setFlagsFromString;
 }
