@@ -21,7 +21,7 @@ function three(): { readonly proposals: Proposals; readonly told: readonly strin
   for (const each of [forwarded, placed]) proposals.add(each.proposal);
   const [first, second] = proposals.takeWaiting(2, 1000);
   if (first === undefined || second === undefined) throw new Error("they do not wait");
-  proposals.forwarded(1, [first], "a", "1 a");
+  proposals.forwarded(1, [first], "a", "1 a", 0);
   proposals.placed([second], 7, 2);
   proposals.add(waiting.proposal);
   return { proposals, told: [waiting.told, forwarded.told, placed.told] };
@@ -128,7 +128,7 @@ test("a settled command is not requeued with the rest of its request, and is not
   const proposals = new Proposals();
   const [impatient, patient] = [proposal(500), proposal()];
   for (const each of [impatient, patient]) proposals.add(each.proposal);
-  proposals.forwarded(1, proposals.takeWaiting(2, 1000), "a", "1 a");
+  proposals.forwarded(1, proposals.takeWaiting(2, 1000), "a", "1 a", 0);
   proposals.expire(500);
   // The leader answers that it does not lead: what is left of the request waits for the next one.
   proposals.requeue(proposals.takeForwarded(1));
@@ -162,4 +162,10 @@ test("an abandoned proposal is released without waiting for its index to be appl
   expect(later.proposal.next).toBe(null);
   proposals.applied(7, 2, undefined);
   expect([patient.told, later.told]).toEqual([["done at 7/2"], ["notLeader, not-executed"]]);
+});
+
+test("the deprecated bytesAwaiting counts what was forwarded to one member since a given time", () => {
+  const { proposals } = three();
+  const counts = [proposals.bytesAwaiting("a", 0), proposals.bytesAwaiting("a", 1), proposals.bytesAwaiting("b", 0)];
+  expect(counts).toEqual([proposal().proposal.command.length, 0, 0]);
 });

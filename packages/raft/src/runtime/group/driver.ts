@@ -202,6 +202,11 @@ export class Driver implements GroupLogHandler {
     this.schedule();
   }
 
+  /** @deprecated Use `feed`. */
+  tell(input: (raft: Raft, now: Micros) => void): void {
+    this.feed(input);
+  }
+
   /** Identifies the leader and its term. The term matters because a re-elected leader may have lost earlier requests. */
   get leadership(): string {
     return `${this.#raft.currentTerm} ${this.#raft.leaderId ?? ""}`;

@@ -57,6 +57,8 @@ export interface GroupProcess extends ProcessServices {
   readonly options: NodeOptions;
   readonly clock: Clock;
   seeds: readonly PeerAddress[];
+  /** @deprecated Use `seeds`. */
+  places: readonly PeerAddress[];
   readonly diskShortage: string | null;
   storageOf(group: StoredGroup): Task<NodeStorage>;
   giveUpDirectory(group: Group, done: () => void): void;

@@ -514,6 +514,14 @@ export class HostProcess implements TransportHandler {
     if (this.#isFlushing) this.#ports.transport.flush();
     this.#ports.transport.close(done);
   }
+
+  /** @deprecated Use `seeds`. */
+  get places(): readonly PeerAddress[] {
+    return this.seeds;
+  }
+  set places(seeds: readonly PeerAddress[]) {
+    this.seeds = seeds;
+  }
 }
 
 function asAddressError(error: Error): RaftError {

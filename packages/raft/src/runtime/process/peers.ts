@@ -101,6 +101,11 @@ export class Peers {
     this.renewSoon();
   }
 
+  /** @deprecated Use `setNeeded`. */
+  look(group: number, members: readonly MemberRecord[], extra?: readonly PeerAddress[]): void {
+    this.setNeeded(group, members, extra);
+  }
+
   #count(member: MemberRecord, groups: number): void {
     const key = keyOf(member);
     const wanted = this.#wanted.get(key) ?? { member, groups: 0 };
@@ -350,6 +355,11 @@ export class Peers {
   connectionTo(to: MemberId, channel: Channel): string | null {
     const link = this.#linkTo.get(to);
     return link === undefined || link[channel] === null ? null : link.name;
+  }
+
+  /** @deprecated Use `connectionTo`. */
+  wayTo(to: MemberId, channel: Channel): string | null {
+    return this.connectionTo(to, channel);
   }
 
   /** Sends on the connection dialed under this name. Returns false if the payload was dropped and will certainly not arrive. */

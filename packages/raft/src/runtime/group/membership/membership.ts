@@ -168,6 +168,11 @@ export class MembershipWork {
     this.consider();
   }
 
+  /** @deprecated Use `recordPastMembership`. */
+  heardPast(id: MemberId, wasMember: boolean): void {
+    this.recordPastMembership(id, wasMember);
+  }
+
   /** Called when the commit index advances. A leader cannot take a step until it has committed an entry in its term. */
   committed(): void {
     const { raft, moved } = this.#parts;

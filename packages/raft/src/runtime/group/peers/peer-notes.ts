@@ -77,6 +77,11 @@ export class PeerNotes {
     group.hostProcess.peers.setNeeded(group.number, needed, isLost ? [...group.hostProcess.seeds, ...moved.addresses] : []);
   }
 
+  /** @deprecated Use `updatePeers`. */
+  look(): void {
+    this.updatePeers();
+  }
+
   /** A connection to another process has opened, or was already open when this group started. */
   connected(name: string, member: MemberId): void {
     const { group, raft, driver, removal, moved, membership } = this.#parts;
@@ -99,6 +104,11 @@ export class PeerNotes {
   /** Notifies connected non-members of their removal. The leader that should have told them may have been removed too. */
   notifyNonMembers(): void {
     for (const { member } of this.#parts.group.hostProcess.peers.connected) this.#notifyNonMember(member);
+  }
+
+  /** @deprecated Use `notifyNonMembers`. */
+  tellStrangers(): void {
+    this.notifyNonMembers();
   }
 
   #notifyNonMember(member: MemberId): void {

@@ -158,8 +158,9 @@ export class ProposalDispatcher {
   readonly #takeForExecution = (): Request => {
     const { raft, clock, proposals, leadership, newRequestId } = this.#parts;
     const requestId = newRequestId();
-    const batch = this.#admit(requestId, MAX_PER_TURN, BATCH_BYTES, clock.now());
-    proposals.forwarded(requestId, batch, raft.id, leadership());
+    const now = clock.now();
+    const batch = this.#admit(requestId, MAX_PER_TURN, BATCH_BYTES, now);
+    proposals.forwarded(requestId, batch, raft.id, leadership(), now);
     return {
       from: raft.id,
       entryType: batch[0]?.entryType ?? "command",
@@ -179,7 +180,7 @@ export class ProposalDispatcher {
       this.#conclude(requestId, batch, { refusal: "notLeader" });
       return false;
     }
-    proposals.forwarded(requestId, batch, leaderId, leadership());
+    proposals.forwarded(requestId, batch, leaderId, leadership(), now);
     return true;
   }
 

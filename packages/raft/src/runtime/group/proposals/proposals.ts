@@ -19,6 +19,7 @@ interface Forwarded {
   readonly to: MemberId;
   /** The leader and term that the request was sent to. */
   readonly leadership: string;
+  readonly at: Micros;
   /** When to stop waiting for the response, once the recipient no longer leads. */
   until: Micros;
 }
@@ -155,9 +156,20 @@ export class Proposals {
     this.#waiting.requeue(open);
   }
 
-  forwarded(requestId: number, proposals: Proposal[], to: MemberId, leadership: string): void {
+  /** @deprecated Use `requeue`. */
+  putBack(proposals: readonly Proposal[]): void {
+    this.requeue(proposals);
+  }
+
+  forwarded(requestId: number, proposals: Proposal[], to: MemberId, leadership: string, at: Micros): void {
     for (const proposal of proposals) proposal.state = "forwarded";
-    this.#forwarded.set(requestId, { proposals, to, leadership, until: NEVER });
+    this.#forwarded.set(requestId, { proposals, to, leadership, at, until: NEVER });
+  }
+
+  /** @deprecated The bytes forwarded to this member since `since` that await a response. The admission window has replaced it. */
+  bytesAwaiting(member: MemberId, since: Micros): number {
+    const requests = [...this.#forwarded.values()].filter(({ to, at }) => to === member && at >= since);
+    return requests.flatMap(({ proposals }) => proposals).reduce((sum, { command }) => sum + command.length, 0);
   }
 
   /** Removes a forwarded request, and returns its proposals. */

@@ -166,6 +166,11 @@ export class SessionTable {
     for (const session of this.sessions.values()) this.#expiresAt(expiryOf(session));
   }
 
+  /** @deprecated Use `updateNextExpiry`. */
+  lookForNextExpiry(): void {
+    this.updateNextExpiry();
+  }
+
   #expiresAt(time: Micros): void {
     this.#nothingExpiresBefore = Math.min(this.#nothingExpiresBefore, time);
   }

@@ -272,6 +272,26 @@ export class SnapshotWork {
   whenIdle(body: () => void): void {
     this.#postponed.push(() => this.isStopped || body());
   }
+
+  /** @deprecated Use `trimming.review`. */
+  considerTrimming(): void {
+    this.trimming.review();
+  }
+
+  /** @deprecated Use `takeover.writeChunk`. */
+  writeChunk(request: SnapshotWriteRequest): void {
+    this.takeover.writeChunk(request);
+  }
+
+  /** @deprecated Use `takeover.dropPartial`. */
+  dropPartial(): void {
+    this.takeover.dropPartial();
+  }
+
+  /** @deprecated Use `freeing.freeLog`. */
+  freeLog(): void {
+    this.freeing.freeLog();
+  }
 }
 
 /** The metadata of a snapshot at the applied index `index`. */
