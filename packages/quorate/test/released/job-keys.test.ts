@@ -54,8 +54,7 @@ describe("release 0.4.0", () => {
   });
 });
 
-// Two daily jobs that catch up ran on 2030-01-01, and were paused at noon. One was resumed a day later. `once("migrate")` had
-// completed, and the process that ran `once("import")` had died.
+// Two daily jobs that catch up ran on 2030-01-01, and were paused at noon. One was resumed a day later.
 describe("release 0.5.0", () => {
   test("a paused job stays paused until it is resumed, and then skips the ticks that it missed", async () => {
     await using store = await open("0.5.0", "2030-01-02T14:00:00Z");
@@ -78,9 +77,12 @@ describe("release 0.5.0", () => {
       expect((await store.jobRuns("resumed")).map(label)).toEqual([...caughtUp, "2030-01-01T04 #1"]);
     }
   });
+});
 
+// `once("migrate")` had completed, and the process that ran `once("import")` had died. Since 0.6.0, an attempt has a random ID.
+describe.each(["0.5.0", "0.6.0"])("release %s", (release) => {
   test("a completed once does not run again, and an interrupted one runs and removes the old attempt", async () => {
-    await using store = await open("0.5.0", "2030-01-02T14:00:00Z");
+    await using store = await open(release, "2030-01-02T14:00:00Z");
     expect(await store.once("migrate", () => undefined)).toBe(false);
     expect(await store.get("_quorate/once/import/@attempt")).toBeDefined();
     expect(await store.once("import", () => undefined)).toBe(true);
