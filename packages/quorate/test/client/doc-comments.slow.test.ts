@@ -25,7 +25,8 @@ import { Rejection, restoreDirectory, withChecksums, writeBackupFile } from "@qu
 import { casRegister, checkHistory, type Operation } from "@quorate/raft/check";
 import { call, type Disk, type DiskFile, perform, runTask } from "@quorate/raft/runtime";
 import { simulate, simulateDeployment } from "@quorate/raft/sim";
-import { createTestMachine } from "@quorate/raft/testing";
+import { createTestCluster, createTestMachine, type TestCluster } from "@quorate/raft/testing";
+import { writeFile } from "node:fs/promises";
 
 const counter = defineMachine({ version: 1, initial: { count: 0 }, commands: { add: (state, by: number) => (state.count += by) } });
 const bank = defineMachine({
@@ -47,19 +48,20 @@ type Context = raft.CommandContext<{ expire(state: unknown, id: string): void },
   Pick<raft.RepairContext, "timers" | "events" | "dropEvent" | "emit">;
 type Machine = raft.DefinedMachine<Map<string, number>> & raft.DefinedMachine<{ holds: Set<string> }> & { value: number };
 declare const node: raft.RaftNode<Machine>, session: raft.Session, command: Uint8Array;
+declare const cluster: TestCluster<ReturnType<typeof counter>>;
 declare const seatsV2: typeof seats, admin: ReturnType<typeof seats.admin>, handling: raft.EventHandling;
 declare const timer: raft.PendingTimer, event: raft.PendingEvent, oldest: raft.PendingEvent, lastId: typeof timer.id;
 declare const seat: { timer: typeof timer.id }, customer: string, tickets: string[], balance: number, amount: number;
 declare const state: { current: object; history: object[] }, operations: Operation[], disk: Disk;
 declare const { configuration, health, candidates }: raft.ClusterView;
 declare function sendMail(booking: Events["booked"], key: string, signal: AbortSignal): Promise<void>;
-declare function expect(value: unknown): Record<"toBe" | "toMatchObject", (expected: unknown) => void>;
+declare function expect(value: unknown): Record<"toBe" | "toEqual" | "toMatchObject", (expected: unknown) => void>;
 type Reply = Record<"type" | "send", (text: string) => Reply>;
 declare const app: { get(path: string, handle: (request: unknown, response: Reply) => void): void };
 `;
 
 /** A call of a function, but not of a method, that opens something. */
-const OPENS = /(?<![.\w])(open[A-Z]\w*|connect|startCluster)\(/;
+const OPENS = /(?<![.\w])(open[A-Z]\w*|connect|startCluster|createTestCluster)\(/;
 const ADDRESS = /\d+(\.\d+){3}:\d+/g;
 
 /** Gives an example a directory and loopback ports of its own. */

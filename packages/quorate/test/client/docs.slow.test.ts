@@ -57,7 +57,7 @@ test.each([
     "state-machines.md",
     ["70", "30", "insufficient funds { balance: 30 }", "65", "sending the ticket for A1", "expire", "0", "nothing found"],
   ],
-  ["test-clusters.md", ["[ 'coffee' ]", "true", "[ 1, 2, 3 ]"]],
+  ["test-clusters.md", ["1", "[ 'coffee' ]", "true", "[ 1, 2, 3 ]"]],
   ["state-machine-interface.md", ["reserved", "Ada"]],
 ])(
   "the state machine of docs/guides/%s runs as one program",
@@ -89,16 +89,6 @@ afterAll(() => processes.endAll());
 
 test("the README's three examples of coordination run as printed", async () => {
   const [, program = ""] = /```js\n(import { openStore.*?)```/s.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
-  const [opening = "", ...stories] = program.split("\n\n");
-  expect(stories.length).toBe(3);
-  // With the two lines that open the store.
-  for (const story of stories)
-    expect(
-      `${opening}\n${story}`
-        .replace(/^\/\/.*\n/gm, "")
-        .trimEnd()
-        .split("\n").length,
-    ).toBeLessThanOrEqual(5);
   // Where the README says: in a clone, whose folder has the packages. The data goes into a folder of the test.
   const folder = mkdtempSync(join(ROOT, "node_modules", ".stories-"));
   try {

@@ -70,8 +70,11 @@ export class Run {
   }
 
   #fail(text: string, options?: ErrorOptions): Error {
-    if (this.failure === null) this.time.scheduler.schedule(0, this.#failed);
-    this.failure ??= new Error(`${text} (seed ${this.seed}, after ${Math.floor(this.time.now())} ms)`, options);
+    if (this.failure !== null) return this.failure;
+    this.failure = new Error(`${text} (seed ${this.seed}, after ${Math.floor(this.time.now())} ms)`, options);
+    // With `await using`, a call and the disposal both throw it, and test runners do not print the inside of a SuppressedError.
+    process.emitWarning(this.failure.message, "QuorateWarning");
+    this.time.scheduler.schedule(0, this.#failed);
     return this.failure;
   }
 }

@@ -22,6 +22,8 @@ const WAIT_MS = 60_000;
 const MAX_WAIT_MS = 3_600_000;
 /** Several round trips: enough for a forwarded command to reach the leader, and for a new leader to start its handlers. */
 const SETTLE_MS = 200;
+const STALLED =
+  "a test cluster has unhandled events, but its time is stopped because no call is pending: wait for a handler with cluster.settle() or cluster.until()";
 
 type Factory = (id: string) => StateMachine;
 
@@ -63,6 +65,8 @@ class ScriptedCluster implements TestCluster<StateMachine> {
   /** The sides of the partition. The nodes that are not listed form one more. */
   #sides: readonly (readonly string[])[] = [];
   #healers: (() => void)[] = [];
+  /** Followers report their results with a heartbeat response, so it takes this long to find a divergence. */
+  #settleMs = SETTLE_MS;
   #isClosed = false;
 
   constructor(factory: Factory, { nodes = 3, seed = 1, now = "2030-01-01T00:00:00Z", nodeOptions }: TestClusterOptions) {
@@ -71,11 +75,15 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     // Segments are filled with zeros in advance, which takes memory here.
     this.#common = { segmentBytes: 65_536, ...nodeOptions, cluster };
     this.#run = new Run(checkInteger("seed", seed, 0, 2 ** 32 - 1), checkStartTime(now), () => this.#endAll());
+    this.#run.time.onStall = () => {
+      if (this.nodes.some((node) => (node.status().machine?.events ?? 0) > 0)) process.emitWarning(STALLED, "QuorateWarning");
+    };
   }
 
   async start(): Promise<void> {
     await Promise.all(this.#common.cluster.map(({ name }) => this.#create(name, this.#factory, false)));
-    const { electionTimeoutMs } = checkNodeOptions(this.#process("a").options);
+    const { electionTimeoutMs, heartbeatIntervalMs } = checkNodeOptions(this.#process("a").options);
+    this.#settleMs = Math.max(SETTLE_MS, 2 * heartbeatIntervalMs);
     await this.settle({ timeoutMs: Math.min(MAX_WAIT_MS, WAIT_MS + 10 * electionTimeoutMs) });
   }
 
@@ -192,7 +200,7 @@ class ScriptedCluster implements TestCluster<StateMachine> {
   async settle(options?: WaitOptions): Promise<void> {
     const settled = () => this.#wait("the cluster did not settle", () => this.#isSettled(), options);
     await settled();
-    await this.advance(SETTLE_MS);
+    await this.advance(this.#settleMs);
     await settled();
   }
 
@@ -267,7 +275,7 @@ class ScriptedCluster implements TestCluster<StateMachine> {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#endAll();
+    await this.advance(this.#settleMs).finally(() => this.#endAll());
     await this.advance(0);
   }
 

@@ -6,6 +6,8 @@ import type { RaftNode, Session, StateMachine } from "../runtime/index.js";
 import type { TestNode } from "./types.js";
 import type { VirtualTime } from "./virtual-time.js";
 
+const MIN_CALL_MS = 1;
+
 export interface TestNodeParts {
   readonly id: string;
   readonly time: VirtualTime;
@@ -23,7 +25,10 @@ export function testNode(node: RaftNode<StateMachine>, { id, time, call, ended, 
       if (typeof method !== "function") continue;
       Reflect.set(api, name, (...args: unknown[]) => {
         const result: unknown = atTime(time.date, () => Reflect.apply(method, api, args));
-        return result instanceof Promise ? call(result) : result;
+        if (!(result instanceof Promise)) return result;
+        // Even a local read takes time, or a loop that polls with it would never see a change.
+        const elapsed = time.sleep(MIN_CALL_MS);
+        return call(result.finally(() => elapsed));
       });
     }
     return api;

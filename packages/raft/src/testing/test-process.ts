@@ -65,7 +65,9 @@ export class TestProcess {
       log?.log(event);
       this.#checks().event?.(this.id, event, this.raft);
     };
-    host.onFailure = () => host.state === "removed" && this.end();
+    // A test may expect a failure, for example after a rollback, so it only warns.
+    host.onFailure = (reason) =>
+      host.state === "removed" ? this.end() : process.emitWarning(`the test node ${this.id} has failed: ${reason}`, "QuorateWarning");
     this.#clock.afterRun = () => this.isAlive && this.#checks().stepped?.(this.id);
     return new Promise((resolve, reject) => {
       void this.#ended.then(() => reject(new Error(`${this.id} was stopped while it was starting`)));

@@ -161,7 +161,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   trace(): string;
   /**
-   * Stops all nodes. Rejects if a safety check has failed at any time.
+   * Lets the members compare their last results, and stops them. Rejects if a safety check has failed at any time.
    *
    * ```ts
    * await cluster.close();

@@ -7,7 +7,8 @@
  * 3. If only subscriptions are pending, or an event handler is running, time passes no faster than real time. The test may be
  *    waiting for real I/O then, and must not find that hours have gone by.
  */
-import timers from "node:timers/promises";
+import { performance } from "node:perf_hooks";
+import timers from "node:timers";
 import type { Activity, Timing } from "../machine/api/timing.js";
 import { atTime } from "../machine/testing/clock.js";
 import { asError } from "../runtime/task.js";
@@ -15,12 +16,19 @@ import type { SeededRandom } from "../sim/random.js";
 import { Scheduler } from "../sim/scheduler.js";
 
 // Saved before a test can install fake timers.
-const { setImmediate: realTurn, setTimeout: realSleep } = timers;
+const { setImmediate: realTurn, setTimeout: realSleep } = timers.promises;
+const { setTimeout: setRealTimer, clearTimeout: clearRealTimer } = timers;
+const realNow = performance.now.bind(performance);
+/** Below the default timeout of Vitest and Jest. */
+const STALL_MS = 2000;
 
 export class VirtualTime implements Timing {
   readonly scheduler = new Scheduler();
   /** The date at time 0, in milliseconds since 1970. */
   epoch: number;
+  /** Called when time has stood still for so long that the test may be stuck. */
+  onStall = (): void => undefined;
+  #stall: NodeJS.Timeout | undefined;
   readonly #random: SeededRandom;
   readonly #failed: (error: Error) => void;
   readonly #pending: Record<Activity, Set<unknown>> = { call: new Set(), subscription: new Set(), handler: new Set() };
@@ -77,20 +85,23 @@ export class VirtualTime implements Timing {
   async #run(): Promise<void> {
     const { call, subscription, handler } = this.#pending;
     this.#isRunning = true;
+    clearRealTimer(this.#stall);
     // How far time may pass under rule 3.
     let horizon = this.scheduler.now();
     for (await realTurn(); call.size + subscription.size > 0; await realTurn()) {
       const next = this.scheduler.nextAt;
       const isPaced = call.size === 0 || handler.size > 0;
       if (next === null || (isPaced && next > horizon)) {
+        const start = realNow();
         await realSleep(1);
-        horizon += 1000;
+        horizon += 1000 * (realNow() - start);
       } else {
         if (!isPaced) horizon = next;
         this.#step(next);
       }
     }
     this.#isRunning = false;
+    this.#stall = setRealTimer(() => this.onStall(), STALL_MS).unref();
   }
 
   #step(at: number): void {

@@ -176,6 +176,21 @@ describe("time", () => {
     expect((await watch.next()).done).toBe(true);
   });
 
+  test("a test that waits for a handler while time is stopped gets a warning", async () => {
+    const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+    await using cluster = await createTestCluster(notes);
+    await notes.client(cluster.node("a")).send("x");
+    await expect.poll(() => warn.mock.calls.join()).toContain("cluster.until()");
+  });
+
+  test("a loop of local reads lets time pass", async () => {
+    await using cluster = await createTestCluster(notes, { nodes: 1 });
+    const client = notes.client(cluster.node("a"));
+    await client.addAfter(5);
+    for (let count = 0; count < 10; count += 1) await client.read(all);
+    expect(await client.read(all)).toEqual(["timer"]);
+  });
+
   test("fake timers do not stop it", async () => {
     vi.useFakeTimers();
     await using cluster = await createTestCluster(notes);
@@ -228,9 +243,10 @@ describe("checks", () => {
   });
 
   test("a hand-written machine that diverges fails the test", async () => {
-    const cluster = await createTestCluster((id) => byHand(() => Buffer.from(id)));
+    const cluster = await createTestCluster((id) => byHand(() => Buffer.from(id)), {
+ nodeOptions: { heartbeatIntervalMs: 1000, electionTimeoutMs: 10_000 } });
     await cluster.node("a").propose(Uint8Array.of(1));
-    await expect(cluster.settle().then(() => cluster.close())).rejects.toThrow(/the results at \d+ differ/);
+    await expect(cluster.close()).rejects.toThrow(/the results at \d+ differ/);
   });
 
   test("settle reports a node whose machine threw", async () => {
