@@ -34,9 +34,9 @@ export interface Held {
    */
   readonly token: number;
   /** Throws if another process may have taken over, if the store is closing, or if a job's run has timed out. */
-  check(): void;
+  check: () => void;
   /** Declares that all the work is done. If the function then returns, it has succeeded even though it was told to stop. */
-  markFinished(): void;
+  markFinished: () => void;
 }
 
 export type Settled<Result> = { readonly result: Result } | { readonly error: unknown };
