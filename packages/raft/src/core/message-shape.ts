@@ -21,6 +21,12 @@ const requestId: Check = (value) => typeof value === "number";
 const bytes: Check = (value) =>
   value instanceof Uint8Array || (ArrayBuffer.isView(value) && Reflect.get(value, Symbol.toStringTag) === "Uint8Array");
 
+/** Followers would ignore an entry with other data, and so block every later one. */
+export function checkCommands(commands: readonly Uint8Array[]): void {
+  for (const command of commands)
+    if (!bytes(command)) throw new TypeError(`a command has the type ${typeof command}: encode it as a Uint8Array`);
+}
+
 function oneOf(...values: readonly unknown[]): Check {
   return (value) => values.includes(value);
 }

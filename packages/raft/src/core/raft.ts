@@ -17,7 +17,7 @@ import { changeMembership, isLeftOutBy, type MembershipOutcome, memberAt, reacha
 import { isPossibleChange, type MembershipChange } from "./membership/membership-change.js";
 import { replicationTargets } from "./membership/quorum.js";
 import type { Message } from "./message.js";
-import { isMessage } from "./message-shape.js";
+import { checkCommands, isMessage } from "./message-shape.js";
 import { releaseHeld, send } from "./outbox.js";
 import type { Output, SnapshotMetadata, SnapshotPieceRead } from "./output.js";
 import { campaignsFrom, leaseEnd, leaseHolds, readByLease, usesLeases } from "./reads/lease.js";
@@ -88,9 +88,10 @@ export class Raft {
 
   /**
    * Appends either all of the commands or none, if this server leads. A command succeeds only if the entry with the returned
-   * index and term is later committed.
+   * index and term is later committed. Throws a TypeError if a command is not a `Uint8Array`.
    */
   propose(now: Micros, commands: readonly Uint8Array[], type: ProposedType = "command"): ProposeOutcome {
+    checkCommands(commands);
     return this.#enter(now, (state) => proposeCommands(state, commands, type)) ?? { refusal: "notLeader" };
   }
 
@@ -104,6 +105,7 @@ export class Raft {
    * is known.
    */
   forward(now: Micros, requestId: number, commands: readonly Uint8Array[], entryType: ProposedType = "command"): boolean {
+    checkCommands(commands);
     return this.#askLeader(now, (term) => ({ type: "ProposeRequest", term, requestId, entryType, commands }));
   }
 

@@ -69,3 +69,13 @@ test.each([0, 0.25, 0.75])("the fraction %f gives the same election timeout as t
   for (const drawn of [fraction, fraction * 2 ** 32])
     expect(startCore({ random: () => drawn }).electionDeadline).toBe((1 + fraction) * 1_000_000);
 });
+
+test("a command that followers would ignore is refused before anything is appended or sent", () => {
+  const raft = startCore();
+  becomeLeader(raft);
+  const { lastLogIndex } = raft;
+  const commands = [Uint8Array.of(1), "x=1" as never];
+  expect(() => raft.propose(0, commands)).toThrow("a command has the type string: encode it as a Uint8Array");
+  expect(() => raft.forward(0, 1, commands)).toThrow(TypeError);
+  expect([raft.lastLogIndex, raft.failed]).toEqual([lastLogIndex, false]);
+});
