@@ -15,6 +15,7 @@ const lineOf = (json: string): string => `${createHash("sha256").update(json).di
 /** Creates the file only if `isNew`. A member that has lost its file must not start empty, or it could vote twice in a term. */
 export function openStorage(path: string, isNew: boolean) {
   if (!isNew && !fs.existsSync(path)) throw new Error(`${path} is missing: pass --new, but only if this member has never run`);
+  if (isNew && fs.existsSync(path)) throw new Error(`${path} exists: keep it, and omit --new`);
   const file = fs.openSync(path, isNew ? "ax+" : "a+");
   const content = fs.readFileSync(file);
   const recovered = replay(path, content.toString().split("\n").slice(0, -1));

@@ -128,7 +128,7 @@ test.each([100, -10])("a file with a corrupt byte at %i is refused, and left unc
 
 test("a file is created only for a new member", () => {
   const { path } = twoBatches();
-  expect(() => openStorage(path, true)).toThrow("EEXIST");
+  expect(() => openStorage(path, true)).toThrow("omit --new");
   expect(() => openStorage(`${path}.lost`, false)).toThrow("is missing");
 });
 
