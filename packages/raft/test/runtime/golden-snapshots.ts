@@ -13,6 +13,7 @@
  *   synced                                ends the sync of an on-disk state machine
  *   request                               asks for a snapshot, as a backup does
  *   sending on, sending off               starts or ends a transfer to a follower
+ *   migrating on, migrating off           whether the next entries leave a migration incomplete
  *   wait 1                                lets time pass
  */
 import {
@@ -66,6 +67,7 @@ class Node {
       logStart: 0,
       applied: 0,
       barrier: 0,
+      isMigrating: false,
       snapshotIndex: 0,
       snapshotBytes: number("state", 0) * MEBIBYTE,
       entries: 0,
@@ -91,6 +93,7 @@ class Node {
     else if (command === "synced") Object.assign(seen, { isSyncing: false, snapshotIndex: this.#syncIndex, snapshotBytes: 0 });
     else if (command === "request") this.#request();
     else if (command === "sending") seen.isSending = first === "on";
+    else if (command === "migrating") seen.isMigrating = first === "on";
     else if (command === "wait") seen.sinceFailure += Number(first) * SECOND;
     else throw new Error(`unknown command: ${command}`);
     this.#review();

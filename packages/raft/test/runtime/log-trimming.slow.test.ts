@@ -1,5 +1,6 @@
 /** The on-disk log of a small state is trimmed to stay in proportion, unless that would slow down a busy node. */
 import { describe, expect, test } from "vitest";
+import { defineMachine } from "../../src/index.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import { SeededRandom } from "../../src/sim/random.js";
 import { VirtualNodes } from "./virtual-nodes.js";
@@ -35,6 +36,36 @@ function countAfterRestart(world: VirtualNodes, name: string): number {
   world.run(300);
   return (world.node(name).host.running?.host.machine.count ?? Number.NaN) & 255;
 }
+
+test("neither an early nor a regular snapshot delays a migration", () => {
+  const grow = (state: string[], mebibytes = 1): void => void state.push("x".repeat(mebibytes * MEBIBYTE));
+  const options = { strict: true, initial: [] as string[], commands: { grow } };
+  const first = defineMachine({ version: 1, ...options });
+  const second = defineMachine({ version: 2, ...options, migrations: { 2: (state: string[]) => grow(state) } });
+  let definition = first;
+  const world = new VirtualNodes(["a", "b"], { ...DEFAULT_SEGMENTS, snapshotLogBytes: 16 * MEBIBYTE }, () => ({
+    stateMachine: definition as never,
+  }));
+  const upgrade = (name: string): void => {
+    definition = second;
+    world.kill(name);
+    world.start(name);
+  };
+  let done = 0;
+  const { host } = world.node(world.lead());
+  for (let count = 0; count < 24; count += 1) submitProposal(host, first.prepare("grow", 0.5).command, 5000, () => (done += 1));
+  world.until("the state has grown", () => done === 24);
+  upgrade("a");
+  world.run(8000);
+  expect([snapshotsTaken(world, "a"), snapshotsTaken(world, "b")]).toEqual([0, 1]);
+  upgrade("b");
+  const a = world.node("a").host;
+  world.until("the migration has finished", () => a.executor?.status().stateVersion === 2);
+  world.until("a snapshot follows", () => snapshotsTaken(world, "a") > 0);
+  expect(world.node("a").events.find(({ type }) => type === "snapshotTaken")).toMatchObject({
+    lastIncludedIndex: a.running?.raft.lastApplied,
+  });
+});
 
 describe("the log of a small state", () => {
   test("stays below 16 MB while commands arrive one at a time, and survives a damaged snapshot", () => {

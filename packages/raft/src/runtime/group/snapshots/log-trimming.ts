@@ -7,6 +7,7 @@
  * node catches up.
  */
 import type { Micros } from "../../../core/types.js";
+import { executorOf } from "../../api/executor.js";
 import { NUMERIC_OPTIONS } from "../../api/options.js";
 import type { TimerHandle } from "../../ports.js";
 import type { SnapshotWork } from "./snapshot-work.js";
@@ -61,8 +62,14 @@ export class LogTrimming {
       if (entries > BUSY_ENTRIES || growth > BUSY_BYTES || (entries > 0 && growth < 0)) this.#busyAt = clock.now();
       const hasTime = (clock.now() - this.#trimmedAt) * BYTES_PER_MICRO >= snapshotBytes + bytes;
       const isAffordable = clock.now() - this.#busyAt >= CALM_MICROS && (entries === 0 || hasTime);
-      if (!isAffordable || !this.#begin()) this.review();
+      if (!isAffordable || this.#expectsMigration() || !this.#begin()) this.review();
     });
+  }
+
+  /** A cluster looks idle while its leader computes a migration. A snapshot would prolong that outage, and be outdated after it. */
+  #expectsMigration(): boolean {
+    const executor = executorOf(this.#work.parts.host.machine);
+    return executor != null && executor.status().stateVersion < executor.code.allowed;
   }
 
   #isTooLong(): boolean {

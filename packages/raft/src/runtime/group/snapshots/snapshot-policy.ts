@@ -14,6 +14,8 @@
  * 6. A large snapshot is throttled, unless something waits for it or the log outgrows it.
  * 7. Voters take turns at a large snapshot, or every possible quorum would be slow at once. They need no messages: each knows its
  *    rank from the configuration, and estimates the same duration from the size. A poor estimate only makes the turns overlap.
+ * 8. A large snapshot waits, within a bound, for the last part of a migration. It would save a state that is about to be replaced,
+ *    and slow down the migration, for which every command is waiting.
  */
 import type { Entry, Index, Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";
@@ -24,6 +26,8 @@ const MEBIBYTE = 1024 * 1024;
 const LARGE_BYTES = 16 * MEBIBYTE;
 /** With a large state, the log may grow to this multiple of `snapshotLogEntries`. This bounds the replay at startup. */
 const LARGE_ENTRIES_FACTOR = 10;
+/** During a migration, the log may grow to this multiple of its usual size, which leaves space for a whole new state. */
+const MIGRATION_FACTOR = 4;
 /** If the log outgrows the snapshot's progress by this much, several chunks are written together, up to this many bytes. */
 const BEHIND_BYTES = MEBIBYTE;
 const MAX_TOGETHER_BYTES = 4 * MEBIBYTE;
@@ -53,6 +57,8 @@ export interface Observation {
   readonly applied: Index;
   /** 0 if there is none, as for every on-disk state machine. */
   readonly barrier: Index;
+  /** Whether some parts of a versioned machine's migration have been applied, but not the last. */
+  readonly isMigrating: boolean;
   /** The newest snapshot, and the size of its file. An on-disk state machine's own checkpoint has no file. */
   readonly snapshotIndex: Index;
   readonly snapshotBytes: number;
@@ -131,6 +137,8 @@ export function mayWait(limits: Limits, seen: Observation, share: number): boole
 function isDue(limits: Limits, seen: Observation, entries = seen.entries, bytes = seen.bytes): boolean {
   if (entries < limits.snapshotLogEntries && bytes < maxLogGrowth(limits)) return false;
   const stateBytes = seen.isOnDisk ? 0 : seen.snapshotBytes;
+  if (seen.isMigrating && stateBytes + bytes >= LARGE_BYTES)
+    return bytes >= Math.min(MIGRATION_FACTOR * Math.max(stateBytes, limits.snapshotLogBytes), limits.maxSnapshotLogBytes);
   if (bytes >= Math.min(stateBytes, limits.maxSnapshotLogBytes)) return true;
   return entries >= limits.snapshotLogEntries * (stateBytes >= LARGE_BYTES ? LARGE_ENTRIES_FACTOR : 1);
 }

@@ -11,6 +11,7 @@ import { invariant } from "../../../core/invariants.js";
 import type { SnapshotMetadata, SnapshotReadRequest, SnapshotWriteRequest } from "../../../core/output.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, LogPosition, Micros, Term } from "../../../core/types.js";
+import { executorOf } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { GroupLog } from "../../log/group-log.js";
 import { Pace } from "../../pace.js";
@@ -84,6 +85,7 @@ export class SnapshotWork {
       logStart: raft.logStart.index,
       applied: raft.lastApplied,
       barrier: isOnDisk ? 0 : (host.machine.logBarrier ?? 0),
+      isMigrating: executorOf(host.machine)?.status().migratingTo !== undefined,
       snapshotIndex: raft.snapshot.lastIncludedIndex,
       snapshotBytes: files.bytesOf(positionOf(raft.snapshot)),
       entries: host.entriesSinceSnapshot,
