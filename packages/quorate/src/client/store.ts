@@ -333,8 +333,10 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
   async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
     options = this.#readOptions("watch", options);
     const { calls, watches, callers } = this.#shared;
-    yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options, callers.admission());
+    const isPartial = yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options, callers.admission());
     await this.#endedByClose();
+    // A job or `once` would mistake the end of its loop for the end of the listing, and be recorded as finished.
+    if (isPartial && callers.current !== null) calls.drain.check();
   }
 
   /**

@@ -119,6 +119,20 @@ test.each([WATCH, LEADER])("close ends $name while its first read waits for the 
   expect(await store.get("k/a")).toBe("1");
 });
 
+test.each([true, false])("work whose listing close cuts short has not finished (passes its signal: %s)", async (passesSignal) => {
+  const keys: string[] = [];
+  const work = store.lock("work", async ({ signal, markFinished }) => {
+    for await (const { key, resumeAfter } of store.watch("k/", passesSignal ? { signal } : {})) {
+      keys.push(key);
+      void store.close();
+      if (resumeAfter !== undefined) break;
+    }
+    markFinished();
+  });
+  await expect(work).rejects.toMatchObject({ code: "closed" });
+  expect(keys).toEqual(["k/a"]);
+});
+
 test("scan is a read, so it continues during the drain", async () => {
   await using _work = await delayClose();
   void store.close();

@@ -31,7 +31,13 @@ export class RecordExpiry {
   async add(record: OnceRecord): Promise<void> {
     if ((await this.#attach(record, FINISH_MS)) === "done") return;
     if (this.#pending.size >= MAX_PENDING_RECORDS) this.#warn(record, `${MAX_PENDING_RECORDS} other records are waiting for one`);
-    else if (this.#pending.add(record).size === 1) void detached(() => this.#retryPending());
+    else if (this.#pending.add(record).size === 1) {
+      // The retries do not keep the process alive, so there may be no later chance to say this.
+      this.#calls.log.warn(
+        `the record "${keyText(record.key)}" has no lease yet: records of once from this outage expire only if this process outlives it`,
+      );
+      void detached(() => this.#retryPending());
+    }
   }
 
   /** Records take turns, because overlapping requests would keep the process alive for the whole outage. */

@@ -39,12 +39,13 @@ export interface WatchContext<Value> {
   readonly codec: Codec<Value, never>;
 }
 
+/** Returns only when the store closes, with whether that has cut the initial listing short. */
 export async function* watchChanges<Value>(
   context: WatchContext<Value>,
   range: KeyRange,
   options: WatchOptions,
   admission: Admission = context.calls.drain,
-): AsyncGenerator<Change<Value>, void> {
+): AsyncGenerator<Change<Value>, boolean> {
   const { calls, watches, codec } = context;
   const { after, signal } = options;
   using either = admission.link(signal);
@@ -54,12 +55,15 @@ export async function* watchChanges<Value>(
     admission.check();
     calls.check(signal);
   };
+  let isListing = false;
   try {
     check();
+    isListing = after === undefined;
     const start =
       after === undefined
         ? yield* currentEntries(context, range, lockKeys, { ...options, signal: either.signal }, check)
         : await startAfter(calls, after, either.signal);
+    isListing = false;
     for await (const batch of watches.follow(range, start, either.signal)) {
       const events = lockKeys === null ? batch : await lockKeys.filter(batch);
       for (const [index, { isDelete, keyValue }] of events.entries()) {
@@ -78,6 +82,7 @@ export async function* watchChanges<Value>(
   } catch (error) {
     if (!(admission.isOver() && (hasCode(error, "closed") || hasCode(error, "aborted")))) throw error;
   }
+  return isListing;
 }
 
 /** Yields the initial listing, and returns the position at which the watch must start. */
