@@ -33,7 +33,12 @@ async function assembleQuorate(parent) {
     // Its threads run the scripts of the first bundle.
     { format: "cjs", entries, chunks: "chunks" },
     // Each command loads other parts of the code. In a common bundle, they would split the library into dozens of files.
-    { format: "esm", entries: ["cli/main", "cli/hold/guard", "cli/simulate/worker"], chunks: "cli", workers: [PASSWORD_WORKER] },
+    {
+      format: "esm",
+      entries: ["cli/main", "cli/locks/hold/guard", "cli/simulate/worker"],
+      chunks: "cli",
+      workers: [PASSWORD_WORKER],
+    },
   ]);
   const dist = join(parent, "quorate/dist");
   // Applications that bundle the workers name them by these paths: see docs/reference/platforms.md.

@@ -56,7 +56,7 @@ export const PROMISE_FACE: ReadonlySet<string> = new Set([
 ]);
 
 /** Replaces the global clocks and random sources with simulated ones, so it has to name them. */
-const REPLACES_GLOBALS = "packages/raft/src/sim/controlled-globals.ts";
+const REPLACES_GLOBALS = "packages/raft/src/sim/ports/controlled-globals.ts";
 
 /** Uses of banned names, one line each. */
 export function bannedUses(sources: ReadonlyMap<string, string>): string[] {

@@ -15,7 +15,7 @@ const PROGRAM = `
   register(${JSON.stringify(`data:text/javascript,${encodeURIComponent(HOOKS)}`)});
   const { run } = await import("./packages/quorate/dist/cli/program.js");
   await run(["serve", "--help"], {}, { out() {}, error() {} });
-  await import("./packages/quorate/dist/cli/serve.js");
+  await import("./packages/quorate/dist/cli/serve/run.js");
   await import("./packages/quorate/dist/server/index.js");`;
 
 test("a server does not load other commands, the checker, the simulator, defineMachine or optional dependencies", () => {

@@ -40,7 +40,7 @@ export {
   writeBackupFile,
 } from "./offline.js";
 export { type OpenExtras, openRaftHost, openRaftNode } from "./open.js";
-export { askClusterId } from "./platform/ask-cluster-id.js";
+export { askClusterId } from "./platform/tcp/ask-cluster-id.js";
 export { openReplica, type Replica, type ReplicaExtras, validateReplicaOptions } from "./replica.js";
 export {
   type AbortSignalLike,

@@ -1,7 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** Opens a replica of a self-managing cluster on the real ports, and wraps it in promises. */
-import { createProber } from "./platform/create-transport.js";
-import { finishRecovery } from "./platform/in-place.js";
+
+import { finishRecovery } from "./platform/disk/in-place.js";
 import {
   createClock,
   createDisk,
@@ -13,6 +13,7 @@ import {
   retryingLookup,
 } from "./platform/index.js";
 import { logNode, writerOf } from "./platform/log/logger.js";
+import { createProber } from "./platform/tcp/create-transport.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
 import { asOpeningError } from "./runtime/api/given-options.js";

@@ -4,18 +4,15 @@ import { getHeapStatistics } from "node:v8";
 import { HISTORY_FORMATS, MODEL_NAMES } from "@quorate/raft/check";
 import type { Command } from "commander";
 import { addAuth, addResetPassword } from "./auth/commands.js";
+import { addConnection, type ConnectionArgs, connectionOf } from "./calls/connection.js";
 import { type CheckArgs, checkSettings } from "./check/settings.js";
-import { addCompactionFlags } from "./compaction-options.js";
-import { addConnection, type ConnectionArgs, connectionOf } from "./connection.js";
 import { addConsole } from "./console/commands.js";
-import type { DevArgs } from "./dev-plan.js";
+import type { DevArgs } from "./dev/plan.js";
 import type { ExitCode } from "./failure.js";
-import { addFlags, FLAGS } from "./flags.js";
-import { notes } from "./help-notes.js";
-import { addHold } from "./hold/commands.js";
 import { addJobs } from "./jobs/commands.js";
 import { addKv } from "./kv/commands.js";
 import { addLocks } from "./locks/commands.js";
+import { addHold } from "./locks/hold/commands.js";
 import {
   type AddArgs,
   addChange,
@@ -26,10 +23,13 @@ import {
   replaceChange,
 } from "./member/settings.js";
 import { addOffline } from "./offline/commands.js";
+import { addFlags, FLAGS } from "./parsing/flags.js";
+import { notes } from "./parsing/help-notes.js";
+import { parseWhole } from "./parsing/values.js";
 import { addPlayground } from "./playground/commands.js";
 import type { Actions } from "./program.js";
+import { addCompactionFlags } from "./serve/compaction-options.js";
 import type { SimulateArgs } from "./simulate/settings.js";
-import { parseWhole } from "./values.js";
 import { addWatch } from "./watch/commands.js";
 
 /** Adds the commands in the order in which the help lists them. */
@@ -72,7 +72,7 @@ function addDev(program: Command, actions: Actions, ended: (code: ExitCode) => v
     .option("--tls", "enable TLS with a CA and a certificate generated for this run")
     .action(async (args: DevArgs) => {
       // It imports zod, which would take several megabytes in every `quorate serve`.
-      const { devPlan } = await import("./dev-plan.js");
+      const { devPlan } = await import("./dev/plan.js");
       ended(await actions.dev(devPlan(args)));
     });
   addFlags(

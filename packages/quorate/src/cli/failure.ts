@@ -9,7 +9,7 @@ import { authAdvice } from "../client/calls/outcomes.js";
 import { isTokenMissing } from "../client/transport/auth/rejections.js";
 import { CallError } from "../client/transport/channel.js";
 
-/** `lock` and `lead` also pass on the exit codes of their command (hold/run.ts). */
+/** `lock` and `lead` also pass on the exit codes of their command (locks/hold/run.ts). */
 export type ExitCode = number;
 
 /** A separate exit code, because some commands use 1 and 2 for their verdicts. */

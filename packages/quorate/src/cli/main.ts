@@ -6,9 +6,9 @@
  */
 import { setTimeout } from "node:timers/promises";
 import { isatty } from "node:tty";
+import { StandardOutput } from "./output/standard-output.js";
+import { ask, RedrawnLine } from "./output/terminal.js";
 import type { Actions, Output } from "./program.js";
-import { StandardOutput } from "./standard-output.js";
-import { ask, RedrawnLine } from "./terminal.js";
 import { etcdVersionText } from "./version.js";
 
 const output = new StandardOutput(process.stdout);
@@ -79,10 +79,10 @@ const actions: Actions = {
     servedUntilNow = true;
     // Created first, because a signal may arrive at any time.
     const stopRequested = Promise.race([stopSignal(), parentGone()]);
-    const [{ serve }, { allowV8Flags, openServer }] = await Promise.all([import("./serve.js"), import("../server/index.js")]);
+    const [{ serve }, { allowV8Flags, openServer }] = await Promise.all([import("./serve/run.js"), import("../server/index.js")]);
     allowV8Flags();
     // The link imports zod, and is only useful with a channel to the parent.
-    const link = process.connected ? { processes: (await import("./dev-link.js")).linkToDev() } : {};
+    const link = process.connected ? { processes: (await import("./dev/link.js")).linkToDev() } : {};
     return await serve(settings, (options, extras) => openServer(options, { ...extras, ...link }), {
       print: (line) => (jsonStatus ? errors : output).log(line),
       wantsReports: jsonStatus || process.connected === true,
@@ -106,11 +106,11 @@ const actions: Actions = {
   },
   dev: async (plan) => {
     const stopRequested = Promise.race([stopSignal(), readerGone]);
-    const { dev } = await import("./dev.js");
+    const { dev } = await import("./dev/run.js");
     return await dev(plan, { print: printLine, stopRequested });
   },
   status: async (settings) => {
-    const { status } = await import("./status.js");
+    const { status } = await import("./status/run.js");
     return await status(settings, printLine);
   },
   member: async (settings) => {
@@ -138,7 +138,7 @@ const actions: Actions = {
     return await Promise.race([watch(settings, (bytes) => output.write(bytes)), readerGone.then(() => 0)]);
   },
   hold: async (settings) => {
-    const { hold } = await import("./hold/run.js");
+    const { hold } = await import("./locks/hold/run.js");
     return await hold(settings, {
       warn: (text) => void errors.write(`quorate: ${text}\n`),
       isTerminal: process.stderr.isTTY,
@@ -216,7 +216,7 @@ if (process.argv.slice(2).join(" ") === "etcd --version") {
 const [{ run }, { passwordPrompt }, { showClientWarnings }, { OUTPUT_LOST }] = await Promise.all([
   import("./program.js"),
   import("./auth/prompt.js"),
-  import("./client-warnings.js"),
+  import("./calls/client-warnings.js"),
   import("./failure.js"),
 ]);
 showClientWarnings((text) => void errors.write(text));

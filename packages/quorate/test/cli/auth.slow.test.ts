@@ -11,7 +11,7 @@ import { MemberAccess } from "../../src/cli/member/access.js";
 import { memberCommand } from "../../src/cli/member/member.js";
 import { offlineCommand } from "../../src/cli/offline/run.js";
 import { type Actions, run } from "../../src/cli/program.js";
-import { status } from "../../src/cli/status.js";
+import { status } from "../../src/cli/status/run.js";
 import { Auth } from "../../src/protocol/gen/auth_pb.js";
 import { MEMBERS_PATH } from "../../src/server/http/members/paths.js";
 import { QUORATE, ROOT, SecuredCluster } from "../client/secured.js";

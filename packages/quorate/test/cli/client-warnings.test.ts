@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { showClientWarnings } from "../../src/cli/client-warnings.js";
+import { showClientWarnings } from "../../src/cli/calls/client-warnings.js";
 
 test("client warnings are printed as messages of the command, and other warnings are unchanged", async () => {
   const others: string[] = [];

@@ -1,8 +1,8 @@
 /** Which processes count as descendants of a command, on process tables that a real kernel produces only rarely. */
 import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
-import { Descendants } from "../../src/cli/hold/descendants.js";
-import { PROC_TABLE, type ProcessInfo, PS_TABLE, parseStat } from "../../src/cli/hold/process-table.js";
+import { Descendants } from "../../src/cli/locks/hold/descendants.js";
+import { PROC_TABLE, type ProcessInfo, PS_TABLE, parseStat } from "../../src/cli/locks/hold/process-table.js";
 
 const GUARD = 50;
 const COMMAND = 100;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type DevCommand, parseDevCommand } from "../../src/cli/dev-commands.js";
+import { type DevCommand, parseDevCommand } from "../../src/cli/dev/input.js";
 
 describe("the lines typed into quorate dev", () => {
   it.each<[string, DevCommand]>([

@@ -1,8 +1,8 @@
 /** The output of `quorate dev`, compared as whole screens. */
 import { describe, expect, it } from "vitest";
-import { type NodeView, renderView, reportChanges, SILENT_AFTER_MS, type ViewState } from "../../src/cli/dev-view.js";
-import type { StatusReport } from "../../src/cli/report.js";
-import { foldLine } from "../../src/cli/table.js";
+import { type NodeView, renderView, reportChanges, SILENT_AFTER_MS, type ViewState } from "../../src/cli/dev/view.js";
+import { foldLine } from "../../src/cli/output/table.js";
+import type { StatusReport } from "../../src/cli/serve/report.js";
 
 function report(name: string, changes: Partial<StatusReport> = {}): StatusReport {
   return {

@@ -2,12 +2,12 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Descendants } from "../../src/cli/hold/descendants.js";
-import { systemTimeMs, type ToGuard } from "../../src/cli/hold/guard-messages.js";
-import { GuardedCommand } from "../../src/cli/hold/guarded-command.js";
-import type { ProcessTable } from "../../src/cli/hold/process-table.js";
-import { ProcessTree } from "../../src/cli/hold/process-tree.js";
-import type { HoldSettings } from "../../src/cli/hold/settings.js";
+import { Descendants } from "../../src/cli/locks/hold/descendants.js";
+import { systemTimeMs, type ToGuard } from "../../src/cli/locks/hold/guard-messages.js";
+import { GuardedCommand } from "../../src/cli/locks/hold/guarded-command.js";
+import type { ProcessTable } from "../../src/cli/locks/hold/process-table.js";
+import { ProcessTree } from "../../src/cli/locks/hold/process-tree.js";
+import type { HoldSettings } from "../../src/cli/locks/hold/settings.js";
 import { now, SYSTEM_CLOCK } from "../../src/client/basics/clock.js";
 import { deadlinesOn } from "../../src/client/basics/expiry.js";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { foldNotes } from "../../src/cli/help-notes.js";
+import { foldNotes } from "../../src/cli/parsing/help-notes.js";
 
 test("paragraphs are rewrapped, and text to copy is left unchanged", () => {
   const text = "\nOne two three\nfour five:\n  quorate put a long line that is copied\n  quorate get a\n\nSix.\n";

@@ -1,8 +1,8 @@
 /** Generates the reference of the server's options from their table. `npm run docs:api` runs this test with `--update`. */
 import { Command } from "commander";
 import { expect, test } from "vitest";
-import { FLAGS } from "../../src/cli/flags.js";
-import { addServeFlags } from "../../src/cli/serve-options.js";
+import { FLAGS } from "../../src/cli/parsing/flags.js";
+import { addServeFlags } from "../../src/cli/serve/options.js";
 import { OptionSources } from "../../src/cli/sources/option-sources.js";
 import { ROWS } from "../../src/server/options/table.js";
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type Child, CLI, freePorts, Processes, until } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { parseReport } from "../../src/cli/report.js";
+import { parseReport } from "../../src/cli/serve/report.js";
 
 let processes: Processes;
 let folder: string;

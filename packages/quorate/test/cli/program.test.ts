@@ -2,16 +2,16 @@
 import { invalidValue } from "@quorate/raft/internal";
 import { DiskError, RaftError, type Wording } from "@quorate/raft/runtime";
 import { describe, expect, it } from "vitest";
-import type { DevPlan } from "../../src/cli/dev-plan.js";
+import type { DevPlan } from "../../src/cli/dev/plan.js";
 import { CommandFailure } from "../../src/cli/failure.js";
-import type { HoldSettings } from "../../src/cli/hold/settings.js";
 import type { KvSettings } from "../../src/cli/kv/settings.js";
+import type { HoldSettings } from "../../src/cli/locks/hold/settings.js";
 import type { MemberSettings } from "../../src/cli/member/settings.js";
 import type { OfflineCommand } from "../../src/cli/offline/commands.js";
 import { run } from "../../src/cli/program.js";
-import type { ServeSettings } from "../../src/cli/serve-options.js";
+import type { ServeSettings } from "../../src/cli/serve/options.js";
 import type { SimulateSettings } from "../../src/cli/simulate/settings.js";
-import type { StatusSettings } from "../../src/cli/status.js";
+import type { StatusSettings } from "../../src/cli/status/run.js";
 import type { WatchSettings } from "../../src/cli/watch/commands.js";
 import { NO_ACTIONS } from "./no-actions.js";
 

@@ -2,7 +2,7 @@
 import { PassThrough } from "node:stream";
 import type { ReadStream, WriteStream } from "node:tty";
 import { expect, it } from "vitest";
-import { TerminalScreen } from "../../src/cli/screen.js";
+import { TerminalScreen } from "../../src/cli/dev/screen.js";
 
 it("closing the terminal quits the command, and a terminal without a size shows everything", () => {
   const input = new PassThrough();

@@ -1,8 +1,8 @@
 /** The flags of `quorate serve`, and their translation into the server's options. */
 import { describe, expect, test } from "vitest";
-import { FLAGS } from "../../src/cli/flags.js";
+import { FLAGS } from "../../src/cli/parsing/flags.js";
 import { run } from "../../src/cli/program.js";
-import type { ServeSettings } from "../../src/cli/serve-options.js";
+import type { ServeSettings } from "../../src/cli/serve/options.js";
 import { NO_ACTIONS } from "./no-actions.js";
 
 const BASE = { QUORATE_NAME: "a", QUORATE_CLUSTER: "a=h:1", QUORATE_DATA: "data" };

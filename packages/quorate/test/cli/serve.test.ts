@@ -2,8 +2,8 @@
 import type { NodeEvent, NodeStatus } from "@quorate/raft";
 import { describe, expect, it } from "vitest";
 import { CommandFailure } from "../../src/cli/failure.js";
-import { parseReport, type Report } from "../../src/cli/report.js";
-import { type OpenServer, type RunningServer, serve } from "../../src/cli/serve.js";
+import { parseReport, type Report } from "../../src/cli/serve/report.js";
+import { type OpenServer, type RunningServer, serve } from "../../src/cli/serve/run.js";
 
 const SETTINGS = {
   name: "a",

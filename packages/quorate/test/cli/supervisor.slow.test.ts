@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { EventReport, StatusReport } from "../../src/cli/report.js";
-import { lastSentence, Supervisor } from "../../src/cli/supervisor.js";
+import { lastSentence, Supervisor } from "../../src/cli/dev/supervisor.js";
+import type { EventReport, StatusReport } from "../../src/cli/serve/report.js";
 
 const REPORT: StatusReport = {
   type: "status",

@@ -1,7 +1,7 @@
 /** Terminal prompts, and progress lines that are redrawn in place. */
 import { PassThrough } from "node:stream";
 import { describe, expect, it } from "vitest";
-import { ask, RedrawnLine } from "../../src/cli/terminal.js";
+import { ask, RedrawnLine } from "../../src/cli/output/terminal.js";
 
 describe("ask", () => {
   it.each([

@@ -7,7 +7,7 @@ import { TlsCredentials } from "@quorate/raft/tls";
 import { CertificateFolder, hasOpenssl } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 import { run } from "../../src/cli/program.js";
-import type { ServeSettings } from "../../src/cli/serve-options.js";
+import type { ServeSettings } from "../../src/cli/serve/options.js";
 import { NO_ACTIONS } from "./no-actions.js";
 
 const folder = new CertificateFolder();

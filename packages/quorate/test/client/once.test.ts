@@ -430,7 +430,10 @@ describe("with keepMs", () => {
     vi.spyOn(calls, "pause").mockReturnValue(new Promise(() => undefined));
     const key = Buffer.from("record");
     for (let count = 0; count <= MAX_PENDING_RECORDS; count += 1) await recordExpiry.add({ key, value: key, seconds: 2 });
-    expect(warnings()).toEqual([expect.stringContaining("has no lease yet"), expect.stringContaining("10000 other records are waiting")]);
+    expect(warnings()).toEqual([
+      expect.stringContaining("has no lease yet"),
+      expect.stringContaining("10000 other records are waiting"),
+    ]);
   });
 
   test("the record is written although the shared lease is gone, and gets a new one", async () => {

@@ -8,7 +8,7 @@ import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "@quorate/test-support";
 import { expect, type TestContext, test, vi } from "vitest";
-import { MemberClient } from "../../src/cli/member-client.js";
+import { MemberClient } from "../../src/cli/calls/member-client.js";
 import { Endpoint, RemoteChannel, Store, text } from "../../src/client/index.js";
 import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
 import { frame, openSingle } from "../server/single.js";

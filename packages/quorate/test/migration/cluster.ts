@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { type Child, CLI, freePorts, type Processes, present, until } from "@quorate/test-support";
-import { MemberClient } from "../../src/cli/member-client.js";
+import { MemberClient } from "../../src/cli/calls/member-client.js";
 import { type ConnectAuthOptions, type ConnectTlsOptions, clientCredentials } from "../../src/client/index.js";
 import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
 

@@ -6,7 +6,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { Processes, present } from "@quorate/test-support";
 import { afterEach, expect, onTestFailed, test } from "vitest";
-import type { MemberClient } from "../../src/cli/member-client.js";
+import type { MemberClient } from "../../src/cli/calls/member-client.js";
 import { Auth } from "../../src/protocol/gen/auth_pb.js";
 import { KV } from "../../src/protocol/gen/kv_pb.js";
 import { Lease } from "../../src/protocol/gen/lease_pb.js";

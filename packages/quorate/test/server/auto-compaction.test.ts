@@ -2,7 +2,7 @@
 import { inspect } from "node:util";
 import { describe, expect, test } from "vitest";
 import { type AutoCompaction, mistakeIn, scheduleOf } from "../../src/api/space/auto-compaction.js";
-import { compactionSettings } from "../../src/cli/compaction-options.js";
+import { compactionSettings } from "../../src/cli/serve/compaction-options.js";
 
 const MINUTE = 60_000;
 

@@ -94,7 +94,7 @@ test("three stores under constant overwrites stay within their quota, and accept
     }
     for (const { node, host } of servers) {
       maxLog = Math.max(maxLog, node.status().logBytesInMemory);
-      maxData = Math.max(maxData, host.running?.host.machine.sizeInBytes ?? 0);
+      maxData = Math.max(maxData, host.running?.runner.machine.sizeInBytes ?? 0);
     }
   }
   await realTurn();

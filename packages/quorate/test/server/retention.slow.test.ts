@@ -42,7 +42,7 @@ class Member {
   }
 
   get machine(): KvMachine | undefined {
-    return this.#running?.host.running?.host.machine;
+    return this.#running?.host.running?.runner.machine;
   }
 
   start(): void {

@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import type { Backend } from "../../src/api/backend.js";
 import { MAX_ETCD_STREAMS, SnapshotService } from "../../src/api/maintenance/snapshot.js";
-import { MemberClient } from "../../src/cli/member-client.js";
+import { MemberClient } from "../../src/cli/calls/member-client.js";
 import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
 import { isBoltFile } from "../../src/store/etcd-snapshot/index.js";
 import { KvMachine } from "../../src/store/index.js";

@@ -15,18 +15,18 @@ import { checkNodeOptions } from "../runtime/api/options.js";
 import { type NodeEvent, NodeHost, type RaftNodeOptions, type StateMachine, type Transport } from "../runtime/index.js";
 import { STORAGE_WARNINGS } from "../runtime/process/data-directory.js";
 import { decodePayload } from "../runtime/wire/payload.js";
-import type { ApplyOrderChecker, CheckedMachine, Slices } from "./apply-order-checker.js";
-import type { Surroundings } from "./controlled-globals.js";
-import type { Coverage } from "./coverage.js";
+import type { ApplyOrderChecker, CheckedMachine, Slices } from "./checks/apply-order-checker.js";
 import type { Member, NodeInstance } from "./member.js";
-import { electionTimeoutMs, type Plan } from "./plan.js";
-import { SeededRandom } from "./random.js";
+import { electionTimeoutMs, type Plan } from "./plans/plan.js";
+import type { Surroundings } from "./ports/controlled-globals.js";
+import { SeededRandom } from "./ports/random.js";
+import type { Scheduler } from "./ports/scheduler.js";
+import { StateMachineDisk } from "./ports/state-machine-disk.js";
+import { VirtualClock } from "./ports/virtual-clock.js";
+import { type DiskFaults, QUICK_SYNC_MICROS, VirtualDisk } from "./ports/virtual-disk.js";
+import type { VirtualNetwork } from "./ports/virtual-network.js";
 import { TracedRaft, type TraceRecord } from "./reference/index.js";
-import type { Scheduler } from "./scheduler.js";
-import { StateMachineDisk } from "./state-machine-disk.js";
-import { VirtualClock } from "./virtual-clock.js";
-import { type DiskFaults, QUICK_SYNC_MICROS, VirtualDisk } from "./virtual-disk.js";
-import type { VirtualNetwork } from "./virtual-network.js";
+import type { Coverage } from "./reports/coverage.js";
 
 /** Observes the cluster, for invariant checks, counters and traces. Observers are called before an event takes effect. */
 export interface Observer {
@@ -350,7 +350,7 @@ export class Cluster<Machine extends StateMachine> {
     if (raft?.role === "leader") coverage.note("leaderCrashed");
     if (raft?.transferring === true) coverage.note("transferLeaderCrashed");
     if (raft?.role === "candidate") coverage.note("candidateCrashed");
-    if (instance.host.running?.host.isBusy === true) coverage.note("crashedBetweenSlices");
+    if (instance.host.running?.runner.isBusy === true) coverage.note("crashedBetweenSlices");
     member.instance = null;
     if (raft !== null) this.#options.trace?.({ type: "stop", node: raft.id, ...(forGood ? { forGood } : {}) });
     instance.clock.kill();

@@ -1,12 +1,12 @@
 /** Earlier names of exports of `@quorate/raft/sim`, so that programs which use them keep working. */
 import type { Micros } from "../core/types.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
-import type { ReachableNode } from "./clients.js";
-import type { Plan } from "./plan.js";
+import type { Plan } from "./plans/plan.js";
+import { type DiskFaults, VirtualDisk, type VirtualDiskOptions } from "./ports/virtual-disk.js";
 import type { TraceRecord } from "./reference/index.js";
 import { explainPlan } from "./simulate.js";
-import { type DiskFaults, VirtualDisk, type VirtualDiskOptions } from "./virtual-disk.js";
-import type { Workload } from "./workload.js";
+import type { ReachableNode } from "./workloads/clients.js";
+import type { Workload } from "./workloads/workload.js";
 
 /** @deprecated Use `ReachableNode`. */
 export type Contact<Machine extends StateMachine> = ReachableNode<Machine>;

@@ -2,10 +2,10 @@
 import type { ConfigurationAt } from "../core/state.js";
 import type { MemberId } from "../core/types.js";
 import type { NodeHost, StateMachine } from "../runtime/index.js";
-import type { CheckedMachine } from "./apply-order-checker.js";
-import type { StateMachineDisk } from "./state-machine-disk.js";
-import type { VirtualClock } from "./virtual-clock.js";
-import type { VirtualDisk } from "./virtual-disk.js";
+import type { CheckedMachine } from "./checks/apply-order-checker.js";
+import type { StateMachineDisk } from "./ports/state-machine-disk.js";
+import type { VirtualClock } from "./ports/virtual-clock.js";
+import type { VirtualDisk } from "./ports/virtual-disk.js";
 
 export interface NodeInstance<Machine extends StateMachine> {
   readonly clock: VirtualClock;

@@ -9,16 +9,16 @@ import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.j
 import { checkFactory, createMachine } from "../runtime/api/machine-factory.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
 import type { Observer } from "./cluster.js";
-import type { Situation } from "./coverage.js";
-import { SITUATIONS } from "./coverage.js";
-import { drawPlan, type PlanLimits } from "./draw-plan.js";
-import { Evidence } from "./evidence.js";
-import type { Plan } from "./plan.js";
+import { drawPlan, type PlanLimits } from "./plans/draw-plan.js";
+import type { Plan } from "./plans/plan.js";
+import { shrink } from "./plans/shrink.js";
+import { type Definitions, definitionsOf } from "./plans/workload-plan.js";
 import type { TraceRecord } from "./reference/index.js";
-import { RunTimeline } from "./run-timeline.js";
-import { shrink } from "./shrink.js";
-import type { Workload } from "./workload.js";
-import { type Definitions, definitionsOf } from "./workload-plan.js";
+import type { Situation } from "./reports/coverage.js";
+import { SITUATIONS } from "./reports/coverage.js";
+import { Evidence } from "./reports/evidence.js";
+import { RunTimeline } from "./reports/run-timeline.js";
+import type { Workload } from "./workloads/workload.js";
 import { Finding, type RunReport, World } from "./world.js";
 
 /** Options of `simulate`. */

@@ -1,13 +1,13 @@
 /** What the members of a test cluster share: the time, the network, the safety checks, and the record of the run. */
 import type { Message } from "../core/message.js";
 import type { Raft } from "../core/raft.js";
-import { ruleObserver, traceCheck } from "../sim/checks.js";
+import { PersistentStateChecker } from "../sim/checks/persistent-state-checker.js";
+import { RaftRules } from "../sim/checks/raft-rules.js";
+import { ruleObserver, traceCheck } from "../sim/checks/step-checks.js";
 import type { Observer } from "../sim/cluster.js";
-import { PersistentStateChecker } from "../sim/persistent-state-checker.js";
-import { RaftRules } from "../sim/raft-rules.js";
-import { SeededRandom } from "../sim/random.js";
+import { SeededRandom } from "../sim/ports/random.js";
+import { VirtualNetwork } from "../sim/ports/virtual-network.js";
 import type { TraceRecord } from "../sim/reference/index.js";
-import { VirtualNetwork } from "../sim/virtual-network.js";
 import type { SentMessage } from "./types.js";
 import { VirtualTime } from "./virtual-time.js";
 

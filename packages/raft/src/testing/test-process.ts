@@ -6,9 +6,9 @@ import { checkNodeOptions } from "../runtime/api/options.js";
 import { createNodeApi, NodeHost, type RaftNodeOptions, type StateMachine, type Transport } from "../runtime/index.js";
 import { decodePayload } from "../runtime/wire/payload.js";
 import { firstAddress, nameAt } from "../sim/cluster.js";
+import { VirtualClock } from "../sim/ports/virtual-clock.js";
+import type { VirtualDisk } from "../sim/ports/virtual-disk.js";
 import { TracedRaft } from "../sim/reference/index.js";
-import { VirtualClock } from "../sim/virtual-clock.js";
-import type { VirtualDisk } from "../sim/virtual-disk.js";
 import type { Run } from "./run.js";
 import { testNode } from "./test-node.js";
 import type { TestNode } from "./types.js";
@@ -67,7 +67,9 @@ export class TestProcess {
     };
     // A test may expect a failure, for example after a rollback, so it only warns.
     host.onFailure = (reason) =>
-      host.state === "removed" ? this.end() : process.emitWarning(`the test node ${this.id} has failed: ${reason}`, "QuorateWarning");
+      host.state === "removed"
+        ? this.end()
+        : process.emitWarning(`the test node ${this.id} has failed: ${reason}`, "QuorateWarning");
     this.#clock.afterRun = () => this.isAlive && this.#checks().stepped?.(this.id);
     return new Promise((resolve, reject) => {
       void this.#ended.then(() => reject(new Error(`${this.id} was stopped while it was starting`)));

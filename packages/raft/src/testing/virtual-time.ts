@@ -12,8 +12,8 @@ import timers from "node:timers";
 import type { Activity, Timing } from "../machine/api/timing.js";
 import { atTime } from "../machine/testing/clock.js";
 import { asError } from "../runtime/task.js";
-import type { SeededRandom } from "../sim/random.js";
-import { Scheduler } from "../sim/scheduler.js";
+import type { SeededRandom } from "../sim/ports/random.js";
+import { Scheduler } from "../sim/ports/scheduler.js";
 
 // Saved before a test can install fake timers.
 const { setImmediate: realTurn, setTimeout: realSleep } = timers.promises;

@@ -12,7 +12,7 @@ import {
   register,
   versionedRegister,
 } from "../../src/check/index.js";
-import { SeededRandom } from "../../src/sim/random.js";
+import { SeededRandom } from "../../src/sim/ports/random.js";
 import { historyOf, type SimulatedObject } from "./clients.js";
 import { OBJECTS, type Played, withKeys } from "./objects.js";
 import { type Kind, randomHistory } from "./random-histories.js";

@@ -3,7 +3,7 @@
  * linearizable by construction. Also mutates histories slightly, which may make them non-linearizable.
  */
 import type { Key, Operation } from "../../src/check/index.js";
-import { SeededRandom } from "../../src/sim/random.js";
+import { SeededRandom } from "../../src/sim/ports/random.js";
 
 export interface Crowd {
   readonly operations: number;

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "vitest";
 import { checkHistory, modelByName, type Operation } from "../../src/check/index.js";
-import { SeededRandom } from "../../src/sim/random.js";
+import { SeededRandom } from "../../src/sim/ports/random.js";
 import { bruteForce, isWitness } from "./brute-force.js";
 import { historyOf, mutate } from "./clients.js";
 import { OBJECTS, type Played } from "./objects.js";

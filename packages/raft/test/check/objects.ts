@@ -2,7 +2,7 @@
  * The objects other than registers: how simulated clients use each, and a separate implementation of its rules for the
  * brute-force check.
  */
-import type { SeededRandom } from "../../src/sim/random.js";
+import type { SeededRandom } from "../../src/sim/ports/random.js";
 import type { Legal } from "./brute-force.js";
 import { borrowedAnswer, LATER, type OtherAnswer, type Request, type SimulatedObject } from "./clients.js";
 

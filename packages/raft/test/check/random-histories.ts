@@ -1,6 +1,6 @@
 /** Simulated histories of the three kinds of registers. */
 import type { Operation } from "../../src/check/index.js";
-import { SeededRandom } from "../../src/sim/random.js";
+import { SeededRandom } from "../../src/sim/ports/random.js";
 import {
   borrowedAnswer,
   type Crowd,

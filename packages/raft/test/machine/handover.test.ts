@@ -3,7 +3,7 @@
  */
 import { expect, test } from "vitest";
 import { defineMachine, RaftError } from "../../src/index.js";
-import { runWithin } from "../../src/platform/termination.js";
+import { runWithin } from "../../src/platform/process/termination.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import { VirtualNodes } from "../runtime/virtual-nodes.js";
 

@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { DirectoryLock } from "../../src/platform/directory-lock.js";
+import type { DirectoryLock } from "../../src/platform/disk/directory-lock.js";
 
-type Module = typeof import("../../src/platform/directory-lock.js");
+type Module = typeof import("../../src/platform/disk/directory-lock.js");
 
 let directory = "";
 beforeEach(() => {
@@ -21,7 +21,7 @@ afterEach(() => {
 /** Loads the module again, like another process. The process id is the same, as in two containers on one volume. */
 async function anotherStarter(): Promise<Module> {
   vi.resetModules();
-  return await import("../../src/platform/directory-lock.js");
+  return await import("../../src/platform/disk/directory-lock.js");
 }
 
 const release = (lock: DirectoryLock): Promise<void> => new Promise((done) => lock.release(done));

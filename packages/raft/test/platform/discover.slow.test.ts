@@ -2,8 +2,8 @@
 import { type DnsServerOptions, freePorts, Processes, startDnsServer, until } from "@quorate/test-support";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { openReplica, type Replica, type ReplicaOptions } from "../../src/index.js";
-import { createLookup, findOwnAddress } from "../../src/platform/discover.js";
-import { completed } from "../../src/platform/dns-complete.js";
+import { createLookup, findOwnAddress } from "../../src/platform/discovery/discover.js";
+import { completed } from "../../src/platform/discovery/dns-complete.js";
 import type { Discover } from "../../src/runtime/discovery/options.js";
 import { appendCommand, NumberList } from "../../src/sim/deployment/number-list.js";
 

@@ -15,7 +15,7 @@ beforeEach(async () => {
   folder = fs.mkdtempSync(join(tmpdir(), "disk-"));
   // Each test starts without a worker.
   vi.resetModules();
-  disk = (await import("../../src/platform/disk.js")).createDisk(folder);
+  disk = (await import("../../src/platform/disk/disk.js")).createDisk(folder);
 });
 afterEach(() => {
   vi.restoreAllMocks();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
 import { expect, test } from "vitest";
 import { openRaftNode, type StateMachine } from "../../src/index.js";
-import { finishRecovery, prepareRecovery } from "../../src/platform/in-place.js";
+import { finishRecovery, prepareRecovery } from "../../src/platform/disk/in-place.js";
 
 const stateMachine = (): StateMachine => ({
   apply: (entries) => entries.map(() => new Uint8Array(0)),

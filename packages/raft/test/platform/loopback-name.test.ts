@@ -3,8 +3,8 @@ import dns from "node:dns";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { isLoopbackByName } from "../../src/platform/tcp-loopback-name.js";
-import { TcpTransport } from "../../src/platform/tcp-transport.js";
+import { isLoopbackByName } from "../../src/platform/tcp/loopback-name.js";
+import { TcpTransport } from "../../src/platform/tcp/transport.js";
 import { Endpoint, helloOf } from "./tcp-world.js";
 
 const EXTERNAL = "127.0.0.9";

@@ -1,6 +1,6 @@
 /** The discovery lookup before an in-place recovery is retried, because a failed lookup would hide a working cluster. */
 import { afterEach, expect, test, vi } from "vitest";
-import { createLookup, retryingLookup } from "../../src/platform/discover.js";
+import { createLookup, retryingLookup } from "../../src/platform/discovery/discover.js";
 
 afterEach(() => void vi.useRealTimers());
 

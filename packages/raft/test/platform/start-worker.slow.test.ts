@@ -20,7 +20,7 @@ const FILES = {
     parentPort.postMessage({ ran: globalThis.ran ?? [], hasLoader, variable: process.env.VARIABLE, flags: process.env.NODE_OPTIONS });`,
   "app.mjs": `
     import { Worker } from "node:worker_threads";
-    import { startWorker } from ${JSON.stringify(new URL("../../dist/platform/start-worker.js", import.meta.url).href)};
+    import { startWorker } from ${JSON.stringify(new URL("../../dist/platform/process/start-worker.js", import.meta.url).href)};
     startWorker(process.argv[2], (inherited) => new Worker("./worker.mjs", inherited)).on("message", (seen) => console.log(JSON.stringify(seen)));`,
 };
 for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text);

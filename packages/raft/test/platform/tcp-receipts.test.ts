@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { joinFrames } from "../../src/platform/tcp-frames.js";
-import { encodeReceipt, ReceiptWatch } from "../../src/platform/tcp-receipts.js";
+import { joinFrames } from "../../src/platform/tcp/frames.js";
+import { encodeReceipt, ReceiptWatch } from "../../src/platform/tcp/receipts.js";
 import { encodeOpening } from "../../src/runtime/wire/handshake.js";
 import { Endpoint, helloOf, RawClient, RawServer, SwallowingProxy } from "./tcp-world.js";
 

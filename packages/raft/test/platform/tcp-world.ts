@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { decoding } from "../../src/core/bytes.js";
-import { TcpTransport, type TcpTransportOptions } from "../../src/platform/tcp-transport.js";
+import { TcpTransport, type TcpTransportOptions } from "../../src/platform/tcp/transport.js";
 import type { Channel, Hello, PeerHello, TransportHandler } from "../../src/runtime/ports.js";
 import {
   decodeOpening,

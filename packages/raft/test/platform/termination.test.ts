@@ -1,9 +1,9 @@
 /** Node.js aborts if the watchdog of a timeout cannot get descriptors. proof/user-code.slow.test.ts causes a real shortage. */
 import { expect, test, vi } from "vitest";
-import { hasSpareDescriptors } from "../../src/platform/descriptors.js";
-import { runWithin } from "../../src/platform/termination.js";
+import { hasSpareDescriptors } from "../../src/platform/process/descriptors.js";
+import { runWithin } from "../../src/platform/process/termination.js";
 
-vi.mock("../../src/platform/descriptors.js", () => ({ hasSpareDescriptors: vi.fn<() => boolean>() }));
+vi.mock("../../src/platform/process/descriptors.js", () => ({ hasSpareDescriptors: vi.fn<() => boolean>() }));
 
 test("a function is terminated only while descriptors are free", () => {
   const spinFor = (ms: number) => () => {

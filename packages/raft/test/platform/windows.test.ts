@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { createDisk } from "../../src/platform/disk.js";
+import { createDisk } from "../../src/platform/disk/disk.js";
 import type { Disk, DiskCallback, DiskError } from "../../src/runtime/ports.js";
 
 vi.mock("node:fs", async (original) => {

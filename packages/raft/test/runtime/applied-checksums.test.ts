@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { Entry } from "../../src/core/index.js";
 import { AppliedChecksums, BLOCK_ENTRIES } from "../../src/runtime/group/divergence/applied-checksums.js";
-import type { HostProcess } from "../../src/runtime/process/host-process.js";
+import type { ProcessResources } from "../../src/runtime/process/process-resources.js";
 import { decodePayload, encodeNote } from "../../src/runtime/wire/payload.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { VirtualCluster } from "./log/virtual-cluster.js";
@@ -65,7 +65,7 @@ test("a leader reports once where a follower first diverges, and does not report
   cluster.run(1000);
   const differences = (): unknown[] => (cluster.events.get(leader) ?? []).filter(({ type }) => type === "appliedDiffers");
   expect(differences()).toEqual([]);
-  const hostProcess = cluster.nodes.get(leader)?.host.hostProcess as HostProcess;
+  const hostProcess = cluster.nodes.get(leader)?.host.hostProcess as ProcessResources;
   const hello = { clusterId: new Uint8Array(16), name: "x", incarnation: 1n, boot: 1, founders: [], version: 5 };
   for (const checksum of [1, 2])
     hostProcess.received(hello, "main", encodeNote(0, { kind: "appliedBlock", block: { through: BLOCK_ENTRIES, checksum } }));

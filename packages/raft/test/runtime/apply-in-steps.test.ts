@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { CommittedEntry, DurableStorage, KeptRecord } from "../../src/runtime/api/state-machine.js";
 import { submitRead } from "../../src/runtime/group/requests.js";
 import { FRAME_HEADER_BYTES, FrameDecoder, writeFrameHeader } from "../../src/runtime/wire/frame.js";
-import { StateMachineDisk, storageOn } from "../../src/sim/state-machine-disk.js";
+import { StateMachineDisk, storageOn } from "../../src/sim/ports/state-machine-disk.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { ListMachine, NodeBench } from "./node-bench.js";
 
@@ -164,7 +164,7 @@ test("a snapshot that becomes due during a long command is taken at the same ind
   const bench = new NodeBench(new BytesDisk(), ["a"], options);
   bench.lead();
   bench.propose(9);
-  bench.until(() => bench.host.running?.host.isBusy === true);
+  bench.until(() => bench.host.running?.runner.isBusy === true);
   for (const value of [1, 2]) bench.propose(value);
   bench.clock.run();
   expect(bench.host.status()).toMatchObject({ lastApplied: 4, snapshotIndex: 4 });
@@ -198,12 +198,12 @@ test("a machine that wrongly mutates a command between two steps does not corrup
   bench.propose(1, [], undefined, 10_000);
   bench.clock.run();
   bench.tell("b", { ...answer, matchIndex: first + 1 });
-  bench.until(() => bench.host.running?.host.isBusy === true);
+  bench.until(() => bench.host.running?.runner.isBusy === true);
   // c has not got the command, and is sent it once more.
   bench.said("AppendEntries");
   bench.tell("c", { ...answer, success: false, matchIndex: 0, prevLogIndex: first + 1, hintIndex: first, hintTerm: term });
   bench.clock.run(2);
-  expect(bench.host.running?.host.isBusy).toBe(true);
+  expect(bench.host.running?.runner.isBusy).toBe(true);
   expect(bench.said("AppendEntries")).toContainEqual(expect.objectContaining({ entries: [expect.anything()] }));
   expect(failures.filter((failure) => failure !== null)).toEqual([]);
 });

@@ -46,7 +46,7 @@ test("a machine that fails during a leadership transfer gets no more entries", (
     nodes.run(0.1);
   }
   const { host } = nodes.node("a");
-  const machine = host.running?.host.machine;
+  const machine = host.running?.runner.machine;
   let done = false;
   host.close(() => {
     done = true;

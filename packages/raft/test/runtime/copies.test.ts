@@ -1,9 +1,9 @@
 /** A static cluster must tell a member that has moved from a process that runs on a copy of its data directory. */
 import { expect, test } from "vitest";
 import { checkNodeOptions, type Founder, NodeHost } from "../../src/runtime/index.js";
-import { SeededRandom } from "../../src/sim/random.js";
-import { VirtualClock } from "../../src/sim/virtual-clock.js";
-import { VirtualDisk } from "../../src/sim/virtual-disk.js";
+import { SeededRandom } from "../../src/sim/ports/random.js";
+import { VirtualClock } from "../../src/sim/ports/virtual-clock.js";
+import { VirtualDisk } from "../../src/sim/ports/virtual-disk.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 const NAMES = ["a", "b", "c"];

@@ -1,7 +1,7 @@
-/** Members that 0.5.0 exposed through `@internal` exports, and that have been renamed since. */
+/** Members that 0.5.0 or 0.6.0 exposed through `@internal` exports, and that have been renamed since. */
 import { expect, test, vi } from "vitest";
 import { SessionTable } from "../../src/runtime/group/sessions/table.js";
-import { ApplyOrderChecker, CheckedMachine } from "../../src/sim/apply-order-checker.js";
+import { ApplyOrderChecker, CheckedMachine } from "../../src/sim/checks/apply-order-checker.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 function runningGroup() {
@@ -40,7 +40,9 @@ test("old methods pass their arguments to the new ones, and return their results
 });
 
 test("old properties read and write the new ones", () => {
-  const { hostProcess } = runningGroup().group;
+  const { group, running } = runningGroup();
+  for (const { host } of [running, running.snapshots.parts]) expect(host).toBe(running.runner);
+  const { hostProcess } = group;
   const seeds = [{ name: "d", address: "d:1" }];
   hostProcess.places = seeds;
   expect([hostProcess.places, hostProcess.seeds]).toEqual([seeds, seeds]);

@@ -14,7 +14,7 @@ import {
 } from "../../src/runtime/index.js";
 import { Peers } from "../../src/runtime/process/peers.js";
 import { decodePayload } from "../../src/runtime/wire/payload.js";
-import { Endpoint } from "../../src/sim/virtual-endpoint.js";
+import { Endpoint } from "../../src/sim/ports/virtual-endpoint.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 const NAMES = ["a", "b", "c"];
@@ -273,7 +273,7 @@ describe("repair", () => {
     cluster.change({ kind: "members", add: [{ name: "c", address: "c:7000" }] });
     cluster.write(5);
     cluster.expectEverywhere([]);
-    expect(cluster.nodes.map(({ host }) => host.running?.host.machine.count)).toEqual([38, 38, 38]);
+    expect(cluster.nodes.map(({ host }) => host.running?.runner.machine.count)).toEqual([38, 38, 38]);
   });
 
   test("a member that installs the leader's snapshot agrees with the leader again", () => {

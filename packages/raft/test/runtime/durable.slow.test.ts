@@ -9,7 +9,7 @@ import type { CommittedEntry, DurableStorage, KeptRecord } from "../../src/runti
 import { type ClientSession, openClientSession } from "../../src/runtime/group/sessions/client-session.js";
 import { encodeSessionRequest } from "../../src/runtime/group/sessions/request.js";
 import { createNodeApi } from "../../src/runtime/index.js";
-import { StateMachineDisk, storageOn } from "../../src/sim/state-machine-disk.js";
+import { StateMachineDisk, storageOn } from "../../src/sim/ports/state-machine-disk.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { ListMachine, NodeBench } from "./node-bench.js";
 
@@ -374,7 +374,7 @@ describe("a durable machine that installs snapshots", () => {
     const entry = { index: 1, term: 1, type: "session", data: stamped } as const;
     bench.hears("b", bringing(entry));
     const tableOf = (of: NodeBench): readonly (readonly number[])[] =>
-      [...(of.host.running?.host.sessions.sessions.values() ?? [])].map(({ id, executed }) => [id, ...executed.keys()]);
+      [...(of.host.running?.runner.sessions.sessions.values() ?? [])].map(({ id, executed }) => [id, ...executed.keys()]);
     expect(tableOf(bench)).toEqual([[1]]);
     bench.hears("b", installing({ data, index }));
     const expected = [[opened?.id, 2]];

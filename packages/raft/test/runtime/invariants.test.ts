@@ -92,15 +92,15 @@ describe("a violation stops the node, and is reported as an event", () => {
 
   test("before an entry is applied out of order", () => {
     const { nodes, running, expectStopped } = start();
-    running.host.skipTo(running.raft.lastApplied + 1);
+    running.runner.skipTo(running.raft.lastApplied + 1);
     nodes.propose("a");
     expectStopped("entries are applied once, in order");
-    expect(running.host.machine.count).toBe(0);
+    expect(running.runner.machine.count).toBe(0);
   });
 
   test("before a snapshot is written with the wrong index", () => {
     const { running, expectStopped } = start();
-    running.host.skipTo(running.raft.lastApplied + 1);
+    running.runner.skipTo(running.raft.lastApplied + 1);
     running.snapshots.take();
     expectStopped("a snapshot holds the state at its index");
   });

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
-import { SeededRandom } from "../../src/sim/random.js";
+import { SeededRandom } from "../../src/sim/ports/random.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
 const MEBIBYTE = 1024 * 1024;
@@ -34,7 +34,7 @@ function countAfterRestart(world: VirtualNodes, name: string): number {
   world.start(name);
   world.lead();
   world.run(300);
-  return (world.node(name).host.running?.host.machine.count ?? Number.NaN) & 255;
+  return (world.node(name).host.running?.runner.machine.count ?? Number.NaN) & 255;
 }
 
 test("neither an early nor a regular snapshot delays a migration", () => {

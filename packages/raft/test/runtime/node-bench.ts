@@ -233,7 +233,7 @@ export class NodeBench {
   }
 
   get values(): readonly number[] {
-    return this.host.running?.host.machine.values ?? [];
+    return this.host.running?.runner.machine.values ?? [];
   }
 
   get role(): string {

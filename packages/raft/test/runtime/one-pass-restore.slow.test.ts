@@ -37,7 +37,7 @@ function setUp(names: readonly string[], make = () => new Large()) {
     leader,
     /** The instances that were given at least one chunk. */
     fed: (name: string) => (machines.get(name) ?? []).filter(({ restored }) => restored.length > 0),
-    count: (name: string) => world.node(name).host.running?.host.machine.count,
+    count: (name: string) => world.node(name).host.running?.runner.machine.count,
     /** Commits enough for one snapshot. */
     fill(): void {
       for (let each = 0; each < 10; each += 1) {

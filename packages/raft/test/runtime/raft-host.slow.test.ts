@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";
-import { SeededRandom } from "../../src/sim/random.js";
+import { SeededRandom } from "../../src/sim/ports/random.js";
 import { Ledger, type VirtualHost, VirtualHosts } from "./process/virtual-hosts.js";
 
 const three = ["a", "b", "c"];
@@ -349,7 +349,7 @@ describe("many groups in one process", () => {
     world.run(1000);
     const { host } = world.at("c");
     world.at("a").host.remove("one", undefined, () => undefined);
-    world.until("c has heard of it", () => host.root.running?.host.machine.find("one") === null);
+    world.until("c has heard of it", () => host.root.running?.runner.machine.find("one") === null);
     expect([...host.groups]).toHaveLength(2);
     world.kill("c");
     world.start("c");
@@ -420,7 +420,7 @@ describe("many groups in one process", () => {
       world.create("a", "first");
       const { host } = world.at("a");
       host.create("one", null, 5000, () => undefined);
-      world.until("it is in the list", () => (host.root.running?.host.machine.find("one") ?? null) !== null);
+      world.until("it is in the list", () => (host.root.running?.runner.machine.find("one") ?? null) !== null);
       world.run(after / 2);
       host.remove("one", 5000, () => undefined);
       world.run(3000);

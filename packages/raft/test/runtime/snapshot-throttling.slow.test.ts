@@ -83,7 +83,7 @@ function growthUntilTaken(bench: NodeBench): number {
   bench.until(
     () => taken(bench) > before,
     () => {
-      max = Math.max(max, bench.host.running?.host.bytesSinceSnapshot ?? 0);
+      max = Math.max(max, bench.host.running?.runner.bytesSinceSnapshot ?? 0);
       bench.clock.advance(8);
       bench.propose(1, [], undefined, MEBIBYTE);
       bench.clock.run();

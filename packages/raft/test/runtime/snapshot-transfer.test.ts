@@ -104,13 +104,13 @@ describe("an interrupted snapshot transfer", () => {
     expect(partial(nodes, late)).toEqual([]);
     const leader = nodes.lead();
     write(nodes, leader, 1);
-    nodes.until("the same state", () => nodes.node(late).host.running?.host.machine.count === 21);
+    nodes.until("the same state", () => nodes.node(late).host.running?.runner.machine.count === 21);
   });
 
   test("restarts under the next leader if it has serialized the same state differently", () => {
     const { nodes, late } = withNextLeader((name) => ({ stateMachine: () => new SignedTally(name) }));
     expect(happened(nodes, late, "snapshotResumed")).toEqual([]);
-    nodes.until("the same state", () => nodes.node(late).host.running?.host.machine.count === 20);
+    nodes.until("the same state", () => nodes.node(late).host.running?.runner.machine.count === 20);
     expect(partial(nodes, late)).toEqual([]);
   });
 });
@@ -122,7 +122,7 @@ test("a partial snapshot is discarded if the next leader can send log entries in
   nodes.until("half of the snapshot", () => (progressOf(nodes, leader, late)?.snapshot?.offset ?? 0) >= 60);
   nodes.kill(leader);
   expect(partial(nodes, late).length).toBe(1);
-  nodes.until("it has caught up", () => nodes.node(late).host.running?.host.machine.count === 20);
+  nodes.until("it has caught up", () => nodes.node(late).host.running?.runner.machine.count === 20);
   nodes.run(10);
   expect(happened(nodes, late, "snapshotDropped").length).toBe(1);
   expect(happened(nodes, late, "snapshotRestored")).toEqual([]);

@@ -90,7 +90,7 @@ test("a backup is not delayed, whether it finds a pending snapshot or starts a n
 test("a snapshot for a log barrier is not delayed", () => {
   const { nodes, write } = startSnapshot(9);
   const { host } = nodes.node("c");
-  Object.assign(host.running?.host.machine ?? {}, { logBarrier: ENTRIES + 1 });
+  Object.assign(host.running?.runner.machine ?? {}, { logBarrier: ENTRIES + 1 });
   write(1);
   expect(host.status().firstLogIndex).toBeGreaterThan(ENTRIES + 1);
 });
@@ -110,5 +110,5 @@ test("a voter that is killed while it waits recovers from its log", () => {
   nodes.kill("c");
   nodes.start("c");
   nodes.until("c has its snapshot", () => indexes()[2] === ENTRIES);
-  expect(nodes.node("c").host.running?.host.machine.count).toBe(nodes.node("a").host.running?.host.machine.count);
+  expect(nodes.node("c").host.running?.runner.machine.count).toBe(nodes.node("a").host.running?.runner.machine.count);
 });

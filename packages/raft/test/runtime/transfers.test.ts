@@ -86,7 +86,7 @@ describe("leadership", () => {
     // The word to campaign was waiting for it, and may cost an election: that is why the outcome was unknown.
     expect(nodes.propose(nodes.lead()).settled).toBeNull();
     nodes.run(1000);
-    expect(nodes.node(one).host.running?.host.machine.count).toBe(3);
+    expect(nodes.node(one).host.running?.runner.machine.count).toBe(3);
   });
 
   test("is not transferred to an invalid target, and the error gives the reason", () => {

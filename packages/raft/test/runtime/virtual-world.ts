@@ -6,11 +6,11 @@
 import type { NodeEvent } from "../../src/runtime/index.js";
 import type { Ports } from "../../src/runtime/ports.js";
 import { addressOf } from "../../src/sim/crash-points/virtual-node.js";
-import { SeededRandom } from "../../src/sim/random.js";
-import { Scheduler } from "../../src/sim/scheduler.js";
-import { VirtualClock } from "../../src/sim/virtual-clock.js";
-import { VirtualDisk } from "../../src/sim/virtual-disk.js";
-import { VirtualNetwork, type WatchedTransport } from "../../src/sim/virtual-network.js";
+import { SeededRandom } from "../../src/sim/ports/random.js";
+import { Scheduler } from "../../src/sim/ports/scheduler.js";
+import { VirtualClock } from "../../src/sim/ports/virtual-clock.js";
+import { VirtualDisk } from "../../src/sim/ports/virtual-disk.js";
+import { VirtualNetwork, type WatchedTransport } from "../../src/sim/ports/virtual-network.js";
 
 export const SECOND = 1_000_000;
 

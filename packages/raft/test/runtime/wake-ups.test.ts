@@ -109,9 +109,9 @@ test("a follower with a waiting caller learns of the commit before the leader ap
   const term = bench.host.status().currentTerm;
   bench.hears("b", { type: "ProposeRequest", term, requestId: 1, entryType: "command", commands: [Uint8Array.of(1)] });
   reported(bench);
-  const { host } = bench.host.running ?? expect.unreachable();
+  const { runner } = bench.host.running ?? expect.unreachable();
   let toldBeforeApplying: unknown;
-  host.onResults = () => {
+  runner.onResults = () => {
     toldBeforeApplying = reported(bench);
   };
   acknowledge(bench, bench.host.status().lastLogIndex);

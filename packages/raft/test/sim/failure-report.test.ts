@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { drawPlan, explainPlan, type Plan, simulate } from "../../src/sim/index.js";
-import { copyState, differences, valueText } from "../../src/sim/state-diff.js";
+import { copyState, differences, valueText } from "../../src/sim/reports/state-diff.js";
 
 const CALM = { seeds: 1, standby: 0, kinds: [], stormMicros: 2_000_000 };
 

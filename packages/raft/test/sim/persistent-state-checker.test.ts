@@ -1,6 +1,6 @@
 /** Which restarts the persistent state checker accepts, and which it rejects. */
 import { expect, test } from "vitest";
-import { PersistentStateChecker } from "../../src/sim/persistent-state-checker.js";
+import { PersistentStateChecker } from "../../src/sim/checks/persistent-state-checker.js";
 import { command, snapshotAt, startCore } from "../core/one-core.js";
 
 const acknowledgement = (term: number, matchIndex: number) =>

@@ -1,7 +1,7 @@
 /** Cases in which the simulator's rules of Raft could easily be too strict or too lax. */
 import { describe, expect, test } from "vitest";
 import { type Entry, encodeConfiguration, type Index, Raft, type Term } from "../../src/core/index.js";
-import { RaftRules } from "../../src/sim/raft-rules.js";
+import { RaftRules } from "../../src/sim/checks/raft-rules.js";
 import { configurationOf } from "../core/golden-cluster.js";
 
 /** The parts of a core that the rules read: a follower with these terms in its log and this commit index. */

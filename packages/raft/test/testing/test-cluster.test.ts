@@ -244,7 +244,8 @@ describe("checks", () => {
 
   test("a hand-written machine that diverges fails the test", async () => {
     const cluster = await createTestCluster((id) => byHand(() => Buffer.from(id)), {
- nodeOptions: { heartbeatIntervalMs: 1000, electionTimeoutMs: 10_000 } });
+      nodeOptions: { heartbeatIntervalMs: 1000, electionTimeoutMs: 10_000 },
+    });
     await cluster.node("a").propose(Uint8Array.of(1));
     await expect(cluster.close()).rejects.toThrow(/the results at \d+ differ/);
   });

@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const DURABLE: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/runtime/group/machine/machine-host.ts", "runtime/durable", [
+  ...bugsIn("packages/raft/src/runtime/group/machine/machine-runner.ts", "runtime/durable", [
     {
       id: "DM01",
       title: "callers receive their results before the state machine's transaction commits",
@@ -27,9 +27,9 @@ export const DURABLE: readonly Mutant[] = [
     {
       id: "DM03",
       title: "the log is compacted before the state machine's storage is synced",
-      find: "    host.durable?.sync((error) => {\n      if (this.isStopped) return;",
+      find: "    runner.durable?.sync((error) => {\n      if (this.isStopped) return;",
       replace: `    const atOnce = (done: (error: Error | null) => void): void => {
-      host.durable?.sync(() => undefined);
+      runner.durable?.sync(() => undefined);
       done(null);
     };
     atOnce((error) => {

@@ -196,7 +196,7 @@ export const FILES: readonly Mutant[] = [
       replace: "agree.length > 0",
     },
   ]),
-  ...bugsIn("packages/raft/src/platform/disk.ts", "platform/disk-shortages", [
+  ...bugsIn("packages/raft/src/platform/disk/disk.ts", "platform/disk-shortages", [
     {
       id: "FI28",
       title: "a sync reports success after an abandoned sync of the same file has failed",

@@ -80,7 +80,7 @@ export const FLOW: readonly Mutant[] = [
       replace: "progress.lastContact = now;",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/host-process.ts", "sim/slow/edges", [
+  ...bugsIn("packages/raft/src/runtime/process/process-resources.ts", "sim/slow/edges", [
     {
       id: "FL29",
       title: "the traffic of other groups delays an election",

@@ -84,7 +84,7 @@ export const NODE: readonly Mutant[] = [
       replace: "if (checksum >= 0) {",
     },
   ]),
-  ...bugsIn("packages/raft/src/platform/tcp-link.ts", "platform/tcp-transport", [
+  ...bugsIn("packages/raft/src/platform/tcp/link.ts", "platform/tcp-transport", [
     {
       id: "ND28",
       title: "a payload is freed while a socket is still writing it",

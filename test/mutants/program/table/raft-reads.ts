@@ -78,7 +78,7 @@ export const READS: readonly Mutant[] = [
     {
       id: "RD17",
       title: "a local read sees a partially applied command",
-      find: "const canReadNow = running !== null && !running.host.isBusy &&",
+      find: "const canReadNow = running !== null && !running.runner.isBusy &&",
       replace: "const canReadNow = running !== null &&",
       caughtBy: { file: "runtime/apply-in-steps" },
     },
@@ -95,7 +95,7 @@ export const READS: readonly Mutant[] = [
     {
       id: "RD18",
       title: "a linearizable read sees a partially applied command",
-      find: "    if (!this.#parts.host.isBusy) this.#parts.reads.applied(this.#raft.lastApplied);",
+      find: "    if (!this.#parts.runner.isBusy) this.#parts.reads.applied(this.#raft.lastApplied);",
       replace: "    this.#parts.reads.applied(this.#raft.lastApplied);",
     },
   ]),

@@ -91,7 +91,7 @@ export const SESSIONS: readonly Mutant[] = [
       caughtBy: { file: "runtime/group/sessions/out-of-order" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine/machine-host.ts", "runtime/group/sessions/out-of-order", [
+  ...bugsIn("packages/raft/src/runtime/group/machine/machine-runner.ts", "runtime/group/sessions/out-of-order", [
     {
       id: "SE05",
       title: "a snapshot leaves out the session table",

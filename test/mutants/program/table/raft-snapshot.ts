@@ -112,10 +112,10 @@ export const SNAPSHOT: readonly Mutant[] = [
     {
       id: "SN15",
       title: "a snapshot captures the state one turn later than its last included index",
-      find: "      return host.freeze();",
-      replace: `      let frozen: ReturnType<typeof host.freeze> | null = null;
-      const frozenLate = (): ReturnType<typeof host.freeze> => {
-        frozen ??= host.freeze();
+      find: "      return runner.freeze();",
+      replace: `      let frozen: ReturnType<typeof runner.freeze> | null = null;
+      const frozenLate = (): ReturnType<typeof runner.freeze> => {
+        frozen ??= runner.freeze();
         return frozen;
       };
       return { next: () => frozenLate().next() };`,
@@ -123,8 +123,8 @@ export const SNAPSHOT: readonly Mutant[] = [
     {
       id: "SN73",
       title: "a snapshot captures a partially applied command",
-      find: "if (host.isBusy) return this.whenIdle(",
-      replace: "if (host.isBusy && this.isStopped) return this.whenIdle(",
+      find: "if (runner.isBusy) return this.whenIdle(",
+      replace: "if (runner.isBusy && this.isStopped) return this.whenIdle(",
       caughtBy: { file: "runtime/apply-in-steps" },
     },
   ]),
@@ -156,8 +156,8 @@ export const SNAPSHOT: readonly Mutant[] = [
     {
       id: "SN21",
       title: "a node keeps its old state machine after it installs a snapshot",
-      find: "if (host.durable === null) host.replace(machine, sessions);",
-      replace: "if (host.durable === null && position.index === 0) host.replace(machine, sessions);",
+      find: "if (runner.durable === null) runner.replace(machine, sessions);",
+      replace: "if (runner.durable === null && position.index === 0) runner.replace(machine, sessions);",
     },
     {
       id: "SN22",

@@ -172,7 +172,7 @@ export const VERSIONED: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/platform/termination.ts", "platform/termination", [
+  ...bugsIn("packages/raft/src/platform/process/termination.ts", "platform/termination", [
     {
       id: "VL26",
       title: "a vm timeout is started without free file descriptors, which aborts the process",

@@ -6,10 +6,12 @@ export { submitChange, submitProposal, submitRead, submitTransfer } from "../../
 export type { CommittedEntry, NodeEvent, RaftError, StateMachine } from "../../../../raft/src/runtime/index.js";
 export { memberName } from "../../../../raft/src/runtime/index.js";
 export { STORAGE_WARNINGS } from "../../../../raft/src/runtime/process/data-directory.js";
-export { ApplyOrderChecker } from "../../../../raft/src/sim/apply-order-checker.js";
-export { ruleObserver, traceCheck } from "../../../../raft/src/sim/checks.js";
+export { ApplyOrderChecker } from "../../../../raft/src/sim/checks/apply-order-checker.js";
+export { numbered, numberOf } from "../../../../raft/src/sim/checks/numbering.js";
+export { PersistentStateChecker } from "../../../../raft/src/sim/checks/persistent-state-checker.js";
+export { RaftRules } from "../../../../raft/src/sim/checks/raft-rules.js";
+export { ruleObserver, traceCheck } from "../../../../raft/src/sim/checks/step-checks.js";
 export { Cluster, firstAddress, nameAt } from "../../../../raft/src/sim/cluster.js";
-export { EventHash } from "../../../../raft/src/sim/event-hash.js";
 export type { Member, Note, Observer, Plan, TraceRecord } from "../../../../raft/src/sim/index.js";
 export {
   Coverage,
@@ -26,7 +28,5 @@ export {
   World,
 } from "../../../../raft/src/sim/index.js";
 export type { NodeInstance } from "../../../../raft/src/sim/member.js";
-export { numbered, numberOf } from "../../../../raft/src/sim/numbering.js";
-export { PersistentStateChecker } from "../../../../raft/src/sim/persistent-state-checker.js";
-export { RaftRules } from "../../../../raft/src/sim/raft-rules.js";
 export type { TraceMessage } from "../../../../raft/src/sim/reference/trace.js";
+export { EventHash } from "../../../../raft/src/sim/reports/event-hash.js";

@@ -72,7 +72,7 @@ function entriesOf(raft: Raft): EntryView[] {
 
 function detailsOf({ instance }: Node, raft: Raft, timerMicros: number | null): Field[] {
   const { voters, votersOutgoing, learners } = raft.configuration;
-  const x = instance?.host.running?.host.machine.inner.x;
+  const x = instance?.host.running?.runner.machine.inner.x;
   const fields: (Field | false)[] = [
     ["leader", raft.leaderId === null ? "unknown" : nameOf(raft.leaderId)],
     timerMicros !== null && ["timer", `${Math.ceil(timerMicros / 1000)} ms`],

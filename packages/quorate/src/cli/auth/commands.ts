@@ -1,8 +1,8 @@
 /** `quorate user`, `role` and `auth`, with the names and options of etcdctl. */
 import type { Command } from "commander";
-import { addConnection, type ConnectionArgs, connectionOf } from "../connection.js";
-import { notes } from "../help-notes.js";
-import { parseWhole } from "../values.js";
+import { addConnection, type ConnectionArgs, connectionOf } from "../calls/connection.js";
+import { notes } from "../parsing/help-notes.js";
+import { parseWhole } from "../parsing/values.js";
 import {
   type AuthCommand,
   type AuthSettings,

@@ -3,8 +3,8 @@ import { stat } from "node:fs/promises";
 import type { Command } from "commander";
 import type { ConnectAuthOptions, Secret } from "../../client/index.js";
 import { usage } from "../failure.js";
+import { shown } from "../parsing/values.js";
 import type { Environment } from "../sources/environment.js";
-import { shown } from "../values.js";
 
 /** Prompts without echo. Resolves with "" if the user enters nothing. */
 export type AskPassword = (question: string) => Promise<string>;

@@ -7,7 +7,7 @@ import { DEFAULT_AUTH_SETTINGS } from "../../api/auth/settings.js";
 import { passwordResetFile } from "../../server/password-reset.js";
 import { CommandFailure, usage } from "../failure.js";
 import { holdsCustomMachine, notTheStore } from "../offline/machine-kind.js";
-import { shown } from "../values.js";
+import { shown } from "../parsing/values.js";
 import { type PasswordHost, readNewPassword } from "./new-password.js";
 import type { ResetPasswordSettings } from "./settings.js";
 

@@ -2,10 +2,10 @@
 import { RefusedCall } from "../../client/index.js";
 import { Auth } from "../../protocol/gen/auth_pb.js";
 import { ProtobufError } from "../../protocol/index.js";
+import type { MemberClient } from "../calls/member-client.js";
 import { CommandFailure } from "../failure.js";
 import { withFailover } from "../kv/failover.js";
-import type { MemberClient } from "../member-client.js";
-import { printable } from "../table.js";
+import { printable } from "../output/table.js";
 import { type PasswordHost, readNewPassword } from "./new-password.js";
 import type { AuthCommand, AuthSettings } from "./settings.js";
 import { PERMISSION_TYPES, type Report, rangeJson, rangeText, render, roleReport } from "./view.js";

@@ -1,9 +1,9 @@
 /** What `quorate user`, `role` and `auth` are asked to do, and the parsing of their arguments. */
 import { JOBS_PREFIX, ONCE_PREFIX, semaphorePrefix } from "../../protocol/index.js";
-import type { Connection } from "../connection.js";
+import type { Connection } from "../calls/connection.js";
 import { usage } from "../failure.js";
 import { type RangeArgs, rangeOf } from "../kv/settings.js";
-import { shown } from "../values.js";
+import { shown } from "../parsing/values.js";
 import { splitUser } from "./login-options.js";
 
 export const ACCESS_TYPES = ["read", "write", "readwrite"] as const;

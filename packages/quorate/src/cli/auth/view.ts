@@ -1,7 +1,7 @@
 /** The output of `quorate user`, `role` and `auth`. */
 import { type Permission, Permission_Type } from "../../protocol/gen/authpb_pb.js";
 import { bytesJson } from "../kv/view.js";
-import { printable, printableJson } from "../table.js";
+import { printable, printableJson } from "../output/table.js";
 import { ACCESS_TYPES, type AccessType, type KeyRange } from "./settings.js";
 
 export interface Report {

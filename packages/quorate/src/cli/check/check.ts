@@ -16,7 +16,7 @@ import {
   parseHistory,
 } from "@quorate/raft/check";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
-import { printableJson } from "../table.js";
+import { printableJson } from "../output/table.js";
 import { nameOf, readHistoryText, type StandardInput, writePage } from "./input.js";
 import type { CheckSettings } from "./settings.js";
 

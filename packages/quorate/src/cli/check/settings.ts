@@ -9,7 +9,7 @@ import {
   modelByName,
 } from "@quorate/raft/check";
 import { usage } from "../failure.js";
-import { parseWhole, shown } from "../values.js";
+import { parseWhole, shown } from "../parsing/values.js";
 
 export interface CheckArgs {
   readonly model: string;

@@ -1,9 +1,9 @@
 /** `quorate console`. */
 import type { Command } from "commander";
-import { addDataOption, checkDirectory } from "../connection.js";
+import { addDataOption, checkDirectory } from "../calls/connection.js";
 import { usage } from "../failure.js";
-import { notes } from "../help-notes.js";
-import { parseWhole } from "../values.js";
+import { notes } from "../parsing/help-notes.js";
+import { parseWhole } from "../parsing/values.js";
 
 export interface ConsoleSettings {
   readonly directory: string;

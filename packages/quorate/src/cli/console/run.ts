@@ -13,7 +13,7 @@ import { pipeline } from "node:stream/promises";
 import { attach } from "../../embedded/attach.js";
 import { ACTIONS_HEADER } from "../../server/http/local-protocol.js";
 import { createServer, request } from "../../transport/http/node-http.js";
-import { checkAttachable } from "../channels.js";
+import { checkAttachable } from "../calls/channels.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import type { ConsoleSettings } from "./commands.js";
 

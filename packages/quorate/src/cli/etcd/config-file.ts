@@ -1,7 +1,7 @@
 /** Reads etcd's YAML or JSON config file. Its keys are the flags' names, apart from a few nested sections. */
 import { LineCounter, parseDocument } from "yaml";
+import { shown } from "../parsing/values.js";
 import { readTextFile } from "../sources/text-file.js";
-import { shown } from "../values.js";
 import { type Flag, flagNamed, suggestion } from "./flags.js";
 import { GivenFlags, misconfigured } from "./given.js";
 

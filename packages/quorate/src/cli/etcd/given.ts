@@ -1,7 +1,7 @@
 /** The values that the user gave to etcd's flags, parsed as Go's flag package does. */
 import { parseDuration } from "../../server/options/duration.js";
 import { CommandFailure } from "../failure.js";
-import { shown } from "../values.js";
+import { shown } from "../parsing/values.js";
 import type { Flag } from "./flags.js";
 
 type Value = string | boolean | number;

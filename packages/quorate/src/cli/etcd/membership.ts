@@ -9,7 +9,7 @@ import { askClusterId, inspectDirectory, type ScannedDirectory } from "@quorate/
 import { awaitsFounders, clusterIdOf, hexadecimal } from "@quorate/raft/internal";
 import { z } from "zod";
 import { PEER_AUTO_TLS_KEY } from "../../server/index.js";
-import type { Member } from "../values.js";
+import type { Member } from "../parsing/values.js";
 import { hasIdentity } from "./etcd-directory.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 import { initialCluster, type PeerFlags } from "./peers.js";

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import { isEveryAddress } from "@quorate/raft/internal";
-import { type Member, shown } from "../values.js";
+import { type Member, shown } from "../parsing/values.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 import { type EtcdUrl, parseUrl, tcpAddressOf, urlsOf } from "./urls.js";
 

@@ -4,7 +4,7 @@ import { availableMemory, largestRequestBytes, planMemory, type ServerOptions } 
 import { parseDuration } from "../../server/options/duration.js";
 import { MAX_INT32, PROGRESS_INTERVAL_MS } from "../../server/options/table.js";
 import { NAME_LIMIT_BYTES } from "../../store/commands.js";
-import { type CompactionSettings, compactionSettings } from "../compaction-options.js";
+import { type CompactionSettings, compactionSettings } from "../serve/compaction-options.js";
 import { authOf, gatewayOf } from "./access.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 import { type PeerFlags, peerFlags, shortened } from "./peers.js";

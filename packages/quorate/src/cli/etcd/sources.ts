@@ -3,8 +3,8 @@
  * other two, and setting an option both as a flag and as a variable is an error.
  */
 import { usage } from "../failure.js";
+import { shown } from "../parsing/values.js";
 import type { Environment } from "../sources/environment.js";
-import { shown } from "../values.js";
 import { flagNamed, HELP, suggestion } from "./flags.js";
 import { GivenFlags, misconfigured } from "./given.js";
 

@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { getCiphers } from "node:tls";
 import type { TlsPolicy } from "@quorate/raft";
 import { RevocationList } from "../../server/tls/revocation.js";
-import { shown } from "../values.js";
+import { shown } from "../parsing/values.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 
 const VERSIONS = ["TLS1.2", "TLS1.3"] as const;

@@ -3,7 +3,7 @@ import { type HostAndPort, parseAddress } from "@quorate/raft/internal";
 import type { Listener } from "../../server/index.js";
 import { isAddress } from "../../server/options/types.js";
 import { CLIENT_URL_LIMIT_BYTES, CLIENT_URLS_LIMIT } from "../../store/commands.js";
-import { shown } from "../values.js";
+import { shown } from "../parsing/values.js";
 import { type GivenFlags, misconfigured } from "./given.js";
 
 export type EtcdListener = Required<Listener>;

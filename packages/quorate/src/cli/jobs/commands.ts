@@ -1,9 +1,9 @@
 /** `quorate jobs` and its subcommands. */
 import { type Command, Option } from "commander";
-import { addConnection, type Connection, type ConnectionArgs, connectionOf } from "../connection.js";
+import { addConnection, type Connection, type ConnectionArgs, connectionOf } from "../calls/connection.js";
 import { usage } from "../failure.js";
-import { notes } from "../help-notes.js";
-import { parseWhole, shown } from "../values.js";
+import { notes } from "../parsing/help-notes.js";
+import { parseWhole, shown } from "../parsing/values.js";
 
 export type JobsCommand =
   | { readonly kind: "list"; readonly prefix: string }

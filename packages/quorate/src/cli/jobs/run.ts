@@ -1,8 +1,8 @@
 /** Executes the subcommands of `quorate jobs`. They use only etcd's API, so they work with etcd too. */
 import { type JobAttempt, type RequestOptions, Store, StoreError, text } from "../../client/index.js";
-import { openChannel } from "../channels.js";
+import { openChannel } from "../calls/channels.js";
 import { CommandFailure, type ExitCode, messageOf } from "../failure.js";
-import { printable, printableJson } from "../table.js";
+import { printable, printableJson } from "../output/table.js";
 import type { JobsCommand, JobsSettings } from "./commands.js";
 import { attemptText, historyText, jobsText, timeOf } from "./view.js";
 

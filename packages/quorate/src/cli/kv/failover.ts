@@ -1,10 +1,10 @@
 /** Sends a command's call to the first endpoint that can handle it. Unlike a store, a command does not wait for the cluster. */
 import { CallError, RefusedCall, verdictOf } from "../../client/index.js";
-import { describeCallFailure } from "../call-failure.js";
-import { noEndpoint, openMember } from "../channels.js";
-import type { Connection } from "../connection.js";
+import { describeCallFailure } from "../calls/call-failure.js";
+import { noEndpoint, openMember } from "../calls/channels.js";
+import type { Connection } from "../calls/connection.js";
+import type { MemberClient } from "../calls/member-client.js";
 import { CommandFailure } from "../failure.js";
-import type { MemberClient } from "../member-client.js";
 
 /** A write moves on to the next endpoint only if it was certainly not executed. */
 export type Send = <Result>(kind: "read" | "write", call: (member: MemberClient) => Promise<Result>) => Promise<Result>;

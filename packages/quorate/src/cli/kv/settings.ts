@@ -9,9 +9,9 @@ import {
   SortTarget,
 } from "../../protocol/index.js";
 import { endOfPrefix } from "../../protocol/keys.js";
-import type { Connection } from "../connection.js";
+import type { Connection } from "../calls/connection.js";
 import { usage } from "../failure.js";
-import { parseWhole, shown } from "../values.js";
+import { parseWhole, shown } from "../parsing/values.js";
 
 export interface RangeArgs {
   readonly prefix?: true;

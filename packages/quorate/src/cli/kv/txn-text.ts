@@ -4,7 +4,7 @@
 import { Command, CommanderError } from "commander";
 import { type Compare, CompareResult, CompareTarget, type RequestOp, type TxnRequest } from "../../protocol/index.js";
 import { CommandFailure, usage } from "../failure.js";
-import { parseWhole, shown } from "../values.js";
+import { parseWhole, shown } from "../parsing/values.js";
 import { addOperations } from "./commands.js";
 import type { KvOperation } from "./settings.js";
 

@@ -10,7 +10,7 @@ import type {
   ResponseOp,
   TxnResponse,
 } from "../../protocol/index.js";
-import { printableJson } from "../table.js";
+import { printableJson } from "../output/table.js";
 
 /** Output in chunks, because a response may exceed the maximum length of a string. */
 export type Printed = Iterable<string | Uint8Array>;

@@ -1,9 +1,9 @@
 /** `quorate locks` and `quorate unlock`. */
 import { type Command, Option } from "commander";
 import { LOCK_KINDS, type LockStatus } from "../../protocol/recipes/layout.js";
-import { addConnection, type Connection, type ConnectionArgs, connectionOf } from "../connection.js";
-import { notes } from "../help-notes.js";
-import { parseWhole } from "../values.js";
+import { addConnection, type Connection, type ConnectionArgs, connectionOf } from "../calls/connection.js";
+import { notes } from "../parsing/help-notes.js";
+import { parseWhole } from "../parsing/values.js";
 
 export interface LocksSettings extends Connection {
   /** With `evict`, the whole name. */

@@ -4,9 +4,9 @@ import { locksNamed, withOwners } from "../../client/coordination/inspect.js";
 import { unlock } from "../../client/coordination/unlock.js";
 import { listLocks, StoreError } from "../../client/index.js";
 import { type Contender, JOBS_PREFIX, type LockStatus } from "../../protocol/index.js";
-import { openChannel } from "../channels.js";
+import { openChannel } from "../calls/channels.js";
 import { CommandFailure, messageOf } from "../failure.js";
-import { alignColumns, printable, printableJson } from "../table.js";
+import { alignColumns, printable, printableJson } from "../output/table.js";
 import type { LocksSettings } from "./commands.js";
 
 const REQUEST = { timeoutMs: 5000 };

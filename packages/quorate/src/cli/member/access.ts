@@ -14,8 +14,8 @@ import {
 import { MAX_TOKENS } from "../../client/transport/auth/login-channel.js";
 import type { HttpResponse } from "../../embedded/http-request.js";
 import { httpRequest } from "../../embedded/http-request.js";
-import { socketOf } from "../channels.js";
-import type { Connection } from "../connection.js";
+import { socketOf } from "../calls/channels.js";
+import type { Connection } from "../calls/connection.js";
 import { CommandFailure, HOW_TO_LOG_IN } from "../failure.js";
 
 export class MemberAccess {

@@ -6,9 +6,9 @@
  */
 
 import type { ChangeProgress, MembersView, WantedMemberChange } from "../../server/http/members/protocol.js";
-import { noEndpoint } from "../channels.js";
+import { noEndpoint } from "../calls/channels.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
-import { printableJson } from "../table.js";
+import { printableJson } from "../output/table.js";
 import { MemberAccess } from "./access.js";
 import { addressesIn, askForChange, type ChangeEnd, type Found, findMembers } from "./requests.js";
 import type { MemberSettings } from "./settings.js";

@@ -1,9 +1,9 @@
 /** Parses the options of `quorate member`. */
 import { type PeerScheme, splitPeerUrl } from "../../api/cluster/peer-url.js";
 import type { WantedMemberChange } from "../../server/http/members/protocol.js";
-import { type Connection, type ConnectionArgs, connectionOf } from "../connection.js";
+import { type Connection, type ConnectionArgs, connectionOf } from "../calls/connection.js";
 import { usage } from "../failure.js";
-import { checkPeerAddress, parseWhole, shown } from "../values.js";
+import { checkPeerAddress, parseWhole, shown } from "../parsing/values.js";
 
 export interface MemberArgs extends ConnectionArgs {
   readonly timeoutMs?: string;

@@ -1,6 +1,6 @@
 /** What `quorate member` prints: the table of members, the progress of a change, and its result. Pure functions. */
 import type { ChangeProgress, MembersView, MemberView, WantedMemberChange } from "../../server/http/members/protocol.js";
-import { alignColumns } from "../table.js";
+import { alignColumns } from "../output/table.js";
 
 const HEADINGS = ["NAME", "ID", "ROLE", "PEERS AT", "CLIENTS AT", "LOG"] as const;
 

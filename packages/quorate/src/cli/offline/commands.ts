@@ -1,10 +1,10 @@
 /** Defines the offline commands, which work on backups and on the data directories of stopped nodes. */
 import { type Command, Option } from "commander";
 import { addLoginOptions } from "../auth/login-options.js";
-import { addTlsOptions, type Connection, type ConnectionArgs, connectionOf, DEFAULT_ENDPOINT } from "../connection.js";
+import { addTlsOptions, type Connection, type ConnectionArgs, connectionOf, DEFAULT_ENDPOINT } from "../calls/connection.js";
 import { usage } from "../failure.js";
-import { notes } from "../help-notes.js";
-import { checkPeerAddress, parseCluster, parseWhole, shown } from "../values.js";
+import { notes } from "../parsing/help-notes.js";
+import { checkPeerAddress, parseCluster, parseWhole, shown } from "../parsing/values.js";
 import { addExport, addImport, type ExportCommand, type ImportCommand } from "./migrate-commands.js";
 import {
   addSourceOptions,

@@ -4,7 +4,7 @@ import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
 import { decodeSessionEntry, describeCommand } from "@quorate/raft/internal";
 import { ProtobufError } from "../../protocol/index.js";
 import { commandText, quoted } from "../../store/index.js";
-import { printable } from "../table.js";
+import { printable } from "../output/table.js";
 
 export interface EntryContent {
   readonly type: string | null;

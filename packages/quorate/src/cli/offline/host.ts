@@ -1,5 +1,5 @@
 /** What the offline commands need from their process. */
-import { printableJson } from "../table.js";
+import { printableJson } from "../output/table.js";
 import type { Facts } from "./facts.js";
 
 export interface OfflineHost {

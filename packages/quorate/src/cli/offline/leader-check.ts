@@ -4,8 +4,8 @@ import { errorMessage } from "@quorate/raft/core";
 import { checkLeaderless, hexadecimal, isDirectoryLocked, type ServerStatus } from "@quorate/raft/internal";
 import { hasLiveSocket } from "../../embedded/attach.js";
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
-import { openMember } from "../channels.js";
-import type { Connection } from "../connection.js";
+import { openMember } from "../calls/channels.js";
+import type { Connection } from "../calls/connection.js";
 import type { OfflineCommand } from "./commands.js";
 
 const STATUS_TIMEOUT_MS = 5000;

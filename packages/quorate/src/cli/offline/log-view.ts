@@ -3,7 +3,7 @@
 import type { Finding, ScannedDirectory } from "@quorate/raft";
 import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/internal";
 import type { ExitCode } from "../failure.js";
-import { printableJson } from "../table.js";
+import { printableJson } from "../output/table.js";
 import type { EntryRange } from "./commands.js";
 import { configurationText, entryText } from "./entry-text.js";
 

@@ -2,8 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { type Command, Option } from "commander";
 import { usage } from "../failure.js";
-import { notes } from "../help-notes.js";
-import { checkPeerAddress, type Member, parseCluster, parseWhole, shown } from "../values.js";
+import { notes } from "../parsing/help-notes.js";
+import { checkPeerAddress, type Member, parseCluster, parseWhole, shown } from "../parsing/values.js";
 import {
   addSourceOptions,
   asJson,

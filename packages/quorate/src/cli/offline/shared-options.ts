@@ -5,9 +5,9 @@ import type { ConnectAuthOptions, ConnectTlsOptions } from "../../client/index.j
 import { normalizeAddress, parseAddress } from "../../client/transport/address.js";
 import { MAX_BUMPED_REVISION } from "../../store/index.js";
 import { addLoginOptions } from "../auth/login-options.js";
-import { addDataOption, addTlsOptions, type ConnectionArgs, checkDirectory, tlsOf } from "../connection.js";
+import { addDataOption, addTlsOptions, type ConnectionArgs, checkDirectory, tlsOf } from "../calls/connection.js";
 import { usage } from "../failure.js";
-import { parseEndpoints, parseWhole, shown } from "../values.js";
+import { parseEndpoints, parseWhole, shown } from "../parsing/values.js";
 
 export interface JsonArgs {
   readonly json?: true;

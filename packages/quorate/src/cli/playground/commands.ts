@@ -1,8 +1,8 @@
 /** `quorate playground`. */
 import type { Command } from "commander";
 import { usage } from "../failure.js";
-import { notes } from "../help-notes.js";
-import { parseWhole } from "../values.js";
+import { notes } from "../parsing/help-notes.js";
+import { parseWhole } from "../parsing/values.js";
 
 export interface PlaygroundSettings {
   readonly host: string;

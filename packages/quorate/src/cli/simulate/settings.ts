@@ -1,6 +1,6 @@
 /** Parses the options of `quorate simulate`. */
 import { usage } from "../failure.js";
-import { parseWhole } from "../values.js";
+import { parseWhole } from "../parsing/values.js";
 import { checkWorkloadOption } from "./workloads.js";
 
 export interface SimulateArgs {

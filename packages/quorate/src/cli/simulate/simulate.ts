@@ -20,7 +20,7 @@ import {
 } from "@quorate/raft/sim";
 import { builtFile } from "../../api/package-files.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
-import { printable } from "../table.js";
+import { printable } from "../output/table.js";
 import type { SimulateSettings } from "./settings.js";
 import { LONG_RUN, Tally } from "./tally.js";
 import type { Outcome, Task } from "./worker.js";

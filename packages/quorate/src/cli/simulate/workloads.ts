@@ -3,8 +3,8 @@ import { pathToFileURL } from "node:url";
 import { errorMessage } from "@quorate/raft/core";
 import { forgetfulRegisters, type Plan, registers, type Workload } from "@quorate/raft/sim";
 import { usage } from "../failure.js";
-import { printable } from "../table.js";
-import { shown } from "../values.js";
+import { printable } from "../output/table.js";
+import { shown } from "../parsing/values.js";
 
 export const DEFAULT_WORKLOAD = registers.name;
 

@@ -4,7 +4,7 @@
  */
 import { isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
 import { usage } from "../failure.js";
-import { shown } from "../values.js";
+import { shown } from "../parsing/values.js";
 import { closest, type Given, isUnset, type Setting } from "./layer.js";
 import { readTextFile } from "./text-file.js";
 

@@ -3,10 +3,10 @@
  * Commander's list of options, so a new option of `serve` needs no code here.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { lacksTarget } from "../connection.js";
+import { lacksTarget } from "../calls/connection.js";
 import { describeFailure, usage } from "../failure.js";
-import { attributeOf, FLAGS, flagOf } from "../flags.js";
-import { shown } from "../values.js";
+import { attributeOf, FLAGS, flagOf } from "../parsing/flags.js";
+import { shown } from "../parsing/values.js";
 import { type Environment, fromEnvironment } from "./environment.js";
 import { type Given, settingsOf, variableOf } from "./layer.js";
 

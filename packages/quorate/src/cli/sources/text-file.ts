@@ -2,7 +2,7 @@
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { invalidOption, textOf } from "@quorate/raft/internal";
-import { shown } from "../values.js";
+import { shown } from "../parsing/values.js";
 
 const MAX_FILE_BYTES = 1024 * 1024;
 

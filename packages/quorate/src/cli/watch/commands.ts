@@ -1,9 +1,9 @@
 /** `quorate watch`. */
 import type { Command } from "commander";
-import { addConnection, type Connection, type ConnectionArgs, connectionOf } from "../connection.js";
-import { notes } from "../help-notes.js";
+import { addConnection, type Connection, type ConnectionArgs, connectionOf } from "../calls/connection.js";
 import { type RangeArgs, rangeOf } from "../kv/settings.js";
-import { parseWhole } from "../values.js";
+import { notes } from "../parsing/help-notes.js";
+import { parseWhole } from "../parsing/values.js";
 
 export interface WatchSettings extends Connection {
   readonly range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array };

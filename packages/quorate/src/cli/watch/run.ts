@@ -4,10 +4,10 @@ import { Calls } from "../../client/calls/calls.js";
 import { range } from "../../client/data/kv.js";
 import { Watches } from "../../client/data/watch/watches.js";
 import type { WatchEvent } from "../../protocol/watch-client.js";
-import { openChannel } from "../channels.js";
+import { openChannel } from "../calls/channels.js";
 import type { ExitCode } from "../failure.js";
 import { bytesJson, keyValueFields } from "../kv/view.js";
-import { printableJson } from "../table.js";
+import { printableJson } from "../output/table.js";
 import type { WatchSettings } from "./commands.js";
 
 /** `write` applies backpressure: it resolves when the output can accept more. */

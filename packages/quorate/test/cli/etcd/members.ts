@@ -1,7 +1,7 @@
 /** Starts `quorate etcd` as processes, and talks to them. */
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { type Certificate, type Child, CLI, type Processes, until } from "@quorate/test-support";
-import { MemberClient } from "../../../src/cli/member-client.js";
+import { MemberClient } from "../../../src/cli/calls/member-client.js";
 import { clientCredentials } from "../../../src/client/index.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
 

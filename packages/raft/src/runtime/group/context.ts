@@ -27,7 +27,7 @@ export interface GroupContext<Machine = unknown> {
   fail(reason: string, cause?: unknown): void;
 }
 
-/** process/host-process.ts and process/peers.ts implement and describe it. */
+/** process/process-resources.ts and process/peers.ts implement and describe it. */
 export interface ProcessServices {
   readonly clusterId: Uint8Array;
   readonly random: Random;

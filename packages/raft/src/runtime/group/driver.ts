@@ -20,7 +20,7 @@ import { asError } from "../task.js";
 import type { GroupContext } from "./context.js";
 import type { PendingTransfer, Transfers } from "./leadership/transfers.js";
 import type { Execution } from "./machine/execution.js";
-import type { AppliedCallback, MachineHost } from "./machine/machine-host.js";
+import type { AppliedCallback, MachineRunner } from "./machine/machine-runner.js";
 import { causeOf } from "./machine/user-code.js";
 import { readTimedOut } from "./outcomes.js";
 import { CommitNotices } from "./peers/commit-notices.js";
@@ -34,7 +34,7 @@ export interface DriverParts {
   readonly group: Pick<GroupContext, "blocker" | "fail" | "options" | "publish">;
   readonly raft: Raft;
   readonly clock: Clock;
-  readonly host: MachineHost<StateMachine>;
+  readonly runner: MachineRunner<StateMachine>;
   readonly proposals: Proposals;
   /** Null unless the state machine is versioned. */
   readonly execution: Execution | null;
@@ -282,7 +282,7 @@ export class Driver implements GroupLogHandler {
       this.#drain();
       this.#sendNotices();
       this.#parts.flush();
-      if (!this.#stopped && this.#parts.host.isBusy) this.#applyNext();
+      if (!this.#stopped && this.#parts.runner.isBusy) this.#applyNext();
       const now = this.#clock.now();
       this.#dispatcher.endTurn(now);
       this.#setTimer(now);
@@ -310,7 +310,7 @@ export class Driver implements GroupLogHandler {
       this.#draining = false;
       if (this.#stopped) break;
       if (this.#raft.hasOutput) continue;
-      if (this.#backlog.length === 0 || this.#parts.host.isBusy) break;
+      if (this.#backlog.length === 0 || this.#parts.runner.isBusy) break;
       this.#parts.flush();
       applied += this.#backlog.length;
       this.#applyBacklog();
@@ -358,7 +358,7 @@ export class Driver implements GroupLogHandler {
     for (const read of output.readsReady) this.#parts.reads.confirmed(read.id, read.index);
     for (const id of output.readsFailed) this.#parts.reads.failed(id);
     // Check on every turn, because an installed snapshot advances the applied index without applying any entries.
-    if (!this.#parts.host.isBusy) this.#parts.reads.applied(this.#raft.lastApplied);
+    if (!this.#parts.runner.isBusy) this.#parts.reads.applied(this.#raft.lastApplied);
     for (const request of output.snapshotReads) this.#snapshots?.readChunk(request);
     for (const request of output.snapshotWrites) this.#snapshots?.takeover.writeChunk(request);
   }
@@ -393,14 +393,14 @@ export class Driver implements GroupLogHandler {
    * the same indexes, which lets a new leader resume a snapshot transfer.
    */
   #applyBacklog(): void {
-    const { host } = this.#parts;
-    while (this.#backlog.length > 0 && !host.isBusy && !this.#stopped) {
+    const { runner } = this.#parts;
+    while (this.#backlog.length > 0 && !runner.isBusy && !this.#stopped) {
       const entries = this.#backlog;
       const count = this.#snapshots?.countUntilDue(entries) ?? entries.length;
       const batch = count === entries.length ? entries : entries.slice(0, count);
       this.#backlog = entries.slice(count);
       this.#parts.onApplying(batch);
-      if (host.apply(batch, this.#settle)) this.#applied(batch);
+      if (runner.apply(batch, this.#settle)) this.#applied(batch);
       else this.#applying = batch;
       this.#snapshots?.considerTaking();
     }
@@ -409,7 +409,7 @@ export class Driver implements GroupLogHandler {
   /** Runs the next step of a long batch. Only one step runs per turn, so that messages and timers are handled in between. */
   #applyNext(): void {
     this.schedule();
-    if (!this.#parts.host.applyNext()) return;
+    if (!this.#parts.runner.applyNext()) return;
     this.#applied(this.#applying);
     this.#snapshots?.considerTaking();
     this.#applyBacklog();

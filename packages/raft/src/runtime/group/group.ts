@@ -1,6 +1,6 @@
 /**
  * The local replica of one Raft group, from opening to shutdown. start-group.ts wires up its core, state machine and log. The
- * data directory, connections and clock belong to the host process (process/host-process.ts), and may be shared with other
+ * data directory, connections and clock belong to the host process (process/process-resources.ts), and may be shared with other
  * groups.
  */
 import { InvariantViolation } from "../../core/invariants.js";
@@ -164,7 +164,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   /** @internal Null unless a versioned state machine is running. */
   get executor(): Executor | null {
     const started = this.#started;
-    return started === null || started.execution === null ? null : (executorOf(started.host.machine) ?? null);
+    return started === null || started.execution === null ? null : (executorOf(started.runner.machine) ?? null);
   }
 
   get state(): NodeStatus["state"] {

@@ -137,8 +137,9 @@ export function submitRead<Machine extends StateMachine>(
   const atLeast = wanted === null ? null : Math.max(wanted, replayIndex);
   // While a batch is partly applied, the state is inconsistent, so all reads wait for the batch to finish. A query with a
   // time limit always waits for the next turn, in which concurrent queries share a slice.
-  const canReadNow = running !== null && !running.host.isBusy && query === undefined;
-  if (canReadNow && atLeast !== null && atLeast <= running.raft.lastApplied) return settleNow(settle, null, running.host.machine);
+  const canReadNow = running !== null && !running.runner.isBusy && query === undefined;
+  if (canReadNow && atLeast !== null && atLeast <= running.raft.lastApplied)
+    return settleNow(settle, null, running.runner.machine);
   if (reads.count >= options.maxPendingReads)
     return settleNow(
       settle,
@@ -151,7 +152,7 @@ export function submitRead<Machine extends StateMachine>(
     settle(error) {
       const now = node.running;
       if (error !== null || now === null) settle(error ?? unexplained(), null);
-      else settle(null, now.host.machine);
+      else settle(null, now.runner.machine);
     },
   };
   reads.add(read, atLeast);
@@ -221,7 +222,7 @@ function readAndQuery<Machine extends StateMachine, T>(
     limit,
     name: () => timeLimit.name(),
     run(stopwatch) {
-      if (node.running !== null && outdated(node) === null) result = { value: query(node.running.host.machine, stopwatch) };
+      if (node.running !== null && outdated(node) === null) result = { value: query(node.running.runner.machine, stopwatch) };
     },
   });
 }

@@ -14,7 +14,7 @@ import { Driver, type DriverParts } from "./driver.js";
 import { LeaderSearch } from "./leadership/leader-search.js";
 import { CodeVersions } from "./machine/code-versions.js";
 import { Execution } from "./machine/execution.js";
-import { MachineHost } from "./machine/machine-host.js";
+import { MachineRunner } from "./machine/machine-runner.js";
 import { type LoadedState, reconcile } from "./machine/state-loader.js";
 import { MembershipWork } from "./membership/membership.js";
 import { MovedMembers } from "./membership/moved-members.js";
@@ -39,7 +39,9 @@ export function firstRequestOf(boot: number): number {
 export interface StartedGroup<Machine extends StateMachine> {
   readonly raft: Raft;
   readonly driver: Driver;
-  readonly host: MachineHost<Machine>;
+  readonly runner: MachineRunner<Machine>;
+  /** @deprecated Use `runner`. */
+  readonly host: MachineRunner<Machine>;
   readonly log: GroupLog;
   readonly snapshots: SnapshotWork;
   readonly membership: MembershipWork;
@@ -98,17 +100,17 @@ export function startGroup<Machine extends StateMachine>(
     ...(recovering === undefined ? {} : { recovering: { ...recovering, firstRequestId } }),
   });
   const context = owner === null ? null : { owner, metadataAt: (index: number, term: number) => metadataAt(raft, index, term) };
-  const host = new MachineHost(machine, sessions, context, clock);
-  host.skipTo(raft.lastApplied);
+  const runner = new MachineRunner(machine, sessions, context, clock);
+  runner.skipTo(raft.lastApplied);
   const sender = new MessageSender(peers, group.number, () => hostProcess.flush());
   const versions = executor === undefined ? null : new CodeVersions(group, raft, executor?.code);
   const wake = (): void => driver.schedule();
-  const execution = executor == null || versions === null ? null : new Execution({ group, raft, host, versions, wake });
+  const execution = executor == null || versions === null ? null : new Execution({ group, raft, runner, versions, wake });
   const driver = new Driver({
     group,
     raft,
     clock,
-    host,
+    runner,
     proposals,
     execution,
     reads,
@@ -129,7 +131,7 @@ export function startGroup<Machine extends StateMachine>(
     electionMicros,
   });
   const log = storage.openLog(driver);
-  const snapshots = new SnapshotWork({ group, proposals, peers, raft, driver, host, files: storage.files, log });
+  const snapshots = new SnapshotWork({ group, proposals, peers, raft, driver, runner, host: runner, files: storage.files, log });
   const moved = new MovedMembers(peers, group.number, raft, options.address);
   const membership = new MembershipWork({
     group,
@@ -141,9 +143,9 @@ export function startGroup<Machine extends StateMachine>(
   const removal = new RemovalDetection(group, raft, storage);
   const search = new LeaderSearch(group, raft, () => notes.updatePeers());
   const notes = new PeerNotes({ group, raft, driver, membership, moved, removal, search, versions });
-  host.onResults = (commands, results) => notes.divergence.applied(commands, results);
+  runner.onResults = (commands, results) => notes.divergence.applied(commands, results);
   // The commit index on disk lags behind the acknowledged writes. A sole voter is about to commit its whole log; any other member
   // has to learn the rest from a leader, and must keep serving stale reads without one.
   const replayIndex = canLeadAlone(raft) ? raft.lastLogIndex : raft.commitIndex;
-  return { raft, driver, host, log, snapshots, membership, removal, search, notes, execution, replayIndex };
+  return { raft, driver, runner, host: runner, log, snapshots, membership, removal, search, notes, execution, replayIndex };
 }

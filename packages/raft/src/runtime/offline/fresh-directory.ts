@@ -9,7 +9,7 @@ import { type Configuration, NO_CONFIGURATION } from "../../core/membership/conf
 import { encodeConfiguration } from "../../core/membership/configuration-codec.js";
 import { type Entry, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
 import type { Founder } from "../api/node-options.js";
-import type { SnapshotChunk } from "../group/machine/machine-host.js";
+import type { SnapshotChunk } from "../group/machine/machine-runner.js";
 import { placeholderId } from "../group/membership/membership.js";
 import { BodyWriter } from "../group/snapshots/snapshot-body.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";

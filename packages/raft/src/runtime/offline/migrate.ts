@@ -6,7 +6,7 @@ import type { Founder } from "../api/node-options.js";
 import { checkAddress, checkName, MAX_INITIAL_MEMBERS } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { clusterIdOf } from "../cluster-id.js";
-import { MachineHost } from "../group/machine/machine-host.js";
+import { MachineRunner } from "../group/machine/machine-runner.js";
 import { SessionTable } from "../group/sessions/table.js";
 import { hash128 } from "../hash128.js";
 import { newIncarnation } from "../member-id.js";
@@ -67,7 +67,7 @@ export function* importState(
     if (machine.durable !== undefined)
       throw new Refusal("the state machine has durable storage: only an in-memory state machine can be imported");
     adoptInitialState(machine);
-    const host = new MachineHost(machine, new SessionTable());
+    const host = new MachineRunner(machine, new SessionTable());
     const report = (bytes: number): void => onProgress({ activity: "hashing", path: target.location, bytes, totalBytes: null });
     const isAlone = cluster.length === 1;
     const incarnation = isAlone
@@ -123,7 +123,7 @@ function ownEntry({ name, cluster }: InitialMember): Founder {
 
 /** A hash of everything that the members' first snapshots must agree on. */
 function* fingerprint(
-  host: MachineHost<StateMachine>,
+  host: MachineRunner<StateMachine>,
   { cluster, token }: InitialMember,
   clock: Clock,
   report: (bytes: number) => void,

@@ -6,7 +6,7 @@ import { EMPTY_BYTES } from "../../core/types.js";
 import { executorOf } from "../api/executor.js";
 import { checkFactory, createMachine } from "../api/machine-factory.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { MachineHost } from "../group/machine/machine-host.js";
+import { MachineRunner } from "../group/machine/machine-runner.js";
 import { guard, StateMachineFailure } from "../group/machine/user-code.js";
 import { SessionRestore } from "../group/sessions/table-codec.js";
 import { BodyReader } from "../group/snapshots/snapshot-body.js";
@@ -45,7 +45,7 @@ export function* rewritten(state: SourceState, rewrite: StateRewrite | undefined
 export function* replayed<Machine extends StateMachine>(
   state: SourceState,
   stateMachine: () => Machine,
-): Task<{ readonly machine: Machine; readonly host: MachineHost<StateMachine> }> {
+): Task<{ readonly machine: Machine; readonly host: MachineRunner<StateMachine> }> {
   checkFactory(stateMachine);
   const machine = createMachine(stateMachine);
   if (machine.durable !== undefined)
@@ -58,7 +58,7 @@ export function* replayed<Machine extends StateMachine>(
   }
 }
 
-function* replay({ snapshot, entries }: SourceState, machine: StateMachine): Task<MachineHost<StateMachine>> {
+function* replay({ snapshot, entries }: SourceState, machine: StateMachine): Task<MachineRunner<StateMachine>> {
   const sessions = new SessionRestore();
   if (snapshot !== null) {
     const reader = new BodyReader();
@@ -78,7 +78,7 @@ function* replay({ snapshot, entries }: SourceState, machine: StateMachine): Tas
     reader.finish();
     guard("restore", () => machine.restore(held ?? EMPTY_BYTES, true));
   }
-  const host = new MachineHost(machine, sessions.finish());
+  const host = new MachineRunner(machine, sessions.finish());
   for (let start = 0; start < entries.length; start += ENTRIES_PER_BATCH) {
     host.apply(entries.slice(start, start + ENTRIES_PER_BATCH), () => undefined);
     while (host.isBusy) host.applyNext();

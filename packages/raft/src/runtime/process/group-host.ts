@@ -1,6 +1,6 @@
 /**
  * Runs many groups in one process, with a callback API that ../facade/raft-host.ts wraps in promises. Each group has its own term,
- * log, leader and members, but they share one directory, write-ahead log, transport and clock (host-process.ts). Simultaneous
+ * log, leader and members, but they share one directory, write-ahead log, transport and clock (process-resources.ts). Simultaneous
  * writes from a hundred groups therefore need one sync, and an idle group costs almost nothing (core/replication/quiescence.ts).
  *
  * Group 0 always exists, and every host is a member of it. Its state machine is the registry of the other groups (group-list.ts),
@@ -22,7 +22,7 @@ import { OneByOne, perform, runTask, type Task, together } from "../task.js";
 import type { Directory } from "./data-directory.js";
 import { type GroupRecord, readGroupFiles, removeGroupFile, writeGroupFiles } from "./group-files.js";
 import { decodeOutcome, encodeCreate, encodeRemove, GroupList, type ListOutcome } from "./group-list.js";
-import { HostProcess } from "./host-process.js";
+import { ProcessResources } from "./process-resources.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
 /** The number of groups that are created together, sharing their syncs. */
@@ -54,7 +54,7 @@ type SettleGroup<Machine extends StateMachine> = Settle<HostedGroup<Machine>>;
 export class GroupHost<Machine extends StateMachine> {
   readonly #options: GroupHostOptions<Machine>;
   readonly #ports: Ports;
-  readonly #process: HostProcess;
+  readonly #process: ProcessResources;
   /** Group 0. */
   readonly root: Group<GroupList>;
   readonly #groups = new Map<number, HostedGroup<Machine>>();
@@ -75,7 +75,7 @@ export class GroupHost<Machine extends StateMachine> {
   constructor(options: GroupHostOptions<Machine>, ports: Ports) {
     this.#options = options;
     this.#ports = ports;
-    this.#process = new HostProcess(options.node, ports, { ...options, others: () => this.#knownGroups() });
+    this.#process = new ProcessResources(options.node, ports, { ...options, others: () => this.#knownGroups() });
     this.root = new Group(this.#process, { newMachine: () => new GroupList(() => this.#follow()) });
     // The first group owns the log and the transport, so the other groups cannot outlive it.
     this.root.onFailure = (reason) => {
@@ -144,7 +144,7 @@ export class GroupHost<Machine extends StateMachine> {
   }
 
   #changeNext(): void {
-    const list = this.root.running?.host.machine;
+    const list = this.root.running?.runner.machine;
     const { directory } = this.#process;
     if (list === undefined || directory === null || this.#changes.isBusy || this.#closed) return;
     for (const hosted of this.#groups.values()) {
@@ -280,7 +280,7 @@ export class GroupHost<Machine extends StateMachine> {
   #createCommand(name: string, members: readonly string[] | null): Uint8Array | RaftError {
     const { running } = this.root;
     if (running === null) return notExecuted("closed", "the process is closing");
-    const list = running.host.machine;
+    const list = running.runner.machine;
     const { maxGroups, node } = this.#options;
     if (list.size >= maxGroups && list.find(name) === null)
       return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);

@@ -9,7 +9,7 @@
 import { type Configuration, isPlaceholder } from "../../core/membership/configuration.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { MachineHost } from "../group/machine/machine-host.js";
+import { MachineRunner } from "../group/machine/machine-runner.js";
 import type { LoadedState } from "../group/machine/state-loader.js";
 import type { SnapshotStore } from "../group/snapshots/snapshot-store.js";
 import type { Random } from "../ports.js";
@@ -54,7 +54,7 @@ export function* storeWithInitialMembers(
 ): Task<SnapshotMetadata> {
   const index = snapshot.lastIncludedIndex + 1;
   const metadata = { ...snapshot, lastIncludedIndex: index, configuration, configurationIndex: index };
-  const chunks = new MachineHost(machine, sessions).freeze();
+  const chunks = new MachineRunner(machine, sessions).freeze();
   const file = files.begin(metadata);
   try {
     for (let next = chunks.next(); next.done !== true; next = chunks.next()) {

@@ -6,7 +6,7 @@ import { MAX_EXCUSED_TIMEOUTS } from "../../core/election/signs-of-life.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { TimerHandle } from "../ports.js";
 import { encodeNote } from "../wire/payload.js";
-import type { HostProcess } from "./host-process.js";
+import type { ProcessResources } from "./process-resources.js";
 
 /** A leader sends a heartbeat between any two liveness messages. The other two are a margin for late timers. */
 const REMEMBERED_MESSAGES = 4;
@@ -21,12 +21,12 @@ interface Peer {
 }
 
 export class SilenceWatch {
-  readonly #process: HostProcess;
+  readonly #process: ProcessResources;
   readonly #peers = new Map<MemberId, Peer>();
   #timer: TimerHandle | null = null;
   #isEnded = false;
 
-  constructor(hostProcess: HostProcess) {
+  constructor(hostProcess: ProcessResources) {
     this.#process = hostProcess;
   }
 

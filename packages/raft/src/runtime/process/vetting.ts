@@ -17,7 +17,7 @@ import { isEveryAddress } from "../api/reachable-address.js";
 import { memberOf } from "../member-id.js";
 import type { Objection, Occupant, PeerHello, Transport } from "../ports.js";
 import { encodeNote } from "../wire/payload.js";
-import type { HostProcess } from "./host-process.js";
+import type { ProcessResources } from "./process-resources.js";
 
 /** For this many election timeouts, doubts about a caller are not reported, and silence does not show that a member has moved. */
 const GRACE_TIMEOUTS = 5;
@@ -41,14 +41,14 @@ interface Inquiry {
 }
 
 export class Vetting {
-  readonly #host: HostProcess;
+  readonly #host: ProcessResources;
   readonly #transport: Transport;
   /** By process ID. */
   readonly #inquiries = new Map<bigint, Inquiry>();
   /** Null in a cluster with a static list of members. */
   addressCheck: AddressCheck | null = null;
 
-  constructor(host: HostProcess, transport: Transport) {
+  constructor(host: ProcessResources, transport: Transport) {
     this.#host = host;
     this.#transport = transport;
   }

@@ -9,9 +9,9 @@ import type { Entry, Index, Message, Term } from "../../core/index.js";
 import { crc32c, memberName, type NodeEvent } from "../../runtime/index.js";
 import type { Disk, Transport } from "../../runtime/ports.js";
 import { decodePayload } from "../../runtime/wire/payload.js";
-import { SeededRandom } from "../random.js";
-import { Scheduler } from "../scheduler.js";
-import { VirtualNetwork } from "../virtual-network.js";
+import { SeededRandom } from "../ports/random.js";
+import { Scheduler } from "../ports/scheduler.js";
+import { VirtualNetwork } from "../ports/virtual-network.js";
 import { RecordingDisk } from "./recording-disk.js";
 import type { CrashCase } from "./run.js";
 import { addressOf, openNode, proposeTo, startNode, type VirtualNode } from "./virtual-node.js";
@@ -108,7 +108,7 @@ function recover(disk: Disk): MemberFound {
     ...atOpen,
     termAt: (index) => terms.get(index) ?? null,
     entries,
-    operations: host.running?.host.machine.operations ?? [],
+    operations: host.running?.runner.machine.operations ?? [],
   };
 }
 
@@ -192,7 +192,7 @@ class ClusterHistory {
       this.#untilLeader();
     }
     this.#load(3);
-    const longest = [...this.#nodes.values()].map((node) => node.host.running?.host.machine.operations ?? []);
+    const longest = [...this.#nodes.values()].map((node) => node.host.running?.runner.machine.operations ?? []);
     this.order = longest.reduce((best, each) => (each.length > best.length ? each : best), []);
   }
 

@@ -8,9 +8,9 @@
 import type { Index, Term } from "../../core/index.js";
 import { crc32c } from "../../runtime/index.js";
 import type { Disk } from "../../runtime/ports.js";
-import { SeededRandom } from "../random.js";
-import { Scheduler } from "../scheduler.js";
-import { VirtualNetwork } from "../virtual-network.js";
+import { SeededRandom } from "../ports/random.js";
+import { Scheduler } from "../ports/scheduler.js";
+import { VirtualNetwork } from "../ports/virtual-network.js";
 import { RecordingDisk } from "./recording-disk.js";
 import type { CrashCase } from "./run.js";
 import { commandOf, openNode, proposeTo, startNode, type VirtualNode } from "./virtual-node.js";
@@ -99,7 +99,7 @@ function recover(disk: Disk): NodeFound {
     (raft.role === "leader" && raft.lastApplied === raft.lastLogIndex && raft.lastLogTerm === raft.currentTerm);
   if (!scheduler.runUntil(leads, 20 * SECOND)) throw new Error("it does not become leader within 20 s");
   if (node.failure !== null) throw new Error(`it has failed: ${node.failure}`);
-  const { machine } = host.running?.host ?? { machine: null };
+  const { machine } = host.running?.runner ?? { machine: null };
   return {
     boot: host.status().boot,
     term: currentTerm,

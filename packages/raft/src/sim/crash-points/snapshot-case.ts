@@ -4,12 +4,12 @@
  * snapshot may be corrupt or incomplete.
  */
 import type { SnapshotMetadata } from "../../core/index.js";
-import type { SnapshotChunk } from "../../runtime/group/machine/machine-host.js";
+import type { SnapshotChunk } from "../../runtime/group/machine/machine-runner.js";
 import { BodyWriter } from "../../runtime/group/snapshots/snapshot-body.js";
 import { openSnapshots, type SnapshotStore } from "../../runtime/group/snapshots/snapshot-store.js";
 import type { Disk } from "../../runtime/ports.js";
 import { perform } from "../../runtime/task.js";
-import { SeededRandom } from "../random.js";
+import { SeededRandom } from "../ports/random.js";
 import { LOG_OWNER } from "./log-case.js";
 import { isSameBytes } from "./log-model.js";
 import { RecordingDisk } from "./recording-disk.js";

@@ -5,10 +5,10 @@ import type { NodeEvent, RaftNodeOptions } from "../../runtime/index.js";
 import { checkNodeOptions, NodeHost } from "../../runtime/index.js";
 import type { Disk, Transport } from "../../runtime/ports.js";
 import { STORAGE_WARNINGS } from "../../runtime/process/data-directory.js";
-import type { SeededRandom } from "../random.js";
-import type { Scheduler } from "../scheduler.js";
-import { VirtualClock } from "../virtual-clock.js";
-import type { VirtualNetwork } from "../virtual-network.js";
+import type { SeededRandom } from "../ports/random.js";
+import type { Scheduler } from "../ports/scheduler.js";
+import { VirtualClock } from "../ports/virtual-clock.js";
+import type { VirtualNetwork } from "../ports/virtual-network.js";
 import { encodeOperation, RecordMachine } from "./record-machine.js";
 
 const SECOND = 1_000_000;

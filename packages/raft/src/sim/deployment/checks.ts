@@ -16,9 +16,9 @@ import type { Raft } from "../../core/raft.js";
 import type { ConfigurationAt } from "../../core/state.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
 import { type Hello, type MembershipPolicy, memberName, type NodeEvent } from "../../runtime/index.js";
-import { RaftRules } from "../raft-rules.js";
+import { RaftRules } from "../checks/raft-rules.js";
+import type { Scheduler } from "../ports/scheduler.js";
 import { Reference, type TraceRecord } from "../reference/index.js";
-import type { Scheduler } from "../scheduler.js";
 import { type FleetObserver, type Pod, SECOND } from "./fleet.js";
 
 /** How long after SIGTERM a leader may still act on the departure: the wait to leave, a process pause, and the notice's validity. */

@@ -11,12 +11,12 @@ import {
   type ReplicaOptions,
   type Transport,
 } from "../../runtime/index.js";
-import { SeededRandom } from "../random.js";
+import { SeededRandom } from "../ports/random.js";
+import type { Scheduler } from "../ports/scheduler.js";
+import { VirtualClock } from "../ports/virtual-clock.js";
+import { VirtualDisk } from "../ports/virtual-disk.js";
+import { VirtualNetwork } from "../ports/virtual-network.js";
 import { TracedRaft, type TraceRecord } from "../reference/index.js";
-import type { Scheduler } from "../scheduler.js";
-import { VirtualClock } from "../virtual-clock.js";
-import { VirtualDisk } from "../virtual-disk.js";
-import { VirtualNetwork } from "../virtual-network.js";
 import { NumberList } from "./number-list.js";
 
 export const SECOND: Micros = 1_000_000;

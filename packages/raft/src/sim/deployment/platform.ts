@@ -5,8 +5,8 @@
  * time out, and no protocol survives the loss of a majority's disks. The orchestrator then keeps a disk that is still needed.
  */
 import type { Micros } from "../../core/types.js";
-import type { SeededRandom } from "../random.js";
-import type { Scheduler } from "../scheduler.js";
+import type { SeededRandom } from "../ports/random.js";
+import type { Scheduler } from "../ports/scheduler.js";
 import type { DeploymentChecks } from "./checks.js";
 import type { DeploymentFaults } from "./faults.js";
 import { type Fleet, type Pod, SECOND } from "./fleet.js";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { afterStep, type BootstrapStep, Proposer, UNPROMISED } from "../../../src/runtime/discovery/bootstrap.js";
 import type { AcceptorState, ClusterSeed, ProbeResponse } from "../../../src/runtime/discovery/probe.js";
 import { runTask } from "../../../src/runtime/task.js";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 
 /** Acceptors at named addresses, whose messages are delivered in an order that the test chooses. */
 class Acceptors {

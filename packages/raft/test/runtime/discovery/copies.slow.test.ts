@@ -3,8 +3,8 @@ import { describe, expect, test } from "vitest";
 import { checkNodeOptions, NodeHost } from "../../../src/runtime/index.js";
 import type { Pod } from "../../../src/sim/deployment/fleet.js";
 import { NumberList } from "../../../src/sim/deployment/number-list.js";
-import { SeededRandom } from "../../../src/sim/random.js";
-import { VirtualClock } from "../../../src/sim/virtual-clock.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { alarmsOf, expectReady, Replicas, reasonOf } from "./replicas.js";
 
 const addressesOf = (pods: readonly Pod[]) => pods.map(({ address }) => address);

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import type { ReplicaOptions } from "../../../src/runtime/index.js";
 import { Fleet, type FleetObserver, type Pod, SECOND, UNOBSERVED } from "../../../src/sim/deployment/fleet.js";
-import { Scheduler } from "../../../src/sim/scheduler.js";
+import { Scheduler } from "../../../src/sim/ports/scheduler.js";
 
 export class Replicas {
   readonly scheduler = new Scheduler();

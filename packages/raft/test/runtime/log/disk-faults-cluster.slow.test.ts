@@ -4,8 +4,8 @@ import { type Disk, type DiskCallback, DiskError } from "../../../src/runtime/po
 import { applyEffect, copyOf, stateOf } from "../../../src/sim/crash-points/disk-state.js";
 import { imagesOf } from "../../../src/sim/crash-points/images.js";
 import { type Pace, RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
-import { SeededRandom } from "../../../src/sim/random.js";
-import { VirtualDisk } from "../../../src/sim/virtual-disk.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
 import { doesNotSyncBatches } from "../../sim/crash-points/wrong-disks.js";
 import { BytesDisk, flipEntry, methodsOf } from "./bytes-disk.js";
 import { VirtualCluster } from "./virtual-cluster.js";

@@ -6,7 +6,7 @@ import { openSnapshots } from "../../../src/runtime/group/snapshots/snapshot-sto
 import { openLog } from "../../../src/runtime/log/open-log.js";
 import { LogDamage } from "../../../src/runtime/log/recovery.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { damage, live } from "../offline/damaged-histories.js";
 import type { BytesDisk } from "./bytes-disk.js";

@@ -10,7 +10,7 @@ import { openLog } from "../../../src/runtime/log/open-log.js";
 import { LogDamage } from "../../../src/runtime/log/recovery.js";
 import { type ScannedLog, scanLog } from "../../../src/runtime/offline/scan-log.js";
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { damage, live } from "../offline/damaged-histories.js";
 import type { BytesDisk } from "./bytes-disk.js";
 import { type DamagedLog, damageOf, LOGS, type Log } from "./damaged-logs.js";

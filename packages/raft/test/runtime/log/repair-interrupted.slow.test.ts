@@ -11,7 +11,7 @@ import { applyEffect, copyOf, type DiskImage, describeEffect, stateOf } from "..
 import { imagesOf } from "../../../src/sim/crash-points/images.js";
 import { RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { flipEntry } from "./bytes-disk.js";
 import { agreed, VirtualCluster } from "./virtual-cluster.js";
 

@@ -3,7 +3,7 @@ import { submitProposal } from "../../../src/runtime/group/requests.js";
 import type { NodeEvent, RaftError } from "../../../src/runtime/index.js";
 import type { Disk, Transport } from "../../../src/runtime/ports.js";
 import { commandOf, startNode, type VirtualNode } from "../../../src/sim/crash-points/virtual-node.js";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { VirtualWorld } from "../virtual-world.js";
 import { BytesDisk } from "./bytes-disk.js";
 
@@ -113,7 +113,7 @@ export class VirtualCluster extends VirtualWorld<never> {
   }
 
   operationsOf(name: string): readonly number[] {
-    return this.nodes.get(name)?.host.running?.host.machine.operations ?? [];
+    return this.nodes.get(name)?.host.running?.runner.machine.operations ?? [];
   }
 
   /** Within a minute one of them leads, and all have applied everything that it has. */

@@ -11,9 +11,9 @@ import type { Disk, Ports } from "../../../src/runtime/ports.js";
 import { runTask, type Task } from "../../../src/runtime/task.js";
 import { operationOf } from "../../../src/sim/crash-points/record-machine.js";
 import { addressOf } from "../../../src/sim/crash-points/virtual-node.js";
-import { SeededRandom } from "../../../src/sim/random.js";
-import { VirtualClock } from "../../../src/sim/virtual-clock.js";
-import { VirtualDisk } from "../../../src/sim/virtual-disk.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
+import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
 import { VirtualCluster } from "../log/virtual-cluster.js";
 import { SECOND } from "../virtual-world.js";
 
@@ -64,9 +64,9 @@ class Disaster {
 
   /** What this member has applied, or holds durably, in order: it may have said so to somebody. */
   promisedBy(name: string): readonly number[] {
-    const { raft, host } = this.cluster.nodes.get(name)?.host.running ?? {};
-    if (raft === undefined || host === undefined) return [];
-    const promised = [...host.machine.operations];
+    const { raft, runner } = this.cluster.nodes.get(name)?.host.running ?? {};
+    if (raft === undefined || runner === undefined) return [];
+    const promised = [...runner.machine.operations];
     for (let index = raft.lastApplied + 1; index <= raft.durableIndex; index += 1) {
       const entry = raft.entryAt(index);
       if (entry?.type === "command") promised.push(operationOf(entry.data));

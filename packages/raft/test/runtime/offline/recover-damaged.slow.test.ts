@@ -8,7 +8,7 @@ import { Refusal } from "../../../src/runtime/offline/refusal.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { stateOf } from "../../../src/runtime/offline/source-state.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { damage, live } from "./damaged-histories.js";
 
 const NEW: RecoveryRequest = { name: "d", address: "d:7000", token: "", dropAfter: null };

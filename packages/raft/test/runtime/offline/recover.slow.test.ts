@@ -14,7 +14,7 @@ import { applyEffect, copyOf, stateOf } from "../../../src/sim/crash-points/disk
 import { imagesOf } from "../../../src/sim/crash-points/images.js";
 import { RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { BytesDisk, flip, flipEntry } from "../log/bytes-disk.js";
 import { entry, OWNER, open as openLogOf, SEGMENT_BYTES, state } from "../log/log-bench.js";
 import { type Past, pastOf, VirtualCluster } from "../log/virtual-cluster.js";

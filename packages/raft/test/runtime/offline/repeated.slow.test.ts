@@ -10,9 +10,9 @@ import type { Disk, Ports } from "../../../src/runtime/ports.js";
 import { perform, runTask, type Task } from "../../../src/runtime/task.js";
 import { RecordMachine } from "../../../src/sim/crash-points/record-machine.js";
 import { addressOf } from "../../../src/sim/crash-points/virtual-node.js";
-import { SeededRandom } from "../../../src/sim/random.js";
-import { VirtualClock } from "../../../src/sim/virtual-clock.js";
-import { VirtualDisk } from "../../../src/sim/virtual-disk.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
+import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
 import { BytesDisk } from "../log/bytes-disk.js";
 import { agreed, VirtualCluster } from "../log/virtual-cluster.js";
 

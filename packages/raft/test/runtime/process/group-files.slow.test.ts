@@ -1,6 +1,6 @@
 /** The files of a group after its process exits during the group's creation or removal. */
 import { expect, it } from "vitest";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { VirtualHosts } from "./virtual-hosts.js";
 
 const three = ["a", "b", "c"];
@@ -55,7 +55,7 @@ function removedByOlderList(seed: number): boolean {
   const idOf = (name: string): string => (at.host.find(name)?.record.group ?? 0).toString(16).padStart(8, "0");
   const [first, second] = [`groups/${idOf("first")}.group`, `groups/${idOf("second")}.group`];
   // The second one is removed first, and its file stays: until that of the other is gone, and the process ends.
-  const isInList = (): boolean => (at.host.root.running?.host.machine.find("first") ?? null) !== null;
+  const isInList = (): boolean => (at.host.root.running?.runner.machine.find("first") ?? null) !== null;
   at.virtualDisk.before = (kind, path) =>
     kind === "rename" && path.endsWith(".removed") && (isInList() || !at.virtualDisk.paths.includes(first)) ? "EIO" : null;
   remove(world, "a", "second");
@@ -73,7 +73,7 @@ function removedByOlderList(seed: number): boolean {
   world.until("the second is gone", () => !has(world, "c", "second"));
   world.run(3000);
   expect(has(world, "c", "first"), `seed ${seed}`).toBe(false);
-  return (at.host.root.running?.host.machine.find("first") ?? null) !== null;
+  return (at.host.root.running?.runner.machine.find("first") ?? null) !== null;
 }
 
 it("a removed group does not return when the replayed list removes another group", () => {

@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { crc32c } from "../../../src/runtime/crc32c.js";
 import { folderOf } from "../../../src/runtime/process/group-files.js";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { commandOf, Ledger, VirtualHosts } from "./virtual-hosts.js";
 
 /** Snapshots of a group, oldest first. */

@@ -12,8 +12,8 @@ import {
 } from "../../../src/runtime/index.js";
 import type { GroupRecord } from "../../../src/runtime/process/group-files.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
-import type { VirtualClock } from "../../../src/sim/virtual-clock.js";
-import type { WatchedTransport } from "../../../src/sim/virtual-network.js";
+import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
+import type { WatchedTransport } from "../../../src/sim/ports/virtual-network.js";
 import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "../virtual-world.js";
 
 /** Remembers every command in order, and where it stood. */
@@ -163,6 +163,6 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
 
   /** The commands of a group as one process has them. */
   read(name: string, group: string): readonly number[] {
-    return [...(this.node(name, group).running?.host.machine.commands.values() ?? [])];
+    return [...(this.node(name, group).running?.runner.machine.commands.values() ?? [])];
   }
 }

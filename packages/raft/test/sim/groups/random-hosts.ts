@@ -6,9 +6,9 @@
 
 import { submitChange, submitProposal, submitTransfer } from "../../../src/runtime/group/requests.js";
 import type { NodeHost } from "../../../src/runtime/index.js";
-import { SeededRandom } from "../../../src/sim/random.js";
-import type { VirtualClock } from "../../../src/sim/virtual-clock.js";
-import { FAIR_WEATHER } from "../../../src/sim/virtual-network.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
+import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
 import { commandOf, type Ledger, VirtualHosts } from "../../runtime/process/virtual-hosts.js";
 
 const NAMES = ["a", "b", "c", "d", "e"];
@@ -360,7 +360,7 @@ export class RandomHosts {
       this.#command += 1;
       world.write(this.#pick(members), record.name, this.#command);
       const all = (): string[] =>
-        members.map((name) => [...(world.node(name, record.name).running?.host.machine.commands ?? [])].join());
+        members.map((name) => [...(world.node(name, record.name).running?.runner.machine.commands ?? [])].join());
       world.until(`${record.name} is the same everywhere`, () => new Set(all()).size === 1, 60_000);
       const there = new Set(world.read(members[0] ?? "", record.name));
       for (const [command, group] of this.#acknowledged)

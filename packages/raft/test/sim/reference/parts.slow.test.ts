@@ -1,6 +1,6 @@
 /** Compares the small parts of the reference model with the simplest implementations. */
 import { describe, expect, it } from "vitest";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { KnownEntries } from "../../../src/sim/reference/known-entries.js";
 import { isQuorum, mayFollow } from "../../../src/sim/reference/quorum.js";
 import { addRange, covers, createRanges } from "../../../src/sim/reference/ranges.js";

@@ -1,6 +1,6 @@
 /** Tolerating slowness must neither hide a failure nor waste a fast link. */
 import { expect, test } from "vitest";
-import { FAIR_WEATHER } from "../../../src/sim/virtual-network.js";
+import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
 import { Calls, SlowCluster } from "./slow-cluster.js";
 
 const SLOW = { seed: 1, members: 3, mbit: 10, roundTripMs: 60, syncMs: 1 };

@@ -3,7 +3,7 @@
  * (docs/guides/slow-networks.md). Each seed draws a setting from the published range. `npm run suite -- slow` runs more seeds.
  */
 import { expect, test } from "vitest";
-import { SeededRandom } from "../../../src/sim/random.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { Calls, type Setting, SlowCluster } from "./slow-cluster.js";
 
 const SEEDS = Number(process.env["SLOW_SEEDS"] ?? 4);

@@ -14,7 +14,7 @@ import {
   type RaftNodeOptions,
   type StateMachine,
 } from "../../../src/runtime/index.js";
-import { FAIR_WEATHER } from "../../../src/sim/virtual-network.js";
+import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
 import { type VirtualProcess, VirtualWorld } from "../../runtime/virtual-world.js";
 
 accelerateCrc32c(createSimdFolder);

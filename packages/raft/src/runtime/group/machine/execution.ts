@@ -16,7 +16,7 @@ import type { GroupContext } from "../context.js";
 import { WHO_IS_UP } from "../outcomes.js";
 import { decodeSessionRequest, encodeSessionRequest } from "../sessions/request.js";
 import type { CodeVersions } from "./code-versions.js";
-import type { MachineHost } from "./machine-host.js";
+import type { MachineRunner } from "./machine-runner.js";
 import { MigrationAttempts } from "./migration-attempts.js";
 import { SLICE_MICROS, sliceLimitOf } from "./time-slices.js";
 
@@ -31,7 +31,7 @@ export interface Request {
 export interface ExecutionParts {
   readonly group: Pick<GroupContext, "clock" | "hostProcess" | "options" | "publish">;
   readonly raft: Raft;
-  readonly host: MachineHost<StateMachine>;
+  readonly runner: MachineRunner<StateMachine>;
   readonly versions: CodeVersions;
   /** Schedules a turn of the driver. */
   readonly wake: () => void;
@@ -101,7 +101,7 @@ export class Execution {
   }
 
   get #executor(): Executor {
-    return executorOf(this.#parts.host.machine) as Executor;
+    return executorOf(this.#parts.runner.machine) as Executor;
   }
 
   /** Queues a request that another member has forwarded. */
@@ -142,8 +142,8 @@ export class Execution {
   }
 
   get #isCaughtUp(): boolean {
-    const { raft, host } = this.#parts;
-    return raft.lastApplied === raft.lastLogIndex && !host.isBusy;
+    const { raft, runner } = this.#parts;
+    return raft.lastApplied === raft.lastLogIndex && !runner.isBusy;
   }
 
   /** Starts or continues a batch. `takeLocal` removes and returns the commands that are waiting on this node. */
@@ -288,8 +288,8 @@ export class Execution {
   }
 
   #jobs(): Job[] {
-    const { group, host } = this.#parts;
-    const willExecute = host.sessions.forecast(this.#term, group.clock.now() - this.#since);
+    const { group, runner } = this.#parts;
+    const willExecute = runner.sessions.forecast(this.#term, group.clock.now() - this.#since);
     const alone = (request: Request, command: Uint8Array): Job => ({ request, command, toEntry: (executed) => executed });
     const inSession = (request: Request, data: Uint8Array): Job => {
       const decoded = decodeSessionRequest(data);

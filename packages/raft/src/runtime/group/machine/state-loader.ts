@@ -17,7 +17,7 @@ import { type Restored, restoreFrom, TentativeRestore } from "../snapshots/resto
 import { positionOf } from "../snapshots/snapshot-file.js";
 import type { LostLog, NodeStorage, StoredGroup } from "../storage.js";
 import { type Checkpoint, type CheckpointOwner, readCheckpoint } from "./durable-machine.js";
-import { MachineHost } from "./machine-host.js";
+import { MachineRunner } from "./machine-runner.js";
 import { checkIterable, guard } from "./user-code.js";
 
 /** The state loaded from the data directory. */
@@ -120,7 +120,10 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     if (owner === null) {
       lastChunk();
     } else {
-      const before = new MachineHost(machine, checkpoint?.sessions ?? new SessionTable(), { owner, metadataAt: () => snapshot });
+      const before = new MachineRunner(machine, checkpoint?.sessions ?? new SessionTable(), {
+        owner,
+        metadataAt: () => snapshot,
+      });
       before.replaceDurable(snapshot, sessions, lastChunk);
     }
     return { machine, sessions, snapshot, recovered, owner };

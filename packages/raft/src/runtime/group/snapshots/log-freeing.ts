@@ -23,7 +23,7 @@ export class LogFreeing {
 
   /** Cleans up after a snapshot file is written or received. An on-disk state machine's log waits for its own storage instead. */
   afterFile(): void {
-    if (this.#work.parts.host.durable === null) this.#compact();
+    if (this.#work.parts.runner.durable === null) this.#compact();
     else this.#prune(() => undefined);
   }
 
@@ -49,10 +49,10 @@ export class LogFreeing {
 
   /** Rewrites this group's entries, so that the old segments of a shared log that they occupy can be removed. */
   freeLog(): void {
-    const { raft, driver, host } = this.#work.parts;
+    const { raft, driver, runner } = this.#work.parts;
     if (this.#work.isStopped || this.#securing !== null) return;
     // An on-disk state machine's storage covers all compacted entries, so no file is needed.
-    if (host.durable !== null) return driver.feed((core, now) => core.rewriteLog(now, core.logStart.index));
+    if (runner.durable !== null) return driver.feed((core, now) => core.rewriteLog(now, core.logStart.index));
     this.#secure(raft.logStart.index, (older, isCopied) => {
       if (older === null) return;
       // Only entries in memory can be rewritten, and they must extend back to the older snapshot.
@@ -68,8 +68,8 @@ export class LogFreeing {
    */
   trim(done: () => void): boolean {
     const work = this.#work;
-    const { raft, host, log } = work.parts;
-    if (work.isWriting() || this.#securing !== null || host.isBusy || host.isRestoring) return false;
+    const { raft, runner, log } = work.parts;
+    if (work.isWriting() || this.#securing !== null || runner.isBusy || runner.isRestoring) return false;
     const copy = (error: Error | null): void => {
       if (work.isStopped || error !== null || this.#securing !== null) return done();
       this.#secure(raft.snapshot.lastIncludedIndex, (older) => {

@@ -43,7 +43,7 @@ export class LogTrimming {
   constructor(work: SnapshotWork) {
     const { options, clock } = work.parts.group;
     this.#work = work;
-    this.#isEnabled = work.parts.host.durable === null && RETENTION.every((name) => options[name] <= NUMERIC_OPTIONS[name][0]);
+    this.#isEnabled = work.parts.runner.durable === null && RETENTION.every((name) => options[name] <= NUMERIC_OPTIONS[name][0]);
     this.#trimmedAt = clock.now();
     this.review();
   }
@@ -68,7 +68,7 @@ export class LogTrimming {
 
   /** A cluster looks idle while its leader computes a migration. A snapshot would prolong that outage, and be outdated after it. */
   #expectsMigration(): boolean {
-    const executor = executorOf(this.#work.parts.host.machine);
+    const executor = executorOf(this.#work.parts.runner.machine);
     return executor != null && executor.status().stateVersion < executor.code.allowed;
   }
 

@@ -2,7 +2,7 @@
 import type { LogPosition } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { perform, type Task } from "../../task.js";
-import type { SnapshotChunk } from "../machine/machine-host.js";
+import type { SnapshotChunk } from "../machine/machine-runner.js";
 import { guard } from "../machine/user-code.js";
 import type { SessionTable } from "../sessions/table.js";
 import { SessionRestore } from "../sessions/table-codec.js";

@@ -13,7 +13,7 @@ import type { SnapshotMetadata } from "../../../core/output.js";
 import { EMPTY_BYTES } from "../../../core/types.js";
 import { crc32c } from "../../crc32c.js";
 import { encodeChecked, PREFIX_BYTES } from "../../log/checked-fields.js";
-import type { SnapshotChunk, SnapshotPart } from "../machine/machine-host.js";
+import type { SnapshotChunk, SnapshotPart } from "../machine/machine-runner.js";
 
 const MAGIC = 0x534e5351;
 const VERSION = 1;

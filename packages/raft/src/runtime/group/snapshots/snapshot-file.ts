@@ -21,7 +21,7 @@ import { readExactly, readParts, sizeOf, withFile } from "../../log/read.js";
 import { BLOCK_BYTES } from "../../log/record.js";
 import type { Disk } from "../../ports.js";
 import { asError, perform, type Task } from "../../task.js";
-import type { SnapshotChunk } from "../machine/machine-host.js";
+import type { SnapshotChunk } from "../machine/machine-runner.js";
 import { BodyReader } from "./snapshot-body.js";
 
 /** Relative to the group's directory. */

@@ -14,7 +14,7 @@ import { BLOCK_BYTES } from "../../log/record.js";
 import { remove, renameDurably } from "../../log/replace-file.js";
 import type { Disk } from "../../ports.js";
 import { call, OneByOne, perform, runTask, type Task } from "../../task.js";
-import type { SnapshotChunk, SnapshotPart } from "../machine/machine-host.js";
+import type { SnapshotChunk, SnapshotPart } from "../machine/machine-runner.js";
 import { BodyReader, BodyWriter } from "./snapshot-body.js";
 import { Draft } from "./snapshot-draft.js";
 import {

@@ -27,7 +27,7 @@ interface Received {
 }
 
 export function createTakeover(work: SnapshotWork): Takeover {
-  const { group, raft, driver, host, files, proposals, peers } = work.parts;
+  const { group, raft, driver, runner, files, proposals, peers } = work.parts;
   let receiving: Receiving | null = null;
   let restoring = false;
   /** The newest snapshot received during a restore. It is restored next. */
@@ -66,7 +66,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
     const ended = (): void => {
       release();
       restoring = false;
-      host.isRestoring = false;
+      runner.isRestoring = false;
       work.freeing.afterFile();
       const next = follows;
       follows = null;
@@ -74,17 +74,17 @@ export function createTakeover(work: SnapshotWork): Takeover {
     };
     restoring = true;
     // A busy on-disk state machine has an open transaction.
-    if (host.durable !== null && host.isBusy) return work.whenIdle(() => putInPlace(received));
+    if (runner.durable !== null && runner.isBusy) return work.whenIdle(() => putInPlace(received));
     if (position.index <= raft.commitIndex) {
       // The node has caught up past the snapshot in the meantime. Tell the core that the transfer is over, and keep the current
       // state.
       driver.feed((core, now) => core.snapshotInstalled(now, metadata));
       return ended();
     }
-    host.isRestoring = true;
+    runner.isRestoring = true;
     const what = `the snapshot at ${position.index} could not be restored: `;
     const early = received.early.finish();
-    const machine = early?.machine ?? work.orFail(() => (host.durable === null ? group.newMachine() : host.machine), what);
+    const machine = early?.machine ?? work.orFail(() => (runner.durable === null ? group.newMachine() : runner.machine), what);
     if (machine === null) return;
     const swapIn = (failure: Error | null, restored: Restored | null): void => {
       if (work.isStopped) return;
@@ -94,12 +94,12 @@ export function createTakeover(work: SnapshotWork): Takeover {
       work.orFail(() => {
         // A state machine may publish its state with the last chunk, so one that is about to be discarded must not get it.
         const isNeeded = position.index > raft.commitIndex && raft.role !== "leader";
-        if (host.durable === null && isNeeded) lastChunk();
+        if (runner.durable === null && isNeeded) lastChunk();
         driver.feed((core, now) => {
           if (!core.snapshotInstalled(now, metadata)) return;
-          host.skipTo(position.index);
-          if (host.durable === null) host.replace(machine, sessions);
-          else host.replaceDurable(metadata, sessions, lastChunk);
+          runner.skipTo(position.index);
+          if (runner.durable === null) runner.replace(machine, sessions);
+          else runner.replaceDurable(metadata, sessions, lastChunk);
           driver.stateReplaced();
           proposals.skippedTo(position.index);
           group.publish({ type: "snapshotRestored", lastIncludedIndex: position.index });
@@ -114,8 +114,8 @@ export function createTakeover(work: SnapshotWork): Takeover {
   /** A new instance that can be discarded. Null for an on-disk state machine, or if the factory always returns the same. */
   function spareMachine(): StateMachine | null {
     // During another restore, a third instance might not fit in memory.
-    const machine = host.durable === null && !restoring ? group.newMachine() : null;
-    return machine === host.machine ? null : machine;
+    const machine = runner.durable === null && !restoring ? group.newMachine() : null;
+    return machine === runner.machine ? null : machine;
   }
 
   function writeChunk(request: SnapshotWriteRequest): void {

@@ -18,7 +18,7 @@ import { Pace } from "../../pace.js";
 import { asError } from "../../task.js";
 import type { GroupContext, GroupPeers } from "../context.js";
 import type { Driver } from "../driver.js";
-import type { MachineHost } from "../machine/machine-host.js";
+import type { MachineRunner } from "../machine/machine-runner.js";
 import { causeOf } from "../machine/user-code.js";
 import type { Proposals } from "../proposals/proposals.js";
 import { LogFreeing } from "./log-freeing.js";
@@ -35,7 +35,9 @@ export interface SnapshotParts {
   readonly proposals: Pick<Proposals, "skippedTo">;
   readonly raft: Raft;
   readonly driver: Pick<Driver, "stateReplaced" | "feed">;
-  readonly host: MachineHost<StateMachine>;
+  readonly runner: MachineRunner<StateMachine>;
+  /** @deprecated Use `runner`. */
+  readonly host: MachineRunner<StateMachine>;
   readonly files: SnapshotStore;
   readonly log: GroupLog;
   readonly peers: Pick<GroupPeers, "free">;
@@ -78,18 +80,18 @@ export class SnapshotWork {
   }
 
   observe(): Observation {
-    const { group, raft, host, files } = this.parts;
-    const isOnDisk = host.durable !== null;
+    const { group, raft, runner, files } = this.parts;
+    const isOnDisk = runner.durable !== null;
     return {
       isOnDisk,
       logStart: raft.logStart.index,
       applied: raft.lastApplied,
-      barrier: isOnDisk ? 0 : (host.machine.logBarrier ?? 0),
-      isMigrating: executorOf(host.machine)?.status().migratingTo !== undefined,
+      barrier: isOnDisk ? 0 : (runner.machine.logBarrier ?? 0),
+      isMigrating: executorOf(runner.machine)?.status().migratingTo !== undefined,
       snapshotIndex: raft.snapshot.lastIncludedIndex,
       snapshotBytes: files.bytesOf(positionOf(raft.snapshot)),
-      entries: host.entriesSinceSnapshot,
-      bytes: host.bytesSinceSnapshot,
+      entries: runner.entriesSinceSnapshot,
+      bytes: runner.bytesSinceSnapshot,
       writing: this.#writer,
       isSyncing: this.#isSyncing,
       isSending: isOnDisk && [...raft.progress.values()].some(({ state }) => state === "snapshot"),
@@ -104,9 +106,9 @@ export class SnapshotWork {
 
   /** Called after every batch. */
   considerTaking(): void {
-    const { group, driver, host } = this.parts;
+    const { group, driver, runner } = this.parts;
     // `take` postpones itself while the state machine is busy.
-    if (host.isBusy && (this.#postponed.length > 0 || host.durable !== null)) return;
+    if (runner.isBusy && (this.#postponed.length > 0 || runner.durable !== null)) return;
     for (const each of this.#postponed.splice(0)) each();
     if (this.isStopped) return;
     const seen = this.observe();
@@ -120,9 +122,9 @@ export class SnapshotWork {
 
   /** Reports the position of a snapshot that covers every applied entry, taking a new one if necessary. */
   takeNow(done: (error: Error | null, position: LogPosition | null) => void): void {
-    const { raft, host } = this.parts;
+    const { raft, runner } = this.parts;
     if (this.isStopped) return done(this.#nothingToTake(), null);
-    if (host.isBusy) return void this.#postponed.push(() => this.takeNow(done));
+    if (runner.isBusy) return void this.#postponed.push(() => this.takeNow(done));
     const action = decideRequest(this.observe());
     if (action === "reuse") return done(null, positionOf(raft.snapshot));
     const position = positionOf(metadataAt(raft, raft.lastApplied));
@@ -140,12 +142,12 @@ export class SnapshotWork {
   }
 
   readChunk(request: SnapshotReadRequest): void {
-    const { driver, host } = this.parts;
+    const { driver, runner } = this.parts;
     this.#read(request, (chunk, isDamaged) => {
       if (this.isStopped) return;
       if (isDamaged) this.replace(request.lastIncludedIndex);
       // An on-disk state machine has no file until a follower needs one. It may be ready when the transfer is retried.
-      else if (chunk === null && host.durable !== null && this.#writer === null) this.take();
+      else if (chunk === null && runner.durable !== null && this.#writer === null) this.take();
       driver.feed((core, now) => core.snapshotChunkRead(now, request.to, request.lastIncludedIndex, request.offset, chunk));
     });
   }
@@ -165,7 +167,7 @@ export class SnapshotWork {
   /** Starts a snapshot while none is in progress. `done` gets an error at once if it cannot start now. */
   take(done?: (error: Error | null) => void): void {
     // The file of an on-disk state machine is only ever written for someone who is waiting.
-    this.#begin(this.parts.host.durable !== null);
+    this.#begin(this.parts.runner.durable !== null);
     if (done === undefined) return;
     if (this.#writer === null) done(this.#nothingToTake());
     else this.#writer.waiting.push(done);
@@ -177,20 +179,20 @@ export class SnapshotWork {
   }
 
   #begin(isUrgent: boolean): void {
-    const { host } = this.parts;
-    if (host.isBusy) return this.whenIdle(() => this.isWriting() || this.#begin(isUrgent));
+    const { runner } = this.parts;
+    if (runner.isBusy) return this.whenIdle(() => this.isWriting() || this.#begin(isUrgent));
     const metadata = this.#appliedMetadata();
     if (metadata === null) return;
     const chunks = this.orFail(() => {
       invariant(this.#writer === null, "one snapshot is written at a time", `another at ${metadata.lastIncludedIndex}`);
-      return host.freeze();
+      return runner.freeze();
     });
     if (chunks === null) return;
     const writer = new SnapshotWriter(this, metadata, chunks, (error, bytes) => {
       if (this.isWriting(writer)) this.#written(metadata, error, bytes);
     });
     // Reset the counters only if this file allows the log to be compacted.
-    if (host.durable === null) host.resetCounters();
+    if (runner.durable === null) runner.resetCounters();
     this.#writer = writer;
     writer.isUrgent = isUrgent;
     writer.proceed();
@@ -221,12 +223,12 @@ export class SnapshotWork {
 
   /** Syncs an on-disk state machine, so that everything applied so far survives without the log. That serves as its snapshot. */
   #sync(): void {
-    const { group, raft, driver, host } = this.parts;
+    const { group, raft, driver, runner } = this.parts;
     const metadata = this.#appliedMetadata();
     if (metadata === null) return;
-    host.resetCounters();
+    runner.resetCounters();
     this.#isSyncing = true;
-    host.durable?.sync((error) => {
+    runner.durable?.sync((error) => {
       if (this.isStopped) return;
       this.#isSyncing = false;
       if (error !== null) return group.fail(`the state machine's storage cannot be synced: ${error.message}`);
@@ -242,9 +244,9 @@ export class SnapshotWork {
 
   /** The metadata for a snapshot of the current state, or null if there can be none. */
   #appliedMetadata(): SnapshotMetadata | null {
-    const { raft, host } = this.parts;
+    const { raft, runner } = this.parts;
     // A failed core no longer counts applied entries, and is about to report its own violation.
-    if (raft.failed || this.orFail(() => host.checkIsAt(raft.lastApplied)) === null) return null;
+    if (raft.failed || this.orFail(() => runner.checkIsAt(raft.lastApplied)) === null) return null;
     const metadata = metadataAt(raft, raft.lastApplied);
     // A member that has just joined may not know the configuration at this index, and a snapshot must include it.
     return metadata.configuration.voters.length === 0 ? null : metadata;

@@ -1,6 +1,6 @@
 /** Writes one captured state to a snapshot file, at the pace that snapshot-policy.ts allows. */
 import type { SnapshotMetadata } from "../../../core/output.js";
-import type { SnapshotChunk } from "../machine/machine-host.js";
+import type { SnapshotChunk } from "../machine/machine-runner.js";
 import { guard } from "../machine/user-code.js";
 import { mayWait, turnMicros, type Writing, writesMore } from "./snapshot-policy.js";
 import type { SnapshotWriting } from "./snapshot-store.js";
@@ -80,7 +80,7 @@ export class SnapshotWriter implements Writing {
       const { part, bytes } = next.value;
       this.writtenBytes += bytes.length;
       togetherBytes += bytes.length;
-      const isLast = !writesMore(parts.host.bytesSinceSnapshot, this, togetherBytes);
+      const isLast = !writesMore(parts.runner.bytesSinceSnapshot, this, togetherBytes);
       const added = (error: Error | null): void => {
         if (error !== null) this.#finished(error, 0);
         else if (isLast && this.#work.isWriting(this)) pace.rest(() => this.proceed());

@@ -24,7 +24,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const raft = group.running?.raft ?? null;
   const now = group.clock.now();
   const { voters, learners, members } = membersOf(raft);
-  const { sessions, counts } = group.running?.host.sessions ?? new SessionTable();
+  const { sessions, counts } = group.running?.runner.sessions ?? new SessionTable();
   // A directory that was created with an unreachable address keeps working.
   const wrong = unreachableIn(options)?.message ?? null;
   const { executor } = group;
@@ -164,6 +164,6 @@ function machineStatusOf({ running }: StatusSource, executor: Executor): Machine
     ...(migratingTo !== undefined && { migratingTo }),
     waitingFor: running?.execution?.leader?.waitingFor() ?? [],
   };
-  const mayReplay = running !== null && running.raft.logStart.index < (running.host.machine.logBarrier ?? 0);
+  const mayReplay = running !== null && running.raft.logStart.index < (running.runner.machine.logBarrier ?? 0);
   return mayReplay ? { ...status, stateVersion: 0 } : status;
 }

@@ -169,12 +169,14 @@ describe("a command in a session", () => {
     expect(follower.told).toEqual(["3: overloaded, not-executed"]);
     follower.serves();
     expect(follower.told.slice(1)).toEqual(["1: 1 at 3", "2: 2 at 4"]);
-    const { executed, lowestWaiting } = follower.bench.host.running?.host.sessions.sessions.get(session.id) ?? {};
+    const { executed, lowestWaiting } = follower.bench.host.running?.runner.sessions.sessions.get(session.id) ?? {};
     expect([executed?.size, lowestWaiting]).toEqual([2, 1]);
     follower.proposes(session, 4);
     follower.serves();
     expect(session.nextSequence).toBe(4);
-    expect([executed?.size, follower.bench.host.running?.host.sessions.sessions.get(session.id)?.lowestWaiting]).toEqual([1, 3]);
+    expect([executed?.size, follower.bench.host.running?.runner.sessions.sessions.get(session.id)?.lowestWaiting]).toEqual([
+      1, 3,
+    ]);
   });
 
   test("that its caller aborts has an unknown outcome, and is no longer pending", () => {

@@ -1,13 +1,13 @@
 /** Session commands that arrive late or out of order are each executed once, and their results are kept. */
 import { expect, test } from "vitest";
-import { MachineHost } from "../../../../src/runtime/group/machine/machine-host.js";
+import { MachineRunner } from "../../../../src/runtime/group/machine/machine-runner.js";
 import { EchoMachine, replyText, sessionEntry, throughSnapshot } from "./table-script.js";
 
 const LIMITS = { expireAfter: 1_000_000, maxSessions: 4, maxRequests: 8, maxResultBytes: 1000 };
 
 /** A session whose client waits for all of its commands, which reach the log in this order. */
 function play(sequences: readonly number[]): { readonly executed: readonly string[]; readonly replies: readonly string[] } {
-  const host = new MachineHost(new EchoMachine());
+  const host = new MachineRunner(new EchoMachine());
   const replies: string[] = [];
   const apply = (entry: ReturnType<typeof sessionEntry>): void => {
     host.apply([entry], (_index, _term, _result, reply) => {
@@ -49,7 +49,7 @@ test("in any order, each command is executed once and keeps its first result", (
  * pending sequence number.
  */
 function repliesTo(commands: readonly (readonly [ledFor: number, sequence: number, lowestWaiting: number])[]): readonly string[] {
-  const host = new MachineHost(new EchoMachine());
+  const host = new MachineRunner(new EchoMachine());
   const replies: string[] = [];
   const open = sessionEntry(1, 1, 0, { kind: "open", ...LIMITS });
   const entries = commands.map(([ledFor, sequence, lowestWaiting], index) =>
@@ -89,10 +89,10 @@ test("cluster time never goes back, so an earlier timestamp does not shorten a s
 
 test("an installed snapshot includes the sessions, so a completed command is not executed again", () => {
   const command = { kind: "command", session: 1, sequence: 1, lowestWaiting: 1, command: Uint8Array.of(97) } as const;
-  const first = new MachineHost(new EchoMachine());
+  const first = new MachineRunner(new EchoMachine());
   first.apply([sessionEntry(1, 1, 0, { kind: "open", ...LIMITS }), sessionEntry(2, 1, 0, command)], () => undefined);
   const { host: sent } = throughSnapshot(first);
-  const behind = new MachineHost(new EchoMachine());
+  const behind = new MachineRunner(new EchoMachine());
   behind.replace(sent.machine, sent.sessions);
   let answer = "none";
   behind.apply([sessionEntry(3, 1, 0, command)], (_index, _term, _result, reply) => {

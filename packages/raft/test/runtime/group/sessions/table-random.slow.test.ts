@@ -5,7 +5,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry } from "../../../../src/core/index.js";
-import { MachineHost } from "../../../../src/runtime/group/machine/machine-host.js";
+import { MachineRunner } from "../../../../src/runtime/group/machine/machine-runner.js";
 import type { SessionRequest } from "../../../../src/runtime/group/sessions/request.js";
 import { EchoMachine, replyText, sessionEntry, tableLines, throughSnapshot } from "./table-script.js";
 
@@ -72,7 +72,7 @@ interface Outcome {
 }
 
 function play(log: readonly Entry[], cutAfter: (index: number) => Step["cut"]): Outcome {
-  let host = new MachineHost(new EchoMachine());
+  let host = new MachineRunner(new EchoMachine());
   const replies: string[] = [];
   let batch: Entry[] = [];
   for (const [index, entry] of log.entries()) {
@@ -155,7 +155,7 @@ test("a session expires exactly at the first entry after its deadline, even acro
   fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 80 }), (steps) => {
       const log = logOf(steps);
-      let host = new MachineHost(new EchoMachine());
+      let host = new MachineRunner(new EchoMachine());
       const expected = openBy(log, steps);
       for (const [position, entry] of log.entries()) {
         host.apply([entry], () => undefined);

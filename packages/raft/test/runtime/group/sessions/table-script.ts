@@ -6,7 +6,7 @@
 import { ByteWriter } from "../../../../src/core/bytes.js";
 import type { Entry, EntryType } from "../../../../src/core/index.js";
 import type { CommittedEntry, StateMachine } from "../../../../src/runtime/api/state-machine.js";
-import { MachineHost, type SnapshotChunk } from "../../../../src/runtime/group/machine/machine-host.js";
+import { MachineRunner, type SnapshotChunk } from "../../../../src/runtime/group/machine/machine-runner.js";
 import { encodeSessionRequest, type SessionRequest } from "../../../../src/runtime/group/sessions/request.js";
 import type { SessionReply } from "../../../../src/runtime/group/sessions/table.js";
 import { SessionRestore } from "../../../../src/runtime/group/sessions/table-codec.js";
@@ -42,8 +42,8 @@ export function sessionEntry(index: number, term: number, ledFor: number, reques
 }
 
 /** Freezes a host, and restores another from it. */
-export function throughSnapshot(host: MachineHost<EchoMachine>): {
-  readonly host: MachineHost<EchoMachine>;
+export function throughSnapshot(host: MachineRunner<EchoMachine>): {
+  readonly host: MachineRunner<EchoMachine>;
   readonly chunks: readonly SnapshotChunk[];
 } {
   const chunks: SnapshotChunk[] = [];
@@ -55,11 +55,11 @@ export function throughSnapshot(host: MachineHost<EchoMachine>): {
     if (chunk.part === "sessions") sessions.chunk(chunk.bytes);
     else machine.restore(chunk.bytes);
   }
-  return { host: new MachineHost(machine, sessions.finish()), chunks };
+  return { host: new MachineRunner(machine, sessions.finish()), chunks };
 }
 
 /** All there is to know of a table, in one line a session. */
-export function tableLines({ sessions: { sessions, time, term } }: MachineHost<EchoMachine>): readonly string[] {
+export function tableLines({ sessions: { sessions, time, term } }: MachineRunner<EchoMachine>): readonly string[] {
   const lines = [`time ${time / 1000} ms in term ${term}, ${sessions.size} open`];
   for (const session of sessions.values()) {
     const executed = [...session.executed].map(
@@ -90,7 +90,7 @@ export function replyText(reply: SessionReply): string {
 }
 
 export class TableScript {
-  #host = new MachineHost(new EchoMachine());
+  #host = new MachineRunner(new EchoMachine());
   #index = 0;
   #term = 1;
   #ledFor = 0;

@@ -9,10 +9,10 @@ import type { Transport } from "../../../../src/runtime/ports.js";
 import { runTask, type Task } from "../../../../src/runtime/task.js";
 import { runSync } from "../../../../src/sim/crash-points/run-sync.js";
 import { appendCommand, NumberList } from "../../../../src/sim/deployment/number-list.js";
-import { SeededRandom } from "../../../../src/sim/random.js";
-import { Scheduler } from "../../../../src/sim/scheduler.js";
-import { VirtualClock } from "../../../../src/sim/virtual-clock.js";
-import { VirtualNetwork } from "../../../../src/sim/virtual-network.js";
+import { SeededRandom } from "../../../../src/sim/ports/random.js";
+import { Scheduler } from "../../../../src/sim/ports/scheduler.js";
+import { VirtualClock } from "../../../../src/sim/ports/virtual-clock.js";
+import { VirtualNetwork } from "../../../../src/sim/ports/virtual-network.js";
 import { MemoryTree, Process } from "./memory-tree.js";
 
 const SECOND = 1_000_000;
@@ -165,7 +165,7 @@ export class Hosts {
     const node = running?.replica.node;
     if (node?.running == null) return null;
     const { clusterId, leader } = node.status();
-    return { clusterId, hasLeader: leader !== null, numbers: node.running.host.machine.numbers };
+    return { clusterId, hasLeader: leader !== null, numbers: node.running.runner.machine.numbers };
   }
 
   /** Writes a new number through a host. Returns the number if the write is acknowledged. */

@@ -4,7 +4,7 @@
  */
 import type { TreeDisk } from "../../../../src/runtime/offline/in-place.js";
 import { type DiskCallback, DiskError, type DiskErrorCode, type DiskFile } from "../../../../src/runtime/ports.js";
-import type { SeededRandom } from "../../../../src/sim/random.js";
+import type { SeededRandom } from "../../../../src/sim/ports/random.js";
 
 /** The arrays are never modified, so images can share them. */
 interface File {

@@ -16,7 +16,7 @@ import { planRecovery, type RecoveryRequest, recoverDirectory } from "../../../.
 import { Refusal } from "../../../../src/runtime/offline/refusal.js";
 import { perform, runTask, type Task } from "../../../../src/runtime/task.js";
 import { runSync, STOPPED_CLOCK } from "../../../../src/sim/crash-points/run-sync.js";
-import { SeededRandom } from "../../../../src/sim/random.js";
+import { SeededRandom } from "../../../../src/sim/ports/random.js";
 import { afterStart, clusterOf, type Host, Hosts, scan } from "./hosts.js";
 import { type MemoryTree, Process } from "./memory-tree.js";
 

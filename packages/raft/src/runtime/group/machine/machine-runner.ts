@@ -1,0 +1,284 @@
+/**
+ * Hosts the user's state machine, applying entries and capturing snapshots. Any exception from the machine is caught here and
+ * fails the node, because the same input would make it throw on every node.
+ *
+ * The session table is updated by the same entries, and is captured and restored together with the machine.
+ */
+import { invariant } from "../../../core/invariants.js";
+import type { SnapshotMetadata } from "../../../core/output.js";
+import type { Entry, Index, Micros, Term } from "../../../core/types.js";
+import { executorOf, type WithExecutor } from "../../api/executor.js";
+import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
+import type { Clock } from "../../ports.js";
+import { type SessionReply, type SessionStep, SessionTable } from "../sessions/table.js";
+import { freezeSessions } from "../sessions/table-codec.js";
+import { type CheckpointOwner, changedRecords, recordsOf } from "./durable-machine.js";
+import { SLICE_MICROS } from "./time-slices.js";
+import { checkChunk, checkIterable, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
+
+/** Called for every applied entry, with the command's result or the outcome of a session request. */
+export type AppliedCallback = (index: Index, term: Term, result: Uint8Array | undefined, reply: SessionReply | undefined) => void;
+
+/** What a snapshot chunk belongs to. Session chunks come first. */
+export type SnapshotPart = "sessions" | "machine";
+
+export interface SnapshotChunk {
+  readonly part: SnapshotPart;
+  readonly bytes: Uint8Array;
+}
+
+/** For an on-disk state machine: the snapshot metadata at an index, and the owner of the data. */
+export interface DurableContext {
+  readonly owner: CheckpointOwner;
+  metadataAt(index: Index, term: Term): SnapshotMetadata;
+}
+
+/** Entries that are applied together, and the commands among them. */
+interface Batch {
+  readonly entries: readonly Entry[];
+  readonly commands: readonly CommittedEntry[];
+  /** The session table's decision for each session entry. */
+  readonly requests: ReadonlyMap<Index, SessionStep> | null;
+}
+
+/** A batch that the machine applies in steps. */
+interface Work {
+  readonly batch: Batch;
+  readonly steps: Iterator<unknown, Results, undefined>;
+  readonly applied: AppliedCallback;
+  /** Commits the transaction of an on-disk state machine. */
+  readonly commit: (() => void) | null;
+}
+
+export class MachineRunner<Machine extends StateMachine> {
+  readonly #context: DurableContext | null;
+  #machine: Machine;
+  #sessions: SessionTable;
+  /** The command bytes and entries applied since the last snapshot, which drive the snapshot policy. */
+  bytesSinceSnapshot = 0;
+  entriesSinceSnapshot = 0;
+  /** True while an on-disk state machine is receiving a snapshot. No transaction may stay open during that time. */
+  isRestoring = false;
+  /** Sees the results of every batch before the callers do. */
+  onResults: ((commands: readonly CommittedEntry[], results: Results) => void) | null = null;
+  #work: Work | null = null;
+  /** The last entry that the state includes, at least in part. Null in the offline tools, which run no core to compare it with. */
+  #index: Index | null = null;
+  readonly #clock: Pick<Clock, "now">;
+  #stepStart: Micros = 0;
+
+  /** `context` is needed only for an on-disk state machine, and `clock` only where a long step would delay heartbeats. */
+  constructor(
+    machine: Machine,
+    sessions: SessionTable = new SessionTable(),
+    context: DurableContext | null = null,
+    clock: Pick<Clock, "now"> = { now: () => 0 },
+  ) {
+    this.#clock = clock;
+    this.#machine = machine;
+    this.#sessions = sessions;
+    this.#context = context;
+    if (this.durable !== null) sessions.watchChanges();
+  }
+
+  /** The storage of an on-disk state machine, or null for an in-memory one. */
+  get durable(): DurableStorage | null {
+    return this.#context === null ? null : (this.#machine.durable ?? null);
+  }
+
+  get sessions(): SessionTable {
+    return this.#sessions;
+  }
+
+  get machine(): Machine {
+    return this.#machine;
+  }
+
+  /** Records that the state is, or is about to be replaced by, that of a snapshot at `index`. */
+  skipTo(index: Index): void {
+    invariant(this.#index === null || index > this.#index, "a snapshot never moves the state back", `${this.#index} to ${index}`);
+    this.#index = index;
+  }
+
+  /** Throws unless the state is exactly that after the entry at `index`. */
+  checkIsAt(index: Index): void {
+    const state = `${this.isBusy ? "part of " : ""}${this.#index}`;
+    invariant(!this.isBusy && this.#index === index, "a snapshot holds the state at its index", `${state} as ${index}`);
+  }
+
+  /** Swaps in a state machine that was restored from a snapshot. */
+  replace(machine: Machine, sessions: SessionTable): void {
+    this.#machine = machine;
+    Object.assign(sessions.counts, this.#sessions.counts);
+    this.#work = null;
+    this.#sessions = sessions;
+    this.resetCounters();
+  }
+
+  /** Replaces an on-disk machine's state in place, in one transaction with the node's metadata. */
+  replaceDurable(metadata: SnapshotMetadata, sessions: SessionTable, lastChunk: () => void): void {
+    const { durable } = this;
+    if (durable === null || this.#context === null) return;
+    const { owner } = this.#context;
+    const before = this.#sessions.sessions.keys();
+    inTransaction(durable, () => {
+      lastChunk();
+      return recordsOf(owner, metadata, sessions, before);
+    });
+    sessions.watchChanges();
+    this.replace(this.#machine, sessions);
+  }
+
+  /** True while a batch is partly applied. The machine must not be read or snapshotted during that time. */
+  get isBusy(): boolean {
+    return this.#work !== null;
+  }
+
+  /** Applies a batch. Returns false if the machine applies it in steps, in which case `applyNext` continues it. */
+  apply(entries: readonly Entry[], applied: AppliedCallback): boolean {
+    const { durable } = this;
+    const context = this.#context;
+    const last = entries.at(-1);
+    if (last === undefined) return true;
+    if (this.#index !== null) {
+      if (this.isBusy || last.index !== this.#index + entries.length)
+        invariant(false, "entries are applied once, in order", `${entries.length} up to ${last.index} after ${this.#index}`);
+      this.#index = last.index;
+    }
+    if (durable === null || context === null) return this.#begin(this.#sort(entries), applied, null);
+    const records = (): readonly KeptRecord[] => {
+      return changedRecords(context.owner, context.metadataAt(last.index, last.term), this.#sessions);
+    };
+    if (this.#machine.applyInSteps !== undefined && durable.beginTransaction !== undefined && !this.isRestoring) {
+      const commit = guard("durable.beginTransaction", () => durable.beginTransaction?.());
+      return this.#begin(this.#sort(entries), applied, () =>
+        guard("the commit function of durable.beginTransaction", () => commit?.(records())),
+      );
+    }
+    // Results are reported only after the transaction has committed.
+    const outcomes: Parameters<AppliedCallback>[] = [];
+    inTransaction(durable, () => {
+      const batch = this.#sort(entries);
+      reportResults(batch, this.#applyAtOnce(batch), (...outcome) => outcomes.push(outcome));
+      return records();
+    });
+    for (const outcome of outcomes) applied(...outcome);
+    return true;
+  }
+
+  /** Runs the next step of the batch in progress. Returns true if it was the last. */
+  applyNext(): boolean {
+    const work = this.#work;
+    if (work === null) return true;
+    const { entries, commands } = work.batch;
+    this.#stepStart = this.#clock.now();
+    const step = guardApply("applyInSteps", entries, commands, () => work.steps.next());
+    if (step.done !== true) return false;
+    const results = this.#accept(step.value, work.batch);
+    this.#work = null;
+    end(work, results);
+    return true;
+  }
+
+  #begin(batch: Batch, applied: AppliedCallback, commit: (() => void) | null): boolean {
+    const { entries, commands } = batch;
+    if (commands.length > 0 && this.#machine.applyInSteps !== undefined) {
+      const steps = guardApply("applyInSteps", entries, commands, () => this.#stepsOf(commands));
+      if (steps !== undefined) {
+        this.#work = { batch, steps, applied, commit };
+        return this.applyNext();
+      }
+    }
+    end({ batch, applied, commit }, this.#applyAtOnce(batch));
+    return true;
+  }
+
+  /** A defined machine's commands are sliced by time. Any other machine chooses its own steps. */
+  #stepsOf(commands: readonly CommittedEntry[]): Work["steps"] | undefined {
+    const machine = this.#machine;
+    if (executorOf(machine) === undefined) return machine.applyInSteps?.(commands);
+    return (machine as WithExecutor).applyInSteps?.(commands, () => this.#clock.now() - this.#stepStart >= SLICE_MICROS);
+  }
+
+  #applyAtOnce(batch: Batch): Results {
+    const { entries, commands } = batch;
+    if (commands.length === 0) return [];
+    const returned = guardApply("apply", entries, commands, () => this.#machine.apply(commands));
+    return this.#accept(returned, batch);
+  }
+
+  #accept(returned: unknown, { entries, commands }: Batch): Results {
+    const results = checkResults(returned, entries, commands);
+    this.onResults?.(commands, results);
+    return results;
+  }
+
+  #sort(entries: readonly Entry[]): Batch {
+    const commands: CommittedEntry[] = [];
+    let requests: Map<Index, SessionStep> | null = null;
+    for (const entry of entries) {
+      this.bytesSinceSnapshot += entry.data.length;
+      if (entry.type === "command") commands.push(entry);
+      if (entry.type !== "session") continue;
+      const request = this.#sessions.begin(entry);
+      requests ??= new Map();
+      requests.set(entry.index, request);
+      if (request.command !== null) commands.push({ index: entry.index, term: entry.term, data: request.command });
+    }
+    this.entriesSinceSnapshot += entries.length;
+    return { entries, commands, requests };
+  }
+
+  /** Resets the counters of the snapshot policy. */
+  resetCounters(): void {
+    this.bytesSinceSnapshot = 0;
+    this.entriesSinceSnapshot = 0;
+  }
+
+  /** Captures the sessions and the state at one index. The chunks are produced lazily. */
+  freeze(): Iterator<SnapshotChunk> {
+    const sessions = freezeSessions(this.#sessions);
+    const machine = guard("snapshot", () => checkIterable("snapshot", this.#machine.snapshot())[Symbol.iterator]());
+    return (function* (): Generator<SnapshotChunk> {
+      for (let next = sessions.next(); next.done !== true; next = sessions.next()) yield { part: "sessions", bytes: next.value };
+      for (let next = machine.next(); next.done !== true; next = machine.next())
+        yield { part: "machine", bytes: checkChunk(next.value) };
+    })();
+  }
+}
+
+function end({ batch, applied, commit }: Pick<Work, "batch" | "applied" | "commit">, results: Results): void {
+  if (commit === null) return reportResults(batch, results, applied);
+  const outcomes: Parameters<AppliedCallback>[] = [];
+  // Record the results in the sessions now, so that the transaction stores them too.
+  reportResults(batch, results, (...outcome) => outcomes.push(outcome));
+  commit();
+  for (const outcome of outcomes) applied(...outcome);
+}
+
+function reportResults({ entries, requests }: Batch, results: Results, applied: AppliedCallback): void {
+  let position = 0;
+  for (const entry of entries) {
+    const request = requests?.get(entry.index);
+    const ran = request === undefined ? entry.type === "command" : request.command !== null;
+    const result = ran ? results[position] : undefined;
+    if (ran) position += 1;
+    applied(entry.index, entry.term, result, request?.finish(result));
+  }
+}
+
+/**
+ * Runs `body` in a transaction. Checks that the machine called it, and did not carry on as if a failed transaction had been
+ * stored.
+ */
+function inTransaction(durable: DurableStorage, body: () => readonly KeptRecord[]): void {
+  let ran = 0;
+  guard("durable.transaction", () =>
+    durable.transaction(() => {
+      ran += 1;
+      return body();
+    }),
+  );
+  if (ran !== 1)
+    throw new StateMachineFailure(`the state machine ran the body of a transaction ${ran} times: it must run exactly once`);
+}

@@ -1,0 +1,529 @@
+/**
+ * The resources that all groups of a process share: the data directory and its log, the connections, and the handshake. A
+ * standalone node is a process with one group. The first group exists for the whole life of the process. It performs the
+ * cluster's bootstrap and, if there are multiple groups, holds the group list (group-host.ts).
+ */
+import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
+import type { SnapshotMetadata } from "../../core/output.js";
+import type { Raft } from "../../core/raft.js";
+import type { MemberId, Micros } from "../../core/types.js";
+import { RaftError } from "../api/errors.js";
+import type { NodeOptions } from "../api/options.js";
+import { isEveryAddress, unreachableIn } from "../api/reachable-address.js";
+import type { StateMachine } from "../api/state-machine.js";
+import { clusterIdOf, fromHexadecimal, hexadecimal } from "../cluster-id.js";
+import type { Group } from "../group/group.js";
+import type { LoadedState } from "../group/machine/state-loader.js";
+import { TimeSlices } from "../group/machine/time-slices.js";
+import type { NodeStorage, StoredGroup } from "../group/storage.js";
+import { GROUP, type RecoveredGroup } from "../log/group-log.js";
+import { memberId, memberOf } from "../member-id.js";
+import type { Channel, Clock, Hello, Objection, PeerAddress, PeerHello, Ports, Random, TransportHandler } from "../ports.js";
+import { runTask, type Task } from "../task.js";
+import { isRequestToLeader } from "../wire/messages.js";
+import type { FounderRecord } from "../wire/notes.js";
+import { decodePayload, encodeNote } from "../wire/payload.js";
+import { blockCopy } from "./block.js";
+import { type Directory, openDirectory } from "./data-directory.js";
+import { type ImportedState, isJustImported, storeWithInitialMembers } from "./imported.js";
+import { watchLock } from "./lock-watch.js";
+import { Peers } from "./peers.js";
+import { SilenceWatch } from "./silence-watch.js";
+import { bootstrapConfiguration, StaticBootstrap } from "./static-bootstrap.js";
+import { Vetting } from "./vetting.js";
+
+/** For a process with many groups. */
+export interface ManyGroups {
+  /** See RaftOptions. Requires that peer processes are monitored. */
+  readonly idleHeartbeatMicros: Micros;
+  /** Lists the groups other than the first. Called once the directory is locked and known to belong to this node. */
+  readonly others: () => Task<readonly StoredGroup[]>;
+}
+
+export class ProcessResources implements TransportHandler {
+  readonly options: NodeOptions;
+  readonly clusterId: Uint8Array;
+  readonly peers: Peers;
+  readonly slices: TimeSlices;
+  readonly vetting: Vetting;
+  /** Addresses to try while there is no leader, in addition to those in the log. */
+  seeds: readonly PeerAddress[];
+  /** Null until it is open. */
+  directory: Directory | null = null;
+  readonly #ports: Ports;
+  readonly #many: ManyGroups | null;
+  /** The groups that are running or waiting for bootstrap, starting with the first group. */
+  readonly #groups = new Map<number, Group>();
+  readonly #watch: SilenceWatch | null;
+  /** When the groups were last told that data is arriving on each connection. */
+  readonly #arrivingAt = new WeakMap<Hello, Micros>();
+  #bootstrap: StaticBootstrap | null = null;
+  /** Set from the start of a member that was just imported until it has stored the IDs of the other members. */
+  #imported: { readonly state: ImportedState; isStoring: boolean } | null = null;
+  #endLockWatch: (() => void) | null = null;
+  #isTransportStarted = false;
+  #isFlushing = false;
+  #isCopy = false;
+  /** Counts the reads from the network. */
+  #reads = 0;
+  /**
+   * The peers told since the last heartbeat that a group is not hosted here. This stops two processes from replying to each other
+   * forever.
+   */
+  readonly #sentNoSuchGroup = new Set<string>();
+
+  constructor(options: NodeOptions, ports: Ports, many: ManyGroups | null = null) {
+    this.options = options;
+    this.#ports = ports;
+    this.#many = many;
+    const { cluster, clusterToken, leases, electionTimeoutMs, discovered } = options;
+    const names = cluster.map(({ name }) => name);
+    const known = discovered?.clusterId ?? options.clusterId;
+    this.clusterId =
+      known === undefined ? clusterIdOf(names, clusterToken, leases ? electionTimeoutMs : 0) : fromHexadecimal(known);
+    this.seeds = cluster;
+    this.slices = new TimeSlices(ports.clock, options);
+    this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
+    this.vetting = new Vetting(this, ports.transport);
+    this.#watch = many === null ? null : new SilenceWatch(this);
+  }
+
+  get clock(): Clock {
+    return this.#ports.clock;
+  }
+
+  get random(): Random {
+    return this.#ports.random;
+  }
+
+  get diskShortage(): string | null {
+    return this.#ports.disk.shortage?.() ?? null;
+  }
+
+  get idleHeartbeatMicros(): Micros {
+    return this.#many?.idleHeartbeatMicros ?? 0;
+  }
+
+  /** True if this process is one of the cluster's initial members. */
+  get isInitialMember(): boolean {
+    return this.#bootstrap !== null;
+  }
+
+  get #root(): Group | null {
+    return this.#groups.get(GROUP) ?? null;
+  }
+
+  /** Returns a copy, because groups may be added or removed while they are being notified. */
+  get #allGroups(): readonly Group[] {
+    return [...this.#groups.values()];
+  }
+
+  // ---- Starting ----
+
+  /** Returns a group's storage. The first group opens the directory. */
+  *storageOf(group: StoredGroup): Task<NodeStorage> {
+    if (group.number === GROUP) this.directory = yield* this.#openDirectory(group);
+    if (this.directory === null) throw new Error("the directory is not open");
+    return this.directory.storageOf(group.number);
+  }
+
+  #openDirectory(root: StoredGroup): Task<Directory> {
+    const { options, clusterId } = this;
+    const { transport } = this.#ports;
+    return openDirectory(
+      {
+        ...this.#ports,
+        clusterId,
+        name: options.id,
+        segmentBytes: options.segmentBytes,
+        joins: options.join,
+        ...(options.discovered !== undefined && { incarnation: options.discovered.incarnation }),
+        refusalOfNew: unreachableIn(options),
+        beforeChanges: (done) => {
+          if (transport.check === undefined) done(null);
+          else transport.check((error) => done(error === null ? null : asAddressError(error)));
+        },
+      },
+      root,
+      this.#many?.others,
+    );
+  }
+
+  /** Called for a group whose directory was never opened. Only the first group holds the lock. */
+  giveUpDirectory({ number }: Group, done: () => void): void {
+    if (number === GROUP) this.#ports.disk.unlock(() => done());
+    else done();
+  }
+
+  /** The initial configuration, or null if this initial member has not recorded all the others yet. */
+  initialConfigurationOf(incarnation: bigint, recorded: readonly FounderRecord[]): Configuration | null {
+    const { id, cluster, discovered } = this.options;
+    if (discovered !== undefined) return discovered.founding ?? this.#staticConfiguration(incarnation, recorded);
+    return bootstrapConfiguration(cluster, new StaticBootstrap(cluster, { name: id, incarnation }, recorded).records);
+  }
+
+  /**
+   * Rebuilds configuration 0 of a static cluster that now runs with discovery. The initial addresses were only in the options, so
+   * this node's own address stands in for them, until discovery has found the members.
+   */
+  #staticConfiguration(incarnation: bigint, recorded: readonly FounderRecord[]): Configuration | null {
+    const { id, address, leases } = this.options;
+    const records = [...recorded, { name: id, incarnation }];
+    const members = records.map(({ name }) => ({ name, address }));
+    return bootstrapConfiguration(members, records, leases);
+  }
+
+  /** Configuration 0 of a node that was started by discovery. */
+  #discoveredConfiguration({ incarnation, founders, joined }: NodeStorage, { hardState }: RecoveredGroup): Configuration | null {
+    const { id, discovered } = this.options;
+    // The records of a static initial member are final only once it has a term. A sole initial member has no records, but has voted for itself.
+    const isInitialMember = founders.length > 0 || (!joined && hardState.votedFor === memberId(id, incarnation));
+    return (
+      discovered?.founding ??
+      (isInitialMember && hardState.currentTerm > 0 ? this.#staticConfiguration(incarnation, founders) : null)
+    );
+  }
+
+  /** Starts a group whose state has been loaded. It has not sent any message yet. */
+  begin(group: Group, loaded: LoadedState<StateMachine>): void {
+    this.#groups.set(group.number, group);
+    if (group.number === GROUP) return this.#beginFirst(group, loaded);
+    const { founding } = group;
+    const own = memberId(this.options.id, group.storage?.incarnation ?? 0n);
+    // A node that is not an initial member waits until a leader admits it. So does an initial member that has lost its disk.
+    group.start(founding?.members.some(({ id }) => id === own) === true ? founding : NO_CONFIGURATION);
+    this.clock.setImmediate(() => {
+      if (this.#groups.get(group.number) !== group) return;
+      group.listening();
+      for (const { name, member, boot } of this.peers.connected) {
+        group.publish({ type: "peerConnected", name, boot });
+        group.connected(name, member);
+      }
+    });
+  }
+
+  #beginFirst(root: Group, loaded: LoadedState<StateMachine>): void {
+    const { storage } = root;
+    if (storage === null) return;
+    if (isJustImported(loaded)) this.#beginImported(storage, loaded);
+    else this.#beginOrResume(root, storage, loaded);
+    this.peers.renew();
+    this.#endLockWatch = watchLock(this.#ports, ({ message }) => this.#failAll(message));
+    this.#ports.disk.waitForDescriptors?.(true);
+    this.#isTransportStarted = true;
+    this.#ports.transport.start(this);
+    // A transport that cannot listen calls `failed`, in this turn or a later one.
+    this.clock.setImmediate(() => this.#considerBootstrap());
+  }
+
+  #beginImported({ location, incarnation, founders }: NodeStorage, state: ImportedState): void {
+    const { id, discovered } = this.options;
+    if (discovered !== undefined)
+      throw new Error(
+        `${location} was imported as one of several members, which have not bootstrapped yet: start all of them once ` +
+          "with the member list of the import, and then switch to discovery",
+      );
+    this.#bootstrap = new StaticBootstrap(state.snapshot.configuration.members, { name: id, incarnation }, founders, true);
+    this.#imported = { state, isStoring: false };
+  }
+
+  #beginOrResume(root: Group, storage: NodeStorage, { recovered, snapshot }: LoadedState<unknown>): void {
+    const { cluster, id, leases } = this.options;
+    const hasLived = recovered.hardState.currentTerm > 0 || snapshot !== null;
+    // A node that was created to join never bootstraps. Otherwise a sole initial member that was wiped and partly readmitted would form
+    // a cluster of its own. An initial member with a log has recorded all the others, so a node with a log but no such records joined
+    // later.
+    const joins = this.options.join || storage.joined || (hasLived && cluster.length > 1 && storage.founders.length === 0);
+    if (!joins) this.#bootstrap = new StaticBootstrap(cluster, { name: id, incarnation: storage.incarnation }, storage.founders);
+    if (this.options.discovered !== undefined) root.start(this.#discoveredConfiguration(storage, recovered) ?? NO_CONFIGURATION);
+    else if (hasLived || joins) {
+      const initial =
+        this.#bootstrap === null ? NO_CONFIGURATION : bootstrapConfiguration(cluster, this.#bootstrap.records, leases);
+      if (initial === null && snapshot === null)
+        throw new Error(
+          `${storage.location} holds a log but no complete list of initial members: the directory is damaged; remove this member and add it again as a new one`,
+        );
+      root.start(initial ?? NO_CONFIGURATION);
+    }
+  }
+
+  listening(): void {
+    this.#watch?.begin();
+    this.#root?.listening();
+  }
+
+  // ---- StaticBootstrap ----
+
+  /** Once all initial members agree, configuration 0 takes effect and the first initial member campaigns immediately. */
+  #considerBootstrap(): void {
+    const bootstrap = this.#bootstrap;
+    const root = this.#root;
+    if (bootstrap === null || root === null || root.state === "closed" || root.state === "failed") return;
+    const { cluster, id, leases } = this.options;
+    if (root.running === null && bootstrap.isComplete) {
+      // The addresses in an import are part of its fingerprint, so all imported members store the same configuration.
+      const members = this.#imported?.state.snapshot.configuration.members ?? cluster;
+      const configuration = bootstrapConfiguration(members, bootstrap.records, leases);
+      if (configuration === null) return;
+      if (this.#imported === null) this.#startBootstrapped(root, configuration);
+      else this.#finishImport(root, configuration);
+    }
+    if (cluster[0]?.name === id && bootstrap.allBootstrapped && root.running?.raft.currentTerm === 0)
+      root.running.driver.feed((raft, now) => raft.campaign(now));
+  }
+
+  #finishImport(root: Group, configuration: Configuration): void {
+    const [imported, files] = [this.#imported, root.storage?.files];
+    if (imported === null || imported.isStoring || files === undefined) return;
+    imported.isStoring = true;
+    runTask(
+      () => storeWithInitialMembers(files, imported.state, configuration),
+      (error, snapshot) => {
+        this.#imported = null;
+        if (snapshot === null) root.fail(`the imported state could not be stored with its members: ${error?.message}`);
+        else if (root.state === "founding") this.#startBootstrapped(root, configuration, snapshot);
+      },
+    );
+  }
+
+  #startBootstrapped(root: Group, configuration: Configuration, snapshot?: SnapshotMetadata): void {
+    root.start(configuration, snapshot);
+    for (const { name, member } of this.peers.connected) root.connected(name, member);
+    root.publish({ type: "founded", voters: configuration.members.map(({ name }) => name) });
+    this.#notifyInitialMembers();
+  }
+
+  #noteInitialMember({ name, incarnation, founders }: Hello): void {
+    const bootstrap = this.#bootstrap;
+    const root = this.#root;
+    if (bootstrap === null || root === null) return;
+    const action = bootstrap.handleHello(name, incarnation);
+    if (action === "nothing") return;
+    if (action !== "record") {
+      // A peer that lists no initial members is joining, because the old member with its name has been or will be removed.
+      if (founders.length > 0) root.warning(action.refused);
+      return;
+    }
+    // Persist the record before announcing it, so that the same incarnation is remembered after a crash.
+    root.storage?.recordFounder(name, incarnation, (error) => {
+      if (error !== null) return root.fail(`an initial member could not be recorded: ${error.message}`);
+      bootstrap.recorded(name, incarnation);
+      this.#notifyInitialMembers();
+      this.#considerBootstrap();
+    });
+  }
+
+  #notifyInitialMembers(): void {
+    for (const { name } of this.options.cluster) if (this.peers.connectedAs(name) !== null) this.#sendBootstrapNotice(name);
+    this.flush();
+  }
+
+  #sendBootstrapNotice(name: string): void {
+    const founded = this.#root !== null && this.#root.running !== null;
+    this.peers.send(name, encodeNote(0, { kind: "founding", notice: { records: this.#bootstrap?.records ?? [], founded } }));
+  }
+
+  // ---- The network ----
+
+  hello(): Hello {
+    const storage = this.#root?.storage;
+    return {
+      clusterId: this.clusterId,
+      name: this.options.id,
+      incarnation: storage?.incarnation ?? 0n,
+      boot: storage?.boot ?? 0,
+      founders: this.#bootstrap?.records ?? [],
+      address: this.options.address,
+      zone: this.options.discovered?.zone ?? "",
+    };
+  }
+
+  /** With leases, a node must derive the ID itself, which proves that it has the same election timeout (cluster-id.ts). */
+  clusterIdForJoining(): Uint8Array | null {
+    return this.options.leases ? null : this.clusterId;
+  }
+
+  vet(hello: PeerHello, dialledAt: string | null): Objection | null {
+    const raft = this.#root?.running?.raft;
+    // `greet` refuses these peers, with a better reason.
+    const isForeign = hexadecimal(hello.clusterId) !== hexadecimal(this.clusterId) || hello.name === this.options.id;
+    return raft === undefined || isForeign ? null : this.vetting.vet(raft, hello, dialledAt);
+  }
+
+  foundToBeCopy(evidence: string): void {
+    if (this.#isCopy) return;
+    this.#isCopy = true;
+    blockCopy(this.#ports.disk, evidence, (reason) => this.#failAll(reason));
+  }
+
+  greet(hello: Hello): string | null {
+    const { name, clusterId } = hello;
+    if (hexadecimal(clusterId) !== hexadecimal(this.clusterId))
+      return `${name} belongs to another cluster (${hexadecimal(clusterId)}, this is ${hexadecimal(this.clusterId)}): the initial members, the cluster token or the use of leases differ; compare them on both nodes, and with leases also the election timeout`;
+    if (name === this.options.id)
+      return `a peer identifies itself as ${name}, which is this node's name: check that each node has its own name and address`;
+    if (this.peers.hasRestarted(hello)) this.#notifyCores((raft, now) => raft.peerRestarted(now, memberOf(hello)));
+    return null;
+  }
+
+  #notifyCores(input: (raft: Raft, now: Micros) => void): void {
+    for (const { running } of this.#allGroups) running?.driver.feed(input);
+  }
+
+  opened(name: string, channel: Channel, hello: PeerHello): void {
+    const member = this.peers.opened(name, channel, hello);
+    if (channel === "bulk") {
+      // Snapshot chunks may have been waiting for this connection.
+      if (this.peers.connectedAs(name) === member) for (const { running } of this.#allGroups) running?.driver.connected(member);
+      return;
+    }
+    const { address } = this.options;
+    if (!isEveryAddress(address)) this.peers.send(name, encodeNote(0, { kind: "address", address }));
+    this.#watch?.opened(member);
+    for (const group of this.#allGroups) group.publish({ type: "peerConnected", name, boot: hello.boot });
+    this.#noteInitialMember(hello);
+    this.#sendBootstrapNotice(name);
+    for (const group of this.#allGroups) group.connected(name, member);
+    this.flush();
+  }
+
+  closed(name: string, channel: Channel, reason: string, refused: boolean): void {
+    const member = this.peers.closed(name, channel);
+    if (member === null) {
+      const gone = refused && channel === "main" ? this.peers.refused(name) : null;
+      if (gone !== null) this.#notifyCores((raft, now) => raft.peerRefused(now, gone));
+    } else if (channel === "bulk") {
+      this.#notifyCores((raft, now) => raft.peerUnreachable(now, member));
+    } else {
+      for (const group of this.#allGroups) group.disconnected(name, member, reason);
+    }
+  }
+
+  received(hello: PeerHello, _channel: Channel, payload: Uint8Array): void {
+    const decoded = decodePayload(payload);
+    if (!decoded.ok)
+      return this.warning(`${hello.name} sent a message that cannot be decoded (${decoded.reason}); it was ignored`);
+    this.#watch?.noteActivity(memberOf(hello));
+    if (decoded.kind === "alive") return this.#watch?.noteAlive(memberOf(hello));
+    this.peers.noteActivity(hello);
+    if (decoded.kind === "address") return this.peers.noteAddress(hello, decoded.address);
+    if (decoded.kind === "founding") {
+      this.#noteInitialMember(hello);
+      const warning = this.#bootstrap?.noticed(hello.name, decoded.notice) ?? null;
+      // All initial members have recorded a node that is running, so a sender that disagrees is left over from an earlier cluster.
+      if (warning !== null && this.#root?.running === null) this.warning(warning);
+      return this.#considerBootstrap();
+    }
+    const group = this.#groups.get(decoded.group);
+    if (group !== undefined) group.received(hello, decoded);
+    else if (decoded.kind === "message" && isRequestToLeader(decoded.message)) this.#sendNoSuchGroup(hello, decoded.group);
+  }
+
+  progressed(hello: PeerHello, direction: "inbound" | "outbound"): void {
+    if (direction === "inbound") {
+      const now = this.clock.now();
+      // A busy connection has thousands of partial frames per second.
+      if (now - (this.#arrivingAt.get(hello) ?? 0) < this.options.heartbeatIntervalMs * 1000) return;
+      this.#arrivingAt.set(hello, now);
+      this.#watch?.noteSignOfLife(memberOf(hello));
+    }
+    const member = memberOf(hello);
+    const dueSince = this.#watch?.heartbeatsDueSince(member) ?? 0;
+    for (const { running } of this.#groups.values()) {
+      if (running === null) continue;
+      const { raft, driver } = running;
+      // The traffic of other groups must not delay the election in a group whose leader has stopped.
+      if (raft.leaderId !== member || raft.quiescent || (raft.leaderHeardAt ?? 0) >= dueSince)
+        driver.signOfLife(member, direction);
+    }
+  }
+
+  /** Tells a peer that this process does not host the group, so that it stops waiting for a response. */
+  #sendNoSuchGroup(hello: Hello, group: number): void {
+    const key = `${group} ${hello.name}`;
+    if (this.#watch === null || this.#sentNoSuchGroup.has(key)) return;
+    this.#sentNoSuchGroup.add(key);
+    const name = this.peers.connectionTo(memberOf(hello), "main");
+    if (name !== null) this.peers.send(name, encodeNote(group, { kind: "noSuchGroup" }));
+    this.flush();
+  }
+
+  /** Messages in flight to this member were lost. */
+  lost(member: MemberId): void {
+    for (const { running } of this.#allGroups) running?.driver.disconnected(member);
+  }
+
+  /** Called after each round of the silence watch. */
+  watched(): void {
+    this.#sentNoSuchGroup.clear();
+    this.#ports.transport.flush();
+  }
+
+  warning(message: string): void {
+    this.#root?.warning(message);
+  }
+
+  failed(error: Error): void {
+    for (const group of this.#allGroups) group.networkFailed(asAddressError(error));
+  }
+
+  /** Sends all groups' messages from this turn together, with one write per peer. */
+  flush(): void {
+    if (this.#many === null) return this.#ports.transport.flush();
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    this.clock.setImmediate(() => {
+      this.#isFlushing = false;
+      this.#ports.transport.flush();
+    });
+  }
+
+  /** Returns a function that reports whether there have been network reads since its last call. Each group has its own. */
+  watchReads(): () => boolean {
+    let seen = this.#reads;
+    return () => {
+      if (this.#ports.transport.takeReadActivity()) this.#reads += 1;
+      const before = seen;
+      seen = this.#reads;
+      return seen > before;
+    };
+  }
+
+  // ---- Ending ----
+
+  #failAll(reason: string): void {
+    for (const group of this.#allGroups) group.fail(reason);
+  }
+
+  /** A group has stopped, and sends no more messages. */
+  end({ number }: Group, done: () => void): void {
+    if (number !== GROUP) {
+      // Tell peers that are quiescent under this member, or waiting for it, that the group is gone.
+      if (this.#groups.delete(number))
+        for (const { name } of this.peers.connected) this.peers.send(name, encodeNote(number, { kind: "noSuchGroup" }));
+      this.peers.forget(number);
+      this.flush();
+      return done();
+    }
+    this.peers.end();
+    this.#endLockWatch?.();
+    this.#ports.disk.waitForDescriptors?.(false);
+    this.#watch?.end();
+    if (!this.#isTransportStarted) return done();
+    // Flush the final messages of other groups.
+    if (this.#isFlushing) this.#ports.transport.flush();
+    this.#ports.transport.close(done);
+  }
+
+  /** @deprecated Use `seeds`. */
+  get places(): readonly PeerAddress[] {
+    return this.seeds;
+  }
+  set places(seeds: readonly PeerAddress[]) {
+    this.seeds = seeds;
+  }
+}
+
+function asAddressError(error: Error): RaftError {
+  return new RaftError("address", error.message, { outcome: "not-executed", retry: "never", cause: error });
+}

@@ -1,0 +1,89 @@
+/**
+ * Wraps a versioned state machine's executor, as apply-order-checker.ts wraps the machine. It moves each command's operation number
+ * to the entry that replaces the command, and runs the machine's code with simulated clocks and randomness.
+ *
+ * It checks Exactly once (docs/internals/invariants.md): a leader does not run a command that its state already contains, or that
+ * its batch has already run.
+ */
+import type { Batch, Executor, MachineLeader } from "../../runtime/api/executor.js";
+import { type Surroundings, within } from "../ports/controlled-globals.js";
+import { NUMBER_BYTES, numbered, numberOf, OWN_OPERATION } from "./numbering.js";
+
+/** What the wrapper needs from the machine's wrapper. */
+export interface ExecutorOwner {
+  readonly name: string;
+  readonly surroundings: Surroundings | null;
+  /** How many commands the state contains. */
+  readonly position: () => number;
+  readonly contains: (operation: number) => boolean;
+  /** Reports an entry, and the position in the order that it was computed for. */
+  readonly computed: (entry: Uint8Array, position: number) => void;
+  readonly complain: (text: string) => never;
+  blame(operation: number): string;
+}
+
+export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor {
+  const run = <T>(body: () => T): T => within(owner.surroundings, body);
+  return {
+    code: inner.code,
+    get refusal() {
+      return inner.refusal;
+    },
+    status: () => run(() => inner.status()),
+    warnings: () => run(() => inner.warnings()),
+    lead(context): MachineLeader {
+      const leader = run(() => inner.lead({ ...context, maxEntryBytes: context.maxEntryBytes - NUMBER_BYTES }));
+      return {
+        idleMs: () => run(() => leader.idleMs()),
+        begin: () =>
+          checkedBatch(
+            run(() => leader.begin()),
+            owner,
+          ),
+        waitingFor: () => leader.waitingFor(),
+        warnings: () => run(() => leader.warnings()),
+      };
+    },
+  };
+}
+
+/** Whether the state has a later version than the code. It does not rely on `refusal`, which is under test. */
+export function isOutdated(executor: Executor): boolean {
+  return executor.status().stateVersion > executor.code.version;
+}
+
+function checkedBatch(batch: Batch, owner: ExecutorOwner): Batch {
+  const { name, surroundings, complain } = owner;
+  const executed = new Set<number>();
+  let position = owner.position();
+  const entryOf = (operation: number, data: Uint8Array): Uint8Array => {
+    const entry = numbered(operation, data);
+    owner.computed(entry, position);
+    position += 1;
+    return entry;
+  };
+  function* own(): Generator<Uint8Array | null> {
+    const entries = within(surroundings, () => batch.own[Symbol.iterator]());
+    for (;;) {
+      const next = within(surroundings, () => entries.next());
+      if (next.done === true) return;
+      yield next.value === null ? null : entryOf(OWN_OPERATION, next.value);
+    }
+  }
+  return {
+    own: own(),
+    commands: batch.commands,
+    execute(command, origin) {
+      const operation = numberOf(command);
+      if (owner.contains(operation) || executed.has(operation)) complain(`${name} ran ${owner.blame(operation)} a second time`);
+      executed.add(operation);
+      return entryOf(
+        operation,
+        within(surroundings, () => batch.execute(command.subarray(NUMBER_BYTES), origin)),
+      );
+    },
+    decline: (command) => entryOf(numberOf(command), batch.decline(command.subarray(NUMBER_BYTES))),
+    slice: (step) => batch.slice(step),
+    isBroken: () => batch.isBroken(),
+  };
+}

@@ -1,0 +1,144 @@
+/**
+ * Deploys a workload's later definitions (`deploys`), as an operator would. The plan says when each node restarts with which
+ * definition. After the faults have ended, the deploy is completed one node at a time.
+ *
+ * It checks Agreed migration (docs/internals/invariants.md): the state reaches a version only after every member has allowed it,
+ * and does reach it once they all do.
+ */
+import type { CodeVersion, Executor } from "../../runtime/api/executor.js";
+import { EXECUTOR } from "../../runtime/api/executor.js";
+import type { StateMachine } from "../../runtime/api/state-machine.js";
+import { agree, membersOf } from "../checks/agreement.js";
+import { isOutdated } from "../checks/checked-executor.js";
+import type { Cluster } from "../cluster.js";
+import type { Member } from "../member.js";
+
+export interface RolloutOptions<Machine extends StateMachine> {
+  /** The code version of the workload's state machine, and of each that is deployed over it. */
+  readonly codes: readonly CodeVersion[];
+  readonly cluster: Cluster<Machine>;
+  /** Whether any leader has computed an entry that an unversioned definition cannot apply. */
+  readonly hasExecuted: () => boolean;
+  readonly complain: (text: string) => never;
+  readonly report: (text: string) => void;
+}
+
+const RESTART_MICROS = 20_000;
+
+export class Rollout<Machine extends StateMachine> {
+  readonly #options: RolloutOptions<Machine>;
+  /** The definition that converts an unversioned state, or -1 if there is none. */
+  readonly #converter: number;
+  #isConverted = false;
+  /** The highest version that each upgraded node has ever allowed. */
+  readonly #allowed = new Map<Member<Machine>, number>();
+
+  constructor(options: RolloutOptions<Machine>) {
+    this.#options = options;
+    const first = options.codes.findIndex(({ version }) => version > 0);
+    this.#converter = first > 0 ? first : -1;
+  }
+
+  /** Selects the definition for the node's next start. Returns false if the node need not, or may not yet, run it. */
+  select(member: Member<Machine>, deployed: number): boolean {
+    if (member.deployed === deployed || deployed >= this.#options.codes.length || !this.#mayRun(member, deployed)) return false;
+    const verb = deployed > member.deployed ? "upgraded" : "rolled back";
+    this.#options.report(`${member.name} is ${verb} to ${deployed === 0 ? "stateMachine" : `deploys[${deployed - 1}]`}`);
+    member.deployed = deployed;
+    this.#allowed.set(member, Math.max(this.#allowedBy(member), this.#options.codes[deployed]?.allowed ?? 0));
+    return true;
+  }
+
+  #allowedBy(member: Member<Machine>): number {
+    return this.#allowed.get(member) ?? this.#options.codes[0]?.allowed ?? 0;
+  }
+
+  /** Checks a migration that a node has applied. Only for runs in which every node is a member from start to end. */
+  migrated(version: number): void {
+    const { cluster, complain } = this.#options;
+    const unready = cluster.members.find((member) => this.#allowedBy(member) < version);
+    if (unready !== undefined) complain(`the state was migrated to version ${version}, which ${unready.name} has never allowed`);
+  }
+
+  /** Until a conversion has completed, every member runs every command, so the commands must not change. */
+  #mayRun(member: Member<Machine>, deployed: number): boolean {
+    if (this.#converter < 0 || deployed <= this.#converter) return true;
+    this.#isConverted ||= this.#haveVersion(1) && this.#members.length > 0;
+    // A node that has not learned of its removal may still have the unversioned log.
+    return this.#isConverted && (member.configuration === null || this.#members.includes(member));
+  }
+
+  /** An unversioned definition stops its node at the first versioned entry. Upgrades the node if that may have happened. */
+  upgradeIfStopped(member: Member<Machine>): boolean {
+    const deployed = member.instance?.deployed ?? member.deployed;
+    if (deployed >= this.#converter || !this.#options.hasExecuted()) return false;
+    if (member.deployed < this.#converter) this.select(member, this.#converter);
+    return true;
+  }
+
+  /** Upgrades the nodes that were rolled back after a migration, because they serve no clients. */
+  upgradeOutdated(): void {
+    const { cluster, codes } = this.#options;
+    for (const member of cluster.inService) {
+      const executor = executorOn(member);
+      if (executor === null || member.instance?.clock.isPaused === true || !isOutdated(executor)) continue;
+      const { stateVersion } = executor.status();
+      this.#restart(
+        member,
+        codes.findIndex(({ version }) => version >= stateVersion),
+      );
+    }
+  }
+
+  /** Deploys the remaining definitions. `waitFor` runs the cluster until a condition holds, or fails. */
+  complete(waitFor: (what: () => string, isDone: () => boolean) => void): void {
+    const { cluster, codes } = this.#options;
+    const isSettled = (): boolean => agree(cluster, cluster.inService, true);
+    for (const [deployed, { allowed }] of codes.entries()) {
+      if (!cluster.members.some((member) => this.#mayRun(member, deployed))) return;
+      for (const member of cluster.members) {
+        if (Math.min(member.deployed, member.instance?.deployed ?? deployed) >= deployed || !this.#mayRun(member, deployed))
+          continue;
+        this.#restart(member, Math.max(member.deployed, deployed));
+        waitFor(() => `equal states after ${member.name} was upgraded`, isSettled);
+      }
+      if (allowed === 0) continue;
+      const warnings = (): readonly string[] =>
+        cluster.members.flatMap(({ instance }) => instance?.host.running?.execution?.leader?.warnings() ?? []);
+      waitFor(
+        () => [`the migration to version ${allowed}`, ...warnings()].join("; "),
+        () => isSettled() && (this.#haveVersion(allowed) || this.#lacksMember),
+      );
+    }
+  }
+
+  #restart(member: Member<Machine>, deployed: number): void {
+    const { cluster } = this.#options;
+    this.select(member, deployed);
+    cluster.kill(member);
+    cluster.startAfter(member, RESTART_MICROS);
+  }
+
+  /** The members of the committed configuration that can run. */
+  get #members(): readonly Member<Machine>[] {
+    const { committedConfiguration, inService } = this.#options.cluster;
+    return committedConfiguration === null
+      ? inService.filter(({ joins }) => !joins)
+      : membersOf(committedConfiguration, inService);
+  }
+
+  /** A migration waits for every member, even one that will never return. */
+  get #lacksMember(): boolean {
+    const { cluster } = this.#options;
+    const leader = cluster.inService.map((member) => cluster.raftOf(member)).find((raft) => raft?.role === "leader");
+    return leader != null && membersOf(leader.configuration, cluster.inService).length < leader.configuration.members.length;
+  }
+
+  #haveVersion(version: number): boolean {
+    return this.#members.every(({ instance }) => (instance?.host.status().machine?.stateVersion ?? 0) >= version);
+  }
+}
+
+function executorOn<Machine extends StateMachine>({ instance }: Member<Machine>): Executor | null {
+  return instance?.host.running?.runner.machine[EXECUTOR] ?? null;
+}
