@@ -7,9 +7,9 @@ import type { RaftNode, RaftNodeOptions, StateMachine } from "../runtime/index.j
 export interface TestClusterOptions {
   /** The number of initial members, from 1 to 9. Their IDs are `a`, `b`, `c` and so on. Default 3. */
   readonly nodes?: number | undefined;
-  /** Determines the election timeouts, the delays of messages and disks, and the jitter of retries. Default 1. */
+  /** The random seed for election timeouts, network and disk latency, and retry jitter. Default 1. */
   readonly seed?: number | undefined;
-  /** The time at which the clock starts, as a `Date`, an ISO 8601 string or milliseconds since 1970. Default: the start of 2030, UTC. */
+  /** The start time, as a `Date`, an ISO 8601 string or milliseconds since 1970. Default: the start of 2030, UTC. */
   readonly now?: Date | string | number | undefined;
   /** Options of `openRaftNode` for every node, such as `logger` or `snapshotLogEntries`. */
   readonly nodeOptions?: Omit<
@@ -20,7 +20,7 @@ export interface TestClusterOptions {
 
 /** Options of a test cluster's `leader`, `settle` and `until`. */
 export interface WaitOptions {
-  /** The virtual time after which the wait fails, with each node's role and term. Default 60,000, and at most an hour. */
+  /** The timeout in virtual time, up to an hour. The error reports each node's role and term. Default 60,000. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -38,14 +38,14 @@ export type SentMessage<Type extends MessageType = MessageType> = Extract<Messag
   readonly to: string;
 };
 
-/** Real nodes on a simulated network, disks and clock. Virtual time passes while a call to the cluster or to a node is pending. */
+/** Real nodes on a simulated network, disks and clock. Virtual time passes while a call to the cluster or a node is pending. */
 export interface TestCluster<Machine extends StateMachine> {
-  /** The nodes that have not been crashed, closed or removed. */
+  /** The nodes that have not crashed, and have not been closed or removed. */
   readonly nodes: readonly TestNode<Machine>[];
-  /** The clock, in milliseconds since 1970. A versioned machine's functions get it from `Date.now()` and `new Date()`. */
+  /** The virtual time, in milliseconds since 1970. A versioned machine reads it with `Date.now()` and `new Date()`. */
   readonly now: number;
   /**
-   * Returns the node with this ID, as of its latest start.
+   * Returns the most recently started instance of the node with this ID.
    *
    * ```ts
    * const { role, currentTerm } = cluster.node("a").status();
@@ -61,8 +61,8 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   leader<Current extends StateMachine = Machine>(options?: WaitOptions): Promise<TestNode<Current>>;
   /**
-   * Waits until there is a leader, every running member on its side of a partition has applied its whole log, and no event handler is
-   * running. It takes at least 200 ms of virtual time, and does not wait for later timers or retries.
+   * Waits until there is a leader, every running member on its side of a partition has applied its whole log, and no event
+   * handler is running. Takes at least 200 ms of virtual time, and does not wait for later timers or retries.
    *
    * ```ts
    * await cluster.settle();
@@ -70,7 +70,8 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   settle(options?: WaitOptions): Promise<void>;
   /**
-   * Lets time pass until `condition` returns, or resolves to, a truthy value. It is checked after every step of the simulation.
+   * Advances virtual time until `condition` returns, or resolves to, a truthy value. The condition is checked after every
+   * simulation step.
    *
    * ```ts
    * await cluster.until(() => cluster.node("a").status().role === "candidate");
@@ -78,7 +79,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   until(condition: () => unknown, options?: WaitOptions): Promise<void>;
   /**
-   * Lets up to an hour pass, with every heartbeat, timeout, timer and retry in it.
+   * Advances virtual time by `ms`, up to an hour, and runs every heartbeat, timeout, timer and retry that is due in that period.
    *
    * ```ts
    * await cluster.advance(30_000);
@@ -86,8 +87,8 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   advance(ms: number): Promise<void>;
   /**
-   * Sets the date forward at once, and then lets 200 ms pass for the machine timers that have fallen due. The jump does not
-   * affect elections, timeouts, sessions or the retries of event handlers.
+   * Moves the wall clock forward by `ms`, and then advances virtual time by 200 ms so that overdue machine timers fire. The jump
+   * does not affect elections, timeouts, sessions or the retries of event handlers.
    *
    * ```ts
    * await cluster.skip(30 * 24 * 3_600_000);
@@ -95,7 +96,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   skip(ms: number): Promise<void>;
   /**
-   * Cuts a node's power. It loses the writes that it has not synced, and its pending calls reject with the code `closed`.
+   * Simulates a power failure. The node loses its unsynced writes, and its pending calls reject with the code `closed`.
    *
    * ```ts
    * cluster.crash(await cluster.leader());
@@ -103,7 +104,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   crash(node: NodeOrId): void;
   /**
-   * Starts a node again from its disk, with its previous state machine or a new one. A running node is first closed gracefully.
+   * Restarts a node from its disk, with its previous state machine or a new one. A running node is first closed gracefully.
    *
    * ```ts
    * const node = await cluster.restart("a");
@@ -120,7 +121,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   add<Next extends StateMachine = Machine>(stateMachine?: (id: string) => Next): Promise<TestNode<Next>>;
   /**
-   * Separates each list of nodes from all other nodes, and replaces any earlier partition. As with TCP, a message that is held
+   * Isolates each list of nodes from all other nodes, and replaces any earlier partition. As with TCP, a message that is held
    * back may still arrive if the partition heals within two seconds.
    *
    * ```ts
@@ -129,7 +130,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   partition(...sides: readonly (readonly NodeOrId[])[]): void;
   /**
-   * Ends the partition.
+   * Heals the partition.
    *
    * ```ts
    * cluster.heal();
@@ -153,7 +154,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   messages<Type extends MessageType = MessageType>(...types: readonly Type[]): SentMessage<Type>[];
   /**
-   * Returns the run as the text of a trace file, which the playground opens. It also works after a failure, and after `close`.
+   * Returns the run as the text of a trace file, which the playground can open. Also works after a failure or `close`.
    *
    * ```ts
    * await writeFile("run.trace.jsonl", cluster.trace());
@@ -161,7 +162,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   trace(): string;
   /**
-   * Lets the members compare their last results, and stops them. Rejects if a safety check has failed at any time.
+   * Waits for the members to compare their final results, and then stops them. Rejects if a safety check has failed at any time.
    *
    * ```ts
    * await cluster.close();
