@@ -337,7 +337,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     const { position } = this;
     this.#showState();
     const chunks = this.inner.snapshot();
-    const done = (digest: number): void => this.#applyOrder.sawState(this.#name, position, digest);
+    const done = (digest: number): void => this.#sawState(position, digest);
     return (function* () {
       yield first;
       let digest = 0;
@@ -378,7 +378,7 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     if (last) {
       this.#showState();
       this.#applyOrder.restored(this.#name, this.position, this.appliedIndex, this.chain);
-      this.#applyOrder.sawState(this.#name, this.position, this.#digest);
+      this.#sawState(this.position, this.#digest);
       this.#applyOrder.checkInvariant(this.#name, this.inner);
     }
   }
@@ -388,7 +388,12 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     this.#showState();
     let digest = 0;
     for (const chunk of this.inner.snapshot()) digest = crc32c(chunk, 0, chunk.length, digest);
-    this.#applyOrder.sawState(this.#name, this.position, digest);
+    this.#sawState(this.position, digest);
+  }
+
+  /** Before its first entry, a versioned machine has no replicated state: its snapshot omits `initial`, unlike a classic one's. */
+  #sawState(position: number, digest: number): void {
+    if (position > 0 || (this[EXECUTOR]?.code.allowed ?? 0) === 0) this.#applyOrder.sawState(this.#name, position, digest);
   }
 
   #showState(): void {

@@ -2,6 +2,7 @@
 import crypto, { getRandomValues, randomBytes, randomInt, randomUUID } from "node:crypto";
 import { expect, test } from "vitest";
 import { type DefinedMachine, defineMachine } from "../../../src/index.js";
+import { ApplyOrderChecker, CheckedMachine } from "../../../src/sim/checks/apply-order-checker.js";
 import {
   drawPlan,
   explainFinding,
@@ -154,4 +155,12 @@ test("a migration that fails is reported with its reason", () => {
 
 test("deploys must be a list of definitions", () => {
   expect(() => simulate({ workload: { ...registers, deploys: registers.stateMachine as never } })).toThrow("it must be a list");
+});
+
+test("before the first command, only the states of classic machines must be equal", () => {
+  const checker = new ApplyOrderChecker<DefinedMachine<object>>(unversioned, null, expect.unreachable);
+  const compare = (definition: () => DefinedMachine<object>): void => new CheckedMachine("a", definition, checker).compareState();
+  compare(unversioned);
+  compare(version1);
+  expect(() => compare(defineMachine({ initial: [], commands: { look() {} } }))).toThrow("after 0 commands differs");
 });
