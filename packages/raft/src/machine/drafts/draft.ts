@@ -284,7 +284,7 @@ export class Draft {
 
   protected checked(members: readonly Member[], path: readonly unknown[]): readonly Member[] {
     this.scope.placed?.push([this, members]);
-    return checkedMembers(this.scope.codec, this.kind, members, () => this.path, path.length);
+    return checkedMembers(this.scope.codec, this.kind, members, () => this.path, path.length, this.scope.purpose === "replayed");
   }
 
   #checkNoGaps({ deleted, originalLength }: Overlay): void {

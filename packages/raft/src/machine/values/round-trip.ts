@@ -43,18 +43,22 @@ export function roundTrip(codec: MachineCodec, value: unknown, path: string, dep
 /** A key and its value in a container. In a set, the value is unused. */
 export type Member = readonly [key: unknown, value: unknown];
 
-/** Returns copies of the members of a container. Throws InvalidValue if the codec would change them. */
+/**
+ * Returns copies of the members of a container. Throws InvalidValue if the codec would change them. With `isKept`, the copies become
+ * part of the state, so they take the round trip: a substring that it has not copied would keep its whole source in memory.
+ */
 export function checkedMembers(
   codec: MachineCodec,
   kind: Kind,
   members: readonly Member[],
   path: () => string,
   depth: number,
+  isKept = false,
 ): readonly Member[] {
   if (codec !== defaultCodec || !members.every((member) => isPrimitive(member[0])))
     return roundTripMembers(codec, kind, members, path, depth);
   if (members.every((member) => isPrimitive(member[1]))) return members;
-  if (kind === "set") return roundTripMembers(codec, kind, members, path, depth);
+  if (kind === "set" || isKept) return roundTripMembers(codec, kind, members, path, depth);
   const copier = new Copier(path);
   const ordered = kind === "map" ? members : inKeyOrder(members);
   const copies = ordered.map((member): Member => [member[0], copier.copy(member[1], depth + 1)]);
