@@ -67,6 +67,19 @@ test("neither an early nor a regular snapshot delays a migration", () => {
   });
 });
 
+test("the log is still trimmed after a migration has failed", () => {
+  const options = { strict: true, initial: {}, commands: { look() {} } };
+  let definition = defineMachine({ version: 1, ...options }) as never;
+  const world = new VirtualNodes(["a"], DEFAULT_SEGMENTS, () => ({ stateMachine: definition }));
+  commit(world, world.lead(), 1);
+  definition = defineMachine({ version: 2, ...options, migrations: { 2: () => expect.unreachable() } }) as never;
+  world.kill("a");
+  world.start("a");
+  commit(world, world.lead(), 5000);
+  expect(world.node("a").host.executor?.status().stateVersion).toBe(1);
+  expect(snapshotsTaken(world, "a")).toBeGreaterThan(0);
+});
+
 describe("the log of a small state", () => {
   test("stays below 16 MB while commands arrive one at a time, and survives a damaged snapshot", () => {
     const world = new VirtualNodes(["a"], DEFAULT_SEGMENTS);

@@ -56,13 +56,14 @@ export class LogTrimming {
     this.#timer = clock.setTimer(clock.now() + WATCH_MICROS, () => {
       this.#timer = null;
       if (!this.#isTooLong()) return;
-      const { applied, bytes, snapshotBytes } = this.#work.observe();
+      const { applied, bytes, snapshotBytes, isMigrating } = this.#work.observe();
       // The growth is negative if a regular snapshot has begun meanwhile.
       const [entries, growth] = [applied - before.applied, bytes - before.bytes];
       if (entries > BUSY_ENTRIES || growth > BUSY_BYTES || (entries > 0 && growth < 0)) this.#busyAt = clock.now();
       const hasTime = (clock.now() - this.#trimmedAt) * BYTES_PER_MICRO >= snapshotBytes + bytes;
       const isAffordable = clock.now() - this.#busyAt >= CALM_MICROS && (entries === 0 || hasTime);
-      if (!isAffordable || this.#expectsMigration() || !this.#begin()) this.review();
+      const mayBeMigrating = isMigrating || (entries === 0 && this.#expectsMigration());
+      if (!isAffordable || mayBeMigrating || !this.#begin()) this.review();
     });
   }
 

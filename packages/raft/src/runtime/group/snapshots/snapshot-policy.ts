@@ -92,12 +92,14 @@ export function decideRequest({ writing, snapshotIndex, snapshotBytes, applied }
 /** How many of these upcoming entries form the next batch. While a snapshot is overdue, batches are not split. */
 export function countUntilDue(limits: Limits, seen: Observation, upcoming: readonly Pick<Entry, "data">[]): number {
   if (seen.isOnDisk || isDue(limits, seen)) return upcoming.length;
+  // Any of these entries may be the last part of a migration.
+  const afterward = seen.isMigrating ? { ...seen, isMigrating: false } : seen;
   let { bytes } = seen;
   let count = 0;
   for (const { data } of upcoming) {
     count += 1;
     bytes += data.length;
-    if (isDue(limits, seen, seen.entries + count, bytes)) break;
+    if (isDue(limits, afterward, seen.entries + count, bytes)) break;
   }
   return count;
 }
