@@ -133,6 +133,15 @@ test.each([true, false])("work whose listing close cuts short has not finished (
   expect(keys).toEqual(["k/a"]);
 });
 
+test("work that starts a listing during the drain has not finished either", async () => {
+  const work = store.lock("work", async ({ markFinished }) => {
+    void store.close();
+    for await (const _ of store.watch("k/")) break;
+    markFinished();
+  });
+  await expect(work).rejects.toMatchObject({ code: "closed" });
+});
+
 test("scan is a read, so it continues during the drain", async () => {
   await using _work = await delayClose();
   void store.close();

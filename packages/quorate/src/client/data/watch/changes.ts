@@ -55,10 +55,9 @@ export async function* watchChanges<Value>(
     admission.check();
     calls.check(signal);
   };
-  let isListing = false;
+  let isListing = after === undefined;
   try {
     check();
-    isListing = after === undefined;
     const start =
       after === undefined
         ? yield* currentEntries(context, range, lockKeys, { ...options, signal: either.signal }, check)
