@@ -14,10 +14,18 @@ export function decodeWith<T>(codec: (bytes: Uint8Array) => T, bytes: Uint8Array
   }
 }
 
-/** Decodes a generated message. The bytes of a request type without fields are ignored. */
+/** Quorate's own fields in etcd's messages start at this number. */
+const FIRST_EXTENSION = 1000;
+
+/** Decodes a generated message. If etcd defines no fields for the request type, malformed bytes are ignored. */
 export function decodeRequest<Schema extends DescMessage>(schema: Schema, bytes: Uint8Array): MessageShape<Schema> {
   if (schema.fields.length === 0) return create(schema);
-  return decodeWith((request) => decode(schema, normalized(schema, request)), bytes);
+  try {
+    return decodeWith((request) => decode(schema, normalized(schema, request)), bytes);
+  } catch (error) {
+    if (schema.fields.every(({ number }) => number >= FIRST_EXTENSION)) return create(schema);
+    throw error;
+  }
 }
 
 /** Converts an int64 field. Values beyond the safe integers, which revisions never reach, become the nearest safe integer. */
