@@ -1,5 +1,5 @@
 // A user's test of a cluster, which run.mjs starts under each test runner.
-/* oxlint-disable typescript/no-unsafe-argument, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return */
+/* oxlint-disable typescript/no-unsafe-call, typescript/no-unsafe-member-access */
 const assert = require("node:assert/strict");
 const { defineMachine } = require("@quorate/raft");
 const { createTestCluster } = require("@quorate/raft/testing");

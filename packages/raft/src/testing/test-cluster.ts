@@ -205,7 +205,11 @@ class ScriptedCluster implements TestCluster<StateMachine> {
   }
 
   /** Resolves with the first truthy result of `find`, which is called after every step. */
-  async #wait<Found>(problem: string, find: () => Found | undefined, options: WaitOptions = {}): Promise<Awaited<Found>> {
+  async #wait<Found>(
+    problem: string,
+    find: () => Found | Promise<Found> | undefined,
+    options: WaitOptions = {},
+  ): Promise<Awaited<Found>> {
     checkOptionNames("a wait", options, ["timeoutMs"], "{ timeoutMs }");
     const timeoutMs = checkInteger("timeoutMs", options.timeoutMs ?? WAIT_MS, 0, MAX_WAIT_MS);
     const { time, call } = this.#run;

@@ -21,14 +21,13 @@ export interface TestNodeParts {
 export function testNode(node: RaftNode<StateMachine>, { id, time, call, ended, end }: TestNodeParts): TestNode {
   /** Replaces the methods in place, which keeps the getters working. */
   function driven<Api extends object>(api: Api): Api {
-    for (const [name, method] of Object.entries(api)) {
+    for (const [name, method] of Object.entries(api) as [string, unknown][]) {
       if (typeof method !== "function") continue;
       Reflect.set(api, name, (...args: unknown[]) => {
         const result: unknown = atTime(time.date, () => Reflect.apply(method, api, args));
         if (!(result instanceof Promise)) return result;
         // Even a local read takes time, or a loop that polls with it would never see a change.
-        const elapsed = time.sleep(MIN_CALL_MS);
-        return call(result.finally(() => elapsed));
+        return call(Promise.allSettled([result, time.sleep(MIN_CALL_MS)]).then((): unknown => result));
       });
     }
     return api;

@@ -24,6 +24,7 @@ const notes = defineMachine({
   },
 });
 const all = (state: string[]): string[] => state;
+const errorOf = (call: Promise<unknown>): Promise<unknown> => call.catch((error: unknown) => error);
 
 function byHand(result: (data: Uint8Array) => Uint8Array = (data) => data.slice()): StateMachine {
   return { apply: (entries) => entries.map(({ data }) => result(data)), snapshot: () => [], restore: () => undefined };
@@ -39,10 +40,10 @@ describe("faults", () => {
     await using cluster = await createTestCluster(notes, { seed });
     const old = await cluster.leader();
     cluster.partition([old]);
-    const lost = expect(notes.client(old).add("lost")).rejects.toMatchObject({ outcome: "unknown" });
+    const lost = errorOf(notes.client(old).add("lost"));
     const next = await cluster.leader();
     expect(next).not.toBe(old);
-    await lost;
+    expect(await lost).toMatchObject({ outcome: "unknown" });
     const entry = cluster.log(old).at(-1);
     await notes.client(next).add("kept");
     cluster.heal();
@@ -60,12 +61,14 @@ describe("faults", () => {
     const node = await cluster.leader();
     await notes.client(node).add("synced");
     const { length } = cluster.log(node);
-    const call = expect(notes.client(node).add("unsynced")).rejects.toMatchObject({ code: "closed", outcome: "unknown" });
+    const call = errorOf(notes.client(node).add("unsynced"));
     await cluster.until(() => cluster.log(node).length > length);
-    const backup = expect(node.backup()[Symbol.asyncIterator]().next()).rejects.toThrow();
+    const backup = errorOf(node.backup()[Symbol.asyncIterator]().next());
     const events = node.events()[Symbol.asyncIterator]().next();
     cluster.crash(node);
-    await Promise.all([call, backup, events, node.close()]);
+    expect(await call).toMatchObject({ code: "closed", outcome: "unknown" });
+    expect(await backup).toBeInstanceOf(Error);
+    await Promise.all([events, node.close()]);
     expect(cluster.nodes).toEqual([]);
     expect(await notes.client(await cluster.restart(node)).read(all)).toEqual(["synced"]);
   });
@@ -180,7 +183,7 @@ describe("time", () => {
     const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
     await using cluster = await createTestCluster(notes);
     await notes.client(cluster.node("a")).send("x");
-    await expect.poll(() => warn.mock.calls.join()).toContain("cluster.until()");
+    await expect.poll(() => JSON.stringify(warn.mock.calls)).toContain("cluster.until()");
   });
 
   test("a loop of local reads lets time pass", async () => {
