@@ -16,6 +16,7 @@ export function accountsFrom(first: number, count: number): [string, Account][] 
 export function defineBank(version: number | undefined) {
   return defineMachine({
     version,
+    strict: version !== undefined,
     initial: new Map<string, Account>(),
     commands: {
       open(accounts, first: number) {
