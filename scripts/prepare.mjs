@@ -8,7 +8,7 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const compiler = `${root}node_modules/typescript/bin/tsc`;
 
 if (existsSync(compiler)) {
-  const { status } = spawnSync(process.execPath, [compiler, "-b", "packages/raft/src/testing", "packages/quorate"], {
+  const { status } = spawnSync(process.execPath, [compiler, "-b", "packages/raft", "packages/quorate"], {
     cwd: root,
     stdio: "inherit",
   });

@@ -149,6 +149,8 @@ export function reachable(folder: Folder): ReadonlyMap<Folder, "values" | "types
 
 /** `packages/raft/src/core/log.ts` lies in `raft/core`; null for a folder that the house does not have. */
 export function folderOf(path: string): Folder | null {
+  // As a part of `raft`, this entry point would let everything that uses the library import the simulator.
+  if (path === "packages/raft/src/testing.ts") return "raft/testing";
   const [, name, inside] = /^packages\/([^/]+)\/src\/(?:([^/]+)\/)?/.exec(path) ?? [];
   const folder = inside === undefined ? name : `${name}/${inside}`;
   return FOLDERS.find((each) => each === folder) ?? null;

@@ -7,7 +7,7 @@ import { describe, expect, test } from "vitest";
 import { CommandError, defineMachine, plainCopy } from "../../src/index.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
 import { SeededRandom } from "../../src/sim/index.js";
-import { createTestMachine } from "../../src/testing/index.js";
+import { createTestMachine } from "../../src/testing.js";
 import { LocalLeader, localClient, replayed, restored, withStrictness } from "./local.js";
 
 /** library-cases.cjs explains the traits and the input. */

@@ -1,7 +1,7 @@
 import { deserialize, serialize } from "node:v8";
 import { describe, expect, expectTypeOf, onTestFinished, test, vi } from "vitest";
 import { CommandError, defineMachine, Rejection } from "../../src/index.js";
-import { createTestMachine } from "../../src/testing/index.js";
+import { createTestMachine } from "../../src/testing.js";
 
 const START = Date.UTC(2030, 0, 1);
 

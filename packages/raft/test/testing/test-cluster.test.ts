@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { defineMachine, type StateMachine } from "../../src/index.js";
 import { parseTrace, Reference, VirtualDisk } from "../../src/sim/index.js";
-import { createTestCluster } from "../../src/testing/index.js";
+import { createTestCluster } from "../../src/testing.js";
 
 const DAY_MS = 86_400_000;
 

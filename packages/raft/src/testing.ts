@@ -10,9 +10,9 @@
 
 // The bundler creates a chunk for each combination of entry points that share code. Sharing all of the main entry point keeps it
 // from splitting the chunks that every program loads.
-import "../index.js";
+import "./index.js";
 
-export { createTestMachine } from "../machine/testing/test-machine.js";
-export type { DeployOptions, TestMachine, TestMachineOptions } from "../machine/testing/types.js";
-export { createTestCluster } from "./test-cluster.js";
-export type { NodeOrId, SentMessage, TestCluster, TestClusterOptions, TestNode, WaitOptions } from "./types.js";
+export { createTestMachine } from "./machine/testing/test-machine.js";
+export type { DeployOptions, TestMachine, TestMachineOptions } from "./machine/testing/types.js";
+export { createTestCluster } from "./testing/test-cluster.js";
+export type { NodeOrId, SentMessage, TestCluster, TestClusterOptions, TestNode, WaitOptions } from "./testing/types.js";
