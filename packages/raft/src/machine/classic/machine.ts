@@ -16,7 +16,7 @@ import { StateTree } from "../values/state-tree.js";
 import { InvalidValue, isPromise } from "../values/values.js";
 import { checksumOfChanges, FAILED, REJECTED, withResult } from "./checksum.js";
 import { classicSnapshot } from "./snapshot.js";
-import { isPartEntry, isVersionedSnapshot } from "./versioned-markers.js";
+import { isPartEntry, isPristineSnapshot, isVersionedSnapshot } from "./versioned-markers.js";
 
 /** One member's instance of a machine from `defineMachine`. */
 export interface DefinedMachine<State> extends StateMachine {
@@ -110,10 +110,13 @@ export class Machine<State extends object> implements DefinedMachine<State> {
   }
 
   restore(chunk: Uint8Array, last: boolean): void {
-    if (this.#chunks.length === 0 && isVersionedSnapshot(chunk)) throw new Error(NEEDS_VERSION);
+    const first = this.#chunks[0] ?? chunk;
+    // No conversion has started then, so a rollback must still work. This is a new instance, which has the initial state.
+    const isPristine = isPristineSnapshot(first);
+    if (isVersionedSnapshot(first) && !isPristine) throw new Error(NEEDS_VERSION);
     this.#chunks.push(new Uint8Array(chunk));
     if (!last) return;
-    this.tree = new StateTree(decode(this.codec, Buffer.concat(this.#chunks)) as State, this.tree.isReadOnly);
+    if (!isPristine) this.tree = new StateTree(decode(this.codec, Buffer.concat(this.#chunks)) as State, this.tree.isReadOnly);
     this.#chunks = [];
   }
 

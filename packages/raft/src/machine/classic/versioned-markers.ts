@@ -16,3 +16,11 @@ export function isPartEntry(data: Uint8Array): boolean {
 export function isVersionedSnapshot(firstChunk: Uint8Array): boolean {
   return SNAPSHOT_PREFIX.every((byte, index) => firstChunk[index] === byte);
 }
+
+/** Format 1, and a header record of 40 bytes whose version and stamp are 0 (versioned/snapshot.ts). */
+const PRISTINE_PREFIX = Uint8Array.of(...SNAPSHOT_PREFIX, 1, 1, 40, 0, 0, 0, ...new Uint8Array(16));
+
+/** Whether a versioned machine took the snapshot before its first entry. Such a snapshot has no state, and stands for `initial`. */
+export function isPristineSnapshot(firstChunk: Uint8Array): boolean {
+  return PRISTINE_PREFIX.every((byte, index) => firstChunk[index] === byte);
+}

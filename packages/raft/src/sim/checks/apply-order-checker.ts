@@ -378,7 +378,9 @@ export class CheckedMachine<Machine extends StateMachine> implements StateMachin
     if (last) {
       this.#showState();
       this.#applyOrder.restored(this.#name, this.position, this.appliedIndex, this.chain);
-      this.#sawState(this.position, this.#digest);
+      // The snapshot may be one without a state (see #sawState), so compare what it has produced.
+      if (this.position === 0) this.compareState();
+      else this.#sawState(this.position, this.#digest);
       this.#applyOrder.checkInvariant(this.#name, this.inner);
     }
   }

@@ -164,3 +164,10 @@ test("before the first command, only the states of classic machines must be equa
   compare(version1);
   expect(() => compare(defineMachine({ initial: [], commands: { look() {} } }))).toThrow("after 0 commands differs");
 });
+
+test("a member can be rolled back to a classic definition after a snapshot that precedes the first command", () => {
+  const chunks = [...version1().snapshot()];
+  const machine = unversioned();
+  for (const [index, chunk] of chunks.entries()) machine.restore(chunk, index === chunks.length - 1);
+  expect([...machine.snapshot()]).toEqual([...unversioned().snapshot()]);
+});
