@@ -39,7 +39,11 @@ const NESTING_STEPS: readonly Step[] = [watch, observeLeader, holdWithoutFunctio
 
 async function watch(run: Execution): Promise<void> {
   const { app } = run;
-  for await (const _ of app.store.watch("idle", { signal: app.abortAfter(200, 1400) }));
+  const consume = async (): Promise<void> => {
+    for await (const _ of app.store.watch("idle", { signal: app.abortAfter(200, 1400) }));
+  };
+  // A watch whose initial listing is incomplete throws instead of ending.
+  unwrap(run, await settle(consume()));
   run.tell("the end of its watch", { code: "closed" });
 }
 
