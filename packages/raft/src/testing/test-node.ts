@@ -24,7 +24,7 @@ export function testNode(node: RaftNode<StateMachine>, { id, time, call, ended, 
     for (const [name, method] of Object.entries(api) as [string, unknown][]) {
       if (typeof method !== "function") continue;
       Reflect.set(api, name, (...args: unknown[]) => {
-        const result: unknown = atTime(time.date, () => Reflect.apply(method, api, args));
+        const result = atTime(time.date, (): unknown => Reflect.apply(method, api, args));
         if (!(result instanceof Promise)) return result;
         // Even a local read takes time, or a loop that polls with it would never see a change.
         return call(Promise.allSettled([result, time.sleep(MIN_CALL_MS)]).then((): unknown => result));
