@@ -57,12 +57,12 @@ export class EventDelivery implements EventHandling {
   #state: "open" | "closing" | "closed" = "open";
 
   constructor(given: WatchedNode, codec: MachineCodec, handlers: object, options: HandleOptions = {}) {
-    const { node, timing } = backgroundOf(given);
-    this.#node = node;
-    this.#timing = timing;
     this.#codec = codec;
     this.#handlers = checkHandlers(handlers);
     this.#options = checkOptions(options, this.#handlers);
+    const { node, timing } = backgroundOf(given);
+    this.#node = node;
+    this.#timing = timing;
     if (handledNodes.has(node))
       throw invalid(
         "handle was already called for this node: pass all handlers in one call, or first close the result of the earlier call",
