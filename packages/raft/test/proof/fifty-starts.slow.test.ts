@@ -1,5 +1,6 @@
 /** Fifty processes open one data directory at the same time. Exactly one succeeds, and the others report why they failed. */
 import { readdirSync } from "node:fs";
+import { setPriority } from "node:os";
 import { type Child, Processes, present, until } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
 import { Cluster, waitOpen } from "./members.js";
@@ -15,10 +16,14 @@ afterEach(async () => {
 
 /** Starts all processes, releases them at the same time, and resolves with the one that acquires the directory. */
 async function compete(cluster: Cluster): Promise<Child> {
-  // The lowest priority keeps fifty processes from starving concurrent tests.
-  const start = (): Child => cluster.start("a", { environment: { HOLD: "1" }, under: ["nice", "-n", "19"] });
-  const children = Array.from({ length: STARTS }, start);
-  for (const child of children) await child.waitForLine((line) => line === '{"type":"holding"}', "that it is ready");
+  const children: Child[] = [];
+  // Fifty processes would starve concurrent tests, so they load one at a time, and compete at a low priority.
+  while (children.length < STARTS) {
+    const child = cluster.start("a", { environment: { HOLD: "1" } });
+    await child.waitForLine((line) => line === '{"type":"holding"}', "that it is ready");
+    setPriority(child.pid, 12);
+    children.push(child);
+  }
   for (const child of children) child.send("go");
   await until(
     () => children.filter((child) => !child.running).length >= STARTS - 1,
@@ -52,4 +57,4 @@ test("exactly one of fifty simultaneous starts succeeds, even if a killed proces
   expect((await cluster.status("a")).boot).toBe(3);
   await cluster.closeAll();
   expect(readdirSync(cluster.directory("a")).filter((name) => name.startsWith("lock"))).toEqual([]);
-});
+}, 600_000);
