@@ -26,7 +26,7 @@ export class VirtualTime implements Timing {
   readonly scheduler = new Scheduler();
   /** The date at time 0, in milliseconds since 1970. */
   epoch: number;
-  /** Called when time has stood still for so long that the test may be stuck. */
+  /** Called when time has been paused for so long that the test may be stuck. */
   onStall = (): void => undefined;
   #stall: NodeJS.Timeout | undefined;
   readonly #random: SeededRandom;

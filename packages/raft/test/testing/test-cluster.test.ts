@@ -135,7 +135,7 @@ describe("time", () => {
     expect(await client.read(all)).toHaveLength(2);
   });
 
-  test("time stands still between calls, even with event handlers, and no global is changed", async () => {
+  test("time is paused between calls, even with event handlers, and no global is changed", async () => {
     const globals = () => [Date, Date.now, Date.prototype.constructor, Math.random, setTimeout, Reflect.ownKeys(globalThis)];
     const before = globals();
     await using cluster = await createTestCluster(notes);
