@@ -8,7 +8,8 @@ import { expect, test } from "vitest";
 import { defaultCodec, type MachineCodec } from "../../src/machine/values/codec.js";
 import { encodeCommand, encodeResult } from "../../src/machine/values/messages.js";
 import { refusingForeignData } from "../../src/machine/values/realms.js";
-import { checkedMembers, type Member } from "../../src/machine/values/round-trip.js";
+import { checkedMembers, checkSlice, type Member } from "../../src/machine/values/round-trip.js";
+import { StateTree } from "../../src/machine/values/state-tree.js";
 import { entriesOf, isObject } from "../../src/machine/values/values.js";
 import { encodeChanges } from "../../src/machine/versioned/entries.js";
 import { SeededRandom } from "../../src/sim/index.js";
@@ -33,7 +34,8 @@ const TEXTS = [
   "x".repeat(65),
 ];
 const NUMBERS = [0, -0, -1, 0.1, 2 ** 31, 2 ** 53, 1e21, 5e-324, Number.NaN, Number.NEGATIVE_INFINITY, -(2n ** 70n)];
-const PRIMITIVES = [...TEXTS, ...NUMBERS, true, false, null, undefined];
+const INTEGERS = [1, 9, 10, 1e15 - 1, 1e15, 2 ** 53 - 3, 2 ** 53 - 1];
+const PRIMITIVES = [...TEXTS, ...NUMBERS, ...INTEGERS, true, false, null, undefined];
 const FOREIGN: unknown = runInNewContext("({ list: [new Date(1)] })");
 
 const LEAVES = [
@@ -122,12 +124,21 @@ function storeMembers(codec: MachineCodec, values: Values): string {
   return `${inspect(members, { depth: null })} ${textOf(bytes)}`;
 }
 
+function storeSlice(codec: MachineCodec, values: Values): string {
+  const map = new Map([[values.key(), { value: values.value() }]]);
+  const depth = values.pick([0, 0, 0, 96, 97, 98]);
+  const [{ members }] = [...new StateTree(map, false).capture().slices(map, depth)] as [{ members: Member[] }];
+  checkSlice(codec, "map", members, () => "state.x", depth);
+  return textOf(encodeChanges(codec, [{ path: ["x"], deleted: [], members, length: 0 }], false));
+}
+
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
 test.each<[string, typeof storeMembers]>([
   ["arguments", (codec, values) => textOf(encodeCommand(codec, "é", [values.value(), values.value(2)]))],
   ["results", (codec, values) => textOf(encodeResult(codec, values.value()))],
   ["members", storeMembers],
+  ["slices", storeSlice],
 ])("generated %s have the same outcome", { timeout: 600_000 }, (_, use) => {
   let refused = 0;
   for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {

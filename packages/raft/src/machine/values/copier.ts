@@ -5,7 +5,7 @@
  * have the same outcomes and error messages as in every release.
  */
 import { types } from "node:util";
-import { copyTree, isObject, keysOf, MAX_DEPTH, setOwn, withLength } from "./values.js";
+import { copyTree, isObject, keysOf, kindOf, MAX_DEPTH, setOwn, withLength } from "./values.js";
 
 /** Beyond this many values, characters and bytes, the encoding might exceed the maximum length of a string. */
 const MAX_SIZE = 2 ** 23;
@@ -33,6 +33,12 @@ export class Copier {
     if (copy !== null) return copy;
     this.#isUnusual = true;
     return copyTree(value, this.#path(), depth);
+  }
+
+  /** Like `copy`, if only `isPreserved` is needed. The objects from a capture have no getters, and a limited size and depth. */
+  check(captured: unknown, depth: number): void {
+    if (kindOf(captured) !== "object" || Object.getOwnPropertySymbols(captured).length > 0) this.copy(captured, depth);
+    else for (const member of Object.values(captured as object)) this.check(member, depth + 1);
   }
 
   /** Returns null, without having read a member, if the value is unusual. `depth` is that of the members. */

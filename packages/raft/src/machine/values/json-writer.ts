@@ -9,6 +9,7 @@ import { isOwnInLoop } from "./values.js";
 const MAX_SHORT_STRING = 64;
 const QUOTE = 0x22;
 const COMMA = 0x2c;
+const ZERO = 0x30;
 const COLON = 0x3a;
 const BACKSLASH = 0x5c;
 const OPEN_ARRAY = 0x5b;
@@ -16,7 +17,8 @@ const CLOSE_ARRAY = 0x5d;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
-const scratch = Buffer.alloc(64 * 1024);
+/** Holds a typical slice of a state. */
+const scratch = Buffer.alloc(256 * 1024);
 let output = scratch;
 let end = 0;
 
@@ -31,6 +33,7 @@ export function writeJson(checked: unknown): Uint8Array {
 
 function write(value: unknown): void {
   if (typeof value === "string") writeString(value);
+  else if (typeof value === "number" && value > 0 && Number.isSafeInteger(value)) writeInteger(value);
   else if (Array.isArray(value)) writeArray(value);
   else if (typeof value === "boolean" || value === null || (Number.isFinite(value) && !Object.is(value, -0)))
     writeAscii(String(value));
@@ -81,6 +84,19 @@ function writeString(text: string): void {
   }
   bytes[at++] = QUOTE;
   end = at;
+}
+
+/** Converting a timestamp to a string first would take several times as long. */
+function writeInteger(positive: number): void {
+  let length = 1;
+  for (let power = 10; power <= positive; power *= 10) length += 1;
+  const bytes = reserve(length);
+  end += length;
+  for (let rest = positive, at = end; rest > 0; ) {
+    const tens = Math.floor(rest / 10);
+    bytes[--at] = ZERO + (rest - 10 * tens);
+    rest = tens;
+  }
 }
 
 function writeAscii(text: string): void {

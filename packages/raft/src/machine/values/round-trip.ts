@@ -65,6 +65,16 @@ export function checkedMembers(
   return copier.isPreserved ? copies : roundTripMembers(codec, kind, copies, path, depth);
 }
 
+/** Like `checkedMembers`, for a slice of a capture, whose members are copies already. */
+export function checkSlice(codec: MachineCodec, kind: Kind, members: readonly Member[], path: () => string, depth: number): void {
+  if (codec === defaultCodec && members.every((member) => isPrimitive(member[0]))) {
+    const copier = new Copier(path);
+    for (const member of members) copier.check(member[1], depth + 1);
+    if (copier.isPreserved) return;
+  }
+  checkedMembers(codec, kind, members, path, depth);
+}
+
 /** An object lists its integer keys first, in ascending order. */
 function inKeyOrder(members: readonly Member[]): readonly Member[] {
   let previous = -1;

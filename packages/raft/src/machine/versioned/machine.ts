@@ -91,7 +91,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
 
   #applyPart({ purpose, version, isFirst, isLast, bytes }: Part, index: number): void {
     if (isFirst) this.#incoming = new IncomingState(this.codec);
-    const tree = this.#incoming?.push(bytes.slice(), isLast) ?? null;
+    const tree = this.#incoming?.push(bytes, isLast) ?? null;
     if (tree === null) return;
     this.tree = tree;
     this.#applySteps(this.#incoming?.steps ?? [], this.header.stamp);

@@ -124,9 +124,9 @@ export function* stateChunks(codec: MachineCodec, tree: StateTree, maxBytes: num
   let small: Uint8Array = new Uint8Array(0);
   for (const record of stateRecords(codec, tree.capture(), true)) {
     // Short records are joined, so that a small state takes one entry.
-    small = Buffer.concat([small, record]);
+    small = small.length === 0 ? record : Buffer.concat([small, record]);
     if (small.length < maxBytes / 8) continue;
-    yield* cut(small, maxBytes);
+    yield* small.length <= maxBytes ? [small] : cut(small, maxBytes);
     small = new Uint8Array(0);
   }
   yield* cut(small, maxBytes);

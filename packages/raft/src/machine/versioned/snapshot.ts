@@ -8,7 +8,7 @@ import { cut } from "../classic/snapshot.js";
 import { SNAPSHOT_PREFIX } from "../classic/versioned-markers.js";
 import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
-import { checkedMembers, decode, roundTrip } from "../values/round-trip.js";
+import { checkSlice, decode, roundTrip } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
 import { type Kind, kindOf, pathTo } from "../values/values.js";
 import { Backlog, type Item } from "./backlog.js";
@@ -104,7 +104,7 @@ export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: 
     let length = 0;
     for (const slice of capture.slices(container, path.length)) {
       const members = "members" in slice ? slice.members : [[slice.key, emptyLike(slice.large)] as const];
-      if (isChecked) checkedMembers(codec, kind, members, () => name, path.length);
+      if (isChecked) checkSlice(codec, kind, members, () => name, path.length);
       if (kind === "array") length += members.length;
       yield record(RECORD.slice, encodeChanges(codec, [{ path, deleted: [], members, length }], isChecked));
       if ("large" in slice) yield* sliceRecords(slice.large, [...path, slice.key], pathTo(name, kind, slice.key));
@@ -193,7 +193,7 @@ export class IncomingState {
     return this.#reader.steps;
   }
 
-  /** Returns the state after its last part. */
+  /** Returns the state after its last part. The part must not be modified afterwards. */
   push(part: Uint8Array, isLast: boolean): StateTree | null {
     this.parts.push(part);
     this.#reader.push(part, isLast);
