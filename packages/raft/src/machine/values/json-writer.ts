@@ -34,7 +34,7 @@ export function writeJson(checked: unknown): Uint8Array {
 function write(value: unknown): void {
   if (typeof value === "string") writeString(value);
   else if (typeof value === "number" && value > 0 && Number.isSafeInteger(value)) writeInteger(value);
-  else if (Array.isArray(value)) writeArray(value);
+  else if (Array.isArray(value) && Object.getPrototypeOf(value) === Array.prototype) writeArray(value);
   else if (typeof value === "boolean" || value === null || (Number.isFinite(value) && !Object.is(value, -0)))
     writeAscii(String(value));
   else if (isUntaggedObject(value)) writeObject(value);
