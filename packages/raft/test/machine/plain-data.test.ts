@@ -374,3 +374,18 @@ describe("a migration that changes a class instance", () => {
     expect(() => migrated(({ price }) => void Object.assign(price, { currency: "EUR" }))).toThrow("state.price.currency");
   });
 });
+
+test.each([2, 4200])("a migration keeps all %i elements of an array that has lost its prototype", async (length) => {
+  const shared = { initial: { padding: [0], list: [0] }, commands: { nothing() {} } };
+  const elements = (): number[] => Array.from({ length }, (_, index) => index);
+  for (const prototype of [null, Object.prototype]) {
+    const migrate = (state: typeof shared.initial): void => {
+      // A change of this size logs the whole state.
+      state.padding = Array.from({ length: 4200 }, () => 0);
+      state.list = Object.setPrototypeOf(elements(), prototype) as number[];
+    };
+    const first = createTestMachine(defineMachine({ ...shared, version: 1 }));
+    const { client } = first.deploy(defineMachine({ ...shared, version: 2, migrations: { 2: migrate } }));
+    expect(await client.read((state) => state.list)).toEqual(elements());
+  }
+});

@@ -5,7 +5,7 @@
 import { unguarded } from "./read-only.js";
 import { localized } from "./realms.js";
 import type { Member } from "./round-trip.js";
-import { checkDepth, isObject, isOwnInLoop, type Kind, kindOf, setOwn, shallowCopy } from "./values.js";
+import { checkDepth, isObject, isOwnInLoop, type Kind, kindOfCopy, setOwn, shallowCopy } from "./values.js";
 
 /** Part of a container: either copies of consecutive members, or one member that is large enough to have slices of its own. */
 export type Slice = { readonly members: readonly Member[] } | { readonly key: unknown; readonly large: object };
@@ -74,7 +74,7 @@ export class Capture {
     const value = localized(given);
     this.#weight += weightOf(value);
     if (!isObject(value)) return value;
-    const kind = kindOf(value);
+    const kind = kindOfCopy(value);
     if (kind === null) return this.#copyLeaf(value);
     checkDepth(depth, "the state");
     const known = this.#preserved.get(value);

@@ -29,6 +29,12 @@ export function kindOf(value: unknown): Kind | null {
   return prototype === Object.prototype ? "object" : (CONTAINERS.get(prototype) ?? null);
 }
 
+/** The kind of a value's copy. An array that was given the prototype of a plain object, or none, is copied as an array. */
+export function kindOfCopy(value: unknown): Kind | null {
+  const kind = kindOf(value);
+  return kind === "object" && Array.isArray(value) ? "array" : kind;
+}
+
 export function isObject(value: unknown): value is object {
   return typeof value === "object" && value !== null;
 }
@@ -113,7 +119,7 @@ export function arrayIndex(key: unknown): number {
 
 /** Throws InvalidValue if a container has a hole or a property that its list of members would lose. */
 export function checkShape(container: object, path: () => string): void {
-  const kind = kindOf(container);
+  const kind = kindOfCopy(container);
   const keys = keysOf(container);
   const { length } = container as unknown[];
   // Indexes come first among the keys, and symbols last.

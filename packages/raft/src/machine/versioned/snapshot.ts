@@ -10,7 +10,7 @@ import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { checkSlice, decode, roundTrip } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
-import { type Kind, kindOf, pathTo } from "../values/values.js";
+import { type Kind, kindOfCopy, pathTo } from "../values/values.js";
 import { Backlog, type Item } from "./backlog.js";
 import { decodeChanges, decodeEffects, encodeChanges, encodeEffects, type Step } from "./entries.js";
 
@@ -100,7 +100,7 @@ export function* stepRecords(steps: readonly Step[]): Generator<Uint8Array, void
 /** The records of a state, followed by the end. With `isChecked`, throws InvalidValue for a value that the codec would change. */
 export function* stateRecords(codec: MachineCodec, capture: Capture, isChecked: boolean): Generator<Uint8Array, void> {
   function* sliceRecords(container: object, path: readonly unknown[], name: string): Generator<Uint8Array, void> {
-    const kind = kindOf(container) as Kind;
+    const kind = kindOfCopy(container) as Kind;
     let length = 0;
     for (const slice of capture.slices(container, path.length)) {
       const members = "members" in slice ? slice.members : [[slice.key, emptyLike(slice.large)] as const];
