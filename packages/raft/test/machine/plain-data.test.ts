@@ -389,3 +389,13 @@ test.each([2, 4200])("a migration keeps all %i elements of an array that has los
     expect(await client.read((state) => state.list)).toEqual(elements());
   }
 });
+
+test("a migration replaces an object with an array that has the same prototype", async () => {
+  const shared = { initial: { value: {} }, commands: { nothing() {} } };
+  const migrate = (state: typeof shared.initial): void => {
+    state.value = Object.setPrototypeOf([1, 2], Object.prototype) as object;
+  };
+  const first = createTestMachine(defineMachine({ ...shared, version: 1 }));
+  const { client } = first.deploy(defineMachine({ ...shared, version: 2, migrations: { 2: migrate } }));
+  expect(await client.read((state) => state.value)).toEqual([1, 2]);
+});

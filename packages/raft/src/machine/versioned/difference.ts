@@ -68,7 +68,8 @@ function isSameRecord(old: unknown, value: unknown): boolean {
 }
 
 function haveOneType(one: unknown, other: unknown): boolean {
-  return isObject(one) && isObject(other) && Reflect.getPrototypeOf(one) === Reflect.getPrototypeOf(other);
+  if (!isObject(one) || !isObject(other) || Array.isArray(one) !== Array.isArray(other)) return false;
+  return Reflect.getPrototypeOf(one) === Reflect.getPrototypeOf(other);
 }
 
 /** Only the codec can see the private fields of a class instance, but it may overlook a property that was added. */
