@@ -95,8 +95,11 @@ class Values {
   #twisted(value: object): unknown {
     const key = this.pick(["extra", "5", "getTime", "valueOf", "toJSON", Symbol.for("key")]);
     const define = (descriptor: PropertyDescriptor): unknown => Reflect.defineProperty(value, key, descriptor) && value;
+    // With the prototype of an array, `{ length: 2 ** 32 - 1 }` keeps either path busy for many minutes.
+    const { length } = value as { length?: unknown };
+    const isLong = (typeof length === "string" || typeof length === "number") && Number(length) > 1000;
     return this.pick<() => unknown>([
-      () => Object.setPrototypeOf(value, this.pick(PROTOTYPES)) as object,
+      () => (isLong ? value : (Object.setPrototypeOf(value, this.pick(PROTOTYPES)) as object)),
       () => define({ value: this.pick([1, () => 1, value]), enumerable: this.#random.chance(700) }),
       // This shows a second read, and reads in another order.
       () => define({ get: () => this.#reads++, enumerable: true }),
