@@ -159,11 +159,14 @@ test.each<[string, typeof storeMembers]>([
   expect(Math.min(refused, COUNT - refused)).toBeGreaterThan(COUNT / 25);
 });
 
-test.each([Buffer, Uint8Array])("a slice encodes an array with the prototype of $name as the codec does", ({ prototype }) => {
-  const change = { path: [], deleted: [], members: [["a", Object.setPrototypeOf([], prototype)] as const], length: 0 };
-  const [actual, expected] = [defaultCodec, ROUND_TRIP].map((codec) => textOf(encodeChanges(codec, [change], false)));
-  expect(actual).toBe(expected);
-});
+test.each<{ prototype: object }>([Buffer, Uint8Array])(
+  "a slice encodes an array with the prototype of $name as the codec does",
+  ({ prototype }) => {
+    const change = { path: [], deleted: [], members: [["a", Object.setPrototypeOf([], prototype)] as const], length: 0 };
+    const [actual, expected] = [defaultCodec, ROUND_TRIP].map((codec) => textOf(encodeChanges(codec, [change], false)));
+    expect(actual).toBe(expected);
+  },
+);
 
 test("a copy shares nothing with the original", () => {
   const value = { leaves: LEAVES.map((create) => create()), map: new Map([[1, {}]]), set: new Set([1]) };
