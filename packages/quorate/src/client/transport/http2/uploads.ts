@@ -13,6 +13,8 @@ const SMALL_BYTES = 16 * 1024;
 const SHARE = 1 / 4;
 const MIN_BUDGET = 256 * 1024;
 
+const framesOf = (bytes: number): number => Math.ceil(bytes / SMALL_BYTES);
+
 interface Upload {
   rest: Buffer;
   /** The bytes that the stream has been given, and the socket has yet to accept. */
@@ -68,9 +70,15 @@ export class Uploads {
 
   #write(): void {
     let available = this.#budget;
+    let framesAhead = 0;
     for (const [stream, upload] of this.#queue) {
       if (stream.destroyed || stream.closed) continue;
-      if (upload.pendingBytes === 0) this.#writeChunk(stream, upload, Math.max(available, SMALL_BYTES));
+      if (upload.pendingBytes === 0) {
+        // Node.js 20 sends a frame of each stream in turn, so a shorter request would end before the one ahead of it.
+        if (framesOf(upload.rest.length) < framesAhead) return;
+        this.#writeChunk(stream, upload, Math.max(available, SMALL_BYTES));
+      }
+      framesAhead = framesOf(upload.pendingBytes);
       available -= upload.pendingBytes;
       if (available <= 0 || upload.rest.length > 0) return;
     }
