@@ -56,6 +56,8 @@ export class Uploads {
     this.#acceptedBytes = 0;
     this.#hasServerRead = false;
     this.#ticks += 1;
+    // Node.js 20 emits no event if the server resets a blocked upload without an error code, so nothing else would start the next.
+    this.#schedule();
     return hasServerRead;
   }
 
