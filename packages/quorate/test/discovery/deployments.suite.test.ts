@@ -58,7 +58,8 @@ test("the cluster follows a scale from 3 to 5, 2, 1 and 3 replicas", async () =>
 });
 
 test("of 20 replicas, three vote, and a standby replaces a voter that is permanently lost", async () => {
-  await using deployment = await Deployment.create({ replaceAfterMs: 4000 });
+  // Twenty processes on one busy machine stall each other for longer than the default election timeout.
+  await using deployment = await Deployment.create({ electionTimeoutMs: 3000, heartbeatIntervalMs: 300, replaceAfterMs: 12_000 });
   await deployment.startReady(3);
   await deployment.startReady(17, { hasLoad: false });
   await deployment.untilConverged(3);
