@@ -2,6 +2,7 @@
 import { GENEROUS_MS } from "@quorate/test-support";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { defineMachine, type EventContext, type HandleOptions } from "../../src/index.js";
+import { distantCluster, ROUND_TRIP_MS } from "./distant.js";
 import { LocalLeader, localNode } from "./local.js";
 
 const eventually = <Value>(read: () => Value) => expect.poll(read, { timeout: GENEROUS_MS, interval: 5 });
@@ -122,4 +123,49 @@ test("a lost leadership aborts the handlers that close is waiting for", async ()
   status.role = "follower";
   await closed;
   expect(pending()).toBe(1);
+});
+
+test("handlers do not wait for acknowledgements, which share entries, and settle waits for those", async () => {
+  const { cluster, leader } = await distantCluster(post, { nodeOptions: { maxEntryBytes: 1024 } });
+  await Promise.all(Array.from({ length: 20 }, () => post.client(leader).send("mail", 25)));
+  const { lastLogIndex } = leader.status();
+  const mail = vi.fn<Handler>();
+  post.handle(leader, { mail });
+  await cluster.advance(1.5 * ROUND_TRIP_MS);
+  expect([mail.mock.calls.length, leader.status().machine?.events]).toEqual([500, 500]);
+  await cluster.settle();
+  expect(leader.status()).toMatchObject({ lastLogIndex: lastLogIndex + 5, machine: { events: 0 } });
+});
+
+test.each([
+  [1, 1],
+  [16, 528],
+])("with concurrency %i, at most %i events are unacknowledged, and close waits for them", async (concurrency, bound) => {
+  const { cluster, leader } = await distantCluster(post);
+  await post.client(leader).send("mail", 1000);
+  const mail = vi.fn<Handler>();
+  const handling = post.handle(leader, { mail }, { concurrency });
+  await cluster.advance(1.5 * ROUND_TRIP_MS);
+  expect(mail).toHaveBeenCalledTimes(bound);
+  await handling.close();
+  expect(leader.status().machine?.events).toBe(1000 - bound);
+});
+
+test("a member warns of an overdue event only once it has caught up", async () => {
+  const { cluster, leader, follower } = await distantCluster(post);
+  const warnings = () => cluster.node(follower.id).status().warnings.join();
+  await post.client(leader).send("mail", 2);
+  await cluster.skip(70_000);
+  expect(warnings()).toContain("has not been handled");
+  await post.client(leader).send("mail", 0);
+  await cluster.settle();
+  cluster.crash(follower);
+  post.handle(leader, { mail: () => undefined });
+  await cluster.settle();
+  const restarted = await cluster.restart(follower);
+  expect(restarted.status().machine?.events).toBe(2);
+  await cluster.until(() => {
+    expect(warnings()).not.toContain("has not been handled");
+    return restarted.status().machine?.events === 0;
+  });
 });

@@ -214,8 +214,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL07",
       title: "a backlog of failing events is dispatched without yielding to the event loop",
-      find: "      await this.#timing.nextTurn();\n      const term",
-      replace: "      await Promise.resolve();\n      const term",
+      find: "      await this.#timing.nextTurn();\n      if (this.#hasUsedSlice)",
+      replace: "      await Promise.resolve();\n      if (this.#hasUsedSlice)",
     },
     {
       id: "VL08",
@@ -228,6 +228,18 @@ export const VERSIONED: readonly Mutant[] = [
       title: "close aborts the handlers that are running",
       find: 'this.#leave("closing");',
       replace: "this.#stop();",
+    },
+    {
+      id: "VP01",
+      title: "with concurrency 1, an event starts before the previous one is acknowledged",
+      find: "concurrency === 1 ? 0 : MAX_UNACKNOWLEDGED",
+      replace: "MAX_UNACKNOWLEDGED",
+    },
+    {
+      id: "VP02",
+      title: "close does not wait for acknowledgements",
+      find: "Promise.all(this.#acknowledgements)",
+      replace: "null",
     },
   ]),
 ];

@@ -35,12 +35,20 @@ interface Term {
   /** The events that have yet to be queued, newest first. */
   unqueued: Item[];
   nextId: number;
+  /** The IDs in the acknowledgement that is about to be proposed. */
+  handled: number[];
 }
 
 /** One turn of the event loop starts no further handler after this time. */
 const SLICE_MS = 10;
 const QUEUED_PER_TURN = 4096;
 const ACKNOWLEDGEMENT_RETRY_MS = 100;
+/** Handled events beyond this number keep their slots until they are acknowledged, because a crash repeats them all. */
+const MAX_UNACKNOWLEDGED = 512;
+/** Their entry fits the lowest `maxEntryBytes`. */
+const EVENTS_PER_ACKNOWLEDGEMENT = 100;
+/** With a lane of their own, acknowledgements do not wait behind the commands that fill the backlog. */
+const ACKNOWLEDGING = { caller: "quorate:events" };
 const handledNodes = new WeakSet<object>();
 
 export class EventDelivery implements EventHandling {
@@ -50,6 +58,10 @@ export class EventDelivery implements EventHandling {
   readonly #handlers: ReadonlyMap<string, EventHandler>;
   readonly #options: Required<HandleOptions>;
   readonly #running = new Set<Promise<void>>();
+  readonly #acknowledgements = new Set<Promise<void>>();
+  #unacknowledged = 0;
+  #sliceEndsAt = 0;
+  #hasUsedSlice = false;
   #term: Term | null = null;
   #events: Backlog | null = null;
   #isDispatching = false;
@@ -74,7 +86,9 @@ export class EventDelivery implements EventHandling {
   async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     const clearDeadline = this.#timing.setTimer(readMachineOptions("close", options).timeoutMs ?? DAY_MS, () => this.#stop());
     this.#leave("closing");
-    await Promise.all(this.#running).finally(this.#timing.begin("call"));
+    await Promise.all(this.#running)
+      .then(() => Promise.all(this.#acknowledgements))
+      .finally(this.#timing.begin("call"));
     clearDeadline();
     this.#stop();
   }
@@ -132,18 +146,32 @@ export class EventDelivery implements EventHandling {
     this.#isDispatching = true;
     for (let hasMore = true; hasMore; ) {
       await this.#timing.nextTurn();
+      if (this.#hasUsedSlice) {
+        // A node whose timer is late needs a timer phase and one more turn to send its heartbeats.
+        await this.#timing.sleep(1);
+        await this.#timing.nextTurn();
+        await this.#timing.nextTurn();
+        this.#hasUsedSlice = false;
+      }
       const term = this.#term;
       if (term === null) break;
-      const until = this.#timing.now() + SLICE_MS;
       hasMore = this.#enqueue(term);
-      while (this.#timing.now() < until && this.#startNext(term));
-      if (this.#timing.now() < until) continue;
-      // A node whose timer is late needs a timer phase and one more turn to send its heartbeats.
-      await this.#timing.sleep(1);
-      await this.#timing.nextTurn();
-      hasMore = true;
+      this.#sliceEndsAt = this.#timing.now() + SLICE_MS;
+      this.#fillSlots(term);
+      hasMore ||= this.#hasUsedSlice;
     }
     this.#isDispatching = false;
+  }
+
+  #fillSlots(term: Term): void {
+    while (!this.#hasUsedSlice && this.#startNext(term)) this.#hasUsedSlice = this.#timing.now() >= this.#sliceEndsAt;
+  }
+
+  /** A single slot is free only after the acknowledgement, so that the next leader never repeats an event after a later one. */
+  get #freeSlots(): number {
+    const { concurrency } = this.#options;
+    const allowed = concurrency === 1 ? 0 : MAX_UNACKNOWLEDGED;
+    return concurrency - this.#running.size - Math.max(0, this.#unacknowledged - allowed);
   }
 
   /** Queues some of the new events. Returns true if more remain. */
@@ -159,7 +187,7 @@ export class EventDelivery implements EventHandling {
 
   /** Returns false if no handler may start. */
   #startNext(term: Term): boolean {
-    const delivery = this.#state === "open" ? term.queue.take(this.#options.concurrency - this.#running.size) : null;
+    const delivery = this.#state === "open" ? term.queue.take(this.#freeSlots) : null;
     if (delivery === null) return false;
     if (this.#events?.items.has(delivery.event.id) !== true) {
       term.queue.finish(delivery, false);
@@ -168,6 +196,9 @@ export class EventDelivery implements EventHandling {
     const running: Promise<void> = this.#deliver(term, delivery).then((hasSucceeded) => {
       term.queue.finish(delivery, !hasSucceeded);
       this.#running.delete(running);
+      if (hasSucceeded) this.#acknowledge(term, delivery.event.id);
+      // One turn can apply hundreds of commands, so a slot that served one event per turn would fall behind.
+      if (hasSucceeded && term === this.#term && this.#timing.now() < this.#sliceEndsAt) this.#fillSlots(term);
       void this.#dispatch();
     });
     this.#running.add(running);
@@ -191,7 +222,6 @@ export class EventDelivery implements EventHandling {
       this.#report(error, { name, key, attempt });
       return false;
     }
-    await this.#acknowledge(term, event.id);
     return true;
   }
 
@@ -243,12 +273,28 @@ export class EventDelivery implements EventHandling {
     }
   }
 
+  /** The events that are handled in one turn share their entries. */
+  #acknowledge(term: Term, id: number): void {
+    this.#unacknowledged += 1;
+    if (term.handled.length === EVENTS_PER_ACKNOWLEDGEMENT) term.handled = [];
+    const ids = term.handled;
+    if (ids.push(id) > 1) return;
+    const acknowledgement: Promise<void> = this.#timing.nextTurn().then(async () => {
+      if (term.handled === ids) term.handled = [];
+      await this.#commit(term, ids);
+      this.#unacknowledged -= ids.length;
+      this.#acknowledgements.delete(acknowledgement);
+      void this.#dispatch();
+    });
+    this.#acknowledgements.add(acknowledgement);
+  }
+
   /** Tries at least once, even after the term has ended, because the next leader may not have started the event yet. */
-  async #acknowledge(term: Term, id: number): Promise<void> {
+  async #commit(term: Term, ids: readonly number[]): Promise<void> {
     do {
       try {
         // An acknowledgement that took effect has an empty result.
-        if ((await this.#node.propose(encodeAcknowledgement([id]))).result.length === 0) return;
+        if ((await this.#node.propose(encodeAcknowledgement(ids), ACKNOWLEDGING)).result.length === 0) return;
       } catch {
         // The loop retries while this node leads. Otherwise the next leader delivers the event again.
       }
@@ -261,7 +307,7 @@ function newTerm(number: number, handlerCount: number): Term {
   const ended = new AbortController();
   // Each running handler listens.
   setMaxListeners(0, ended.signal);
-  return { number, ended, queue: new EventQueue(handlerCount), retries: new Set(), unqueued: [], nextId: 1 };
+  return { number, ended, queue: new EventQueue(handlerCount), retries: new Set(), unqueued: [], nextId: 1, handled: [] };
 }
 
 function checkHandlers(handlers: unknown): ReadonlyMap<string, EventHandler> {

@@ -29,7 +29,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const wrong = unreachableIn(options)?.message ?? null;
   const { executor } = group;
   const leader = group.running?.execution?.leader;
-  const machineWarnings = [...(executor?.warnings() ?? []), ...(leader?.warnings() ?? [])];
+  const machineWarnings = [...(executor !== null && isCaughtUp(group) ? executor.warnings() : []), ...(leader?.warnings() ?? [])];
   const { damage } = group.hostProcess.slices;
   const divergences = group.running?.notes.divergence.divergences ?? [];
   return {
@@ -74,6 +74,14 @@ export function statusOf(group: StatusSource): NodeStatus {
     logBytesInMemory: raft?.logBytes ?? 0,
     log: storage?.counters() ?? { syncs: 0, batches: 0, entries: 0, bytes: 0 },
   };
+}
+
+/** A member that is replaying its log has an old state, whose problems may be long gone. */
+function isCaughtUp({ running }: StatusSource): boolean {
+  if (running === null) return false;
+  const { raft, notes } = running;
+  if (raft.leaderId === null || raft.termAt(raft.lastApplied) !== raft.currentTerm) return false;
+  return raft.role === "leader" || (notes.leaderCommit > 0 && raft.lastApplied >= notes.leaderCommit);
 }
 
 function millisecondsBetween(from: Micros | null, to: Micros | null): number | null {

@@ -1,0 +1,18 @@
+/** A test cluster whose members are in different regions. */
+import { onTestFinished } from "vitest";
+import type { StateMachine } from "../../src/index.js";
+import { FAIR_WEATHER } from "../../src/sim/index.js";
+import { createTestCluster, type TestClusterOptions } from "../../src/testing.js";
+
+export const ROUND_TRIP_MS = 30;
+
+export async function distantCluster<Machine extends StateMachine>(machine: () => Machine, options?: TestClusterOptions) {
+  const usual = { ...FAIR_WEATHER };
+  Object.assign(FAIR_WEATHER, { delayLow: 500 * ROUND_TRIP_MS, delayHigh: 500 * ROUND_TRIP_MS });
+  onTestFinished(() => void Object.assign(FAIR_WEATHER, usual));
+  const cluster = await createTestCluster(machine, { seed: 1, ...options });
+  onTestFinished(() => cluster.close());
+  await cluster.settle();
+  const leader = await cluster.leader();
+  return { cluster, leader, follower: cluster.node(leader.id === "a" ? "b" : "a") };
+}
