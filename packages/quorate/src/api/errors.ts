@@ -50,6 +50,7 @@ export function nodeError(error: unknown): unknown {
     case "transferFailed":
       return new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: request timed out, leader transfer took too long");
     case "timeout":
+      if (error.reason === "shed" && error.outcome === "not-executed") return TOO_MANY_REQUESTS;
       return new GrpcError(
         GrpcCode.UNAVAILABLE,
         error.outcome === "not-executed" ? "etcdserver: no leader" : "etcdserver: request timed out",

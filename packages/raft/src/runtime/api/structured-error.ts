@@ -22,6 +22,8 @@ export type ErrorReason =
   | "otherCluster"
   /** Too many commands are still waiting to be committed or applied. */
   | "applyLag"
+  /** The cluster is overloaded, and the command was not started because it could not have completed within its timeout. */
+  | "shed"
   /** A new leader has overwritten the command's entry before it was committed. */
   | "entryReplaced";
 

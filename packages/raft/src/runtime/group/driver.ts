@@ -113,6 +113,7 @@ export class Driver implements GroupLogHandler {
       leadership: () => this.leadership,
       newRequestId: () => this.newRequestId(),
       schedule: () => this.schedule(),
+      warn: (message) => parts.group.publish({ type: "warning", message }),
     });
   }
 
@@ -239,7 +240,7 @@ export class Driver implements GroupLogHandler {
     return Math.min(Math.max(since, this.#log?.progressedAt ?? 0), since + MAX_EXCUSED_TIMEOUTS * this.#parts.electionMicros);
   }
 
-  get dispatcher(): Pick<ProposalDispatcher, "congestion" | "connectionChanged" | "mayBeLost"> {
+  get dispatcher(): Pick<ProposalDispatcher, "congestion" | "connectionChanged" | "mayBeLost" | "warnings"> {
     return this.#dispatcher;
   }
 
@@ -456,7 +457,7 @@ export class Driver implements GroupLogHandler {
     // late.
     const nextCheck = Math.max(proposals.nextExpiry, now + Math.floor(proposals.count / SCANNED_PER_MICRO));
     at = Math.min(at, nextCheck, reads.nextExpiry, this.#parts.transfers.nextExpiry, this.#notices.deadline);
-    const executesAt = this.#parts.execution?.deadline(proposals.hasWaiting) ?? Number.MAX_SAFE_INTEGER;
+    const executesAt = this.#parts.execution?.deadline(this.#dispatcher.hasAdmissible) ?? Number.MAX_SAFE_INTEGER;
     if (executesAt === 0) this.schedule();
     else at = Math.min(at, executesAt);
     if (proposals.hasWaiting) at = Math.min(at, now + this.#parts.heartbeatMicros);

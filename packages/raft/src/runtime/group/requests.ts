@@ -20,7 +20,7 @@ import { type PendingTransfer, type Transfers, transferRefused } from "./leaders
 import { sliceLimitOf } from "./machine/time-slices.js";
 import type { WantedChange } from "./membership/membership.js";
 import { type GiveUp, notExecuted, readTimedOut, type Settle, settleNow, unexplained } from "./outcomes.js";
-import { createProposal, expiryOf, type Moment, type Proposal, type SettleProposal } from "./proposals/proposal.js";
+import { createProposal, expiryOf, isUrgent, type Moment, type Proposal, type SettleProposal } from "./proposals/proposal.js";
 import type { Proposals } from "./proposals/proposals.js";
 import type { LimitedQuery, Read, Reads } from "./reads.js";
 import type { StartedGroup } from "./start-group.js";
@@ -29,6 +29,8 @@ const DEFAULT_TIMEOUT_MS = 5000;
 /** The default is long, because a new member may have a lot to catch up on. */
 const DEFAULT_CHANGE_TIMEOUT_MS = 60_000;
 const MAX_TIMEOUT_MS = 86_400_000;
+/** Urgent commands are accepted beyond the limits on pending commands, up to this size for each of their two callers. */
+const URGENT_BYTES = 64 * 1024;
 const MAX_CALLER_LENGTH = 256;
 
 /** What a request needs of the group that serves it. */
@@ -353,6 +355,7 @@ function refuseOverload({ options, proposals, running }: RequestTarget, command:
     const message = `the state machine is ${lag} entries behind the commit index (maxApplyLag): try again shortly`;
     return notExecuted("overloaded", message, null, undefined, "applyLag");
   }
+  if (isUrgent(caller) && command.length > 0 && proposals.heldBy(caller).bytes + command.length <= URGENT_BYTES) return null;
   if (proposals.count >= options.maxPendingProposals)
     return notExecuted("overloaded", `${proposals.count} commands are already pending (maxPendingProposals): try again shortly`);
   if (proposals.count > 0 && proposals.bytes + command.length > options.maxPendingBytes)
@@ -399,6 +402,6 @@ export function deadline({ clock }: Pick<GroupContext, "clock">, timeoutMs: numb
   return clock.now() + micros(timeoutMs);
 }
 
-function micros(timeoutMs: number | undefined): Micros {
+export function micros(timeoutMs: number | undefined): Micros {
   return Math.round((timeoutMs ?? DEFAULT_TIMEOUT_MS) * 1000);
 }

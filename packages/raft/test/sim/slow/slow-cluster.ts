@@ -30,6 +30,8 @@ export interface Setting {
   readonly isVersioned?: boolean;
   /** The named groups of each process. Default: a single node. */
   readonly groups?: readonly string[];
+  /** The processor time of one command. Default: none. */
+  readonly commandMicros?: number;
   readonly stateBytes?: number;
   readonly options?: Partial<RaftNodeOptions>;
 }
@@ -47,16 +49,21 @@ interface SlowProcess extends VirtualProcess {
   host: NodeHost<StateMachine> | GroupHost<StateMachine>;
 }
 
-const versioned = defineMachine({
-  version: 1,
-  initial: { count: 0, text: "" },
-  commands: {
-    put(state, text: string) {
-      state.count += 1;
-      state.text = `${state.count}${text}`;
+function versionedMachine(work: () => void) {
+  return defineMachine({
+    version: 1,
+    initial: { count: 0, text: "" },
+    commands: {
+      put(state, text: string) {
+        work();
+        state.count += 1;
+        state.text = `${state.count}${text}`;
+      },
     },
-  },
-});
+  });
+}
+
+const versioned = versionedMachine(() => undefined);
 
 export class SlowCluster extends VirtualWorld<SlowProcess> {
   readonly names: readonly string[];
@@ -64,6 +71,8 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
   /** The events of all groups, and the bytes sent to each member, since the cluster first had its leaders. */
   readonly events: NodeEvent[] = [];
   readonly bytesTo = new Map<string, number>();
+  /** How many commands each member has run. */
+  readonly executed = new Map<string, number>();
   readonly #setting: Setting;
 
   constructor(setting: Setting) {
@@ -88,10 +97,26 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
   }
 
   start(name: string): void {
-    const { groups, isVersioned = false, stateBytes = 0 } = this.#setting;
+    const { groups, isVersioned = false, stateBytes = 0, commandMicros = 0 } = this.#setting;
     const process = this.at(name);
+    const ports = this.boot(process, this.seed * 1000);
+    const spend = this.#processorOf(process.clock);
+    const work = (): undefined => {
+      this.executed.set(name, (this.executed.get(name) ?? 0) + 1);
+      if (commandMicros > 0) spend(commandMicros);
+    };
+    const inSteps: Pick<StateMachine, "applyInSteps"> = {
+      *applyInSteps(entries) {
+        for (let count = 1; count <= entries.length; count += 1) {
+          work();
+          if (count % Math.ceil(10_000 / commandMicros) === 0) yield;
+        }
+        return entries.map(() => undefined);
+      },
+    };
     const sink = (): StateMachine => ({
-      apply: (entries) => entries.map(() => undefined),
+      apply: (entries) => entries.map(work),
+      ...(commandMicros > 0 && inSteps),
       snapshot: () => [new Uint8Array(stateBytes)],
       restore: () => undefined,
     });
@@ -100,9 +125,8 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
       id: name,
       cluster: this.processes.map((each) => ({ name: each.name, address: each.address })),
       directory: name,
-      stateMachine: isVersioned ? versioned : sink,
+      stateMachine: isVersioned ? versionedMachine(work) : sink,
     };
-    const ports = this.boot(process, this.seed * 1000);
     ports.transport.send = (peer, channel, payload) => {
       this.bytesTo.set(peer, (this.bytesTo.get(peer) ?? 0) + payload.length);
       return ports.transport.sendNoted(peer, channel, payload, null);
@@ -115,6 +139,21 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
       process.host.onGroupEvent = (_group, event) => this.events.push(event);
     }
     process.host.open(() => undefined);
+  }
+
+  /** Returns a function that spends processor time. The process sees it pass at once, and does nothing else until it has passed. */
+  #processorOf(clock: VirtualProcess["clock"]): (micros: number) => void {
+    const idleNow = clock.now.bind(clock);
+    let busyUntil = 0;
+    clock.now = () => Math.max(idleNow(), busyUntil);
+    const resume = (): void =>
+      idleNow() < busyUntil ? void this.scheduler.schedule(busyUntil - idleNow(), resume) : clock.resume();
+    return (micros) => {
+      busyUntil = clock.now() + micros;
+      if (clock.isPaused) return;
+      clock.pause();
+      resume();
+    };
   }
 
   node(name: string, group = ""): NodeHost<StateMachine> {
@@ -140,12 +179,12 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
     pauseMs = 0,
     timeoutMs?: number,
   ): void {
-    const command = this.#command(bytes);
+    const command = this.command(bytes);
     for (const caller of callers) this.#repeat(calls, pauseMs, (done) => submitProposal(node, command, timeoutMs, done, caller));
   }
 
   writeInSession(calls: Calls, node: NodeHost<StateMachine>, writers: number, bytes: number): void {
-    const command = this.#command(bytes);
+    const command = this.command(bytes);
     openClientSession(node, {}, (error, session) => {
       if (session === null) throw new Error("the session was not opened", { cause: error });
       for (let writer = 0; writer < writers; writer += 1)
@@ -157,7 +196,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
     this.#repeat(calls, pauseMs, (done) => submitRead(node, "linearizable", timeoutMs, done));
   }
 
-  #command(bytes: number): Uint8Array {
+  command(bytes: number): Uint8Array {
     return this.#setting.isVersioned === true
       ? versioned.prepare("put", "x".repeat(bytes)).command
       : new Uint8Array(bytes).map((_, at) => at);

@@ -1,11 +1,16 @@
 /**
- * Limits the bytes of commands that have left this node's lanes but are not applied yet (rule: queue where the queue is fair). The
+ * Limits the commands that have left this node's lanes but are not applied yet (rule: queue where the queue is fair). The
  * log and the sockets are first in, first out, so whatever queues there delays every heartbeat, read and lease renewal.
  *
  * Each batch is a measurement: it shows how fast it and the bytes ahead of it completed. The window is what would complete, at that
  * rate, within the unloaded latency plus `QUEUE_MICROS`. It therefore grows until commands queue for that long, whatever the round
  * trip is.
+ *
+ * The smallest window in bytes can hold a minute's work in small commands, so the same measurements also limit their number. That
+ * limit has no safe minimum, and a delay may have other causes than this node's commands. It therefore exists only while batches are
+ * late, and allows a much longer queue.
  */
+import { invariant } from "../../../core/invariants.js";
 import type { Index, Micros } from "../../../core/types.js";
 
 const QUEUE_MICROS = 400_000;
@@ -19,8 +24,37 @@ const VALID_MICROS = 10_000_000;
 /** A member acts only on complete messages, so a slow link stays busy only if each batch takes a small part of the latency. */
 const BATCH_MICROS = 100_000;
 const MIN_BATCH_BYTES = 64 * 1024;
+/** A delay with fewer commands in flight does not start a limit on their number. */
+const MIN_QUEUED_COMMANDS = 16;
+/** Added to every limit, so that the shares of competing members and groups converge. */
+const EXTRA_COMMANDS = 4;
+const MAX_COMMAND_GROWTH = 64;
+/** While calls time out, commands may spend this share of their timeout in flight. */
+const TIMEOUT_SHARE = 0.3;
+/** A leader that pauses between batches reaches its capacity only with batches that are several times as long as the pause. */
+const PAUSES_PER_TARGET = 5;
+const UNLIMITED = Number.POSITIVE_INFINITY;
+
+export interface SentBatch {
+  readonly commands: number;
+  /** Excludes the commands of light callers. */
+  readonly bytes: number;
+  /** Whether other commands had to stay in the lanes. */
+  readonly leavesBacklog: boolean;
+}
+
+/** How fast a busy cluster completes this node's commands. The costs are the lowest of the recent measurements. */
+export interface Pace {
+  readonly minLatency: Micros;
+  readonly maxLatency: Micros;
+  readonly microsPerCommand: number;
+  readonly microsPerByte: number;
+}
 
 interface Flight {
+  readonly commands: number;
+  readonly commandsAhead: number;
+  readonly leavesBacklog: boolean;
   readonly bytes: number;
   readonly bytesAhead: number;
   readonly sentAt: Micros;
@@ -28,13 +62,26 @@ interface Flight {
   readonly since: Micros;
   /** Null until the leader has responded. */
   lastIndex: Index | null;
+  isInDoubt: boolean;
+}
+
+interface Round {
+  readonly flight: Flight;
+  readonly completedAt: Micros;
 }
 
 export class AdmissionWindow {
   /** By request ID, oldest first. A batch stays here even if its callers time out, because it still occupies the links. */
   readonly #flights = new Map<number, Flight>();
   readonly #maxUnloaded: Micros;
+  #newest: Flight | null = null;
   #bytes = 0;
+  #commands = 0;
+  #commandLimit = UNLIMITED;
+  /** The lowest latency so far. Unlike `#unloaded`, a queue of small commands does not raise it. */
+  #fastest: Micros = UNLIMITED;
+  /** The last two batches of a busy period that were not in flight together, so that one stall cannot have delayed both. */
+  #rounds: readonly Round[] = [];
   #busySince: Micros = 0;
   #size = MIN_BYTES;
   #measuredAt: Micros = 0;
@@ -44,7 +91,9 @@ export class AdmissionWindow {
   /** When a batch last completed. */
   completedAt: Micros = Number.NEGATIVE_INFINITY;
 
-  constructor(electionMicros: Micros) {
+  /** An overload outlasts an election, so the window of the previous term can pass on its limit in commands. */
+  constructor(electionMicros: Micros, previous?: AdmissionWindow) {
+    if (previous?.isBusy === true) this.#commandLimit = previous.#commandLimit;
     // The load of other members looks like distance. Without a limit, busy members would keep lengthening each other's queues.
     this.#maxUnloaded = Math.max(0.8 * electionMicros, 2 * QUEUE_MICROS);
     this.#unloaded = this.#maxUnloaded;
@@ -59,16 +108,86 @@ export class AdmissionWindow {
     return (now - this.completedAt > VALID_MICROS ? MIN_BYTES : this.#size) - this.#bytes;
   }
 
-  sent(id: number, bytes: number, now: Micros): void {
+  /** The number of commands that may be in flight. */
+  commandLimit(now: Micros): number {
+    if (this.#commandLimit !== UNLIMITED || this.#commands < MIN_QUEUED_COMMANDS) return this.#commandLimit;
+    // By the time that a late batch completes, a flood would have added many times as much.
+    const [oldest] = this.#flights.values();
+    return now - (oldest?.sentAt ?? now) > this.#lateAfter ? this.#commands : UNLIMITED;
+  }
+
+  /**
+   * The number of commands that the next batch may have. It gets half of the limit, because the commands of other members wait for
+   * a versioned leader's current batch, and then share the next.
+   */
+  availableCommands(now: Micros): number {
+    const limit = this.commandLimit(now);
+    // The response to one more command shows whether the batches in doubt are lost.
+    const probe = this.#newest?.isInDoubt === true ? 1 : 0;
+    return Math.max(Math.min(limit - this.#commands, Math.ceil(limit / 2)), probe);
+  }
+
+  get #lateAfter(): Micros {
+    return Math.min(2 * this.#fastest, this.#maxUnloaded) + QUEUE_MICROS;
+  }
+
+  get #maxTarget(): Micros {
+    return 2 * (this.#maxUnloaded + QUEUE_MICROS);
+  }
+
+  /** Whether batches have been late, or have left a backlog, for two rounds. */
+  get isBusy(): boolean {
+    return this.#rounds.length === 2;
+  }
+
+  /** Null unless the cluster is busy, and still completes commands. */
+  pace(now: Micros): Pace | null {
+    const rounds = this.#rounds;
+    if (!this.isBusy || now - this.completedAt > this.#maxTarget) return null;
+    const latencies = rounds.map(({ flight, completedAt }) => completedAt - flight.sentAt);
+    const cost = (amount: (flight: Flight) => number): number =>
+      Math.min(...rounds.map(({ flight, completedAt }) => (completedAt - flight.since) / Math.max(1, amount(flight))));
+    return {
+      minLatency: Math.min(...latencies),
+      maxLatency: Math.max(...latencies),
+      microsPerCommand: cost(({ commands, commandsAhead }) => commands + commandsAhead),
+      microsPerByte: cost(({ bytes, bytesAhead }) => bytes + bytesAhead),
+    };
+  }
+
+  /** No command is waiting. If none is in flight either, the next ones may be entirely different, so the limit lapses. */
+  rest(): void {
+    if (this.isEmpty) this.#lapse();
+  }
+
+  #lapse(): void {
+    this.#commandLimit = UNLIMITED;
+    if (this.#rounds.length > 0) this.#rounds = [];
+  }
+
+  sent(id: number, { commands, bytes, leavesBacklog }: SentBatch, now: Micros): void {
+    if (this.#flights.has(id)) invariant(false, "the admission window counts each batch once", `batch ${id} was sent twice`);
     if (this.isEmpty) this.#busySince = now;
     const since = Math.max(this.#busySince, this.completedAt);
-    this.#flights.set(id, { bytes, bytesAhead: this.#bytes, sentAt: now, since, lastIndex: null });
+    this.#newest = {
+      commands,
+      commandsAhead: this.#commands,
+      leavesBacklog,
+      bytes,
+      bytesAhead: this.#bytes,
+      sentAt: now,
+      since,
+      lastIndex: null,
+      isInDoubt: false,
+    };
+    this.#flights.set(id, this.#newest);
+    this.#commands += commands;
     this.#bytes += bytes;
   }
 
-  placed(id: number, lastIndex: Index): void {
+  placed(id: number, firstIndex: Index): void {
     const flight = this.#flights.get(id);
-    if (flight !== undefined) flight.lastIndex = lastIndex;
+    if (flight !== undefined) flight.lastIndex = firstIndex + flight.commands - 1;
   }
 
   sentAt(id: number): Micros | undefined {
@@ -77,11 +196,17 @@ export class AdmissionWindow {
 
   /** Forgets a batch without measuring it. */
   drop(id: number): void {
-    this.#bytes -= this.#flights.get(id)?.bytes ?? 0;
+    const flight = this.#flights.get(id);
+    if (flight === undefined) return;
     this.#flights.delete(id);
+    if (flight === this.#newest) this.#newest = [...this.#flights.values()].at(-1) ?? null;
+    if (!flight.isInDoubt) this.#bytes -= flight.bytes;
+    this.#commands -= flight.commands;
+    if (this.isEmpty && (this.#bytes !== 0 || this.#commands !== 0))
+      invariant(false, "the admission window counts each batch once", `${this.#commands} commands, ${this.#bytes} bytes remain`);
   }
 
-  /** Presumes that batches are lost if they were sent up to `time` and have had no response. Returns true if there were any. */
+  /** Forgets the batches that were sent up to `time` and have had no response. Returns true if there were any. */
   dropUnanswered(time: Micros): boolean {
     const count = this.#flights.size;
     for (const [id, { sentAt, lastIndex }] of this.#flights) {
@@ -91,17 +216,76 @@ export class AdmissionWindow {
     return this.#flights.size < count;
   }
 
-  applied(index: Index, now: Micros): void {
+  /**
+   * Like `dropUnanswered`, but without proof of the loss. The bytes have left the link, but the commands still count, because a
+   * versioned leader responds only once it has run them.
+   */
+  doubtUnanswered(time: Micros): boolean {
+    let isNews = false;
+    for (const flight of this.#flights.values()) {
+      if (flight.sentAt > time) break;
+      if (flight.lastIndex !== null || flight.isInDoubt) continue;
+      flight.isInDoubt = true;
+      this.#bytes -= flight.bytes;
+      isNews = true;
+    }
+    return isNews;
+  }
+
+  /**
+   * `missedTimeout` is the callers' typical timeout, if they are timing out. `pauseShare` is the share of the unloaded latency for
+   * which the leader may pause between two batches.
+   */
+  applied(index: Index, now: Micros, missedTimeout: Micros = UNLIMITED, pauseShare = 0): void {
     for (const [id, flight] of this.#flights) {
       if (flight.lastIndex === null) continue;
       if (flight.lastIndex > index) return;
       this.drop(id);
-      this.#measure(flight, now);
+      this.completedAt = now;
+      if (!flight.isInDoubt) this.#measureBytes(flight, now);
+      this.#measureCommands(flight, now, missedTimeout, pauseShare);
+      this.#fastest = Math.min(this.#fastest, now - flight.sentAt);
     }
   }
 
-  #measure({ bytes, bytesAhead, sentAt, since }: Flight, now: Micros): void {
-    this.completedAt = now;
+  #measureCommands(flight: Flight, now: Micros, missedTimeout: Micros, pauseShare: number): void {
+    const { leavesBacklog } = flight;
+    const commands = flight.commandsAhead + flight.commands;
+    const duration = Math.max(1, now - flight.since);
+    const target = this.#target(missedTimeout, pauseShare);
+    const isLate = now - flight.sentAt > Math.min(this.#lateAfter, target);
+    if (!isLate && !leavesBacklog && missedTimeout === UNLIMITED) return this.#lapse();
+    this.#noteRound(flight, now);
+    if (this.#commandLimit === UNLIMITED && !(isLate && commands >= MIN_QUEUED_COMMANDS)) return;
+    // A batch that took only the round trip shows that the earlier delay was a stall, so the limit must get out of the way quickly.
+    const mayLeap = duration < this.#maxUnloaded && missedTimeout === UNLIMITED;
+    const leap = mayLeap ? Math.min(QUEUE_MICROS / Math.abs(duration - this.#fastest), MAX_COMMAND_GROWTH) : 0;
+    const limit = Math.floor(commands * Math.max(target / duration, leap)) + EXTRA_COMMANDS;
+    // A batch has entries of one type, so it can be small despite a backlog. It then says little about the capacity.
+    const isPartial =
+      leavesBacklog && duration <= target && commands < this.#commandLimit / 4 && this.#commandLimit !== UNLIMITED;
+    if (limit > this.#commandLimit || !isPartial) this.#commandLimit = limit;
+  }
+
+  /** The latency at which the limit in commands aims. */
+  #target(missedTimeout: Micros, pauseShare: number): Micros {
+    const forPauses = Math.min(
+      PAUSES_PER_TARGET * pauseShare * Math.min(this.#fastest, this.#maxUnloaded),
+      missedTimeout / 4,
+      0.6 * this.#maxTarget,
+    );
+    return Math.min(Math.max(TIMEOUT_SHARE * missedTimeout, this.#lateAfter - QUEUE_MICROS / 2), this.#maxTarget) + forPauses;
+  }
+
+  #noteRound(flight: Flight, completedAt: Micros): void {
+    const last = this.#rounds.at(-1);
+    if (last === undefined || flight.sentAt >= last.completedAt)
+      this.#rounds = [...this.#rounds.slice(-1), { flight, completedAt }];
+    // Of the batches that overlap, a later one that has more ahead of it measures the rate better.
+    else if (flight.since === last.flight.since) this.#rounds = this.#rounds.with(-1, { flight, completedAt });
+  }
+
+  #measureBytes({ bytes, bytesAhead, sentAt, since }: Flight, now: Micros): void {
     const latency = Math.max(1, now - sentAt);
     const isLate = latency > this.#unloaded + QUEUE_MICROS;
     // If a batch is late with so little ahead of it, the path itself has become slower.

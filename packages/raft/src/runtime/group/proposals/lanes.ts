@@ -13,6 +13,10 @@ export class Lanes {
     return this.#lanes.size === 0;
   }
 
+  has(caller: string): boolean {
+    return this.#lanes.has(caller);
+  }
+
   hasCaller(accepts: (caller: string) => boolean): boolean {
     for (const caller of this.#lanes.keys()) if (accepts(caller)) return true;
     return false;

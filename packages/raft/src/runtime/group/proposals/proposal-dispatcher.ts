@@ -6,13 +6,16 @@ import type { ProposeOutcome, ProposeRefusal } from "../../../core/replication/l
 import type { MemberId, Micros, Term } from "../../../core/types.js";
 import type { Clock } from "../../ports.js";
 import type { Execution, Request } from "../machine/execution.js";
-import { notExecuted } from "../outcomes.js";
+import { CONGESTED, notExecuted } from "../outcomes.js";
 import { AdmissionWindow } from "./admission-window.js";
 import type { Proposal } from "./proposal.js";
 import type { Proposals } from "./proposals.js";
+import { chooseShed } from "./shedding.js";
 
 /** The maximum number of commands forwarded in one message. */
 const BATCH_COUNT = 4096;
+/** The commands of a message complete together, so those that the window has held back must not wait for thousands more. */
+const LIMITED_BATCH_COUNT = 256;
 const BATCH_BYTES = 1024 * 1024;
 /**
  * The maximum number of commands that a leader appends per turn. The limit lets followers work on one batch while the leader
@@ -20,9 +23,17 @@ const BATCH_BYTES = 1024 * 1024;
  * saves, because each turn wakes every follower.
  */
 const MAX_PER_TURN = 1024;
+const URGENT_COUNT = 32;
 /** A forwarded request is presumed lost after this many election timeouts without a response or a sign of life. */
 const LOST_TIMEOUTS = 2;
-const CONGESTED = "Commands arrive faster than the cluster completes them: send fewer at a time, or raise timeoutMs.";
+/** Its commands leave the window when a later request gets a response, or after this many election timeouts. */
+const FORGET_TIMEOUTS = 60;
+/** Shedding scans all waiting commands, so it runs at most this often. */
+const SHED_INTERVAL_MICROS = 50_000;
+/** The warning lasts this long after a command was last shed. */
+const WARNING_MICROS = 10_000_000;
+const SHEDDING =
+  "the cluster is overloaded, and this member is shedding commands that could not complete within their timeout: reduce the load, or lower maxPendingProposals to refuse the excess sooner";
 
 export interface DispatcherParts {
   readonly raft: Raft;
@@ -35,6 +46,7 @@ export interface DispatcherParts {
   readonly leadership: () => string;
   readonly newRequestId: () => number;
   readonly schedule: () => void;
+  readonly warn: (message: string) => void;
 }
 
 export class ProposalDispatcher {
@@ -50,6 +62,8 @@ export class ProposalDispatcher {
   linkBusyAt: Micros = 0;
   /** When a forwarded request was last presumed lost. */
   #lostAt: Micros = Number.NEGATIVE_INFINITY;
+  #scannedAt: Micros = Number.NEGATIVE_INFINITY;
+  #shedAt: Micros = Number.NEGATIVE_INFINITY;
 
   constructor(parts: DispatcherParts) {
     this.#parts = parts;
@@ -85,45 +99,78 @@ export class ProposalDispatcher {
     return this.#isThrottled && clock.now() - this.#window.completedAt < LOST_TIMEOUTS * electionMicros ? CONGESTED : null;
   }
 
+  get warnings(): readonly string[] {
+    return this.#parts.clock.now() - this.#shedAt < WARNING_MICROS ? [SHEDDING] : [];
+  }
+
   /** Whether a command is waiting that the window admits. Light callers need no space in it. */
-  get #hasAdmissible(): boolean {
+  get hasAdmissible(): boolean {
     const { proposals, clock } = this.#parts;
-    return proposals.hasWaiting && (this.#window.isEmpty || this.#window.available(clock.now()) > 0 || proposals.hasLightWaiting);
+    const window = this.#window;
+    if (!proposals.hasWaiting || window.isEmpty) return proposals.hasWaiting;
+    const now = clock.now();
+    return (window.available(now) > 0 && window.availableCommands(now) > 0) || proposals.hasLightWithin(window.commandLimit(now));
   }
 
   dispatch(): void {
     const { raft, proposals, execution, schedule, electionMicros } = this.#parts;
     const { currentTerm } = raft;
-    if (this.#windowTerm !== currentTerm) this.#window = new AdmissionWindow(electionMicros);
+    if (this.#windowTerm !== currentTerm) this.#window = new AdmissionWindow(electionMicros, this.#window);
     this.#windowTerm = currentTerm;
     proposals.refuseOtherTerms(raft.role === "leader" && !raft.transferring ? currentTerm : 0);
-    // A batch starts only once the whole log is applied, so the window is empty then, and only limits its size.
-    execution?.step(proposals.hasWaiting, this.#takeForExecution);
+    if (proposals.hasWaiting) this.#shed();
+    execution?.step(this.hasAdmissible, this.#takeForExecution);
     this.#isThrottled = false;
     if (!proposals.hasWaiting) return;
-    while (!this.#isBlocked && this.#hasAdmissible && raft.leaderId !== null && !raft.failed) {
+    while (!this.#isBlocked && this.hasAdmissible && raft.leaderId !== null && !raft.failed) {
       if (raft.role === "leader") {
-        if (execution === null && this.#proposeHere() && this.#hasAdmissible) schedule();
+        if (execution === null && this.#proposeHere() && this.hasAdmissible) schedule();
         break;
       }
       if (!this.#forward()) break;
     }
-    this.#isThrottled = proposals.hasWaiting && !this.#hasAdmissible;
+    this.#isThrottled = proposals.hasWaiting && !this.hasAdmissible;
+  }
+
+  /** This runs before any batch is taken, because it calls back into callers, who may abandon or add other commands. */
+  #shed(): void {
+    const { raft, clock, proposals, warn } = this.#parts;
+    const now = clock.now();
+    if (now - this.#scannedAt < SHED_INTERVAL_MICROS || raft.leaderId === null) return;
+    const pace = this.#window.pace(now);
+    if (pace === null) return;
+    this.#scannedAt = now;
+    const shed = chooseShed(proposals, pace, now);
+    if (shed.length === 0) return;
+    const isNew = this.warnings.length === 0;
+    this.#shedAt = now;
+    proposals.shed(shed, now);
+    if (isNew) warn(SHEDDING);
   }
 
   /** Frees the part of the window that has been applied or lost. */
   endTurn(now: Micros): void {
-    if (this.#window.isEmpty && !this.#isThrottled) return;
-    const { raft, schedule } = this.#parts;
-    this.#dropLost(now);
-    this.#window.applied(raft.lastApplied, now);
-    if (this.#isThrottled && this.#hasAdmissible) schedule();
+    const { raft, proposals, execution, schedule } = this.#parts;
+    if (!this.#window.isEmpty) {
+      this.#dropLost(now);
+      // A versioned leader may wait for one round trip between batches. A follower's latency consists of two.
+      const pauseShare = execution === null ? 0 : raft.role === "leader" ? 1 : 0.5;
+      this.#window.applied(raft.lastApplied, now, proposals.isTimingOut(now) ? proposals.typicalTimeout : undefined, pauseShare);
+    }
+    if (!proposals.hasWaiting) this.#window.rest();
+    // Timeouts during an election or a stall are no evidence of overload.
+    if (!this.#window.isBusy) proposals.forgetTimeouts();
+    if (this.#isThrottled && this.hasAdmissible) schedule();
   }
 
   #dropLost(now: Micros): void {
-    const { electionMicros } = this.#parts;
+    const { raft, proposals, electionMicros } = this.#parts;
+    if (raft.role === "leader") return;
     const isSilent = now - this.linkBusyAt >= LOST_TIMEOUTS * electionMicros;
-    this.#presumeLost(now - (isSilent ? LOST_TIMEOUTS : MAX_EXCUSED_TIMEOUTS) * electionMicros);
+    const hasNewDoubt = this.#window.doubtUnanswered(now - (isSilent ? LOST_TIMEOUTS : MAX_EXCUSED_TIMEOUTS) * electionMicros);
+    // If commands are waiting, the response to the next one settles the doubt. Retries would only add to the backlog.
+    if (hasNewDoubt && !proposals.hasWaiting) this.#lostAt = now;
+    this.#window.dropUnanswered(now - FORGET_TIMEOUTS * electionMicros);
   }
 
   #presumeLost(sentUpTo: Micros): void {
@@ -135,12 +182,18 @@ export class ProposalDispatcher {
   #admit(id: number, maxCount: number, maxBytes: number, now: Micros): Proposal[] {
     const { proposals } = this.#parts;
     const available = Math.min(this.#window.available(now), maxBytes, BATCH_BYTES);
-    const batch = available > 0 ? proposals.takeWaiting(maxCount, available) : [];
+    // Urgent commands must not wait for their turn among thousands of callers, so even a full batch leaves space for them.
+    const count = Math.min(this.#window.availableCommands(now), proposals.hasUrgentWaiting ? maxCount - URGENT_COUNT : maxCount);
+    const limit = this.#window.commandLimit(now);
+    // The window can have closed since it was found open, because time has passed, but a batch must not be empty.
+    const takesAny = (available > 0 && count > 0) || !proposals.hasLightWithin(limit);
+    let batch = takesAny ? proposals.takeWaiting(Math.max(1, count), available) : [];
     let bytes = 0;
     for (const { command } of batch) bytes += command.length;
-    this.#window.sent(id, bytes, now);
-    if (!proposals.hasWaiting || batch.length === maxCount) return batch;
-    return batch.concat(proposals.takeLight(maxCount - batch.length, BATCH_BYTES, batch[0]?.entryType));
+    if (batch.length < maxCount && proposals.hasWaiting && proposals.hasLightWithin(limit))
+      batch = batch.concat(proposals.takeLight(maxCount - batch.length, BATCH_BYTES, batch[0]?.entryType, limit));
+    this.#window.sent(id, { commands: batch.length, bytes, leavesBacklog: proposals.hasWaiting }, now);
+    return batch;
   }
 
   #proposeHere(): boolean {
@@ -174,7 +227,8 @@ export class ProposalDispatcher {
     const { leaderId } = raft;
     const now = clock.now();
     const requestId = newRequestId();
-    const batch = this.#admit(requestId, BATCH_COUNT, this.#window.batchBytes, now);
+    const maxCount = Number.isFinite(this.#window.commandLimit(now)) ? LIMITED_BATCH_COUNT : BATCH_COUNT;
+    const batch = this.#admit(requestId, maxCount, this.#window.batchBytes, now);
     const commands = batch.map((proposal) => proposal.command);
     if (leaderId === null || !raft.forward(now, requestId, commands, batch[0]?.entryType)) {
       this.#conclude(requestId, batch, { refusal: "notLeader" });
@@ -194,10 +248,11 @@ export class ProposalDispatcher {
 
   /** Handles the leader's response to forwarded commands. */
   handleResponse({ requestId, firstIndex, entryTerm, refusal }: ProposeResponse): void {
-    const { raft, proposals } = this.#parts;
+    const { raft, clock, proposals } = this.#parts;
     const batch = proposals.takeForwarded(requestId);
     this.#conclude(requestId, batch, refusal === null ? { firstIndex, term: entryTerm } : { refusal });
     if (refusal !== null) return;
+    this.linkBusyAt = clock.now();
     // The leader appends requests in order, so the responses to earlier ones would have come first.
     this.#presumeLost((this.#window.sentAt(requestId) ?? 0) - 1);
     // If the response came late, some entries were applied before their index was known, and their results are lost.
@@ -211,7 +266,7 @@ export class ProposalDispatcher {
       this.#window.drop(requestId);
       if (batch.length > 0) this.#refused(batch, outcome.refusal);
     } else {
-      this.#window.placed(requestId, outcome.firstIndex + Math.max(0, batch.length - 1));
+      this.#window.placed(requestId, outcome.firstIndex);
       this.#parts.proposals.placed(batch, outcome.firstIndex, outcome.term);
     }
   }

@@ -23,6 +23,20 @@ export interface Moment {
   time: Micros;
   /** Called when a proposal is about to time out. It may move `time` forward. */
   extend?(proposal: Proposal): void;
+  /** The call of which a session's proposal is one attempt. `time` is then the end of that attempt. */
+  readonly call?: { readonly start: Micros; readonly timeout: Micros };
+}
+
+/**
+ * @internal The caller of the few commands that must get through an overload, such as lease renewals. They bypass the queue, have
+ * capacity of their own, and are never shed.
+ */
+export const URGENT_CALLER = "quorate: urgent";
+/** The same for the keep-alives of sessions, because a batch has entries of one type. */
+export const KEEP_ALIVE_CALLER = "quorate: keep-alive";
+
+export function isUrgent(caller: string): boolean {
+  return caller === URGENT_CALLER || caller === KEEP_ALIVE_CALLER;
 }
 
 export interface Proposal {
@@ -77,6 +91,14 @@ export function createProposal(
     previous: null,
     next: null,
   };
+}
+
+export function startOf({ since }: Proposal): Micros {
+  return since.call?.start ?? since.time;
+}
+
+export function timeoutOf({ since, timeout }: Proposal): Micros {
+  return since.call?.timeout ?? timeout;
 }
 
 export function expiryOf({ since, timeout }: Proposal): Micros {

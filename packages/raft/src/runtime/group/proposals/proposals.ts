@@ -4,14 +4,15 @@
  * and never will be. If no entry is applied there before the deadline, the outcome is unknown.
  */
 
+import { invariant } from "../../../core/invariants.js";
 import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
 import { PayloadArena } from "../../log/record.js";
-import { notExecuted, unknownOutcome, WHO_IS_UP } from "../outcomes.js";
+import { CONGESTED, notExecuted, unknownOutcome, WHO_IS_UP } from "../outcomes.js";
 import type { SessionReply } from "../sessions/table.js";
 import { Lanes } from "./lanes.js";
-import { expiryOf, type Proposal, ProposalList } from "./proposal.js";
+import { expiryOf, isUrgent, KEEP_ALIVE_CALLER, type Proposal, ProposalList, timeoutOf, URGENT_CALLER } from "./proposal.js";
 
 /** Proposals that were forwarded to a leader in one request, and await its response. */
 interface Forwarded {
@@ -33,6 +34,12 @@ export interface Held {
 /** A caller is light while its pending commands fit both this size and its equal share of the total. */
 const LIGHT_BYTES = 8 * 1024;
 const TOTAL_LIGHT_BYTES = 128 * 1024;
+/** While the window limits the number of commands, light callers also share a quarter of that limit, or at least this many. */
+const MIN_LIGHT_COMMANDS = 8;
+/** A few very patient callers must not dominate the mean timeout. */
+const MAX_TYPICAL_TIMEOUT = 10_000_000;
+const TIMING_OUT_MICROS = 10_000_000;
+const URGENT_CALLERS = [URGENT_CALLER, KEEP_ALIVE_CALLER];
 const NOTHING: Held = { count: 0, bytes: 0 };
 const EMPTY = new Uint8Array(0);
 const NEVER = Number.MAX_SAFE_INTEGER;
@@ -54,7 +61,10 @@ export class Proposals {
   #appliedTerm: Term = 0;
   #count = 0;
   #bytes = 0;
+  #namedCount = 0;
   #namedBytes = 0;
+  #timeoutSum: Micros = 0;
+  #timedOutAt: Micros = Number.NEGATIVE_INFINITY;
   /** Proposals that are restricted to one term, in any state. */
   readonly #bound = new Set<Proposal>();
   /** The pending commands of each named caller, in any state. */
@@ -81,6 +91,37 @@ export class Proposals {
     return this.#nextExpiry;
   }
 
+  get waiting(): Iterable<Proposal> {
+    return this.#waiting;
+  }
+
+  /** The mean timeout of the pending commands. */
+  get typicalTimeout(): Micros {
+    return this.#count === 0 ? MAX_TYPICAL_TIMEOUT : this.#timeoutSum / this.#count;
+  }
+
+  /** Whether a call has recently timed out or been shed, other than an unusually impatient one. */
+  isTimingOut(now: Micros): boolean {
+    return now - this.#timedOutAt < TIMING_OUT_MICROS;
+  }
+
+  forgetTimeouts(): void {
+    this.#timedOutAt = Number.NEGATIVE_INFINITY;
+  }
+
+  #noteTimeouts(proposals: readonly Proposal[], now: Micros): void {
+    if (proposals.some((proposal) => timeoutOf(proposal) >= this.typicalTimeout / 2)) this.#timedOutAt = now;
+  }
+
+  /** At most this share of the pending commands is served before the caller's last one, because callers take turns. */
+  shareAhead(caller: string): number {
+    return Math.min(1, (this.#countOf(caller) * (this.#callers.size + 1)) / this.#count);
+  }
+
+  #countOf(caller: string): number {
+    return caller === "" ? this.#count - this.#namedCount : this.heldBy(caller).count;
+  }
+
   /** Copies a command into a shared buffer. Allocating a buffer per command would double the cost of a small command. */
   copy(command: Uint8Array): Uint8Array {
     return this.room.copy(command, 0, command.length);
@@ -98,10 +139,13 @@ export class Proposals {
     return this.#callers.get(caller) ?? NOTHING;
   }
 
-  #hold({ caller, command }: Proposal, by: 1 | -1): void {
+  #hold(proposal: Proposal, by: 1 | -1): void {
+    const { caller, command } = proposal;
+    this.#timeoutSum += by * Math.min(timeoutOf(proposal), MAX_TYPICAL_TIMEOUT);
     this.#count += by;
     this.#bytes += by * command.length;
     if (caller === "") return;
+    this.#namedCount += by;
     this.#namedBytes += by * command.length;
     const held = this.#callers.get(caller);
     if (held === undefined) {
@@ -134,19 +178,47 @@ export class Proposals {
     return this.#waiting.take(maxCount, maxBytes);
   }
 
-  readonly #isLight = (caller: string): boolean =>
-    (caller === "" ? this.#bytes - this.#namedBytes : this.heldBy(caller).bytes) <=
-    Math.min(LIGHT_BYTES, TOTAL_LIGHT_BYTES / (this.#callers.size + 1));
-
-  get hasLightWaiting(): boolean {
-    return this.#waiting.hasCaller(this.#isLight);
+  #lightCount(commandLimit: number): number {
+    return Math.max(commandLimit / 4, MIN_LIGHT_COMMANDS) / (this.#callers.size + 1);
   }
 
-  /** Like `takeWaiting`, but only from light callers, and only of `entryType` if that is given. */
-  takeLight(maxCount: number, maxBytes: number, entryType?: Proposal["entryType"]): Proposal[] {
+  #isLight(caller: string, commandLimit: number): boolean {
+    const bytes = caller === "" ? this.#bytes - this.#namedBytes : this.heldBy(caller).bytes;
+    if (isUrgent(caller)) return bytes <= TOTAL_LIGHT_BYTES;
+    if (this.#countOf(caller) > this.#lightCount(commandLimit)) return false;
+    return bytes <= Math.min(LIGHT_BYTES, TOTAL_LIGHT_BYTES / (this.#callers.size + 1));
+  }
+
+  /** @deprecated Use `hasLightWithin`. */
+  get hasLightWaiting(): boolean {
+    return this.hasLightWithin(Number.POSITIVE_INFINITY);
+  }
+
+  /** Whether a light caller is waiting, given the window's limit in commands. */
+  hasLightWithin(commandLimit: number): boolean {
+    // This runs in every turn, so it must not visit thousands of callers of which none can be light.
+    if (this.#lightCount(commandLimit) < 1) return this.hasUrgentWaiting;
+    return this.#waiting.hasCaller((caller) => this.#isLight(caller, commandLimit));
+  }
+
+  get hasUrgentWaiting(): boolean {
+    return URGENT_CALLERS.some((caller) => this.#waiting.has(caller) && this.#isLight(caller, 0));
+  }
+
+  /** Like `takeWaiting`, but only from light callers, urgent ones first, and only of `entryType` if that is given. */
+  takeLight(
+    maxCount: number,
+    maxBytes: number,
+    entryType?: Proposal["entryType"],
+    commandLimit = Number.POSITIVE_INFINITY,
+  ): Proposal[] {
+    let type = entryType;
     const accepts = (first: Proposal): boolean =>
-      (entryType ?? first.entryType) === first.entryType && this.#isLight(first.caller);
-    return this.#waiting.take(maxCount, maxBytes, accepts);
+      (type ?? first.entryType) === first.entryType && this.#isLight(first.caller, commandLimit);
+    if (!this.hasUrgentWaiting) return this.#waiting.take(maxCount, maxBytes, accepts);
+    const urgent = this.#waiting.take(maxCount, maxBytes, (first) => isUrgent(first.caller) && accepts(first));
+    type ??= urgent[0]?.entryType;
+    return urgent.concat(this.#waiting.take(maxCount - urgent.length, maxBytes, accepts));
   }
 
   /** Requeues proposals that were refused or could not be sent, unless they have been settled in the meantime. */
@@ -291,6 +363,17 @@ export class Proposals {
     for (const proposal of proposals) this.#settle(proposal, error, null);
   }
 
+  /** Ends waiting proposals before their deadline. The code is not `overloaded`, which means that a call was never accepted. */
+  shed(proposals: readonly Proposal[], now: Micros): void {
+    this.#noteTimeouts(proposals, now);
+    for (const proposal of proposals) {
+      invariant(proposal.state === "waiting", "only a command that has not left this node is shed", proposal.state);
+      this.#waiting.remove(proposal);
+    }
+    const message = `the command could not have completed within timeoutMs; it was not executed. ${CONGESTED}`;
+    this.refuse(proposals, notExecuted("timeout", message, null, undefined, "shed"));
+  }
+
   /** Settles a proposal whose caller has given up. A command that has not left this node will not be executed. */
   abandon(proposal: Proposal, code: "timeout" | "aborted"): void {
     const why = code === "timeout" ? "timeoutMs elapsed" : "the signal was aborted";
@@ -320,6 +403,7 @@ export class Proposals {
     };
     this.#each(check);
     this.#nextExpiry = earliest;
+    this.#noteTimeouts(expired, now);
     for (const proposal of expired) this.abandon(proposal, "timeout");
     // A request whose response was lost is forgotten once its last proposal is settled.
     for (const [requestId, { proposals }] of this.#forwarded) {

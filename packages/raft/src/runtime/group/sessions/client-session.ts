@@ -62,7 +62,7 @@ export class ClientSession<Machine extends StateMachine> {
   readonly #waiting = new Set<number>();
   /** The error for all further requests, once the session has ended. */
   #over: RaftError | null = null;
-  /** True if a request was made since the timer was set. */
+  /** True if a command has reached the session table since the timer was set. One that was refused or shed renews nothing. */
   #used = true;
   #timer: TimerHandle | null = null;
 
@@ -114,6 +114,7 @@ export class ClientSession<Machine extends StateMachine> {
     const request = { kind: "command", session: this.id, sequence, lowestWaiting, command } as const;
     const giveUp = this.#ask(request, timeoutMs, (error, reply) => {
       this.#waiting.delete(sequence);
+      if (reply !== null) this.#used = true;
       // The command was refused before being submitted, so its sequence number can be reused.
       if (!asked && error?.outcome === "not-executed") this.#nextSequence = sequence;
       if (reply?.type === "result") settle(null, reply);
@@ -152,7 +153,6 @@ export class ClientSession<Machine extends StateMachine> {
   }
 
   #ask(request: SessionRequest, timeoutMs: number | undefined, settle: Settle<SessionReply>): GiveUp {
-    this.#used = true;
     return retryUntilKnown(this.#node, request, timeoutMs, (error, reply, inDoubt) => {
       if (reply?.type === "expired") this.#end(ended(this.id, "has expired", false));
       const failure = error ?? (reply === null || isSuccess(reply) ? null : errorOf(reply, this.id, inDoubt));

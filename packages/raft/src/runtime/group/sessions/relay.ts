@@ -4,7 +4,7 @@ import { invalid } from "../../api/given-options.js";
 import type { ProposeResult, SessionPosition } from "../../api/node.js";
 import { type GiveUp, type Settle, settleNow } from "../outcomes.js";
 import type { SettleProposal } from "../proposals/proposal.js";
-import { checkCaller, checkTimeout, deadline, type RequestTarget, refuseSize, submitSessionRequest } from "../requests.js";
+import { checkCaller, checkTimeout, micros, type RequestTarget, refuseSize, submitSessionRequest } from "../requests.js";
 import { errorOf } from "./client-session.js";
 import { encodeSessionRequest } from "./request.js";
 
@@ -28,7 +28,8 @@ export function relayCommand(
     // A client does not send numbers that it has given up, so the ID now belongs to another client, or this copy is late.
     else settle(error ?? errorOf(reply?.type === "forgotten" ? { type: "expired" } : (reply ?? null), id, false), null);
   };
-  return submitSessionRequest(node, request, { time: deadline(node, timeoutMs) }, applied, caller === "" ? LANE : caller);
+  const call = { start: node.clock.now(), timeout: micros(timeoutMs) };
+  return submitSessionRequest(node, request, { time: call.start + call.timeout, call }, applied, caller === "" ? LANE : caller);
 }
 
 function checkPosition({ id, sequence, lowestWaiting }: SessionPosition): RaftError | null {

@@ -5,8 +5,8 @@
 import { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
 import { type GiveUp, notExecuted, unexplained, unknownOutcome } from "../outcomes.js";
-import type { Moment, SettleProposal } from "../proposals/proposal.js";
-import { deadline, type RequestTarget, submitSessionRequest } from "../requests.js";
+import { KEEP_ALIVE_CALLER, type Moment, type SettleProposal } from "../proposals/proposal.js";
+import { micros, type RequestTarget, submitSessionRequest } from "../requests.js";
 import { encodeSessionRequest, type SessionRequest } from "./request.js";
 import type { SessionReply } from "./table.js";
 
@@ -22,8 +22,9 @@ export function retryUntilKnown(
 ): GiveUp {
   // Encode the request once and resend the same bytes, so that the session table treats every copy identically.
   const request = encodeSessionRequest(asked);
-  const expiresAt = deadline(node, timeoutMs);
-  const caller = asked.kind === "open" ? "new sessions" : `session ${asked.session}`;
+  const call = { start: node.clock.now(), timeout: micros(timeoutMs) };
+  const expiresAt = call.start + call.timeout;
+  const caller = callerOf(asked);
   const { clock, options } = node;
   const pause = Math.ceil((options.heartbeatIntervalMs * 1000) / 2);
   // Messages can be lost silently, so each attempt times out after about the length of an election, and later attempts wait
@@ -46,6 +47,7 @@ export function retryUntilKnown(
     const begun = clock.now();
     const until: Moment = {
       time: Math.min(expiresAt, begun + patience),
+      call,
       extend(proposal) {
         if (node.running?.driver.dispatcher.mayBeLost(proposal, begun) === false)
           until.time = Math.min(expiresAt, clock.now() + 2 * pause);
@@ -90,7 +92,14 @@ export function retryUntilKnown(
   };
 }
 
-function isRetryable({ code }: RaftError, inDoubt: boolean): boolean {
+function callerOf(request: SessionRequest): string {
+  if (request.kind === "keepAlive") return KEEP_ALIVE_CALLER;
+  return request.kind === "open" ? "new sessions" : `session ${request.session}`;
+}
+
+function isRetryable({ code, reason }: RaftError, inDoubt: boolean): boolean {
+  // Another attempt would have even less time.
+  if (reason === "shed") return false;
   switch (code) {
     case "notLeader":
     case "leadershipLost":

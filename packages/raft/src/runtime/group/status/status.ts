@@ -66,6 +66,7 @@ export function statusOf(group: StatusSource): NodeStatus {
       ...(wrong === null ? [] : [wrong]),
       ...divergences.map(describeDivergence),
       ...machineWarnings,
+      ...(group.running?.driver.dispatcher.warnings ?? []),
       ...(damage === null ? [] : [damage]),
       ...obstacles,
     ],
