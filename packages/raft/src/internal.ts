@@ -37,6 +37,7 @@ export {
   shown,
 } from "./runtime/api/given-options.js";
 export { parseCluster } from "./runtime/api/member-options.js";
+export { URGENT_CALLER } from "./runtime/api/node-call-options.js";
 export type { Founder } from "./runtime/api/node-options.js";
 export {
   asNumber,
@@ -58,7 +59,6 @@ export { isEveryAddress } from "./runtime/api/reachable-address.js";
 export { checkSecret } from "./runtime/api/secret.js";
 export { type ErrorSubject, type OptionNamer, StructuredError, type Wording } from "./runtime/api/structured-error.js";
 export { clusterIdOf, hexadecimal } from "./runtime/cluster-id.js";
-export { URGENT_CALLER } from "./runtime/group/proposals/proposal.js";
 export { decodeSessionEntry } from "./runtime/group/sessions/request.js";
 export { type BackupHead, BackupReader } from "./runtime/group/snapshots/backup-file.js";
 export { worstOf } from "./runtime/log/finding.js";

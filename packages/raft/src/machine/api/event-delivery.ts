@@ -9,6 +9,7 @@ import { setMaxListeners } from "node:events";
 import { RaftError } from "../../runtime/api/errors.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import { DAY_MS, MAX_RETRY_DELAY_MS } from "../../runtime/api/machine-options.js";
+import { URGENT_CALLER } from "../../runtime/api/node-call-options.js";
 import type { MachineCodec } from "../values/codec.js";
 import { describeThrown } from "../values/errors.js";
 import type { Applied } from "../versioned/applied.js";
@@ -48,7 +49,7 @@ const MAX_UNACKNOWLEDGED = 512;
 /** Their entry fits the lowest `maxEntryBytes`. */
 const EVENTS_PER_ACKNOWLEDGEMENT = 100;
 /** With a lane of their own, acknowledgements do not wait behind the commands that fill the backlog. */
-const ACKNOWLEDGING = { caller: "quorate:events" };
+const ACKNOWLEDGING = { caller: URGENT_CALLER };
 const handledNodes = new WeakSet<object>();
 
 export class EventDelivery implements EventHandling {

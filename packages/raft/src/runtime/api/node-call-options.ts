@@ -25,3 +25,9 @@ export const NODE_CALL_OPTIONS = {
   },
   close: { handOver: SWITCH },
 } satisfies Record<string, OptionRules>;
+
+/**
+ * The caller of the few commands that must get through an overload, such as lease renewals. They bypass the queue, have
+ * capacity of their own, and are never shed.
+ */
+export const URGENT_CALLER = "quorate: urgent";

@@ -96,7 +96,8 @@ export class ProposalDispatcher {
   /** Explains a timeout if commands are queueing although they complete. Null otherwise. */
   get congestion(): string | null {
     const { clock, electionMicros } = this.#parts;
-    return this.#isThrottled && clock.now() - this.#window.completedAt < LOST_TIMEOUTS * electionMicros ? CONGESTED : null;
+    const isQueueing = this.#isThrottled || this.#window.isBusy;
+    return isQueueing && clock.now() - this.#window.completedAt < LOST_TIMEOUTS * electionMicros ? CONGESTED : null;
   }
 
   get warnings(): readonly string[] {

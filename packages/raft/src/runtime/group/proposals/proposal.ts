@@ -2,6 +2,7 @@
 import type { Index, Micros, ProposedType, Term } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
+import { URGENT_CALLER } from "../../api/node-call-options.js";
 import type { SessionReply } from "../sessions/table.js";
 
 /**
@@ -27,12 +28,7 @@ export interface Moment {
   readonly call?: { readonly start: Micros; readonly timeout: Micros };
 }
 
-/**
- * @internal The caller of the few commands that must get through an overload, such as lease renewals. They bypass the queue, have
- * capacity of their own, and are never shed.
- */
-export const URGENT_CALLER = "quorate: urgent";
-/** The same for the keep-alives of sessions, because a batch has entries of one type. */
+/** Like `URGENT_CALLER`, for the keep-alives of sessions, because a batch has entries of one type. */
 export const KEEP_ALIVE_CALLER = "quorate: keep-alive";
 
 export function isUrgent(caller: string): boolean {

@@ -8,11 +8,12 @@ import { invariant } from "../../../core/invariants.js";
 import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
+import { URGENT_CALLER } from "../../api/node-call-options.js";
 import { PayloadArena } from "../../log/record.js";
 import { CONGESTED, notExecuted, unknownOutcome, WHO_IS_UP } from "../outcomes.js";
 import type { SessionReply } from "../sessions/table.js";
 import { Lanes } from "./lanes.js";
-import { expiryOf, isUrgent, KEEP_ALIVE_CALLER, type Proposal, ProposalList, timeoutOf, URGENT_CALLER } from "./proposal.js";
+import { expiryOf, isUrgent, KEEP_ALIVE_CALLER, type Proposal, ProposalList, timeoutOf } from "./proposal.js";
 
 /** Proposals that were forwarded to a leader in one request, and await its response. */
 interface Forwarded {
