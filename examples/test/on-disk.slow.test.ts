@@ -1,10 +1,12 @@
 /** Runs the on-disk example with real processes and files, and kills a process with SIGKILL while it is writing. */
-import { appendFileSync, readFileSync, statSync } from "node:fs";
+import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { openRaftNode, restoreDirectory } from "@quorate/raft";
 import { type Child, freePorts, Processes, until } from "@quorate/test-support";
-import { afterEach, expect, test } from "vitest";
-import { type Change, TransactionFile } from "../on-disk/transaction-file.js";
+import { afterEach, test as anyTest, expect } from "vitest";
+
+const test = anyTest.skipIf(!isBuiltin("node:sqlite"));
 
 const TALLY = fileURLToPath(new URL("../dist/on-disk/tally.js", import.meta.url));
 
@@ -71,7 +73,7 @@ test("a member that is repeatedly killed while writing neither loses, duplicates
   expect(last).toBeLessThanOrEqual(total + 10);
 });
 
-test("a member that was down for long receives the others' state, although they keep no snapshots", async () => {
+test("a member that was down for long receives the others' state, and its backup outlives them", async () => {
   const data = processes.folder();
   const [port] = await freePorts(3);
   const start = async (name: string): Promise<Child> => processes.node(name, TALLY, [name], { DATA: data, PORT: String(port) });
@@ -85,42 +87,37 @@ test("a member that was down for long receives the others' state, although they 
   expect(await count(a, "tea")).toBe(76);
   const back = await open(await start("c"));
   expect([await count(back, "tea"), await count(back, "coffee")]).toEqual([76, 75]);
-  expect(readFileSync(join(data, "c", "tally")).includes("coffee")).toBe(true);
+  expect(await ask(back, "tea many")).toMatch(/^tea is unchanged/);
+
+  for (const member of [a, b]) member.kill("SIGKILL");
+  await Promise.all([a.ended, b.ended]);
+  const [file, directory] = [join(data, "last backup"), join(data, "restored")];
+  expect(await ask(back, `backup ${file}`)).toMatch(/^the backup is complete/);
+  const member = { name: "a", address: `127.0.0.1:${port}` };
+  await restoreDirectory(file, directory, { ...member, token: "new" });
+  const { Tally } = await import("../on-disk/sqlite-machine.js");
+  const stateMachine = () => new Tally(join(directory, "tally.sqlite"));
+  await using node = await openRaftNode({ id: "a", cluster: [member], clusterToken: "new", directory, stateMachine });
+  expect(await node.read((tally) => [tally.count("tea"), tally.count("coffee")])).toEqual([76, 75]);
 });
 
-test("the file holds only whole transactions after a torn write, and is rewritten when it is mostly obsolete", () => {
-  const path = join(processes.folder(), "file");
-  const text = (file: TransactionFile): string =>
-    [...file.frozen()].map(([key, value]) => `${key}=${value.toString()}`).join(" ");
-  const change = (key: string, value: string | null): Change => [key, value === null ? null : Buffer.from(value)];
-  const file = new TransactionFile(path);
-  file.write([change("a", "1"), change("b", "2")]);
-  file.write([change("a", "3"), change("b", null), change("c", "")]);
-  expect(text(file)).toBe("a=3 c=");
-  const frozen = file.frozen();
-  const whole = readFileSync(path);
-  file.close();
-  for (let length = 0; length < whole.length; length += 1) {
-    const cut = join(processes.folder(), "cut");
-    appendFileSync(cut, whole.subarray(0, length));
-    const opened = new TransactionFile(cut);
-    expect(["", "a=1 b=2"]).toContain(text(opened));
-    opened.write([change("d", "4")]);
-    opened.close();
-    const again = new TransactionFile(cut);
-    expect(text(again)).toMatch(/(^|a=1 b=2 )d=4$/);
-    again.close();
+test("a snapshot omits later commands, and replaces another state only with its last chunk", async () => {
+  const { Tally } = await import("../on-disk/sqlite-machine.js");
+  const [source, target] = [new Tally(join(processes.folder(), "db")), new Tally(join(processes.folder(), "db"))];
+  const commands = (...lines: string[]) => lines.map((line) => ({ index: 1, term: 1, data: Buffer.from(line) }));
+  const names = Array.from({ length: 2500 }, (_, index) => `n${index}`);
+  source.apply(commands(...names.map((name) => `${name} 1`)));
+  target.apply(commands("old 7"));
+  const snapshot = source.snapshot();
+  source.apply(commands("n0 1", "n999 1", "new 1"));
+  const chunks = [...snapshot];
+  expect(chunks).toHaveLength(3);
+  target.durable.beginRestore();
+  for (const chunk of chunks) {
+    expect([target.count("old"), target.count("n0")]).toEqual([7, 0]);
+    target.restore(chunk, chunk === chunks.at(-1));
   }
-  expect([...frozen].map(([key]) => key)).toEqual(["a", "c"]);
-  const large = new TransactionFile(path);
-  for (let round = 0; round < 40; round += 1) large.write([["big", Buffer.alloc(40_000, round)]]);
-  let synced = 0;
-  large.sync((error) => {
-    expect(error).toBeNull();
-    synced += 1;
-  });
-  expect(synced).toBe(1);
-  expect(statSync(path).size).toBeLessThan(50_000);
-  expect(large.get("big")?.[5]).toBe(39);
-  large.close();
+  expect(new Set(names.map((name) => target.count(name)))).toEqual(new Set([1]));
+  expect([target.count("old"), target.count("new")]).toEqual([0, 0]);
+  for (const { durable } of [source, target]) durable.close();
 });
