@@ -44,6 +44,10 @@ export const SUITES = {
     numbers: { seeds: "RECOVERY_SEEDS", "first-seed": "RECOVERY_FIRST_SEED" },
     env: { RECOVERY_SEEDS: "1000" },
   },
+  drills: {
+    about: "nodes, replicas and hosts, in memory and on disk, are backed up, restored, recovered, replaced and verified",
+    files: [`${RAFT}/proof/drills.slow.test.ts`, `${RAFT}/runtime/process/restore-group.slow.test.ts`],
+  },
   reference: {
     about: "a model written from the paper must accept every step of simulated clusters",
     files: [`${RAFT}/sim/reference/reference.slow.test.ts`],

@@ -31,6 +31,7 @@ try {
         ...["upgrade.suite", "jobs-upgrade.suite", "machine-upgrade.suite"].map(
           (name) => `packages/quorate/test/proof/${name}.test.ts`,
         ),
+        "packages/raft/test/proof/drills.slow.test.ts",
         "examples/test/seats.slow.test.ts",
       ],
       { stdio: "inherit", env: { ...process.env, OLD_PROGRAM: program } },

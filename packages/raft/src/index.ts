@@ -69,6 +69,7 @@ export {
   type MembershipProgress,
   type MembershipResult,
   type NewMember,
+  type NodeBackupOptions,
   type NodeEvent,
   type NodeLogger,
   type NodeReadiness,

@@ -85,15 +85,16 @@ function promised<T>(body: () => Task<T>): Promise<T> {
 
 /**
  * Reports the contents of a stopped node's data directory and any damage, without modifying it. `entries` selects the range of
- * log entries whose data is included.
+ * log entries whose data is included, and `group` selects one of a host's groups.
  */
 export function inspectDirectory(
   directory: string,
   entries: { readonly from: number; readonly to: number } | null = null,
+  group?: string,
 ): Promise<ScannedDirectory> {
   const disk = createDisk(directory);
   const keeps = (index: number): boolean => entries !== null && index >= entries.from && index <= entries.to;
-  return promised(() => lookingAt(disk, () => scanDirectory(disk, keeps)));
+  return promised(() => lookingAt(disk, () => scanDirectory(disk, keeps, group)));
 }
 
 /** Reads the start of the state in a backup or a data directory, so that a tool can recognize which state machine wrote it. */
@@ -103,16 +104,20 @@ export async function sampleData(path: string): Promise<DataSample> {
   return sample.chunk !== null || sample.commands.length > 0 ? sample : await promised(() => sampleDirectory(createDisk(path)));
 }
 
-/** Backs up a stopped node's data directory to a new file. */
+/** Backs up a stopped node's data directory to a new file. For a host, `group` names the group to back up. */
 export function backUpDirectory(
   directory: string,
   file: string,
-  { uncommitted = false, ...options }: { readonly uncommitted?: boolean } & ProgressOptions = {},
+  {
+    uncommitted = false,
+    group,
+    ...options
+  }: { readonly uncommitted?: boolean; readonly group?: string | undefined } & ProgressOptions = {},
 ): Promise<DirectoryBackup> {
   const { disk, name } = locateFile(file);
   const takenAt = new Date().toISOString();
   return promised(() =>
-    backUpOnDisk(observed(createDisk(directory), options), observed(disk, options), name, { uncommitted, takenAt }),
+    backUpOnDisk(observed(createDisk(directory), options), observed(disk, options), name, { uncommitted, takenAt, group }),
   );
 }
 

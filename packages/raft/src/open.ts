@@ -1,5 +1,5 @@
 /** Opens a node, or a host of many groups, on the real ports, and wraps it in promises. */
-import { createClock, createDisk, createRandom, createTransport } from "./platform/index.js";
+import { createClock, createDisk, createRandom, createTransport, locateFile } from "./platform/index.js";
 import { logHost, logNode, writerOf } from "./platform/log/logger.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
 import { warnOfProblems } from "./replica.js";
@@ -87,7 +87,7 @@ export async function openRaftHost<Machine extends StateMachine>(
     host.open((error) => {
       if (error !== null) return refused(error);
       logHost(host, writerOf(options.logger));
-      opened(createHostApi(host));
+      opened(createHostApi(host, locateFile));
     });
   }).catch(rethrow);
 }

@@ -400,6 +400,10 @@ export class Raft {
     const { logStart, logStartTicket, completedTicket } = this.#state.persistence;
     return logStart === null && logStartTicket <= completedTicket;
   }
+  /** @internal Whether `dismiss` is in effect. The log may still list this server. */
+  get isDismissed(): boolean {
+    return this.#state.dismissed;
+  }
   get snapshot(): SnapshotMetadata {
     return this.#state.snapshot;
   }

@@ -13,6 +13,7 @@ export function createClock(): Clock {
   const now = (): number => Math.floor(performance.now() * 1000);
   return {
     now,
+    date: () => new Date().toISOString(),
     setTimer(at, callback) {
       const wait = (): number => Math.min(MAX_TIMER_MS, Math.max(0, Math.ceil((at - now()) / 1000)));
       // Node's timers can fire a fraction of a millisecond early, which the Clock interface does not allow.

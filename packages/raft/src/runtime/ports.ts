@@ -20,6 +20,8 @@ export interface TimerHandle {
 export interface Clock {
   /** Monotonic; never goes back, keeps running while the process is paused. */
   now(): Micros;
+  /** The calendar date and time in ISO 8601. It only labels backups, which have no date if the method is absent. */
+  date?(): string;
   /** Calls back once when `now() >= at`, never before the call returns. */
   setTimer(at: Micros, callback: () => void): TimerHandle;
   clearTimer(handle: TimerHandle): void;

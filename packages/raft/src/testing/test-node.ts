@@ -41,9 +41,9 @@ export function testNode(node: RaftNode<StateMachine>, { id, time, call, ended, 
       node.read(typeof query === "function" ? (machine) => query(machine, TEST_STOPWATCH) : query, options),
     events: (options) => iterating(node.events(options), (next) => next.finally(time.begin("subscription"))),
     // The disk of a crashed node never responds, so these two calls would not settle by themselves.
-    backup(takenAt) {
+    backup(options) {
       const stopped = () => ended.then(() => Promise.reject(new Error(`${id} is down, so its backup is incomplete`)));
-      return iterating(node.backup(takenAt), (next) => call(Promise.race([next, stopped()])));
+      return iterating(node.backup(options), (next) => call(Promise.race([next, stopped()])));
     },
     close: (options) => Promise.race([node.close(options).then(end), ended]),
   });

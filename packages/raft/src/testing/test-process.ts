@@ -29,7 +29,10 @@ export class TestProcess {
   constructor(run: Run, options: RaftNodeOptions, disk: VirtualDisk) {
     const checked = checkNodeOptions(options);
     const { time, call } = run;
-    const clock = Object.assign(new VirtualClock(time.scheduler), { stopwatch: TEST_STOPWATCH });
+    const clock = Object.assign(new VirtualClock(time.scheduler), {
+      stopwatch: TEST_STOPWATCH,
+      date: () => new Date(time.date).toISOString(),
+    });
     this.id = options.id;
     this.options = options;
     this.disk = disk;

@@ -63,7 +63,7 @@ test("a removed member cannot rejoin as new based on what it reported before it 
   settle(raft);
   expect(learners()).toEqual([placeholderId("c")]);
   expect(warnings).toEqual([
-    "c at c:7000 cannot join: its directory holds the log of a former member; delete the directory, and restart the node",
+    "c at c:7000 cannot join: its directory holds the log of a former member; move the directory aside, and restart the node",
   ]);
 
   at = "c#0000000000000002";

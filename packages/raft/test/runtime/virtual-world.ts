@@ -58,6 +58,16 @@ export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
     if (!this.runUntil(holds, limitMs)) throw new Error(`not within ${limitMs} ms: ${what}`);
   }
 
+  /** Runs until the operation has called back, and returns its result or throws its error. */
+  result<T>(start: (done: (error: Error | null, result: T | null) => void) => unknown): T {
+    const outcomes: [Error | null, T | null][] = [];
+    start((error, result) => outcomes.push([error, result]));
+    this.until("the operation ends", () => outcomes.length > 0);
+    const [error, result] = outcomes[0] ?? [];
+    if (error != null) throw error;
+    return result as T;
+  }
+
   at(name: string): Process {
     const found = this.processes.find((each) => each.name === name);
     if (found === undefined) throw new Error(`there is no process ${name}`);

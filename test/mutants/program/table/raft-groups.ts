@@ -127,4 +127,54 @@ export const GROUPS: readonly Mutant[] = [
       replace: "isAnew ? segments.length : 0",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/online-backup.ts", "runtime/process/restore-group", [
+    {
+      id: "DR01",
+      title: "a local backup omits the log's tail",
+      find: "isLocal ? entriesAfter(raft, snapshot.index) : []",
+      replace: "isLocal ? entriesAfter(raft, raft.lastLogIndex) : []",
+    },
+    {
+      id: "DR02",
+      title: "a recovering member takes a local backup",
+      find: "raft?.recovering != null",
+      replace: "raft?.failed === true",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/restore-group.ts", "runtime/process/restore-group", [
+    {
+      id: "DR03",
+      title: "a restored group keeps the backup's configurations",
+      find: 'entry.type === "configuration" ?',
+      replace: 'entry.type === "noop" ?',
+    },
+    {
+      id: "DR04",
+      title: "any host without the data takes a restored group for unfinished, and removes it",
+      find: 'founding?.voters[0] !== memberId("", storage.incarnation)',
+      replace: 'founding?.voters[0] === memberId("", 0n)',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/host-removal.ts", "runtime/process/host-removal", [
+    {
+      id: "DR05",
+      title: "a host's removal ignores the old half of a joint configuration",
+      find: "{ ...NO_CONFIGURATION, voters, votersOutgoing }",
+      replace: "{ ...NO_CONFIGURATION, voters }",
+    },
+    {
+      id: "DR06",
+      title: "a host's removal counts voters that are gone",
+      find: "survey.has(id) && ",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/read-back.ts", "runtime/process/healing", [
+    {
+      id: "DR07",
+      title: "a failed group's last entry is not carried forward",
+      find: "length: last.index - start.index",
+      replace: "length: last.index - start.index - 1",
+    },
+  ]),
 ];

@@ -25,7 +25,13 @@ export interface EntryRange {
   readonly to: number;
 }
 
-export interface NewClusterArgs {
+/** Empty unless the new cluster uses leader leases. */
+export interface LeaseOptions {
+  readonly leases?: true;
+  readonly electionTimeoutMs?: number;
+}
+
+export interface NewClusterArgs extends LeaseOptions {
   readonly name: string;
   readonly address: string;
   /** If null, a random token is generated and printed. */
@@ -34,9 +40,9 @@ export interface NewClusterArgs {
 
 /** With `json`, the command prints JSON instead of text. */
 export type OfflineCommand = { readonly json?: boolean } & (
-  | { readonly kind: "inspect"; readonly directory: string; readonly range: EntryRange }
+  | { readonly kind: "inspect"; readonly directory: string; readonly range: EntryRange; readonly group?: string }
   | { readonly kind: "verify"; readonly directory: string }
-  | ({ readonly kind: "backup"; readonly keep?: number } & Source)
+  | ({ readonly kind: "backup"; readonly keep?: number; readonly group?: string } & Source)
   | ImportCommand
   | ExportCommand
   | { readonly kind: "check"; readonly file: string }
@@ -45,7 +51,7 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly file: string;
       readonly directory: string;
       /** Without a member, the directory is for an embedded or discovered store. */
-      readonly cluster: NewClusterArgs | Pick<NewClusterArgs, "token">;
+      readonly cluster: NewClusterArgs | Omit<NewClusterArgs, "name" | "address">;
       /** Added to the revision, which is then marked as compacted. */
       readonly bumpRevision?: number;
     }
@@ -65,6 +71,7 @@ export type OfflineCommand = { readonly json?: boolean } & (
       readonly connection: Connection;
       /** False if the endpoints are only the default. */
       readonly hasEndpoints: boolean;
+      readonly cluster: LeaseOptions;
       readonly dropAfter: number | null;
       readonly yes: boolean;
       readonly bumpRevision?: number;
@@ -79,6 +86,25 @@ const LOG_EXITS = `
 Exits with 0 if the data is intact, 1 if the last write is torn or cannot be verified, and 2 if the data is damaged or the
 directory cannot be read. See docs/guides/disaster.md.
 `;
+
+const GROUP_OPTION = "for the directory of a stopped host: the name of one of its groups";
+const LEASES_OPTION = "the new cluster's members will run with leader leases, which cannot be enabled later";
+const ELECTION_OPTION = "with --leases: the members' election timeout (default: 1000)";
+
+interface LeaseArgs {
+  readonly leases?: true;
+  readonly electionMs?: string;
+}
+
+function leasesOf({ leases, electionMs }: LeaseArgs): LeaseOptions {
+  if (electionMs === undefined) return leases === true ? { leases } : {};
+  if (leases !== true) throw usage("--election-ms matters only with --leases: add --leases, or remove it");
+  return { leases, electionTimeoutMs: parseWhole("--election-ms", electionMs) };
+}
+
+function groupOf({ group }: { readonly group?: string }): { readonly group?: string } {
+  return group === undefined ? {} : { group };
+}
 
 export function addOffline(program: Command, take: Take): void {
   const log = program.command("log").description("Inspect the data directory of a stopped node without changing it.");
@@ -104,20 +130,27 @@ function addInspect(log: Command, take: Take): void {
     .argument("<directory>", "the data directory")
     .option("--from <index>", "the first entry to list (default: list the last 20 entries)")
     .option("--to <index>", "the last entry to list")
+    .option("--group <name>", GROUP_OPTION)
     .option("--json", JSON_OPTION)
     .addHelpText("after", notes(LOG_EXITS))
-    .action((directory: string, args: { readonly from?: string; readonly to?: string; readonly json?: true }) => {
-      const from = args.from === undefined ? null : parseWhole("--from", args.from, 1);
-      const to = args.to === undefined ? Number.MAX_SAFE_INTEGER : parseWhole("--to", args.to, 1);
-      if (from !== null && from > to) throw usage(`--from is ${from} and --to is ${to}: --from must not be greater than --to`);
-      const range = { from: from ?? (args.to === undefined ? -20 : 1), to };
-      return take({ kind: "inspect", directory, range, json: args.json === true });
-    });
+    .action(
+      (
+        directory: string,
+        args: { readonly from?: string; readonly to?: string; readonly group?: string; readonly json?: true },
+      ) => {
+        const from = args.from === undefined ? null : parseWhole("--from", args.from, 1);
+        const to = args.to === undefined ? Number.MAX_SAFE_INTEGER : parseWhole("--to", args.to, 1);
+        if (from !== null && from > to) throw usage(`--from is ${from} and --to is ${to}: --from must not be greater than --to`);
+        const range = { from: from ?? (args.to === undefined ? -20 : 1), to };
+        return take({ kind: "inspect", directory, range, json: args.json === true, ...groupOf(args) });
+      },
+    );
 }
 
 interface BackupArgs extends JsonArgs, SourceArgs {
   readonly check?: true;
   readonly keep?: string;
+  readonly group?: string;
 }
 
 const BACKUP_HELP = `
@@ -139,6 +172,7 @@ function addBackup(program: Command, take: Take): void {
     )
     .argument("[file]", "the backup file to create, or - for standard output; an existing file is never overwritten");
   addSourceOptions(backup, "back up")
+    .option("--group <name>", GROUP_OPTION)
     .option("--check", "verify an existing backup instead of creating one")
     .option("--keep <n>", "append a timestamp to the file name, and keep only the newest n backups with that prefix")
     .addHelpText("after", notes(BACKUP_HELP))
@@ -150,7 +184,7 @@ function addBackup(program: Command, take: Take): void {
       const from = sourceOf(backup, source, file, args, "backup");
       if (from.file === STANDARD_OUTPUT && ("keep" in keep || args.json === true))
         throw usage(`${"keep" in keep ? "--keep" : "--json"} cannot be used with - (standard output): remove it, or name a file`);
-      return take({ kind: "backup", ...from, ...keep, ...asJson(args) });
+      return take({ kind: "backup", ...from, ...keep, ...groupOf(args), ...asJson(args) });
     });
 }
 
@@ -168,11 +202,14 @@ function addRestore(program: Command, take: Take): void {
     .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: generated and printed)")
     .option("--bump-revision <amount>", BUMP_OPTION)
     .option("--mark-compacted", MARK_OPTION)
+    .option("--leases", LEASES_OPTION)
+    .option("--election-ms <ms>", ELECTION_OPTION)
     .option("--json", JSON_OPTION)
     .action(
       (
         file: string,
         args: JsonArgs &
+          LeaseArgs &
           BumpArgs & {
             readonly name?: string;
             readonly cluster?: string;
@@ -180,7 +217,7 @@ function addRestore(program: Command, take: Take): void {
             readonly clusterToken?: string;
           },
       ) => {
-        const cluster = { ...restoredMember(args.name, args.cluster), token: args.clusterToken ?? null };
+        const cluster = { ...restoredMember(args.name, args.cluster), token: args.clusterToken ?? null, ...leasesOf(args) };
         return take({ kind: "restore", file, directory: args.data, cluster, ...bumpOf(args), ...asJson(args) });
       },
     );
@@ -201,7 +238,7 @@ function restoredMember(name: string | undefined, cluster: string | undefined): 
   return { name, address: checkPeerAddress("--cluster", only.address) };
 }
 
-interface RecoverArgs extends JsonArgs, BumpArgs, ConnectionArgs {
+interface RecoverArgs extends JsonArgs, BumpArgs, ConnectionArgs, LeaseArgs {
   readonly inPlace?: true;
   readonly name?: string;
   readonly peerAddress?: string;
@@ -229,6 +266,8 @@ function addRecover(program: Command, take: Take): void {
     .option("--cluster-token <text>", "distinguishes the new cluster from the old one (default: generated and printed)")
     .option("--bump-revision <amount>", BUMP_OPTION)
     .option("--mark-compacted", MARK_OPTION)
+    .option("--leases", LEASES_OPTION)
+    .option("--election-ms <ms>", ELECTION_OPTION)
     .option("--drop-after <index>", "discard all entries after this index, if the log is damaged beyond it")
     .option(
       "--endpoints <list>",
@@ -242,12 +281,18 @@ function addRecover(program: Command, take: Take): void {
       const dropAfter = args.dropAfter === undefined ? null : parseWhole("--drop-after", args.dropAfter);
       const common = { directory, dropAfter, yes: args.yes === true, ...bumpOf(args), ...asJson(args) };
       const hasEndpoints = recover.getOptionValueSource("endpoints") !== "default";
-      if (args.inPlace === true) return take({ kind: "recoverInPlace", connection: connectionOf(args), hasEndpoints, ...common });
+      if (args.inPlace === true)
+        return take({ kind: "recoverInPlace", connection: connectionOf(args), hasEndpoints, cluster: leasesOf(args), ...common });
       const required = (flags: string): never =>
         recover.error(`error: required option '${flags}' not specified, unless you pass --in-place`);
       const name = args.name ?? required("--name <name>");
       const address = checkPeerAddress("--peer-address", args.peerAddress ?? required("--peer-address <host:port>"));
       const into = args.to ?? `${directory.replace(/\/+$/, "")}.recovered`;
-      return take({ kind: "recover", into, cluster: { name, address, token: args.clusterToken ?? null }, ...common });
+      return take({
+        kind: "recover",
+        into,
+        cluster: { name, address, token: args.clusterToken ?? null, ...leasesOf(args) },
+        ...common,
+      });
     });
 }

@@ -34,7 +34,7 @@ export function clusterFacts(
   return { directory, name, address, clusterToken: token, clusterId, incarnation };
 }
 
-export function verifyFacts({ location, findings, entries, last, hardState, blocked }: ScannedDirectory): Facts {
+export function verifyFacts({ location, findings, entries, last, hardState, blocked, onDisk, groups }: ScannedDirectory): Facts {
   return {
     directory: location,
     verdict: worstOf(findings),
@@ -43,5 +43,7 @@ export function verifyFacts({ location, findings, entries, last, hardState, bloc
     last,
     commitIndex: hardState.commitIndex,
     blocked,
+    onDisk,
+    groups,
   };
 }

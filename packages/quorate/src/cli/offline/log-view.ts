@@ -3,7 +3,7 @@
 import type { Finding, ScannedDirectory } from "@quorate/raft";
 import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/internal";
 import type { ExitCode } from "../failure.js";
-import { printableJson } from "../output/table.js";
+import { printable, printableJson } from "../output/table.js";
 import type { EntryRange } from "./commands.js";
 import { configurationText, entryText } from "./entry-text.js";
 
@@ -12,11 +12,18 @@ const WORDS: Readonly<Record<Finding["degree"], string>> = { note: "note", torn:
 function findingLine({ degree, place, what, lost = [] }: Finding): string {
   const names = lost.map(({ index, term }) => `${index} (term ${term})`);
   const named = names.length === 0 ? "" : `; lost: ${names.length === 1 ? "entry" : "entries"} ${shortList(names)}`;
-  return `${WORDS[degree]}: ${place}: ${what}${named}`;
+  return `${WORDS[degree]}: ${printable(place)}: ${what}${named}`;
 }
 
 function shortList(texts: readonly string[]): string {
   return texts.length <= 12 ? texts.join(", ") : `${texts.slice(0, 10).join(", ")}, … ${texts.at(-1)}, ${texts.length} in all`;
+}
+
+const UNCHECKED = "the state machine's own storage was not checked";
+
+function groupText({ name, id, last, onDisk, verdict }: ScannedDirectory["groups"][number]): string {
+  const holds = last.index === 0 ? "no data on this host" : `up to entry ${last.index} of term ${last.term}`;
+  return `${printable(JSON.stringify(name))} (id ${id}): ${verdict === "note" ? "" : `${WORDS[verdict]}, `}${holds}${onDisk ? `; ${UNCHECKED}` : ""}`;
 }
 
 /** 0 if the data is intact, 1 if the last write is torn or doubtful, and 2 if the data is damaged. */
@@ -28,7 +35,8 @@ export function exitCodeOf(found: ScannedDirectory): ExitCode {
 /** One line for each finding, and one for the verdict. */
 export function verifyLines(found: ScannedDirectory): readonly string[] {
   const { findings, location, last, entries, hardState, snapshots, blocked } = found;
-  const lines = findings.map(findingLine);
+  const lines = [...found.groups.map((group) => `group ${groupText(group)}`), ...findings.map(findingLine)];
+  if (found.onDisk) lines.push(`note: ${UNCHECKED}`);
   if (blocked !== null) lines.push(`note: no node may start here: ${blocked}`);
   const holds = `${entries.length} entries, the last ${last.index} of term ${last.term}; known to be committed up to ${Math.max(hardState.commitIndex, snapshots.find(({ metadata }) => metadata !== null)?.lastIncludedIndex ?? 0)}`;
   const verdicts: Readonly<Record<Finding["degree"], string>> = {
@@ -69,6 +77,7 @@ export function inspectLines(found: ScannedDirectory, range: EntryRange, isCusto
     lines.push(
       `segment          ${path}: ${bytes} bytes, ${batches} batches, ${held === null ? "no entries" : `${held.count} entries from ${held.first} to ${held.last}`}${stale ? ", obsolete" : ""}`,
     );
+  for (const group of found.groups) lines.push(`group            ${groupText(group)}`);
   if (found.blocked !== null) lines.push(`start forbidden  ${found.blocked}`);
   for (const finding of found.findings) lines.push(findingLine(finding));
   lines.push("", `${"index".padStart(10)} ${"term".padStart(6)} ${"bytes".padStart(8)}  type`);
@@ -103,6 +112,8 @@ export function inspectJson(found: ScannedDirectory, range: EntryRange, isCustom
     snapshots: snapshots.map(({ metadata, ...rest }) => ({ ...rest, whole: metadata !== null })),
     segments,
     blocked,
+    onDisk: found.onDisk,
+    groups: found.groups,
     findings,
     entries: found.entries
       .filter(({ index }) => index >= range.from && index <= range.to)

@@ -1,6 +1,6 @@
 /** What to do with the directory that `restore` or `recover` has created. The commands and options are ready to paste. */
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
-import type { NewClusterArgs } from "./commands.js";
+import type { LeaseOptions, NewClusterArgs } from "./commands.js";
 
 export interface NewCluster extends NewClusterArgs {
   readonly token: string;
@@ -8,24 +8,37 @@ export interface NewCluster extends NewClusterArgs {
 
 const text = JSON.stringify;
 
+export const ON_DISK_STEP =
+  "if the state machine is on disk, move its old storage aside before each member starts; the node rebuilds it";
+
+function leaseOptions({ leases, electionTimeoutMs }: LeaseOptions): string {
+  if (leases !== true) return "";
+  return `, leases: true${electionTimeoutMs === undefined ? "" : `, electionTimeoutMs: ${electionTimeoutMs}`}`;
+}
+
+function leaseFlags({ leases, electionTimeoutMs }: LeaseOptions): string {
+  if (leases !== true) return "";
+  return ` --leases${electionTimeoutMs === undefined ? "" : ` --election-ms ${electionTimeoutMs}`}`;
+}
+
 export function nextSteps(cluster: NewCluster, directory: string, isCustom: boolean): readonly string[] {
   if (isCustom) return customSteps(cluster, directory);
   return [...(cluster.address === NO_ADDRESS ? singleSteps : staticSteps)(cluster, directory), ...discoverySteps(directory)];
 }
 
-function singleSteps({ name, token }: NewCluster, directory: string): readonly string[] {
+function singleSteps({ name, token, ...rest }: NewCluster, directory: string): readonly string[] {
   const named = name === FIRST_NAME ? "" : `, name: ${text(name)}, singleNode: true`;
   return [
     "if the application uses neither cluster nor discover, start it unchanged:",
-    `  openStore({ directory: ${text(directory)}${named} })`,
+    `  openStore({ directory: ${text(directory)}${named}${leaseOptions(rest)} })`,
     `if it later adds members, or runs an older release, it also needs clusterToken: ${text(token)}`,
     "if it uses cluster, or is a server with --cluster, restore again with --name and --cluster",
   ];
 }
 
-function staticSteps({ name, address, token }: NewCluster, directory: string): readonly string[] {
-  const flags = `--cluster ${name}=${address} --cluster-token ${token}`;
-  const options = `cluster: ${text(`${name}=${address}`)}, clusterToken: ${text(token)}`;
+function staticSteps({ name, address, token, ...rest }: NewCluster, directory: string): readonly string[] {
+  const flags = `--cluster ${name}=${address} --cluster-token ${token}${leaseFlags(rest)}`;
+  const options = `cluster: ${text(`${name}=${address}`)}, clusterToken: ${text(token)}${leaseOptions(rest)}`;
   return [
     "start it with:",
     `  quorate serve --name ${name} ${flags} --data ${directory}`,
@@ -49,13 +62,15 @@ function discoverySteps(directory: string): readonly string[] {
 }
 
 /** The options with which a program opens the new member. */
-function customSteps({ name, address, token }: NewCluster, directory: string): readonly string[] {
-  const shared = `cluster: [{ name: ${text(name)}, address: ${text(address)} }], clusterToken: ${text(token)}, stateMachine`;
+function customSteps({ name, address, token, ...rest }: NewCluster, directory: string): readonly string[] {
+  const shared = `cluster: [{ name: ${text(name)}, address: ${text(address)} }], clusterToken: ${text(token)}${leaseOptions(rest)}, stateMachine`;
   return [
     "the data belongs to a custom state machine; open it in your program with:",
     `  openRaftNode({ id: ${text(name)}, directory: ${text(directory)}, ${shared} })`,
     "then add members, each with an empty directory and its own name and address:",
     `  openRaftNode({ id: NAME, address: ADDRESS, directory: DIRECTORY, ${shared} })`,
     "  node.membership.add({ address: ADDRESS })",
+    "with openReplica, start one replica on this directory, and then the others with empty directories",
+    ON_DISK_STEP,
   ];
 }

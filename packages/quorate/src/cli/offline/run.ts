@@ -37,7 +37,7 @@ import { refuseIfLed } from "./leader-check.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
 import { holdsCustomMachine, notTheStore } from "./machine-kind.js";
 import { intoNewDirectory, recordToken } from "./new-directory.js";
-import { type NewCluster, nextSteps } from "./next-steps.js";
+import { type NewCluster, nextSteps, ON_DISK_STEP } from "./next-steps.js";
 import { withProgress } from "./progress.js";
 import { NO_BUMP_WARNING, RevisionBump } from "./revision-bump.js";
 import { isServer, type Source } from "./shared-options.js";
@@ -85,13 +85,13 @@ async function attachedIfLive<Reading extends Source>(command: Reading): Promise
   return { ...command, endpoints: [source], directory: source };
 }
 
-async function inspect({ directory, range, json }: Command<"inspect">, { print }: OfflineHost): Promise<ExitCode> {
+async function inspect({ directory, range, json, group }: Command<"inspect">, { print }: OfflineHost): Promise<ExitCode> {
   const everything = { from: 1, to: Number.MAX_SAFE_INTEGER };
-  const found = someNodes(await inspectDirectory(directory, range.from > 0 ? range : everything));
+  const found = someNodes(await inspectDirectory(directory, range.from > 0 ? range : everything, group));
   // By default, the last entries.
   const from = range.from > 0 ? range.from : found.last.index + range.from + 1;
   const listed = { from, to: range.to };
-  const isCustom = await holdsCustomMachine(directory);
+  const isCustom = group !== undefined || (await holdsCustomMachine(directory));
   if (json === true) print(inspectJson(found, listed, isCustom));
   else for (const line of inspectLines(found, listed, isCustom)) print(line);
   return exitCodeOf(found);
@@ -129,11 +129,12 @@ function backUpServer(source: Source, file: string, host: OfflineHost): Promise<
 }
 
 async function backUp(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
-  const { source, uncommitted, keep } = command;
+  const { source, uncommitted, keep, group } = command;
+  if (group !== undefined && isServer(command)) throw usage(`${source} is a running store, which has no groups: remove --group`);
   const file = keep === undefined ? command.file : await nextInSeries(command.file);
   const { leftOut, ...backup } = isServer(command)
     ? { ...(await backUpServer(command, file, host)), leftOut: undefined }
-    : await withProgress(host, ({ onProgress }) => backUpDirectory(source, file, { uncommitted, onProgress }));
+    : await withProgress(host, ({ onProgress }) => backUpDirectory(source, file, { uncommitted, group, onProgress }));
   const lines = [summaryLine(file, backup)];
   if (leftOut)
     lines.push(
@@ -186,9 +187,9 @@ async function check(command: Command<"check">, host: OfflineHost): Promise<Exit
   return 0;
 }
 
-function clusterOf({ name, address, token }: NewClusterArgs): NewCluster {
-  checkName("--name", name);
-  return { name, address, token: token ?? `after-${randomBytes(6).toString("hex")}` };
+function clusterOf(cluster: NewClusterArgs): NewCluster {
+  checkName("--name", cluster.name);
+  return { ...cluster, token: cluster.token ?? `after-${randomBytes(6).toString("hex")}` };
 }
 
 function bumpOf(
@@ -211,7 +212,9 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
   const { file, directory } = command;
   refuseUnlessBackup(file);
   const isCustom = await holdsCustomMachine(file);
-  const cluster = clusterOf("name" in command.cluster ? command.cluster : await memberOf(file, isCustom, command.cluster.token));
+  const cluster = clusterOf(
+    "name" in command.cluster ? command.cluster : { ...command.cluster, ...(await memberOf(file, isCustom)) },
+  );
   const bump = bumpOf(command, isCustom, host);
   const made = await withProgress(host, (progress) =>
     intoNewDirectory(directory, () => restoreDirectory(file, directory, cluster, bump, progress)),
@@ -229,11 +232,11 @@ async function restore(command: Command<"restore">, host: OfflineHost): Promise<
 }
 
 /** The member to restore if the command line names none. */
-async function memberOf(file: string, isCustom: boolean, token: string | null): Promise<NewClusterArgs> {
+async function memberOf(file: string, isCustom: boolean): Promise<Pick<NewClusterArgs, "name" | "address">> {
   if (isCustom) throw usage(`${file} holds the data of a custom state machine: specify its member with --name and --cluster`);
   // If the header is unreadable, the full check reports why.
   const { name } = (await readHead(file)) ?? (await checkBackup(file)).head;
-  return { name, address: NO_ADDRESS, token };
+  return { name, address: NO_ADDRESS };
 }
 
 function createdLine(directory: string, { clusterId, incarnation }: CreatedCluster): string {
@@ -276,11 +279,12 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
       `${directory} is not the data directory of a replica that uses discovery: check the path, or stop the member and omit --in-place`,
     );
   const { request, plan, member } = await planRecoveryInPlace(directory, ({ owner }) => ({
-    ...clusterOf({ name: owner?.name ?? FIRST_NAME, address: NO_ADDRESS, token: null }),
+    ...clusterOf({ name: owner?.name ?? FIRST_NAME, address: NO_ADDRESS, token: null, ...command.cluster }),
     dropAfter,
   }));
   if (!json) for (const line of planLines(plan, directory)) host.print(line);
-  const bump = bumpOf(command, await holdsCustomMachine(directory), host);
+  const isCustom = await holdsCustomMachine(directory);
+  const bump = bumpOf(command, isCustom, host);
   const failure = await refuseIfLed(command, member);
   if (failure !== null)
     host.warn(
@@ -298,6 +302,7 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
     `${directory}: prepared; the next start makes it the only member of the new cluster ${hexadecimal(made.clusterId)}`,
     "  1. restart this replica on the same directory; in a pod, run kill 1, and do not delete the pod",
     "  2. once it is ready, empty the directories of the other survivors; empty replicas join it and copy its data",
+    ...(isCustom ? [ON_DISK_STEP] : []),
   ];
   report(host, command, lines, {
     ...clusterFacts(directory, request, made),

@@ -30,8 +30,8 @@ export function remoteNode(control: ControlClient): StoreNode {
       (await control.call({ method: "transferLeadership", options }, signal)) as string,
     // If the call fails, the member has stopped, and no longer leads either.
     stepDown: () => void control.call({ method: "stepDown" }).catch(() => undefined),
-    async *backup(takenAt) {
-      for await (const { item } of control.replies({ method: "backup", args: takenAt === undefined ? [] : [takenAt] }))
+    async *backup(options) {
+      for await (const { item } of control.replies({ method: "backup", args: options === undefined ? [] : [options] }))
         if (typeof item === "string") yield Buffer.from(item, "base64");
     },
   };

@@ -133,7 +133,9 @@ class ControlService {
       case "events":
         return sendAll(node.events(), call, (item) => ({ item, ...(CHANGES.has(item.type) && { report: this.#report() }) }));
       case "backup":
-        return sendAll(node.backup(...(args as [string?])), call, (chunk) => ({ item: Buffer.from(chunk).toString("base64") }));
+        return sendAll(node.backup(...(args as Parameters<typeof node.backup>)), call, (chunk) => ({
+          item: Buffer.from(chunk).toString("base64"),
+        }));
       case "stepDown":
         return node.stepDown();
       case "transferLeadership":

@@ -19,10 +19,12 @@ export const NODE_CALL_OPTIONS = {
     expectedIndex: NUMBER,
     timeoutMs: NUMBER,
     learner: ignoring(BOOLEAN, "voters are added"),
+    force: ignoring(BOOLEAN),
     onProgress: ignoring(FUNCTION),
     signal: ANYTHING,
     waitFor: ignoring({ values: '"done" or "committed"', accepts: (value) => value === "done" || value === "committed" }),
   },
+  backup: { local: BOOLEAN, takenAt: { values: "a string", accepts: (value) => typeof value === "string" } },
   close: { handOver: SWITCH },
 } satisfies Record<string, OptionRules>;
 

@@ -200,6 +200,19 @@ export interface ChangeOptions {
   /** Aborts the wait, but does not cancel the change. */
   readonly signal?: AbortSignalLike;
   readonly onProgress?: (progress: MembershipProgress) => void;
+  /** For `host.membership`: removes a host even if one of the groups loses its quorum. Default false. */
+  readonly force?: boolean;
+}
+
+/** Options for `node.backup`. */
+export interface NodeBackupOptions {
+  /**
+   * Backs up everything that this member holds, without a quorum: its state and the rest of its log, committed or not. Writes that
+   * have not reached this member are missing, so use it only to recover from a lost quorum. Default false.
+   */
+  readonly local?: boolean;
+  /** A human-readable label of at most 64 bytes. Defaults to the current date and time. */
+  readonly takenAt?: string;
 }
 
 /** The result of a membership change. */
@@ -465,13 +478,14 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
   stepDown(): void;
   /**
    * Streams a backup that contains every write acknowledged before the call, in the file format that `restoreDirectory` reads.
-   * `takenAt` is a human-readable label of at most 64 bytes. Leaving the loop early releases all resources.
+   * A string stands for `{ takenAt }`. Leaving the loop early releases all resources.
    *
    * ```ts
    * await writeBackupFile("monday.backup", node.backup());
+   * await writeBackupFile("survivor.backup", node.backup({ local: true })); // needs no quorum
    * ```
    */
-  backup(takenAt?: string): AsyncIterableIterator<Uint8Array>;
+  backup(options?: NodeBackupOptions | string): AsyncIterableIterator<Uint8Array>;
   status(): NodeStatus;
   /**
    * The node's metrics in Prometheus's text format. See docs/guides/monitoring.md.

@@ -94,7 +94,8 @@ export interface StateMachine {
   applyInSteps?(entries: readonly CommittedEntry[]): Iterator<unknown, Results, undefined>;
   /**
    * Captures the current state before it returns, and provides it as a sequence of chunks. The node reads one chunk per event
-   * loop turn while `apply` continues to run. For a small state, use `return [bytes]`.
+   * loop turn while `apply` continues to run. For a small state, use `return [bytes]`. If the node abandons the snapshot, it
+   * calls the iterator's `return` method.
    *
    * Keep chunks at or below 1 MiB. If a chunk exceeds 16 MiB, the node cannot write the snapshot, so it emits a warning and its
    * log keeps growing.

@@ -20,6 +20,10 @@ export type ErrorReason =
   | "directoryBlocked"
   /** The data directory belongs to another cluster, whose ID is in `value`. */
   | "otherCluster"
+  /** `restoreGroup` was given the name of an existing group. */
+  | "groupExists"
+  /** Removing a host would leave groups without a quorum. Their names are in `value`. */
+  | "groupsStranded"
   /** Too many commands are still waiting to be committed or applied. */
   | "applyLag"
   /** The cluster is overloaded, and the command was not started because it could not have completed within its timeout. */

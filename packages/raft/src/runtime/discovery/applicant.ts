@@ -14,7 +14,10 @@ import type { ReplicaState } from "./replica-file.js";
 export const SCALE_ADVICE =
   "If a scale-down stopped the missing voters, scale up until they run with their disks again, and then scale down by one replica at a time";
 
-export const RECOVERY_ADVICE = `Discovery lists new replicas, but too few voters for a quorum. ${SCALE_ADVICE}. If their disks are permanently lost, run \`quorate recover --in-place\` on the replica with the latest data, before you stop it (docs/guides/discovery.md)`;
+const QUORUM_LOST = `Discovery lists new replicas, but too few voters for a quorum. ${SCALE_ADVICE}. If their disks are permanently lost`;
+export const RECOVERY_ADVICE = `${QUORUM_LOST}, run \`quorate recover --in-place\` on the replica with the latest data, before you stop it (docs/guides/discovery.md)`;
+/** The command cannot read an on-disk state machine's storage. */
+export const ON_DISK_RECOVERY_ADVICE = `${QUORUM_LOST}, save node.backup({ local: true }) on the replica with the latest data, before you stop it, and restore that backup (docs/guides/disaster.md)`;
 
 /** The replica with the lowest name proposes at once. The others wait this many election timeouts or more, to avoid duels. */
 const DEFERENCE_TIMEOUTS = 2;
@@ -96,7 +99,10 @@ export class Applicant {
     }
     if (clusterIds.size > 1)
       return `discovery shows ${clusterIds.size} separate clusters (${listOf(working)}): stop the replicas of all but one, and empty their directories`;
-    const advice = members.some(({ details }) => details?.needsRecovery === true) ? `. ${RECOVERY_ADVICE}` : "";
+    // This replica has no state machine yet, so it does not know which procedure applies.
+    const advice = members.some(({ details }) => details?.needsRecovery === true)
+      ? `. ${RECOVERY_ADVICE}. For an on-disk state machine, follow that replica's own status instead`
+      : "";
     if (members.length > 0) return `waiting for the cluster of ${listOf(members)} to elect a leader${advice}`;
     return `waiting for ${listOf([witness])}, which belongs to a cluster but no longer responds. To abandon that cluster and its data, restart all replicas`;
   }

@@ -11,7 +11,7 @@ import type { Group } from "../group/group.js";
 import type { StartedGroup } from "../group/start-group.js";
 import type { Readiness } from "../group/status/readiness.js";
 import type { DiscoveryAddressCheck } from "./address-check.js";
-import { listOf, RECOVERY_ADVICE, SCALE_ADVICE } from "./applicant.js";
+import { listOf, ON_DISK_RECOVERY_ADVICE, RECOVERY_ADVICE, SCALE_ADVICE } from "./applicant.js";
 import { Autopilot } from "./autopilot.js";
 import type { Neighbors } from "./neighbors.js";
 import type { MembershipPolicy } from "./policy.js";
@@ -241,7 +241,7 @@ export class Member {
   }
 
   get #adviceOnMissingVoters(): string {
-    if (this.needsRecovery) return RECOVERY_ADVICE;
+    if (this.needsRecovery) return this.#parts.running.runner.durable === null ? RECOVERY_ADVICE : ON_DISK_RECOVERY_ADVICE;
     if (this.#discoveryLacksQuorum) return `Discovery lists too few voters for a quorum. ${SCALE_ADVICE}`;
     return this.#parts.group.blocker ?? "Check that they are running with their data, and can be reached";
   }

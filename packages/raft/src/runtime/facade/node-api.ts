@@ -11,6 +11,7 @@ import type {
   CloseOptions,
   Membership,
   MembershipResult,
+  NodeBackupOptions,
   NodeReadiness,
   OpenSessionOptions,
   ProposeOptions,
@@ -31,6 +32,7 @@ import {
   acceptProposal,
   type Query,
   refuseProposal,
+  type SubmitChange,
   submitChange,
   submitProposal,
   submitQuery,
@@ -45,6 +47,11 @@ const NO_OPTIONS: ProposeOptions = {};
 
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
+  return nodeApiWith(node, (...request) => submitChange(node, ...request));
+}
+
+/** A host passes its own `changeMembers`, which checks its groups first. */
+export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, changeMembers: SubmitChange): RaftNode<Machine> {
   let closing: Promise<void> | null = null;
 
   function converted<Options extends object>(call: keyof typeof NODE_CALL_OPTIONS, options: Options): Options {
@@ -115,10 +122,17 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   }
 
   function change(wanted: WantedChange, options: ChangeOptions = {}): Promise<MembershipResult> {
-    const { expectedIndex = null, timeoutMs, signal, onProgress = null, waitFor = "done" } = converted("change", options);
-    const asked = { expectedIndex, timeoutMs, onProgress, untilCommitted: waitFor === "committed" };
+    const {
+      expectedIndex = null,
+      timeoutMs,
+      signal,
+      onProgress = null,
+      waitFor = "done",
+      force = false,
+    } = converted("change", options);
+    const asked = { expectedIndex, timeoutMs, onProgress, untilCommitted: waitFor === "committed", force };
     return promised(signal, (settle) => {
-      const abandon = submitChange(node, wanted, asked, settle);
+      const abandon = changeMembers(wanted, asked, settle);
       return () => abandon?.(unknownOutcome("aborted", "the signal was aborted; the change is still in progress"));
     });
   }
@@ -145,7 +159,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     membership,
     transferLeadership,
     stepDown: () => node.stepDown(),
-    backup: (takenAt = "") => backup(node, takenAt),
+    backup: (options) => backup(node, typeof options === "string" ? { takenAt: options } : converted("backup", options ?? {})),
     status: () => node.status(),
     metrics: () => metricsOf([node]),
     readiness,
@@ -254,9 +268,12 @@ function sessionApi<Machine extends StateMachine>(session: ClientSession<Machine
   };
 }
 
-async function* backup(node: Group, takenAt: string): AsyncGenerator<Uint8Array> {
+async function* backup(
+  node: Group,
+  { takenAt = node.clock.date?.() ?? "", local }: NodeBackupOptions,
+): AsyncGenerator<Uint8Array> {
   const source = await new Promise<BackupSource>((resolve, reject) => {
-    node.openBackup(takenAt, (error, opened) => (opened === null ? reject(error ?? unexplained()) : resolve(opened)));
+    node.openBackup(takenAt, (error, opened) => (opened === null ? reject(error ?? unexplained()) : resolve(opened)), local);
   });
   try {
     for (;;) {

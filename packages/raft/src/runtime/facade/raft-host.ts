@@ -1,7 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public types of RaftHost, and its promise-based wrapper around ../process/group-host.ts. */
 
-import { checkOptionNames, invalid } from "../api/given-options.js";
+import { checkOptionNames, invalid, shown } from "../api/given-options.js";
 import { checkFactory } from "../api/machine-factory.js";
 import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeStatus, RaftNode } from "../api/node.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
@@ -9,10 +9,14 @@ import { asNumber } from "../api/option-rules.js";
 import { checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
+import { unexplained } from "../group/outcomes.js";
 import { metricsOf } from "../group/status/metrics.js";
-import type { Ports } from "../ports.js";
+import { roleOf } from "../group/status/status.js";
+import { stateInBackup } from "../offline/backup.js";
+import type { Disk, Ports } from "../ports.js";
 import { GroupHost, type HostedGroup } from "../process/group-host.js";
-import { createNodeApi, promised } from "./node-api.js";
+import { runTask, type Task } from "../task.js";
+import { createNodeApi, nodeApiWith, promised } from "./node-api.js";
 
 /** Options for `openRaftHost`. Limits and timeouts apply to each group separately. `cluster` must be the same on every host. */
 export interface RaftHostOptions<Machine extends StateMachine = StateMachine> extends Omit<RaftNodeOptions, "stateMachine"> {
@@ -62,13 +66,28 @@ export interface RaftHostStatus {
 export interface RaftHost<Machine extends StateMachine = StateMachine> extends AsyncDisposable {
   /** Creates a group unless one with this name exists, and resolves with the group's node on this host. */
   createGroup(name: string, options?: CreateGroupOptions): Promise<RaftNode<Machine>>;
-  /** Removes a group and its data from all hosts. The name can then be reused. */
+  /**
+   * Creates a group from a backup file, with a new `id` and with this host as its only voter, and resolves once the group serves. If
+   * the call is interrupted, the group stays without a leader until you repeat the call on the same host. Rejects with the reason
+   * `groupExists` if the name is in use, and with a `Refusal` if the file is not an intact backup.
+   *
+   * ```ts
+   * const orders = await host.restoreGroup("orders", "orders.backup");
+   * await orders.membership.add(otherHosts);
+   * ```
+   */
+  restoreGroup(name: string, file: string): Promise<RaftNode<Machine>>;
+  /**
+   * Removes a group with its log and snapshots from all hosts. The name can then be reused. An on-disk state machine's own storage
+   * is closed, but not deleted.
+   */
   removeGroup(name: string, options?: Omit<CreateGroupOptions, "members">): Promise<void>;
   /** Returns a group's node on this host, or null if this host does not know the group. */
   group(name: string): RaftNode<Machine> | null;
   /**
    * Changes the set of hosts. A new host gets a node for every group, but votes in an existing group only after it is added
-   * through that group's own `membership`.
+   * through that group's own `membership`. Unless it has `force`, a removal that would cost a group its quorum fails with
+   * `votersNotReady` and the reason `groupsStranded`. That check adds up to one election timeout to `timeoutMs`.
    */
   readonly membership: Membership;
   status(): RaftHostStatus;
@@ -113,9 +132,12 @@ export function createGroupHost<Machine extends StateMachine>(
   );
 }
 
-/** @internal Wraps a `GroupHost` in the promise-based `RaftHost` interface. */
-export function createHostApi<Machine extends StateMachine>(host: GroupHost<Machine>): RaftHost<Machine> {
-  const root = createNodeApi(host.root);
+/** @internal Wraps a `GroupHost` in the promise-based `RaftHost` interface. `locate` finds a backup file. */
+export function createHostApi<Machine extends StateMachine>(
+  host: GroupHost<Machine>,
+  locate?: (file: string) => { readonly disk: Disk; readonly name: string },
+): RaftHost<Machine> {
+  const root = nodeApiWith(host.root, host.removal.submit);
   const nodes = new WeakMap<Group<Machine>, RaftNode<Machine>>();
   let closing: Promise<void> | null = null;
 
@@ -130,10 +152,24 @@ export function createHostApi<Machine extends StateMachine>(host: GroupHost<Mach
     return closing;
   }
 
+  function* restore(name: string, file: string): Task<RaftNode<Machine>> {
+    const backup = typeof file === "string" ? locate?.(file) : undefined;
+    if (backup === undefined) throw invalid(`file is ${shown(file)}: it must be the path of a backup`);
+    const { state } = yield* stateInBackup(backup.disk, backup.name);
+    return apiOf(yield* host.restore(name, state));
+  }
+
   return {
     createGroup: async (name, { members, timeoutMs, signal } = {}) =>
       apiOf(
         await promised<HostedGroup<Machine>>(signal, (settle) => host.create(name, members ?? null, asNumber(timeoutMs), settle)),
+      ),
+    restoreGroup: (name, file) =>
+      new Promise((resolve, reject) =>
+        runTask(
+          () => restore(name, file),
+          (error, node) => (node === null ? reject(error ?? unexplained()) : resolve(node)),
+        ),
       ),
     removeGroup: async (name, { timeoutMs, signal } = {}) => {
       await promised<true>(signal, (settle) => host.remove(name, asNumber(timeoutMs), settle));
@@ -160,7 +196,7 @@ function describe<Machine extends StateMachine>({
   return {
     name: record.name,
     state: node.state,
-    role: raft?.role ?? "follower",
+    role: roleOf(node),
     quiescent: raft?.quiescent ?? false,
     failure: refusal ?? node.failure,
   };

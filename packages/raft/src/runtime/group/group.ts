@@ -66,6 +66,13 @@ export interface GroupProcess extends ProcessServices {
   end(group: Group, done: () => void): void;
 }
 
+/** What a group needs to know about the other groups of its host. process/group-placement.ts implements and describes it. */
+export interface Placement {
+  warningsOf(group: Group): readonly string[];
+  membersChanged(): void;
+  readonly reasonToKeepData: string | null;
+}
+
 export interface GroupParts<Machine extends StateMachine> {
   /** The group number. Defaults to the first group, which every process has. */
   readonly number?: number;
@@ -79,6 +86,8 @@ export interface GroupParts<Machine extends StateMachine> {
   readonly newMachine: () => Machine;
   /** Lets tools substitute an instrumented core, which must behave like `Raft`. */
   readonly newRaft?: ((start: RaftStart) => Raft) | undefined;
+  /** Only for the groups of a host. */
+  readonly placement?: Placement;
 }
 
 /** @internal The local replica of a Raft group, with a callback interface. */
@@ -122,6 +131,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   #state: NodeStatus["state"] = "founding";
   #loaded: LoadedState<Machine> | null = null;
   #readiness: Readiness | null = null;
+  readonly #placement: Placement | null;
+  /** @internal True once the core no longer runs. Its role and its leader are then out of date. */
+  hasStopped = false;
   #opened: ((error: Error | null) => void) | null = null;
   /**
    * The warnings since this node last knew a leader, oldest first. They explain why it cannot serve and what to do. They are kept
@@ -134,11 +146,15 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   onEvent: ((event: NodeEvent) => void) | null = null;
   onFailure: ((reason: string) => void) | null = null;
 
-  constructor(hostProcess: GroupProcess, { number = GROUP, name, founding = null, newMachine, newRaft }: GroupParts<Machine>) {
+  constructor(
+    hostProcess: GroupProcess,
+    { number = GROUP, name, founding = null, newMachine, newRaft, placement }: GroupParts<Machine>,
+  ) {
     this.hostProcess = hostProcess;
     this.number = number;
     this.name = name ?? null;
     this.founding = founding;
+    this.#placement = placement ?? null;
     this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
     this.newMachine = () => checkEntryLimit(createMachine(newMachine), hostProcess.options.maxEntryBytes);
     this.newRaft = newRaft ?? ((start) => new Raft(start));
@@ -173,6 +189,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return raft.configuration.members.some(({ id }) => id === raft.id) ? "running" : "joining";
   }
 
+  /** @internal True for a host's node in a group that runs on other hosts. */
+  get isOutsider(): boolean {
+    return this.number !== GROUP && (this.state === "joining" || this.#started?.raft.isDismissed === true);
+  }
+
   /** True while running or joining. This is checked for every command, so unlike `state` it does not scan the members. */
   get isUp(): boolean {
     return this.#state === "running";
@@ -205,7 +226,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   *#load(): Task<LoadedState<Machine>> {
     this.loader.makeMachine();
     this.storage = yield* this.hostProcess.storageOf(this.loader);
-    return yield* this.loader.load(this.storage);
+    const loaded = yield* this.loader.load(this.storage);
+    yield* this.storage.files.recordKind(loaded.machine.durable !== undefined);
+    return loaded;
   }
 
   #openedTooLate(): void {
@@ -273,13 +296,13 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   // ---- Looking ----
 
-  openBackup(takenAt: string, opened: (error: Error | null, source: BackupSource | null) => void): void {
-    openBackup(this, takenAt, opened);
+  openBackup(takenAt: string, opened: (error: Error | null, source: BackupSource | null) => void, isLocal = false): void {
+    openBackup(this, takenAt, opened, isLocal);
   }
 
   leader(): LeaderHint | null {
     const leaderId = this.#started?.raft.leaderId ?? null;
-    if (leaderId === null) return null;
+    if (leaderId === null || (this.hasStopped && leaderId === this.#started?.raft.id)) return null;
     const member = this.#started?.raft.configuration.members.find((each) => each.id === leaderId);
     return { name: member?.name ?? memberName(leaderId), address: member?.address ?? "" };
   }
@@ -308,6 +331,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   get obstacles(): readonly string[] {
     const current = [this.executor?.refusal ?? null, this.#started?.driver.outOfSpace ?? this.stall];
     return [...new Set([...this.#obstacles, ...current.filter((each) => each !== null)])];
+  }
+
+  /** @internal */
+  get hostWarnings(): readonly string[] {
+    return this.#placement?.warningsOf(this) ?? [];
   }
 
   /** Why requests cannot be served, and what to do about it. Null if no known problem needs an operator's attention. */
@@ -353,6 +381,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     if (CONCERNS_MEMBERS.has(event.type)) started?.membership.consider();
     if (event.type === "commitAdvanced") started?.membership.committed();
     if (event.type === "configurationCommitted") started?.removal.note();
+    if (event.type === "configurationCommitted") this.#placement?.membersChanged();
   }
 
   /**
@@ -388,7 +417,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   #left(configurationIndex: number): void {
     if (this.#state !== "running") return;
-    const reason = `this member was removed from the cluster (configuration ${configurationIndex}); its data directory can be deleted`;
+    const advice = this.#placement?.reasonToKeepData ?? "its data directory can be deleted";
+    const reason = `this member was removed from the cluster (configuration ${configurationIndex}); ${advice}`;
     this.#state = "removed";
     this.failure = reason;
     this.publish({ type: "removed", reason });
@@ -475,7 +505,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       for (const each of waiting) each();
     };
     const started = this.#started;
+    this.hasStopped = true;
     started?.driver.stop();
+    if (code !== "failed" && started !== null) storeCommitIndex(started);
     started?.snapshots.stop();
     started?.search.end();
     for (const stop of [...this.whenStopped]) stop();
@@ -486,6 +518,16 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     started?.membership.settleAll(() => new RaftError(code, reason, { outcome: "unknown", retry: "elsewhere", cause }));
     this.hostProcess.end(this, () => this.#closeDirectory(done));
   }
+}
+
+/**
+ * The commit index is otherwise stored only with the next write, so a restart or an offline backup would not know of the last commits.
+ * It must cover only entries that are on disk: beyond the durable index, or before a reset of the log is written, the disk may hold
+ * other entries, which were never committed.
+ */
+function storeCommitIndex({ raft, log }: StartedGroup<StateMachine>): void {
+  if (raft.failed || raft.recovering !== null || !raft.isLogStartDurable) return;
+  log.commitAtClose?.(Math.min(raft.commitIndex, raft.durableIndex));
 }
 
 /** The error for stored data whose parts are individually valid, but inconsistent with each other. */

@@ -186,7 +186,9 @@ export function submitQuery<Machine extends StateMachine, T>(
   const readWithoutLease = (asked: Exclude<Consistency, "lease">, leftMs: number | undefined): void => {
     giveUp = readAndQuery(node, asked, leftMs, query, settle, timeLimit);
   };
-  const index = consistency === "lease" ? (node.running?.driver.readByLease() ?? null) : null;
+  // A replica adopts the cluster ID of a restored directory, so only its own option proves that its peers have the same timeouts.
+  const mayLease = consistency === "lease" && (node.options.leases || node.options.discovered === undefined);
+  const index = mayLease ? (node.running?.driver.readByLease() ?? null) : null;
   if (index === null) {
     readWithoutLease(consistency === "lease" ? "linearizable" : consistency, timeoutMs);
     return giveUp;
@@ -261,7 +263,16 @@ export interface SubmitChangeOptions {
   readonly onProgress: ((progress: MembershipProgress) => void) | null;
   /** If true, the request completes once the change's first configuration is committed. */
   readonly untilCommitted: boolean;
+  /** Skips a host's check of its groups. */
+  readonly force?: boolean;
 }
+
+/** `submitChange` for one node. */
+export type SubmitChange = (
+  wanted: WantedChange,
+  options: SubmitChangeOptions,
+  settle: Settle<MembershipResult>,
+) => ((error: RaftError) => void) | null;
 
 /** Requests a membership change. Abandoning the request stops the wait, but not the change. */
 export function submitChange(
@@ -321,7 +332,7 @@ function expireWithoutDriver(node: RequestTarget, at: Micros): void {
 }
 
 /** Why this node cannot accept requests, or null if it can. */
-function unavailable(node: RequestTarget): RaftError | null {
+export function unavailable(node: RequestTarget): RaftError | null {
   if (node.isUp) return null;
   const { state } = node;
   if (state === "closed") return notExecuted("closed", "the node is closed");

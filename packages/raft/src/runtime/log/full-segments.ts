@@ -45,6 +45,10 @@ export class FullSegments {
     this.#segments.push(...segments.map(({ id, path, size, highest }) => ({ id, path, size, highest })));
   }
 
+  get all(): readonly Segment[] {
+    return this.#segments;
+  }
+
   get bytes(): number {
     return this.#segments.reduce((sum, { size }) => sum + size, 0);
   }

@@ -3,7 +3,7 @@
  * and syncs.
  */
 import type { PersistBatch } from "../../core/output.js";
-import type { Entry, HardState, LogItem, LogPosition, Micros } from "../../core/types.js";
+import type { Entry, HardState, Index, LogItem, LogPosition, Micros } from "../../core/types.js";
 import type { DiskError } from "../ports.js";
 
 /** The number of the only group in a single-group process, and of the first group otherwise. */
@@ -33,6 +33,8 @@ export interface GroupLog {
   release(position: LogPosition): void;
   /** Starts a small segment now, so that released entries and preallocated space leave the disk without further writes. */
   shrink(): void;
+  /** Records that the entries on disk are committed up to `index`. It is written when the whole log closes. */
+  commitAtClose?(index: Index): void;
   /** The size of all segments. Null if other groups share them. */
   readonly bytesOnDisk: number | null;
   /** When the oldest batch that is not yet durable was queued. Null if there is none. */

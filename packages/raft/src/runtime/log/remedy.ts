@@ -4,8 +4,8 @@ export const REMEDY =
 
 /** The remedy if the node is known to be the only member. */
 export const REMEDY_ALONE =
-  "Keep the directory: it is the only copy of the data. Restore a backup, or recover the readable data (quorate recover; docs/guides/disaster.md)";
+  "Keep the directory: it is the only copy of the data. Restore a backup, or, unless the state machine is on disk, recover the readable data (quorate recover; docs/guides/disaster.md)";
 
 /** The remedy for one of multiple groups, while the others keep running. */
 export const REMEDY_GROUP =
-  "Keep the directory: it has the only copy of this group's data. You can restore the state from a backup, and reuse the group's name after removing the group";
+  "Keep the directory: it has the only copy of this group's data. To go back to a backup, call host.restoreGroup with another name, or after host.removeGroup (docs/guides/disaster.md)";

@@ -5,6 +5,7 @@
  *
  * Nothing is modified in place. Obsolete segments are removed whole, oldest first.
  */
+
 import type { PersistBatch } from "../../core/output.js";
 import type { HardState, Index, LogPosition, Micros } from "../../core/types.js";
 import { type Clock, type Disk, DiskError, type TimerHandle } from "../ports.js";
@@ -24,6 +25,7 @@ import {
   writeSegment,
 } from "./joint-segments.js";
 import type { Owner } from "./owner-block.js";
+import { readBack } from "./read-back.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
 import { renameDurably } from "./replace-file.js";
 import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER } from "./segment.js";
@@ -59,6 +61,10 @@ interface GroupState {
   reported: number;
   /** Everything that the group needs is durable in this segment and later ones. */
   beginsIn: number;
+  /** See `GroupLog.commitAtClose`. */
+  finalCommit: Index;
+  /** The size of the log when this stopped group's entries last failed to be read back. */
+  unreadableAt: number;
 }
 
 interface Waiting {
@@ -74,6 +80,8 @@ export interface LogOptions {
   readonly segmentBytes: number;
   /** True if the log may hold groups that the caller does not know in advance. Default false. */
   readonly manyGroups?: boolean;
+  /** A stopped group keeps `bytes` of the log from being removed, because its entries cannot be read. */
+  readonly onPinned?: ((group: number, bytes: number, why: string) => void) | undefined;
 }
 
 export class WriteAheadLog {
@@ -95,6 +103,7 @@ export class WriteAheadLog {
   #progressedAt: Micros = 0;
   /** True if `shrink` is waiting for the write in flight. */
   #mustShrink = false;
+  #isCarrying = false;
   #failed = false;
   #closed: (() => void) | null = null;
   #retryTimer: TimerHandle | null = null;
@@ -145,6 +154,7 @@ export class WriteAheadLog {
   forGroup(group: number, handler: GroupLogHandler): GroupLog {
     const state = this.#group(group);
     state.handler = handler;
+    state.reported = 0;
     const oldest = (): Micros | null => [...this.#writing, ...this.#queue].find((each) => each.group === group)?.since ?? null;
     const bytesOnDisk = (): number | null => (this.#options.manyGroups === true ? null : this.#bytes);
     const progressedAt = (): Micros => this.#progressedAt;
@@ -157,6 +167,9 @@ export class WriteAheadLog {
         if (position.index > state.start.index) state.start = position;
       },
       shrink: () => this.#prepareToShrink(),
+      commitAtClose: (index) => {
+        state.finalCommit = index;
+      },
       get bytesOnDisk() {
         return bytesOnDisk();
       },
@@ -183,7 +196,17 @@ export class WriteAheadLog {
   }
 
   #group(group: number, { hardState, start, last }: GroupBounds = EMPTY_BOUNDS): GroupState {
-    const unknown = { hardState, start, last, handler: null, recordedStart: 0, reported: 0, beginsIn: 0 };
+    const unknown = {
+      hardState,
+      start,
+      last,
+      handler: null,
+      recordedStart: 0,
+      reported: 0,
+      beginsIn: 0,
+      finalCommit: 0,
+      unreadableAt: 0,
+    };
     const state = this.#groups.get(group) ?? unknown;
     this.#groups.set(group, state);
     return state;
@@ -194,9 +217,11 @@ export class WriteAheadLog {
   #pump(): void {
     if (this.#busy || this.#failed || this.#closed !== null) return;
     if (this.#mustShrink) return this.#shrink();
-    if (this.#queue.length === 0) return;
+    if (this.#queue.length > 0) this.#write(this.#takeBatch());
+  }
+
+  #write(taken: readonly Waiting[]): void {
     this.#busy = true;
-    const taken = this.#takeBatch();
     this.#writing = taken;
     const needed = batchBytes(taken);
     const active = this.#active;
@@ -348,11 +373,7 @@ export class WriteAheadLog {
       return this.#fail(new DiskError("OTHER", "write", LOG_FOLDER, error?.message ?? "unknown"));
     if (error.code !== "ENOSPC") return this.#fail(error);
     for (const { handler } of this.#groups.values()) handler?.onError(error, false);
-    if (this.#closed !== null) {
-      this.#busy = false;
-      this.#settleClosing();
-      return;
-    }
+    if (this.#closed !== null) return this.#fail(error);
     const { clock } = this.#options;
     this.#retryTimer = clock.setTimer(clock.now() + RETRY_MICROS, () => {
       this.#retryTimer = null;
@@ -496,10 +517,57 @@ export class WriteAheadLog {
       () => {
         this.#settleClosing();
         if (this.#closed !== null) return;
-        for (const group of this.#full.pinning()) this.#groups.get(group)?.handler?.onPinning?.();
+        const pinning = this.#full.pinning();
+        for (const group of pinning) this.#groups.get(group)?.handler?.onPinning?.();
+        this.#carryForward(pinning);
         for (const { handler } of this.#groups.values()) handler?.onSegment?.();
       },
     );
+  }
+
+  /** Rewrites the entries of those groups that have stopped, for example because their state machines have failed. */
+  #carryForward(pinning: readonly number[]): void {
+    const groups = new Map<number, GroupBounds>();
+    for (const group of pinning) {
+      const state = this.#stopped(group);
+      // An error may pass, so the read is repeated whenever the log has doubled.
+      if (state !== null && this.#bytes >= 2 * state.unreadableAt) groups.set(group, recordedBounds(state));
+    }
+    if (groups.size === 0 || this.#isCarrying) return;
+    this.#isCarrying = true;
+    const { clock, onPinned } = this.#options;
+    const segments = this.#full.all.filter((segment) => [...groups.keys()].some((group) => this.#needs(group, segment)));
+    const rest = (): Task<void> =>
+      perform((done) => clock.setImmediate(() => done(this.#closed === null ? null : new Error("the log was closed"))));
+    runTask(
+      () => readBack(this.#disk, segments, groups, rest),
+      (error, read) => {
+        this.#isCarrying = false;
+        if (this.#closed !== null) return this.#settleClosing();
+        for (const [group, { hardState, start }] of groups) {
+          const state = this.#stopped(group);
+          // Every write replaces the hard state, so this skips a group that has run in the meantime.
+          if (state?.hardState !== hardState) continue;
+          const entries = read?.get(group) ?? null;
+          state.unreadableAt = entries === null ? this.#bytes : 0;
+          if (entries === null) onPinned?.(group, this.#bytes, error?.message ?? "some of them were lost earlier");
+          else this.#queue.push(this.#ownWrite(group, { hardState, logStart: { position: start, keepSuffix: false }, entries }));
+        }
+        this.#pump();
+      },
+    );
+  }
+
+  /** The state of a group that is not running, and whose entries are all in full segments. Null for any other group. */
+  #stopped(group: number): GroupState | null {
+    const state = this.#groups.get(group);
+    if (state === undefined || state.handler !== null || this.#active?.highest.has(group) === true) return null;
+    return [...this.#writing, ...this.#queue].some((waiting) => waiting.group === group) ? null : state;
+  }
+
+  /** A write on behalf of a stopped group. Ticket 0 is never reported. */
+  #ownWrite(group: number, batch: Pick<PersistBatch, "hardState" | "logStart" | "entries">): Waiting {
+    return { group, batch: { ticket: 0, hardStateChanged: false, ...batch }, since: this.#options.clock.now() };
   }
 
   /** Whether a group would miss entries without this segment. */
@@ -510,20 +578,34 @@ export class WriteAheadLog {
 
   // ---- Closing ----
 
-  /** Waits for the write in flight without reporting it, and closes the files. */
+  /** Waits for the write in flight without reporting it, stores the final commit indexes, and closes the files. */
   close(done: () => void): void {
     for (const state of this.#groups.values()) state.handler = null;
     if (this.#retryTimer !== null) {
       this.#stopRetrying();
       this.#busy = false;
+      // No batch may follow the one that was not written.
+      this.#failed = true;
     }
     this.#closed = done;
     this.#settleClosing();
   }
 
+  #finalCommits(): readonly Waiting[] {
+    if (this.#failed || this.#active === null) return [];
+    const writes = [...this.#groups].flatMap(([group, { hardState, finalCommit: commitIndex }]) =>
+      commitIndex > hardState.commitIndex && hardState.recovering !== true
+        ? this.#ownWrite(group, { hardState: { ...hardState, commitIndex }, logStart: null, entries: [] })
+        : [],
+    );
+    return writes.length > 0 && this.#disk.checkLock?.() == null ? writes : [];
+  }
+
   #settleClosing(): void {
     const done = this.#closed;
-    if (done === null || this.#busy || this.#full.isBusy) return;
+    if (done === null || this.#busy || this.#full.isBusy || this.#isCarrying) return;
+    const commits = this.#finalCommits();
+    if (commits.length > 0) return this.#write(commits);
     this.#closed = () => undefined;
     const active = this.#active;
     const spare = this.#spare;

@@ -1,8 +1,10 @@
 /** Backs up a stopped node's data directory, verifies backups, and restores them. */
+
 import { decoding } from "../../core/bytes.js";
 import type { Entry, Index } from "../../core/types.js";
 import { hexadecimal } from "../cluster-id.js";
 import { type BackupContent, BackupReader, type BackupSummary, BackupWriter } from "../group/snapshots/backup-file.js";
+import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
 import { ifThere, readExactly, sizeOf, withFile } from "../log/read.js";
 import { renameDurably, writeSynced } from "../log/replace-file.js";
@@ -31,6 +33,8 @@ export interface BackupOptions {
   /** Also includes entries that are not known to be committed. */
   readonly uncommitted: boolean;
   readonly takenAt: string;
+  /** The name of one of a host's groups. */
+  readonly group?: string | undefined;
 }
 
 /** The result of `backUpDirectory`. */
@@ -58,10 +62,10 @@ export function* backUpDirectory(disk: Disk, target: Disk, path: string, options
 /** The state that a backup of a directory contains. The caller holds the lock until it has read the snapshot. */
 export function* stateInDirectory(
   disk: Disk,
-  options: Pick<BackupOptions, "uncommitted">,
+  options: Pick<BackupOptions, "uncommitted" | "group">,
 ): Task<Pick<DirectoryBackup, "leftOut"> & { readonly owner: Owner; readonly state: SourceState }> {
   yield* checkNotSwapping(disk);
-  const found = yield* scanDirectory(disk, () => true);
+  const found = yield* scanDirectory(disk, () => true, options.group);
   const committed = Math.max(found.hardState.commitIndex, newestIntact(found.snapshots)?.lastIncludedIndex ?? 0);
   checkComplete(found, committed, options);
   const upTo = options.uncommitted ? endOf(found) : Math.min(endOf(found), committed);
@@ -82,8 +86,8 @@ function checkComplete(found: ScannedDirectory, committed: Index, { uncommitted 
   if (unreadable === null || !(uncommitted || found.hardState.recovering === true || unreadable <= committed)) return;
   throw new Refusal(
     `${found.location}: entry ${unreadable} cannot be read (run quorate log verify for details), so the backup would ` +
-      "lack it and all later entries: back up another member. If there is none, use quorate recover to keep the readable " +
-      "data",
+      "lack it and all later entries: back up another member. If there is none, " +
+      (found.group === GROUP ? "use quorate recover to keep the readable data" : "restore an earlier backup"),
   );
 }
 
@@ -152,7 +156,9 @@ export function* restoreBackup(
       `is "${cluster.token}", which would give the new cluster the ID of the old one, so old members could interfere with it: choose another token`,
     );
   const state = yield* rewritten(saved, rewrite);
-  const end = yield* lockedFresh(target, () => createFresh(target, clock, { ...owner, address: cluster.address }, state));
+  const end = yield* lockedFresh(target, () =>
+    createFresh(target, clock, { ...owner, address: cluster.address, leases: cluster.leases === true }, state),
+  );
   return { ...owner, end, backup };
 }
 

@@ -5,12 +5,14 @@
  * A marker file (../process/block.ts) prevents a node from starting in the directory until everything is durable, which makes the
  * operation atomic. A retry discards the partial output and starts over.
  */
+
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import { encodeConfiguration } from "../../core/membership/configuration-codec.js";
-import { type Entry, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
+import { type Entry, type LogPosition, NO_POSITION } from "../../core/types.js";
 import type { Founder } from "../api/node-options.js";
 import type { SnapshotChunk } from "../group/machine/machine-runner.js";
 import { placeholderId } from "../group/membership/membership.js";
+import type { SavedState } from "../group/snapshots/backup-file.js";
 import { BodyWriter } from "../group/snapshots/snapshot-body.js";
 import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { openSnapshots } from "../group/snapshots/snapshot-store.js";
@@ -29,18 +31,7 @@ import { Refusal } from "./refusal.js";
 import type { NewCluster } from "./source-state.js";
 
 /** The state to write to the new directory. */
-export interface SourceState {
-  /** The snapshot, whose `body` streams its portable encoding in chunks. If it is null, the entries start at index 1. */
-  readonly snapshot: {
-    readonly position: LogPosition;
-    readonly body: (each: (bytes: Uint8Array) => Task<void>) => Task<void>;
-  } | null;
-  /** The entries that directly follow the snapshot. */
-  readonly entries: readonly Entry[];
-  /** The position of the last entry, or of the snapshot if there are no entries. */
-  readonly last: LogPosition;
-  /** The highest known term. */
-  readonly term: Term;
+export interface SourceState extends SavedState {
   /** The state after the last entry, as changed by rewrite.ts. It is written instead of `snapshot` and `entries`. */
   readonly replacement?: Iterator<SnapshotChunk>;
 }
@@ -72,7 +63,7 @@ function* checkFresh(disk: Disk): Task<void> {
 }
 
 /** The member that a directory is created for. */
-export interface FirstMember extends Owner, Pick<NewCluster, "address"> {
+export interface FirstMember extends Owner, Pick<NewCluster, "address" | "leases"> {
   /** All initial members, if there are several. Their IDs are unknown until they meet (../process/imported.ts). */
   readonly founders?: readonly Founder[];
 }
@@ -108,14 +99,19 @@ export function* createFresh(
 function* writeState(
   disk: Disk,
   clock: Clock,
-  { address, founders, ...owner }: FirstMember,
+  { address, founders, leases, ...owner }: FirstMember,
   state: SourceState,
 ): Task<LogPosition> {
   const members = founders?.map((each) => ({ id: placeholderId(each.name), name: each.name, address: each.address })) ?? [
     { id: memberId(owner.name, owner.incarnation), name: owner.name, address },
   ];
   members.sort((one, other) => (one.id < other.id ? -1 : 1));
-  const configuration: Configuration = { ...NO_CONFIGURATION, voters: members.map(({ id }) => id), members };
+  const configuration: Configuration = {
+    ...NO_CONFIGURATION,
+    voters: members.map(({ id }) => id),
+    members,
+    leases: leases === true,
+  };
   const term = state.term + 1;
   const end: Entry = { index: state.last.index + 1, term, type: "configuration", data: encodeConfiguration(configuration) };
   const { replacement } = state;

@@ -19,6 +19,7 @@ export type { StateRewrite } from "./rewrite.js";
 export { type DataSample, sampleBackup, sampleDirectory } from "./sample.js";
 export {
   type FoundConfiguration,
+  type FoundGroup,
   type FoundSnapshot,
   lookingAt,
   type ScannedDirectory,

@@ -12,7 +12,7 @@
  */
 import { errorMessage } from "../../core/error-message.js";
 import type { Index, LogPosition } from "../../core/types.js";
-import { clusterIdOf, hexadecimal } from "../cluster-id.js";
+import { hexadecimal } from "../cluster-id.js";
 import { memberId } from "../member-id.js";
 import type { Disk, Ports } from "../ports.js";
 import { writeBlock } from "../process/block.js";
@@ -26,6 +26,7 @@ import {
   checkSource,
   endOf,
   firstUnreadable,
+  idOfNewCluster,
   type NewCluster,
   type NewClusterMade,
   newOwner,
@@ -72,7 +73,7 @@ export function planRecovery(found: ScannedDirectory, request: RecoveryRequest):
     throw new Refusal(`${location} contains no cluster state: there is nothing to recover`);
   const snapshotIndex = newest?.lastIncludedIndex ?? 0;
   checkSource(found);
-  const newClusterId = hexadecimal(clusterIdOf([request.name], request.token));
+  const newClusterId = hexadecimal(idOfNewCluster(request));
   const oldClusterId = hexadecimal(owner.clusterId);
   if (newClusterId === oldClusterId)
     throw refusalOf(
@@ -185,7 +186,7 @@ export function* recoverDirectory(
         unmarked = errorMessage(error);
       }
     };
-    const member = { ...owner, address: request.address };
+    const member = { ...owner, address: request.address, leases: request.leases === true };
     const end = yield* lockedFresh(target, () => createFresh(target, clock, member, state, mark));
     return { ...owner, end, plan, unmarked };
   });

@@ -1,20 +1,25 @@
 /** Reports the contents of a data directory and all damage. It is read-only, and works even if a node could not start there. */
+
 import { DecodeError } from "../../core/bytes.js";
 import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration } from "../../core/membership/configuration-codec.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { HardState, Index, LogPosition } from "../../core/types.js";
-import { positionIn, SNAPSHOT_FOLDER, verifyFile } from "../group/snapshots/snapshot-file.js";
-import type { Finding } from "../log/finding.js";
+import { positionIn, positionOf, verifyFile } from "../group/snapshots/snapshot-file.js";
+import { ON_DISK_MARKER } from "../group/snapshots/snapshot-store.js";
+import { type Degree, type Finding, worstOf } from "../log/finding.js";
+import { GROUP } from "../log/group-log.js";
 import { foreignOwner, type Owner } from "../log/owner-block.js";
 import { ifThere, listFolder, readWhole, sizeOf, withFile } from "../log/read.js";
 import { BLOCK_BYTES } from "../log/record.js";
 import { type Disk, DiskError } from "../ports.js";
 import { readBlock } from "../process/block.js";
+import { folderOf, listGroups, readGroupFile, snapshotFolderOf } from "../process/group-files.js";
 import { DamagedIdentity, type Identity, readIdentity } from "../process/identity.js";
 import { call, perform, type Task } from "../task.js";
 import type { FounderRecord } from "../wire/notes.js";
-import type { FoundEntry } from "./found-log.js";
+import type { FoundEntry, FoundLog } from "./found-log.js";
+import { refusalOf } from "./refusal.js";
 import { type FoundSegment, scanLog } from "./scan-log.js";
 
 /** A snapshot file. */
@@ -36,6 +41,18 @@ export interface FoundConfiguration {
   readonly configuration: Configuration;
 }
 
+/** One of a host's groups. */
+export interface FoundGroup {
+  /** If the file with the name is damaged, `#` and the ID. */
+  readonly name: string;
+  readonly id: number;
+  /** The end of this host's copy. Its index is 0 if the host has no data of the group. */
+  readonly last: LogPosition;
+  readonly onDisk: boolean;
+  /** The severity of the worst problem in the group's own entries and snapshots. */
+  readonly verdict: Degree;
+}
+
 /** The contents of a data directory, and the problems found in it. */
 export interface ScannedDirectory {
   readonly location: string;
@@ -54,7 +71,13 @@ export interface ScannedDirectory {
   /** In index order. The last configuration is the current one. */
   readonly configurations: readonly FoundConfiguration[];
   readonly findings: readonly Finding[];
-  /** The groups that share the log with group 0. Their contents are not reported. */
+  /** The group whose log and snapshots are described. It is 0 unless one of a host's groups was selected. */
+  readonly group: number;
+  /** Whether the node has recorded that its state machine is on disk, which releases before 0.8.0 did not. */
+  readonly onDisk: boolean;
+  /** A host's groups, unless one was selected. Their problems are in `findings`. */
+  readonly groups: readonly FoundGroup[];
+  /** The IDs of the other groups in the log, including those that were recently removed. */
   readonly otherGroups: readonly number[];
   /** The range of readable entries that unreadable records may have overwritten. */
   readonly unsure: { readonly first: Index; readonly last: Index } | null;
@@ -65,28 +88,95 @@ export interface ScannedDirectory {
 }
 
 /**
- * Scans a data directory. `keeps` selects the entries whose data is loaded. Configuration entries are always loaded.
+ * Scans a data directory. `keeps` selects the entries whose data is loaded. Configuration entries are always loaded. `name`
+ * selects one of a host's groups.
  * @internal
  */
-export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = () => false): Task<ScannedDirectory> {
+export function* scanDirectory(
+  disk: Disk,
+  keeps: (index: Index) => boolean = () => false,
+  name?: string,
+): Task<ScannedDirectory> {
   const findings: Finding[] = [];
   const damaged = (place: string, what: string): void => void findings.push({ degree: "damage", place, what });
   const identity = yield* inspectIdentity(disk, damaged);
-  const scanned = yield* scanLog(disk, identity, keeps);
-  const { log, segments, owner, otherGroups } = scanned;
+  const names = yield* groupNames(disk, damaged);
+  const group = name === undefined ? GROUP : [...names.keys()].findLast((id) => names.get(id) === name);
+  if (group === undefined)
+    throw refusalOf(
+      "group",
+      name,
+      `is ${JSON.stringify(name)}, but ${disk.location} has no such group: list its groups with quorate log verify`,
+    );
+  const scanned = yield* scanLog(disk, identity, keeps, group);
+  const { log, logOf, segments, owner, otherGroups } = scanned;
   findings.push(...scanned.findings);
-  for (const group of otherGroups) findings.push({ degree: "note", place: "log", what: `also holds group ${group}` });
-  const snapshots = yield* scanSnapshots(disk, owner, findings);
   if (identity === null && segments.length > 0)
     damaged("identity", "it cannot be read, although a log exists: this node's votes are unknown");
   if (identity !== null && identity.boot > 0 && segments.length === 0)
     damaged("log", `the node was started ${identity.boot} times, but its log is missing`);
+  const contents = yield* scanGroup(disk, owner, group, log, findings);
+  const groups: FoundGroup[] = [];
+  for (const [id, each] of group === GROUP ? names : []) {
+    const own = [...logOf(id).findings()];
+    const { last, snapshots, onDisk } = yield* scanGroup(disk, owner, id, logOf(id), own);
+    const newest = newestIntact(snapshots);
+    const end = newest !== null && newest.lastIncludedIndex > last.index ? positionOf(newest) : last;
+    groups.push({ name: each, id, last: end, onDisk, verdict: worstOf(own) });
+    for (const finding of own) findings.push({ ...finding, place: `group ${JSON.stringify(each)}, ${finding.place}` });
+  }
+  for (const id of otherGroups)
+    if (id !== GROUP && !names.has(id)) findings.push({ degree: "note", place: "log", what: `also holds group ${id}` });
+  const blocked = (yield* readBlock(disk))?.reason ?? null;
+  const founders = identity?.founders ?? [];
+  return {
+    location: disk.location,
+    identity,
+    owner,
+    founders,
+    ...contents,
+    segments,
+    findings,
+    group,
+    groups,
+    otherGroups,
+    blocked,
+  };
+}
+
+function* groupNames(disk: Disk, damaged: Damaged): Task<ReadonlyMap<number, string>> {
+  const names = new Map<number, string>();
+  for (const id of yield* listGroups(disk)) {
+    try {
+      names.set(id, (yield* readGroupFile(disk, id)).name);
+    } catch (error) {
+      if (error instanceof DiskError) throw error;
+      names.set(id, `#${id}`);
+      damaged(`${folderOf(id)}.group`, `the group's name cannot be read, so it is listed as "#${id}"`);
+    }
+  }
+  return names;
+}
+
+/** Checks one group's snapshots against its log. */
+function* scanGroup(disk: Disk, owner: Owner | null, group: number, log: FoundLog, findings: Finding[]) {
+  const damaged = (place: string, what: string): void => void findings.push({ degree: "damage", place, what });
+  const folder = snapshotFolderOf(group);
+  const files = yield* listFolder(disk, folder);
+  const snapshots = yield* scanSnapshots(disk, owner, folder, files, findings);
+  const onDisk = files.includes(ON_DISK_MARKER);
   const { entries, start, last, hardState, unsure } = log;
   const newest = newestIntact(snapshots);
   const reached = newest?.lastIncludedIndex ?? 0;
-  if (reached < start.index) {
+  if (reached < start.index && !onDisk) {
     const before = newest === null ? "there is no intact snapshot" : `the newest intact snapshot ends at ${reached}`;
-    damaged("snapshots", `the log starts after index ${start.index}, but ${before}: earlier entries are missing`);
+    const unless =
+      ", unless the state machine is on disk. In that case, start the node once with this release, which records that";
+    const isExplained = snapshots.some(({ lastIncludedIndex }) => lastIncludedIndex >= start.index);
+    damaged(
+      folder,
+      `the log starts after index ${start.index}, but ${before}: earlier entries are missing${isExplained ? "" : unless}`,
+    );
   }
   // A recovering log has valid checksums, but may lack acknowledged entries (docs/internals/corruption-repair.md).
   const isRecovering = hardState.recovering === true;
@@ -98,26 +188,9 @@ export function* scanDirectory(disk: Disk, keeps: (index: Index) => boolean = ()
       what: `this member has lost entries that it may have acknowledged${lost.length === 0 ? ", in an unknown range" : ""}; it is waiting for the other members to repair it`,
       lost: lost.map(({ index, term }) => ({ index, term })),
     });
-  const block = yield* readBlock(disk);
   const configurations = configurationsOf(newest, entries, damaged);
-  return {
-    location: disk.location,
-    identity,
-    owner,
-    founders: identity?.founders ?? [],
-    hardState,
-    start,
-    last,
-    entries,
-    segments,
-    snapshots,
-    configurations,
-    findings,
-    otherGroups,
-    unsure,
-    endIsLost: scanned.endIsLost || (isRecovering && lost.length === 0),
-    blocked: block?.reason ?? null,
-  };
+  const endIsLost = log.endIsLost || (isRecovering && lost.length === 0);
+  return { hardState, start, last, entries, snapshots, configurations, unsure, endIsLost, onDisk };
 }
 
 /** Records a finding of damage. */
@@ -144,10 +217,16 @@ export function newestIntact(snapshots: readonly FoundSnapshot[]): FoundSnapshot
 }
 
 /** Returns the snapshots, newest first. If `owner` is null, their ownership is not checked. */
-function* scanSnapshots(disk: Disk, owner: Owner | null, findings: Finding[]): Task<readonly FoundSnapshot[]> {
+function* scanSnapshots(
+  disk: Disk,
+  owner: Owner | null,
+  folder: string,
+  files: readonly string[],
+  findings: Finding[],
+): Task<readonly FoundSnapshot[]> {
   const snapshots: FoundSnapshot[] = [];
-  for (const name of yield* listFolder(disk, SNAPSHOT_FOLDER)) {
-    const place = `${SNAPSHOT_FOLDER}/${name}`;
+  for (const name of files) {
+    const place = `${folder}/${name}`;
     if (name.endsWith(".tmp")) findings.push({ degree: "note", place, what: "an incomplete snapshot; it is removed at startup" });
     else if (name.endsWith(".damaged"))
       findings.push({ degree: "note", place, what: "was found damaged at an earlier startup, and was put aside" });

@@ -26,6 +26,8 @@ export interface FoundSegment {
 
 export interface ScannedLog {
   readonly log: FoundLog;
+  /** The log of any group. Only the requested group has the data of its entries, and only its problems are in `findings`. */
+  readonly logOf: (group: number) => FoundLog;
   readonly segments: readonly FoundSegment[];
   readonly findings: readonly Finding[];
   /** The groups in the log other than the requested one. */
@@ -43,19 +45,23 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
   const findings: Finding[] = [];
   const { headed, owner: is } = yield* readHeads(disk, owner, findings);
   const logs = new Map<number, FoundLog>();
+  /** Whether records are missing since the latest header, which lists all groups. They may have held a new group's first entries. */
+  let isAfterGap = false;
   const logOf = (number: number): FoundLog => {
     const log = logs.get(number) ?? new FoundLog();
+    if (isAfterGap && !logs.has(number)) log.gap();
     logs.set(number, log);
     return log;
   };
   const log = logOf(group);
   const gap = (): void => {
+    isAfterGap = true;
     for (const each of logs.values()) each.gap();
   };
   const take = (path: string, at: number, { steps, hardStates }: Pick<Salvaged, "steps" | "hardStates">): void => {
     for (const { group: number, item, logStart } of steps)
       if (item === undefined) logOf(number).restart(logStart);
-      else logOf(number).append({ ...contentOf(item, keeps), path, at });
+      else logOf(number).append({ ...contentOf(item, number === group && keeps(item.index)), path, at });
     for (const [number, hardState] of hardStates ?? []) logOf(number).state(path, hardState);
   };
   const segments: FoundSegment[] = [];
@@ -74,6 +80,7 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
     } else {
       for (const [number, bounds] of segment.header.groups) logOf(number).bounds(path, isFirst, bounds);
       isFirst = false;
+      isAfterGap = false;
       const next = headed[position + 1];
       const bytes = yield* readWhole(disk, path);
       for (const reading of reader.read(segment, bytes, next?.segment?.header ?? null, next === undefined)) {
@@ -96,13 +103,13 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
   }
   findings.push(...log.findings());
   const otherGroups = [...logs.keys()].filter((number) => number !== group);
-  return { log, segments, findings, otherGroups, owner: is, endIsLost: log.endIsLost };
+  return { log, logOf, segments, findings, otherGroups, owner: is, endIsLost: log.endIsLost };
 }
 
-function contentOf(item: LogItem, keeps: (index: Index) => boolean): Omit<FoundEntry, "path" | "at"> {
+function contentOf(item: LogItem, isKept: boolean): Omit<FoundEntry, "path" | "at"> {
   const { index, term, type } = item;
   if (type === "lost") return { index, term, type: null, bytes: 0, data: null };
-  return { index, term, type, bytes: item.data.length, data: keeps(index) || type === "configuration" ? item.data : null };
+  return { index, term, type, bytes: item.data.length, data: isKept || type === "configuration" ? item.data : null };
 }
 
 /** Adds an entry of an intact batch to a segment's summary. */

@@ -1,15 +1,20 @@
 /** Extracts the state to carry over from an old data directory: its latest intact snapshot and the entries after it. */
+
 import { type Entry, type Index, type LogPosition, NO_POSITION, type Term } from "../../core/types.js";
+import { shown } from "../api/given-options.js";
+import { NUMERIC_OPTIONS } from "../api/options.js";
 import { clusterIdOf } from "../cluster-id.js";
 import { eachChunk, positionOf } from "../group/snapshots/snapshot-file.js";
+import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
 import { listFolder } from "../log/read.js";
 import type { Disk, Random } from "../ports.js";
 import { readBlock } from "../process/block.js";
+import { hasStandIn } from "../process/restore-group.js";
 import type { Task } from "../task.js";
 import type { SourceState } from "./fresh-directory.js";
 import { PREPARED, SWAP_MARKER } from "./in-place-decisions.js";
-import { Refusal } from "./refusal.js";
+import { Refusal, refusalOf } from "./refusal.js";
 import { newestIntact, type ScannedDirectory } from "./scan-directory.js";
 
 /** Describes the single-member cluster that a restore or recovery creates. */
@@ -20,6 +25,10 @@ export interface NewCluster {
   readonly address: string;
   /** The cluster token. It must give the new cluster a different ID from the old one. */
   readonly token: string;
+  /** Whether the members will run with the option `leases`, which is part of a cluster's ID. Default false. */
+  readonly leases?: boolean;
+  /** With `leases`, the members' election timeout, which is then part of the ID too. Default 1,000. */
+  readonly electionTimeoutMs?: number;
 }
 
 /** The first member of a new cluster. */
@@ -28,9 +37,18 @@ export interface NewClusterMade extends Owner {
   readonly end: LogPosition;
 }
 
-export function newOwner({ name, token }: NewCluster, random: Random): Owner {
+export function idOfNewCluster({ name, token, leases, electionTimeoutMs }: NewCluster): Uint8Array {
+  if (leases !== true) return clusterIdOf([name], token);
+  const [byDefault, min, max] = NUMERIC_OPTIONS.electionTimeoutMs;
+  const leaseMs = electionTimeoutMs ?? byDefault;
+  if (!Number.isInteger(leaseMs) || leaseMs < min || leaseMs > max)
+    throw refusalOf("electionTimeoutMs", leaseMs, `is ${shown(leaseMs)}: it must be a whole number from ${min} to ${max}`);
+  return clusterIdOf([name], token, leaseMs);
+}
+
+export function newOwner(cluster: NewCluster, random: Random): Owner {
   const incarnation = (BigInt(random.nextUint32()) << 32n) | BigInt(random.nextUint32());
-  return { clusterId: clusterIdOf([name], token), name, incarnation };
+  return { clusterId: idOfNewCluster(cluster), name: cluster.name, incarnation };
 }
 
 /** Throws a Refusal during the swap of a recovery in place, when the directory may hold some files of each member. */
@@ -39,17 +57,27 @@ export function* checkNotSwapping(disk: Disk): Task<void> {
     throw new Refusal(`${disk.location} is in the middle of a recovery: start its member, which finishes that recovery`);
 }
 
-/** Throws a Refusal if the directory has several groups, or if no intact snapshot covers the start of its log. */
+const LOCAL_BACKUP =
+  "with the member running, save node.backup({ local: true }), which needs no quorum, and restore that backup (docs/guides/disaster.md)";
+
+/** Throws a Refusal unless the scan is of one group, whose whole state is in the directory. */
 export function checkSource(found: ScannedDirectory): void {
-  if (found.otherGroups.length > 0)
+  const { location, group, groups, otherGroups, start, configurations } = found;
+  if (group === GROUP && otherGroups.length + groups.length > 0)
     throw new Refusal(
-      `${found.location} holds ${found.otherGroups.length + 1} groups, but this command would keep only the first. To back up each group, call its node.backup() while the process is running`,
+      `${location} belongs to a host, whose groups are recovered one by one: list them with quorate log verify, save each with quorate backup --group NAME --uncommitted, or with node.backup({ local: true }) while the host runs, and pass the files to host.restoreGroup (docs/guides/disaster.md)`,
     );
-  if (baseOf(found).index < found.start.index)
-    throw new Refusal(
-      `${found.location}: the log starts after index ${found.start.index}, but no intact snapshot reaches that index, so ` +
-        "earlier entries are lost. Use the directory of another member, or a backup",
-    );
+  if (baseOf(found).index >= start.index) {
+    const latest = configurations.at(-1)?.configuration;
+    if (group === GROUP || (endOf(found) > 0 && (latest === undefined || !hasStandIn(latest)))) return;
+    throw new Refusal(`${location} does not have the data of this group: use the directory of one of its members`);
+  }
+  if (found.onDisk)
+    throw new Refusal(`${location}: the state is in an on-disk state machine, which only your program can read: ${LOCAL_BACKUP}`);
+  throw new Refusal(
+    `${location}: the log starts after index ${start.index}, but no intact snapshot reaches that index, so earlier entries are lost. ` +
+      `Use the directory of another member, or a backup. If the state machine is on disk, its own storage has those entries: ${LOCAL_BACKUP}`,
+  );
 }
 
 /**

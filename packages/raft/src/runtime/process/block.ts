@@ -41,7 +41,7 @@ export function* writeBlock(disk: Disk, reason: string): Task<void> {
  * stale copy from taking the original's place during a later restart or partition.
  */
 export function blockCopy(disk: Disk, evidence: string, done: (reason: string) => void): void {
-  const reason = `another process has the same identity (${evidence}). Move this directory aside to join as a new member, or run \`quorate recover\` on it to fork the cluster (docs/guides/data-directories.md)`;
+  const reason = `another process has the same identity (${evidence}). Move this directory aside to join as a new member, or, for a single in-memory state machine, run \`quorate recover\` on it to fork the cluster (docs/guides/data-directories.md)`;
   runTask(
     () => writeBlock(disk, `copy: ${reason}`),
     () => done(`${disk.location} is a copy of a member's data directory: ${reason}`),

@@ -8,7 +8,6 @@ import type { SnapshotMetadata } from "../../core/output.js";
 import { StructuredError } from "../api/structured-error.js";
 import { hexadecimal } from "../cluster-id.js";
 import type { Checkpoint } from "../group/machine/durable-machine.js";
-import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { type FoundSnapshots, openSnapshots } from "../group/snapshots/snapshot-store.js";
 import type { NodeStorage, StoredGroup } from "../group/storage.js";
 import { GROUP, type RecoveredGroup } from "../log/group-log.js";
@@ -17,14 +16,15 @@ import { foreignOwner, type Owner } from "../log/owner-block.js";
 import { listFolder } from "../log/read.js";
 import { REMEDY } from "../log/remedy.js";
 import { EMPTY_BOUNDS, LOG_FOLDER, segmentId } from "../log/segment.js";
+import type { LogOptions } from "../log/write-ahead-log.js";
 import { newIncarnation } from "../member-id.js";
 import type { Disk, Ports } from "../ports.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import { checkNotBlocked } from "./block.js";
-import { folderOf } from "./group-files.js";
+import { folderOf, snapshotFolderOf } from "./group-files.js";
 import { type Identity, readIdentity, writeIdentity } from "./identity.js";
 
-export interface DirectoryOptions extends Omit<Ports, "transport"> {
+export interface DirectoryOptions extends Omit<Ports, "transport">, Pick<LogOptions, "onPinned"> {
   /** The incarnation that the directory must have. By default, a new directory gets a random one. */
   readonly incarnation?: bigint;
   readonly clusterId: Uint8Array;
@@ -68,6 +68,8 @@ export interface Directory {
   storageOf(group: number): NodeStorage;
   /** Adds a group that is new to this directory. */
   addGroup(group: StoredGroup, done: (error: Error | null) => void): void;
+  /** Sets the log with which a group is opened next. The caller has written it. */
+  setRecovered(group: number, log: RecoveredGroup): void;
   /** Groups that appear in the log, but that no caller has opened. */
   unclaimed(): readonly number[];
   /** Permanently drops a group from the log. The caller must remove the group's files first. */
@@ -154,7 +156,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () =>
   const refusals = new Map<number, Error>();
   const copying = new OneByOne();
   const findGroup = function* (group: StoredGroup): Task<void> {
-    const folder = group.number === GROUP ? SNAPSHOT_FOLDER : `${folderOf(group.number)}/${SNAPSHOT_FOLDER}`;
+    const folder = snapshotFolderOf(group.number);
     const snapshots = yield* openSnapshots(disk, owner, folder, copying, group.earlyRestore);
     try {
       const checkpoint = group.openMachine?.(owner) ?? null;
@@ -178,6 +180,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () =>
     owner,
     segmentBytes,
     manyGroups: others !== undefined,
+    onPinned: options.onPinned,
     snapshotOf: (group) => {
       const found = groups.get(group);
       if (found === undefined) return undefined;
@@ -293,6 +296,7 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
         (error) => done(error ?? refusals.get(group.number) ?? null),
       );
     },
+    setRecovered: (group, written) => void recovered.set(group, written),
     unclaimed: () => [...recovered.keys()].filter((group) => !groups.has(group)),
     forgetGroup(group) {
       groups.delete(group);

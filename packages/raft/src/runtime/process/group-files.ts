@@ -10,12 +10,15 @@
  *
  * File: magic u32, format u16, length u32, crc32c u32, then name text, configuration blob.
  */
+
 import { ByteReader, type ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration, encodeConfiguration } from "../../core/membership/configuration-codec.js";
 import type { Index } from "../../core/types.js";
 import { crc32c } from "../crc32c.js";
+import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { encodeChecked, PREFIX_BYTES } from "../log/checked-fields.js";
+import { GROUP } from "../log/group-log.js";
 import { ifThere, listFolder, readWhole } from "../log/read.js";
 import { REMEDY } from "../log/remedy.js";
 import { writeSynced } from "../log/replace-file.js";
@@ -54,6 +57,19 @@ export function folderOf(group: number): string {
   return `${FOLDER}/${group.toString(16).padStart(8, "0")}`;
 }
 
+export function snapshotFolderOf(group: number): string {
+  return group === GROUP ? SNAPSHOT_FOLDER : `${folderOf(group)}/${SNAPSHOT_FOLDER}`;
+}
+
+/** The numbers of the groups that have a file. */
+export function* listGroups(disk: Disk): Task<readonly number[]> {
+  return groupsIn(yield* listFolder(disk, FOLDER));
+}
+
+function groupsIn(names: readonly string[]): readonly number[] {
+  return names.filter((name) => /^[0-9a-f]{8}\.group$/.test(name)).map((name) => Number.parseInt(name, 16));
+}
+
 /**
  * Reads the group files and removal markers. Throws if a file is corrupt, because only that file identifies the owner of the
  * group's votes in the log.
@@ -65,13 +81,13 @@ export function* readGroupFiles(
   if (names.length === 0) return { records: [], marks: [] };
   // A killed process may have left these names only in the cache, and groups are about to write beneath them.
   yield* perform((done) => disk.syncDirectory(FOLDER, done));
-  const found = names.flatMap((name) => /^([0-9a-f]{8})\.group$/.exec(name)?.[1] ?? []);
-  const reads = found.map((id) => () => readGroupFile(disk, `${FOLDER}/${id}.group`, Number.parseInt(id, 16)));
+  const reads = groupsIn(names).map((group) => () => readGroupFile(disk, group));
   const marks = names.flatMap((name) => /^([0-9a-f]{16})\.removed$/.exec(name)?.[1] ?? []);
   return { records: yield* together(reads), marks: marks.map((mark) => Number.parseInt(mark, 16)) };
 }
 
-function* readGroupFile(disk: Disk, path: string, group: number): Task<GroupRecord> {
+export function* readGroupFile(disk: Disk, group: number): Task<GroupRecord> {
+  const path = `${folderOf(group)}.group`;
   const bytes = yield* readWhole(disk, path);
   const decoded = decoding(() => {
     const reader = new ByteReader(bytes);

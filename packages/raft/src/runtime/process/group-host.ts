@@ -7,7 +7,8 @@
  * so creating or removing a group takes effect on all hosts. A host also keeps a node for each group that it is not a member of,
  * so that it can be added later.
  */
-import { isPlaceholder, NO_CONFIGURATION } from "../../core/membership/configuration.js";
+
+import { type Configuration, isPlaceholder, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Index, Micros } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
 import type { NodeEvent } from "../api/node.js";
@@ -16,15 +17,21 @@ import type { StateMachine } from "../api/state-machine.js";
 import { Group } from "../group/group.js";
 import { type GiveUp, notExecuted, type Settle, settleNow, unknownOutcome } from "../group/outcomes.js";
 import { submitProposal, submitRead } from "../group/requests.js";
+import type { SavedState } from "../group/snapshots/backup-file.js";
 import type { StoredGroup } from "../group/storage.js";
 import type { Ports, TimerHandle } from "../ports.js";
-import { OneByOne, perform, runTask, type Task, together } from "../task.js";
+import { call, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import type { Directory } from "./data-directory.js";
 import { type GroupRecord, readGroupFiles, removeGroupFile, writeGroupFiles } from "./group-files.js";
 import { decodeOutcome, encodeCreate, encodeRemove, GroupList, type ListOutcome } from "./group-list.js";
+import { GroupPlacement } from "./group-placement.js";
+import { HostRemoval } from "./host-removal.js";
 import { ProcessResources } from "./process-resources.js";
+import { awaitsRestore, fillGroup, standInFor } from "./restore-group.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
+/** Loading a restored state takes as long as its size requires. */
+const LOAD_TIMEOUT_MS = 86_400_000;
 /** The number of groups that are created together, sharing their syncs. */
 const MAX_AT_ONCE = 64;
 /** The delay before retrying a directory change that failed, for example for lack of space. */
@@ -69,14 +76,26 @@ export class GroupHost<Machine extends StateMachine> {
   /** Groups that could not be created or removed locally since the retry timer was set. The others proceed meanwhile. */
   readonly #failed = new Set<number>();
   #closed = false;
+  /** The names of the groups that are being restored. */
+  readonly #restoring = new Set<string>();
+  readonly #placement: GroupPlacement = new GroupPlacement(this);
+  readonly removal: HostRemoval = new HostRemoval(this);
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
   onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
 
   constructor(options: GroupHostOptions<Machine>, ports: Ports) {
     this.#options = options;
     this.#ports = ports;
-    this.#process = new ProcessResources(options.node, ports, { ...options, others: () => this.#knownGroups() });
-    this.root = new Group(this.#process, { newMachine: () => new GroupList(() => this.#follow()) });
+    this.#process = new ProcessResources(options.node, ports, {
+      ...options,
+      others: () => this.#knownGroups(),
+      onSurvey: (from, note) => this.removal.received(from, note),
+      onPinned: (group, bytes, why) =>
+        this.root.warning(
+          `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the stopped group "${this.#groups.get(group)?.record.name ?? group}" cannot be read (${why}): fix the group's state machine and restart this host, or call host.removeGroup`,
+        ),
+    });
+    this.root = new Group(this.#process, { newMachine: () => new GroupList(() => this.#follow()), placement: this.#placement });
     // The first group owns the log and the transport, so the other groups cannot outlive it.
     this.root.onFailure = (reason) => {
       for (const { node } of this.#groups.values()) node.fail(reason);
@@ -107,7 +126,7 @@ export class GroupHost<Machine extends StateMachine> {
   #host(record: GroupRecord): HostedGroup<Machine> {
     const { group: number, name, founding } = record;
     const newMachine = (): Machine => this.#options.newMachine(name, number);
-    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine });
+    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine, placement: this.#placement });
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
     node.onFailure = (reason) => this.root.warning(`group "${name}" has stopped on this node: ${reason}`);
     const hosted: HostedGroup<Machine> = { record, node, state: "opening", refusal: null };
@@ -150,8 +169,7 @@ export class GroupHost<Machine extends StateMachine> {
     for (const hosted of this.#groups.values()) {
       const { group, name } = hosted.record;
       if (hosted.state === "opening" || this.#failed.has(group)) continue;
-      // Until the list has been applied up to this group's creation, the group's absence means nothing.
-      if (group <= list.knownThrough && list.find(name)?.group !== group)
+      if (list.hasRemoved(name, group))
         return this.#change(`the files of group "${name}" cannot be removed from this node`, [hosted.record], () =>
           this.#remove(directory, hosted, list.knownThrough),
         );
@@ -260,7 +278,7 @@ export class GroupHost<Machine extends StateMachine> {
       if (command instanceof RaftError) return settleNow(settle, command);
       return this.#submit(command, leftMs, (error, outcome, group) => {
         if (outcome === "made" || outcome === "exists") return this.#whenOpen(group, expiresAt, settle);
-        settle(error ?? notExecuted("overloaded", `the group "${name}" cannot be created: all group numbers are used up`), null);
+        settle(error ?? numbersUsedUp(name), null);
       });
     };
     if ((this.root.running?.raft.configuration.voters.length ?? 0) > 0) return propose(timeoutMs);
@@ -280,10 +298,8 @@ export class GroupHost<Machine extends StateMachine> {
   #createCommand(name: string, members: readonly string[] | null): Uint8Array | RaftError {
     const { running } = this.root;
     if (running === null) return notExecuted("closed", "the process is closing");
-    const list = running.runner.machine;
-    const { maxGroups, node } = this.#options;
-    if (list.size >= maxGroups && list.find(name) === null)
-      return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
+    const refusal = this.#refuseOneMore(name);
+    if (refusal !== null) return refusal;
     const { members: known, voters } = running.raft.configuration;
     const chosen = known.filter((each) => (members === null ? voters.includes(each.id) : members.includes(each.name)));
     const missing = members?.find((member) => !known.some((each) => each.name === member));
@@ -296,8 +312,77 @@ export class GroupHost<Machine extends StateMachine> {
     const unheard = chosen.find(({ id }) => isPlaceholder(id));
     if (unheard !== undefined) return refused("unknownMember", `${unheard.name} has not connected yet: start it, and try again`);
     const sorted = chosen.toSorted((a, b) => (a.id < b.id ? -1 : 1));
-    const voting = { ...NO_CONFIGURATION, voters: sorted.map(({ id }) => id), members: sorted, leases: node.leases };
+    const voting = {
+      ...NO_CONFIGURATION,
+      voters: sorted.map(({ id }) => id),
+      members: sorted,
+      leases: this.#options.node.leases,
+    };
     return encodeCreate(name, voting);
+  }
+
+  #refuseOneMore(name: string): RaftError | null {
+    const list = this.root.running?.runner.machine;
+    if (list === undefined || list.size < this.#options.maxGroups || list.find(name) !== null) return null;
+    return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
+  }
+
+  /** Creates a group from a backup, with this host as its only voter (restore-group.ts). Returns once the group serves. */
+  *restore(name: string, state: SavedState): Task<HostedGroup<Machine>> {
+    checkName("group", name);
+    if (this.#restoring.has(name))
+      throw refused("invalidArgument", `the group "${name}" is already being restored: await that call`);
+    this.#restoring.add(name);
+    try {
+      yield* call((done) => submitRead(this.root, "linearizable", undefined, done));
+      const raft = this.root.running?.raft;
+      const own = raft?.configuration.members.find(({ id }) => id === raft.id);
+      const { directory } = this.#process;
+      if (own === undefined || directory === null) throw refused("unknownMember", "this host is not a member: add it first");
+      const empty = yield* this.#createEmpty(name, standInFor(own));
+      const { group } = empty.record;
+      directory.setRecovered(group, yield* fillGroup(empty.node, own, state));
+      yield* perform((done) => this.#changes.run(() => this.#reopen(directory, empty), done));
+      const restored = yield* this.#opened(group, LOAD_TIMEOUT_MS);
+      yield* call((done) => submitRead(restored.node, "linearizable", LOAD_TIMEOUT_MS, done));
+      return restored;
+    } finally {
+      this.#restoring.delete(name);
+      this.#follow();
+    }
+  }
+
+  /** Replaces the group of an interrupted restore, which may hold a part of another backup. */
+  *#createEmpty(name: string, founding: Configuration): Task<HostedGroup<Machine>> {
+    const refusal = this.#refuseOneMore(name);
+    if (refusal !== null) throw refusal;
+    const [outcome, group] = yield* call<[ListOutcome | null, number]>((done) =>
+      this.#submit(encodeCreate(name, founding), undefined, (error, ...result) => done(error, result)),
+    );
+    if (outcome !== "made" && outcome !== "exists") throw numbersUsedUp(name);
+    const hosted = yield* this.#opened(group, DEFAULT_TIMEOUT_MS);
+    if (outcome === "made" && hosted.node.running?.raft.lastLogIndex === 0) return hosted;
+    if (outcome === "exists" && !awaitsRestore(hosted.node))
+      throw new RaftError(
+        "invalidArgument",
+        `the group "${name}" exists, and a restore never overwrites data: choose another name, or call removeGroup first`,
+        { outcome: "not-executed", retry: "never", reason: "groupExists", value: name },
+      );
+    yield* call((done) => this.remove(name, undefined, done));
+    if (outcome === "exists") return yield* this.#createEmpty(name, founding);
+    throw refused(
+      "invalidArgument",
+      `the state machine of the new group "${name}" opened storage that has data: move it aside on every host, or include the group's id in its path`,
+    );
+  }
+
+  *#reopen(directory: Directory, hosted: HostedGroup<Machine>): Task<void> {
+    yield* perform((done) => hosted.node.close(() => done(null)));
+    if (!this.#closed && hosted.state !== "ending") yield* this.#begin(directory, hosted.record);
+  }
+
+  #opened(group: number, timeoutMs: number): Task<HostedGroup<Machine>> {
+    return call((done) => this.#whenOpen(group, this.#ports.clock.now() + timeoutMs * 1000, done));
   }
 
   /** Removes a group and its data on all processes. Settles once the list has changed, and the cleanup follows asynchronously. */
@@ -376,6 +461,10 @@ function refused(code: "invalidArgument" | "unknownMember", message: string): Ra
 
 function executed(code: "timeout" | "failed", message: string, retry: RaftError["retry"]): RaftError {
   return new RaftError(code, message, { outcome: "executed", retry });
+}
+
+function numbersUsedUp(name: string): RaftError {
+  return notExecuted("overloaded", `the group "${name}" cannot be created: all group numbers are used up`);
 }
 
 function closedMeanwhile(): RaftError {

@@ -62,6 +62,11 @@ export class GroupList implements StateMachine {
     return [...this.#byName.values()].some((record) => record.group === group);
   }
 
+  /** Until the list has been applied up to a group's creation, the group's absence means nothing. */
+  hasRemoved(name: string, group: number): boolean {
+    return group <= this.knownThrough && this.find(name)?.group !== group;
+  }
+
   find(name: string): GroupRecord | null {
     return this.#byName.get(name) ?? null;
   }

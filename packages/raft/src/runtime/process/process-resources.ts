@@ -21,10 +21,10 @@ import { memberId, memberOf } from "../member-id.js";
 import type { Channel, Clock, Hello, Objection, PeerAddress, PeerHello, Ports, Random, TransportHandler } from "../ports.js";
 import { runTask, type Task } from "../task.js";
 import { isRequestToLeader } from "../wire/messages.js";
-import type { FounderRecord } from "../wire/notes.js";
+import type { FounderRecord, SurveyNote } from "../wire/notes.js";
 import { decodePayload, encodeNote } from "../wire/payload.js";
 import { blockCopy } from "./block.js";
-import { type Directory, openDirectory } from "./data-directory.js";
+import { type Directory, type DirectoryOptions, openDirectory } from "./data-directory.js";
 import { type ImportedState, isJustImported, storeWithInitialMembers } from "./imported.js";
 import { watchLock } from "./lock-watch.js";
 import { Peers } from "./peers.js";
@@ -33,11 +33,12 @@ import { bootstrapConfiguration, StaticBootstrap } from "./static-bootstrap.js";
 import { Vetting } from "./vetting.js";
 
 /** For a process with many groups. */
-export interface ManyGroups {
+export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   /** See RaftOptions. Requires that peer processes are monitored. */
   readonly idleHeartbeatMicros: Micros;
   /** Lists the groups other than the first. Called once the directory is locked and known to belong to this node. */
   readonly others: () => Task<readonly StoredGroup[]>;
+  readonly onSurvey?: (from: MemberId, note: SurveyNote) => void;
 }
 
 export class ProcessResources implements TransportHandler {
@@ -137,6 +138,7 @@ export class ProcessResources implements TransportHandler {
         name: options.id,
         segmentBytes: options.segmentBytes,
         joins: options.join,
+        onPinned: this.#many?.onPinned,
         ...(options.discovered !== undefined && { incarnation: options.discovered.incarnation }),
         refusalOfNew: unreachableIn(options),
         beforeChanges: (done) => {
@@ -407,6 +409,8 @@ export class ProcessResources implements TransportHandler {
     if (decoded.kind === "alive") return this.#watch?.noteAlive(memberOf(hello));
     this.peers.noteActivity(hello);
     if (decoded.kind === "address") return this.peers.noteAddress(hello, decoded.address);
+    if (decoded.kind === "groupsRequest" || decoded.kind === "groupsResponse")
+      return this.#many?.onSurvey?.(memberOf(hello), decoded);
     if (decoded.kind === "founding") {
       this.#noteInitialMember(hello);
       const warning = this.#bootstrap?.noticed(hello.name, decoded.notice) ?? null;

@@ -41,3 +41,25 @@ export interface Mismatch {
 export type DivergenceNote =
   | { readonly kind: "results"; readonly run: ResultRun }
   | { readonly kind: "mismatches"; readonly term: Term; readonly mismatches: readonly Mismatch[] };
+
+/** A group's voters, according to one host's log. */
+export interface GroupReport {
+  readonly group: number;
+  /** False if the group has stopped on that host. */
+  readonly isRunning: boolean;
+  /** The end of that log, which shows whose configuration is the latest. */
+  readonly lastIndex: Index;
+  readonly lastTerm: Term;
+  readonly voters: readonly MemberId[];
+  readonly votersOutgoing: readonly MemberId[];
+}
+
+/** A host asks the others for their groups before it removes one of them. `remaining` counts the reports in later notes. */
+export type SurveyNote =
+  | { readonly kind: "groupsRequest"; readonly requestId: number }
+  | {
+      readonly kind: "groupsResponse";
+      readonly requestId: number;
+      readonly remaining: number;
+      readonly reports: readonly GroupReport[];
+    };

@@ -14,7 +14,16 @@ import { cacheChecksums } from "./append-checksums.js";
 import { byNumber, constant, type Field, flag, listOf, struct, text, u8, u32, u64 } from "./fields.js";
 import { founders } from "./handshake.js";
 import { MAX_MEMBER_ID_BYTES, readMessage } from "./messages.js";
-import type { AppliedBlock, DivergenceNote, FoundingNotice, Mismatch, Moved, ResultRun } from "./notes.js";
+import type {
+  AppliedBlock,
+  DivergenceNote,
+  FoundingNotice,
+  GroupReport,
+  Mismatch,
+  Moved,
+  ResultRun,
+  SurveyNote,
+} from "./notes.js";
 
 /** The first note for each group on a new connection, which reports where the sender's durable log ends. */
 export interface PeerLog {
@@ -50,7 +59,8 @@ type ProcessNote =
   | { readonly kind: "founding"; readonly notice: FoundingNotice }
   /** The sender's address. It is sent first on a connection, so that a process that does not list the sender can respond. */
   | { readonly kind: "address"; readonly address: string }
-  | { readonly kind: "alive" };
+  | { readonly kind: "alive" }
+  | SurveyNote;
 
 type Note = GroupNote | ProcessNote;
 type Decoded<What> = { readonly ok: true; readonly group: number } & What;
@@ -62,6 +72,9 @@ export type Payload = GroupPayload | Decoded<ProcessNote> | { readonly ok: false
 export const MOVED_SINCE = 7;
 /** The first protocol version with the notes about state machines, which are not sent to older peers either. */
 export const MACHINE_NOTES_SINCE = 9;
+/** The first protocol version in which hosts report their groups. */
+export const SURVEY_SINCE = 11;
+export const MAX_REPORTS = 100;
 
 /** A leader ignores further mismatches. It records only the first one between two members, so few clusters can reach this limit. */
 export const MAX_MISMATCHES = 8;
@@ -87,6 +100,16 @@ const mismatch = struct<Mismatch>({
   reports: listOf(struct({ member: text(MAX_MEMBER_ID_BYTES), checksum: u32 }), MAX_MEMBERS, "members"),
 });
 
+const memberIds = listOf(text(MAX_MEMBER_ID_BYTES), MAX_MEMBERS, "members");
+const groupReport = struct<GroupReport>({
+  group: u32,
+  isRunning: flag,
+  lastIndex: u64,
+  lastTerm: u64,
+  voters: memberIds,
+  votersOutgoing: memberIds,
+});
+
 /** Numbers are never reassigned, and those below 64 belong to the core's messages. */
 const NOTE_NUMBERS = {
   peerLog: 64,
@@ -100,6 +123,8 @@ const NOTE_NUMBERS = {
   codeVersion: 72,
   results: 73,
   mismatches: 74,
+  groupsRequest: 75,
+  groupsResponse: 76,
 };
 const NOTE_KINDS = byNumber(NOTE_NUMBERS);
 
@@ -118,6 +143,13 @@ const NOTES: { readonly [Kind in Note["kind"]]: Field<Extract<Note, { readonly k
   codeVersion: struct({ kind: constant("codeVersion"), code: struct<CodeVersion>({ version: u32, allowed: u32 }) }),
   results: struct({ kind: constant("results"), run: struct<ResultRun>({ first: u64, checksums }) }),
   mismatches: struct({ kind: constant("mismatches"), term: u64, mismatches: listOf(mismatch, MAX_MISMATCHES, "mismatches") }),
+  groupsRequest: struct({ kind: constant("groupsRequest"), requestId: u64 }),
+  groupsResponse: struct({
+    kind: constant("groupsResponse"),
+    requestId: u64,
+    remaining: u32,
+    reports: listOf(groupReport, MAX_REPORTS, "groups"),
+  }),
 };
 
 /** Notes that concern the whole process are sent as group 0. */

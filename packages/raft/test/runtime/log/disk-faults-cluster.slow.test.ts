@@ -226,7 +226,7 @@ test("D12 a leader that finds its snapshot corrupt when a follower needs it send
   expect(cluster.leader()).toBe(leader);
   const warnings = (cluster.events.get(leader) ?? []).filter((event) => event.type === "warning");
   expect(warnings.map((event) => event.type === "warning" && event.message).join()).toMatch(
-    /the snapshot at \d+ is damaged and was not sent; taking a new snapshot/,
+    /the snapshot at \d+ is missing or damaged and was not sent; taking a new snapshot/,
   );
   everyoneHas(cluster, cluster.operationsOf(behind));
 });

@@ -441,7 +441,7 @@ test("a directory with several groups is rejected, because all but the first wou
     const part = log.forGroup(group, { onDurable: () => undefined, onError: () => undefined });
     part.append({ ticket: 1, hardState: state(1), hardStateChanged: true, logStart: null, entries: [entry(1, 1)] });
   }
-  const refusal = "holds 3 groups";
+  const refusal = "belongs to a host";
   expect(() => runSync(() => lookForRecovery(disk, NEW))).toThrow(refusal);
   const backup = new BytesDisk();
   expect(() => runSync(() => backUpDirectory(disk, backup, "file", { takenAt: "", uncommitted: false }))).toThrow(refusal);

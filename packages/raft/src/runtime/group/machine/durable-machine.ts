@@ -105,7 +105,10 @@ function readMetadata(owner: CheckpointOwner, reader: ByteReader, table: Session
   if (version !== VERSION)
     throw new DecodeError(`has a checkpoint of version ${version}, but this node supports version ${VERSION}`);
   const clusterId = hexadecimal(reader.raw(16));
-  if (clusterId !== hexadecimal(owner.clusterId)) throw new DecodeError(`belongs to another cluster (${clusterId})`);
+  if (clusterId !== hexadecimal(owner.clusterId))
+    throw new DecodeError(
+      `belongs to another cluster (${clusterId}). If this member was restored, recovered or is joining a new cluster, move that storage aside, and the node rebuilds it. Otherwise check its path`,
+    );
   if (reader.big64() !== owner.incarnation)
     throw new DecodeError(
       "belongs to another data directory: each node needs its own storage, which must be kept or deleted together with its data directory",

@@ -239,11 +239,18 @@ export class MachineRunner<Machine extends StateMachine> {
   freeze(): Iterator<SnapshotChunk> {
     const sessions = freezeSessions(this.#sessions);
     const machine = guard("snapshot", () => checkIterable("snapshot", this.#machine.snapshot())[Symbol.iterator]());
-    return (function* (): Generator<SnapshotChunk> {
+    const chunks = (function* (): Generator<SnapshotChunk> {
       for (let next = sessions.next(); next.done !== true; next = sessions.next()) yield { part: "sessions", bytes: next.value };
       for (let next = machine.next(); next.done !== true; next = machine.next())
         yield { part: "machine", bytes: checkChunk(next.value) };
     })();
+    return {
+      next: () => chunks.next(),
+      return() {
+        machine.return?.();
+        return chunks.return(undefined);
+      },
+    };
   }
 }
 

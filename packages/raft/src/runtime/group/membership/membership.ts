@@ -278,7 +278,7 @@ export class MembershipWork {
       this.#cantJoin(
         name,
         found,
-        `${realName} at ${address} cannot join: its directory holds the log of a former member; delete the directory, and restart the node`,
+        `${realName} at ${address} cannot join: its directory holds the log of a former member; move the directory aside, and restart the node`,
       );
     }
   }

@@ -90,7 +90,7 @@ export class RemovalDetection {
     if (this.#disregarded === reporter) return;
     this.#disregarded = reporter;
     this.#group.warning(
-      `${memberName(reporter)} reports that this node is not a member. The report is ignored, because this node's configuration does not list the sender. If the sender is left over from an earlier cluster with the same token, stop it. If this node was removed, stop it and delete its data directory`,
+      `${memberName(reporter)} reports that this node is not a member. The report is ignored, because this node's configuration does not list the sender. If the sender is left over from an earlier cluster with the same token, stop it. If this node was removed, stop it`,
     );
   }
 }

@@ -7,10 +7,12 @@
  * after the snapshot. The last frame holds the frame count and the final log position. It is padded with zeros to make the file
  * size 32 modulo 512, because etcdctl refuses to save a file of any other size.
  */
+
 import { ByteReader, ByteWriter, DecodeError } from "../../../core/bytes.js";
 import { type Entry, type LogPosition, NO_POSITION, type Term } from "../../../core/types.js";
 import { crc32c } from "../../crc32c.js";
 import { ENTRY_TYPES } from "../../log/record.js";
+import type { Task } from "../../task.js";
 import { big64, raw, struct, text, u64 } from "../../wire/fields.js";
 import { BodyReader, ChunkCutter } from "./snapshot-body.js";
 
@@ -111,6 +113,21 @@ export interface BackupSummary {
   readonly entries: number;
   /** The size of the whole file. */
   readonly bytes: number;
+}
+
+/** The state in a backup, or in the directory of a stopped node. */
+export interface SavedState {
+  /** The snapshot, whose `body` streams its portable encoding in chunks. If it is null, the entries start at index 1. */
+  readonly snapshot: {
+    readonly position: LogPosition;
+    readonly body: (each: (bytes: Uint8Array) => Task<void>) => Task<void>;
+  } | null;
+  /** The entries that directly follow the snapshot. */
+  readonly entries: readonly Entry[];
+  /** The position of the last entry, or of the snapshot if there are no entries. */
+  readonly last: LogPosition;
+  /** The highest known term. */
+  readonly term: Term;
 }
 
 /** Callbacks that receive a backup's content as it is read. */

@@ -1,10 +1,16 @@
 /**
  * Streams a backup of a running node. The backup is a snapshot that includes every write acknowledged before it was requested.
+ *
+ * A local backup cannot ask a quorum what was acknowledged, so it adds the whole log after the snapshot. A lost leader may have
+ * committed any of those entries.
  */
+
 import { isSameContent, type SnapshotContent } from "../../../core/message.js";
+import type { Raft } from "../../../core/raft.js";
+import { type Entry, type Index, type LogPosition, NO_POSITION } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import type { GroupContext } from "../context.js";
-import { type RequestTarget, submitRead } from "../requests.js";
+import { type RequestTarget, submitRead, unavailable } from "../requests.js";
 import { type BackupHead, BackupWriter } from "./backup-file.js";
 import type { SnapshotStore } from "./snapshot-store.js";
 import type { SnapshotWork } from "./snapshot-work.js";
@@ -17,24 +23,53 @@ export interface BackupSource {
   close(): void;
 }
 
-export function openBackup(
-  group: RequestTarget & Pick<GroupContext, "hostProcess" | "storage">,
-  takenAt: string,
-  opened: (error: Error | null, source: BackupSource | null) => void,
-): void {
-  // Once this linearizable read completes, this node has applied every write acknowledged so far.
-  submitRead(group, "linearizable", undefined, (error) => {
+type Opened = (error: Error | null, source: BackupSource | null) => void;
+type Source = RequestTarget & Pick<GroupContext, "hostProcess" | "storage">;
+
+export function openBackup(group: Source, takenAt: string, opened: Opened, isLocal: boolean): void {
+  const begin = (error: Error | null): void => {
     const { storage, running, options, hostProcess } = group;
     if (error !== null || storage === null || running === null) return opened(error, null);
     const { raft, snapshots } = running;
-    snapshots.takeNow((failure, snapshot) => {
+    const stream = (failure: Error | null, snapshot: LogPosition | null): void => {
       if (snapshot === null) return opened(asRaftError(failure), null);
+      const tail = isLocal ? entriesAfter(raft, snapshot.index) : [];
+      if (tail === null) return opened(asRaftError(new Error("the log was compacted meanwhile; take the backup again")), null);
       const { files, incarnation } = storage;
       const { clusterId } = hostProcess;
       const head = { clusterId, name: options.id, incarnation, takenAt, snapshot, term: raft.currentTerm };
-      opened(null, sourceOf(files, snapshots, head));
+      opened(null, sourceOf(files, snapshots, head, tail));
+    };
+    // A snapshot needs an applied entry and its configuration. A member that lacks them still has its whole log.
+    const hasState = raft.lastApplied > 0 && raft.configurationAt(raft.lastApplied).configuration.voters.length > 0;
+    if (isLocal && !hasState) stream(null, NO_POSITION);
+    else snapshots.takeNow(stream);
+  };
+  if (isLocal) begin(refuseLocal(group));
+  // Once this linearizable read completes, this node has applied every write acknowledged so far.
+  else submitRead(group, "linearizable", undefined, begin);
+}
+
+/** Refuses a backup that would look complete, but lack the cluster's data. */
+function refuseLocal(group: Source): RaftError | null {
+  const raft = group.running?.raft;
+  const refuse = (why: string): RaftError =>
+    new RaftError("dataDirectory", `${group.options.id} ${why}: take the local backup on another member`, {
+      outcome: "not-executed",
+      retry: "elsewhere",
     });
-  });
+  const stopped = unavailable(group);
+  if (stopped !== null) return stopped;
+  if (raft?.recovering != null) return refuse("has lost part of its log, and is waiting for a repair");
+  // A member whose removal is not committed still counts, because it may be the only survivor.
+  if (raft?.reachable.some(({ id }) => id === raft.id) !== true) return refuse("is not a member");
+  return raft.lastLogIndex === 0 ? refuse("has no data yet") : null;
+}
+
+/** Returns null if the log no longer has all of them. */
+function entriesAfter(raft: Raft, index: Index): readonly Entry[] | null {
+  const entries = Array.from({ length: raft.lastLogIndex - index }, (_, offset) => raft.entryAt(index + 1 + offset));
+  return entries.every((entry) => entry !== null) ? entries : null;
 }
 
 function asRaftError(error: Error | null): RaftError {
@@ -42,24 +77,27 @@ function asRaftError(error: Error | null): RaftError {
   return new RaftError("dataDirectory", message, { outcome: "not-executed", retry: "now" });
 }
 
-function sourceOf(files: SnapshotStore, snapshots: SnapshotWork, head: BackupHead): BackupSource {
+function sourceOf(files: SnapshotStore, snapshots: SnapshotWork, head: BackupHead, tail: readonly Entry[]): BackupSource {
   const position = head.snapshot;
   const letGo = files.hold(position);
   const writer = new BackupWriter();
   let stage: "head" | "body" | "end" | "over" = "head";
   let offset = 0;
+  const entries = tail.values();
   /** Remember which file is being read, because the same state may be rewritten with different bytes. */
   let content: SnapshotContent | null = null;
   return {
     next(done) {
       if (stage === "over") return done(null, null);
       if (stage === "head") {
-        stage = "body";
+        stage = position.index === 0 ? "end" : "body";
         return done(null, writer.head(head));
       }
       if (stage === "end") {
+        const entry = entries.next().value;
+        if (entry !== undefined) return done(null, writer.entry(entry));
         stage = "over";
-        return done(null, writer.end(position));
+        return done(null, writer.end(tail.at(-1) ?? position));
       }
       files.read(position, offset, CHUNK_BYTES, (chunk, isDamaged) => {
         if (isDamaged) snapshots.replace(position.index);

@@ -1,4 +1,5 @@
 /** A file that is being written, under a temporary name. */
+import { ifThere } from "../../log/read.js";
 import { BLOCK_BYTES } from "../../log/record.js";
 import type { Disk, DiskFile } from "../../ports.js";
 import { call, OneByOne, perform, type Task } from "../../task.js";
@@ -44,13 +45,27 @@ export class Draft {
   }
 
   *write(bytes: Uint8Array): Task<void> {
-    this.#file ??= yield* call<DiskFile>((done) => this.#disk.open(this.path, "create", done));
+    this.#file ??= yield* this.#create();
     const file = this.#file;
     const at = this.#position;
     yield* perform((done) => file.write(at, bytes, done));
     this.#position = at + bytes.length;
     this.#unsynced += bytes.length;
     if (this.#unsynced >= SYNC_EVERY_BYTES) yield* this.sync();
+  }
+
+  /** Recreates the folder if someone has deleted it, unless the whole data directory is gone. */
+  *#create(): Task<DiskFile> {
+    const disk = this.#disk;
+    const create = (): Task<DiskFile> => call((done) => disk.open(this.path, "create", done));
+    const file = yield* ifThere(create());
+    if (file !== null) return file;
+    const lost = disk.checkLock?.() ?? null;
+    if (lost !== null) throw lost;
+    const folders = this.path.split("/").slice(0, -1);
+    yield* perform((done) => disk.makeDirectory(folders.join("/"), done));
+    while (folders.pop() !== undefined) yield* perform((done) => disk.syncDirectory(folders.join("/"), done));
+    return yield* create();
   }
 
   *sync(): Task<void> {

@@ -11,8 +11,8 @@ import { HASH_BYTES, hash128 } from "../../hash128.js";
 import type { Owner } from "../../log/owner-block.js";
 import { withFile } from "../../log/read.js";
 import { BLOCK_BYTES } from "../../log/record.js";
-import { remove, renameDurably } from "../../log/replace-file.js";
-import type { Disk } from "../../ports.js";
+import { remove, renameDurably, writeSynced } from "../../log/replace-file.js";
+import { type Disk, DiskError } from "../../ports.js";
 import { call, OneByOne, perform, runTask, type Task } from "../../task.js";
 import type { SnapshotChunk, SnapshotPart } from "../machine/machine-runner.js";
 import { BodyReader, BodyWriter } from "./snapshot-body.js";
@@ -37,6 +37,9 @@ import {
   type VerifyOptions,
   verifyFile,
 } from "./snapshot-file.js";
+
+/** An empty file among the snapshots, which tells the offline tools that the state is in the state machine's own storage. */
+export const ON_DISK_MARKER = "on-disk";
 
 export interface SnapshotWriting {
   add(chunk: Uint8Array, done: (error: Error | null) => void, part?: SnapshotPart): void;
@@ -103,7 +106,12 @@ export function* openSnapshots(
     // writes will depend on it.
     if (names.length > 0) yield* perform((done) => disk.syncDirectory(folder, done));
   };
-  return { store: new SnapshotStore(disk, owner, folder, stored, copying), newest, damaged: [...damaged.values()], cleanUp };
+  return {
+    store: new SnapshotStore(disk, owner, folder, stored, copying, names.includes(ON_DISK_MARKER)),
+    newest,
+    damaged: [...damaged.values()],
+    cleanUp,
+  };
 }
 
 export class SnapshotStore {
@@ -121,13 +129,30 @@ export class SnapshotStore {
   /** Callbacks waiting for all operations to finish. */
   readonly #closed: (() => void)[] = [];
   readonly #copying: OneByOne;
+  readonly #wasOnDisk: boolean;
 
-  constructor(disk: Disk, owner: Owner, folder: string, stored: Stored[], copying: OneByOne) {
+  constructor(disk: Disk, owner: Owner, folder: string, stored: Stored[], copying: OneByOne, wasOnDisk = false) {
+    this.#wasOnDisk = wasOnDisk;
     this.#copying = copying;
     this.#disk = disk;
     this.#owner = owner;
     this.#folder = folder;
     this.#stored = stored;
+  }
+
+  /** Creates or removes `ON_DISK_MARKER`. */
+  *recordKind(isOnDisk: boolean): Task<void> {
+    if (isOnDisk === this.#wasOnDisk || this.#isClosing) return;
+    const path = `${this.#folder}/${ON_DISK_MARKER}`;
+    const work = {};
+    this.#inProgress.add(work);
+    try {
+      yield* isOnDisk ? writeSynced(this.#disk, path, function* () {}) : remove(this.#disk, path);
+      yield* perform((done) => this.#disk.syncDirectory(this.#folder, done));
+    } catch {
+      // The node does not need the marker, and the next start tries again.
+    }
+    this.#ended(work);
   }
 
   #pathOf(position: LogPosition): string {
@@ -339,6 +364,7 @@ export class SnapshotStore {
 
   /**
    * Reads and verifies part of a snapshot's portable body. The result is null if the snapshot is missing, unreadable or corrupt.
+   * A deleted file counts as damaged. Any other error may pass, and says nothing about the file.
    */
   read(
     position: LogPosition,
@@ -369,7 +395,10 @@ export class SnapshotStore {
           }
           return bytes.subarray(offset - from * CHUNK_BYTES, end - from * CHUNK_BYTES);
         }),
-      (_error, data) => done(data === null ? null : { data, done: end === content.length, content }, isDamaged),
+      (error, data) => {
+        const isDeleted = error instanceof DiskError && error.code === "ENOENT" && this.#stored.includes(stored);
+        done(data === null ? null : { data, done: end === content.length, content }, isDamaged || isDeleted);
+      },
     );
   }
 

@@ -133,11 +133,11 @@ export class SnapshotWork {
     this.#writer?.hurry();
   }
 
-  /** Handles a corrupt snapshot file at `index`. If it is the newest, it is rewritten from the state in memory. */
+  /** Handles a corrupt or deleted snapshot file at `index`. If it is the newest, it is rewritten from the state in memory. */
   replace(index: Index): void {
     if (this.isStopped || index !== this.parts.raft.snapshot.lastIncludedIndex) return;
     if (this.#writer !== null) return this.#writer.hurry();
-    this.parts.group.warning(`the snapshot at ${index} is damaged and was not sent; taking a new snapshot`);
+    this.parts.group.warning(`the snapshot at ${index} is missing or damaged and was not sent; taking a new snapshot`);
     this.#begin(true);
   }
 
@@ -216,7 +216,7 @@ export class SnapshotWork {
 
   #end(error: Error | null): void {
     const writer = this.#writer;
-    if (error !== null) writer?.file.abort();
+    if (error !== null) writer?.abort();
     this.#writer = null;
     for (const each of writer?.waiting ?? []) each(error);
   }

@@ -1,4 +1,5 @@
 /** Writes one captured state to a snapshot file, at the pace that snapshot-policy.ts allows. */
+import { errorMessage } from "../../../core/error-message.js";
 import type { SnapshotMetadata } from "../../../core/output.js";
 import type { SnapshotChunk } from "../machine/machine-runner.js";
 import { guard } from "../machine/user-code.js";
@@ -69,6 +70,16 @@ export class SnapshotWriter implements Writing {
     this.isUrgent = true;
     this.reviewTurn();
     this.#work.pace.hurry();
+  }
+
+  /** Removes the file, and lets the state machine release what it captured, such as a database's read transaction. */
+  abort(): void {
+    this.file.abort();
+    try {
+      this.#chunks.return?.();
+    } catch (error) {
+      this.#work.parts.group.warning(`the state machine failed to release an unfinished snapshot: ${errorMessage(error)}`);
+    }
   }
 
   #write(): void {

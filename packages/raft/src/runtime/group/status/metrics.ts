@@ -18,10 +18,10 @@ export class EventCounts {
 
 const ROLES = ["follower", "preCandidate", "candidate", "leader"] as const;
 
-const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts }>[] = [
+const METRICS: readonly Metric<NodeStatus & Pick<MetricsSource, "counts" | "isOutsider">>[] = [
   ["up", "Whether the node is a running member.", ({ state }) => state === "running"],
   ["role", "1 for the node's current role.", (node) => ROLES.map((role) => [{ role }, role === node.role])],
-  ["has_leader", "Whether the node knows a leader.", ({ leader }) => leader !== null],
+  ["has_leader", "Whether the node knows a leader.", ({ leader, isOutsider }) => (isOutsider ? [] : leader !== null)],
   ["term", "The current term.", ({ currentTerm }) => currentTerm],
   ["leader_changes_total", "New leaders that the node has seen.", ({ counts }) => counts.leaderChanges],
   ["commit_index", "The highest index that is known to be committed.", ({ commitIndex }) => commitIndex],
@@ -77,6 +77,7 @@ function perPeer(
 interface MetricsSource extends Pick<GroupContext, "options"> {
   readonly name: string | null;
   readonly counts: EventCounts;
+  readonly isOutsider: boolean;
   status(): NodeStatus;
 }
 
@@ -85,7 +86,7 @@ export function metricsOf(groups: readonly MetricsSource[]): string {
     METRICS,
     groups.map((group) => [
       { member: group.options.id, ...(group.name !== null && { group: group.name }) },
-      { ...group.status(), counts: group.counts },
+      { ...group.status(), counts: group.counts, isOutsider: group.isOutsider },
     ]),
   );
 }

@@ -17,6 +17,8 @@ import { SessionTable } from "../sessions/table.js";
 
 export interface StatusSource extends RequestTarget, Pick<GroupContext, "hostProcess" | "number" | "storage"> {
   readonly obstacles: readonly string[];
+  readonly hostWarnings: readonly string[];
+  readonly hasStopped: boolean;
 }
 
 export function statusOf(group: StatusSource): NodeStatus {
@@ -39,7 +41,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     boot: storage?.boot ?? 0,
     state,
     failure,
-    role: raft?.role ?? "follower",
+    role: roleOf(group),
     currentTerm: raft?.currentTerm ?? 0,
     leader: group.leader(),
     transferring: raft?.transferring ?? false,
@@ -68,6 +70,7 @@ export function statusOf(group: StatusSource): NodeStatus {
       ...machineWarnings,
       ...(group.running?.driver.dispatcher.warnings ?? []),
       ...(damage === null ? [] : [damage]),
+      ...group.hostWarnings,
       ...obstacles,
     ],
     obstacles,
@@ -83,6 +86,10 @@ function isCaughtUp({ running }: StatusSource): boolean {
   const { raft, notes } = running;
   if (raft.leaderId === null || raft.termAt(raft.lastApplied) !== raft.currentTerm) return false;
   return raft.role === "leader" || (notes.leaderCommit > 0 && raft.lastApplied >= notes.leaderCommit);
+}
+
+export function roleOf({ running, hasStopped }: StatusSource): NodeStatus["role"] {
+  return running === null || hasStopped ? "follower" : running.raft.role;
 }
 
 function millisecondsBetween(from: Micros | null, to: Micros | null): number | null {
@@ -140,7 +147,8 @@ function peersOf({ number, options, hostProcess: { peers } }: StatusSource, raft
       return {
         name,
         address,
-        connected: (id !== null && peers.reaches(id)) || peers.connectedAs(name) !== null,
+        // A process that has lost its disk has the member's name, but not its ID, and cannot stand in for it.
+        connected: id === null || isPlaceholder(id) ? peers.connectedAs(name) !== null : peers.reaches(id),
         matchIndex: progress?.matchIndex ?? null,
         nextIndex: progress?.nextIndex ?? null,
         state: progress?.state ?? null,

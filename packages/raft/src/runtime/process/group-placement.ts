@@ -1,0 +1,85 @@
+/** Compares the members of a host's groups with the hosts of the cluster, and warns where they no longer match. */
+import type { MemberId } from "../../core/types.js";
+import type { Group, Placement } from "../group/group.js";
+import { memberName } from "../member-id.js";
+import type { GroupList } from "./group-list.js";
+import { awaitsRestore } from "./restore-group.js";
+
+/** group-host.ts implements and describes it. */
+export interface LocalGroups {
+  readonly root: Group<GroupList>;
+  readonly groups: Iterable<{ readonly node: Group }>;
+}
+
+const MAX_NAMED = 5;
+
+export function groupsText(names: readonly (string | null)[]): string {
+  const listed = names.slice(0, MAX_NAMED).map((name) => JSON.stringify(name));
+  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
+  return `${names.length === 1 ? "group" : "groups"} ${listed.join(", ")}${more}`;
+}
+
+export class GroupPlacement implements Placement {
+  readonly #host: LocalGroups;
+  #isDue = false;
+  #warned: string | null = null;
+
+  constructor(host: LocalGroups) {
+    this.#host = host;
+  }
+
+  get #groups(): readonly Group[] {
+    return [...this.#host.groups].map(({ node }) => node);
+  }
+
+  /** Group 0 has the warnings of all groups. */
+  warningsOf(group: Group): readonly string[] {
+    const groups = group === this.#host.root ? this.#groups : [group];
+    const restoring = groups.filter(awaitsRestore).map(({ name }) => name);
+    const unfinished =
+      restoring.length === 0
+        ? null
+        : `the restore of ${groupsText(restoring)} has not finished: if it was interrupted, repeat host.restoreGroup on this host`;
+    return [this.#warningOfFormerHosts(groups), unfinished].filter((warning) => warning !== null);
+  }
+
+  /** Warns after an election timeout, so that the changes of many groups cause one warning. */
+  membersChanged(): void {
+    const { root } = this.#host;
+    if (this.#isDue || !root.isUp) return;
+    this.#isDue = true;
+    const cancel = (): void => root.clock.clearTimer(timer);
+    const timer = root.clock.setTimer(root.clock.now() + root.options.electionTimeoutMs * 1000, () => {
+      this.#isDue = false;
+      root.whenStopped.delete(cancel);
+      const warning = this.#warningOfFormerHosts(this.#groups);
+      if (warning !== null && warning !== this.#warned) root.warning(warning);
+      this.#warned = warning;
+    });
+    root.whenStopped.add(cancel);
+  }
+
+  /** Why this host's directory is still needed after its removal, or null. A group that is not open may list this host too. */
+  get reasonToKeepData(): string | null {
+    const listing = this.#groups.filter(
+      ({ running }) => running?.raft.reachable.some(({ id }) => id === running.raft.id) ?? true,
+    );
+    if (listing.length === 0) return null;
+    return `keep its data directory until it has been replaced in ${groupsText(listing.map(({ name }) => name))}, because it may hold the only copy (docs/guides/disaster.md)`;
+  }
+
+  #warningOfFormerHosts(groups: readonly Group[]): string | null {
+    const { running, state } = this.#host.root;
+    if (running === null || state !== "running") return null;
+    const hosts = running.raft.configuration.members.map(({ id }) => id);
+    const formerHostsOf = (group: Group): readonly MemberId[] => {
+      if (group.running === null || !group.isUp || group.isOutsider) return [];
+      const { voters, votersOutgoing } = group.running.raft.configuration;
+      return [...voters, ...votersOutgoing].filter((id) => !hosts.includes(id));
+    };
+    const affected = groups.filter((group) => formerHostsOf(group).length > 0);
+    if (affected.length === 0) return null;
+    const former = [...new Set(affected.flatMap(formerHostsOf).map(memberName))].join(", ");
+    return `the voters of ${groupsText(affected.map(({ name }) => name))} include hosts that were removed (${former}): remove them through host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
+  }
+}

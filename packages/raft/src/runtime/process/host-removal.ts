@@ -1,0 +1,170 @@
+/**
+ * Keeps the removal of a host from costing a group its quorum. A removed host stops all its groups and never returns, so such a
+ * group could not even replace it.
+ *
+ * Group 0 knows only the groups' initial members, so the hosts are asked for the current ones. A group can still change between this
+ * check and the removal, which group-placement.ts then warns of.
+ */
+import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
+import { quorumValue } from "../../core/membership/quorum.js";
+import type { MemberId } from "../../core/types.js";
+import { RaftError } from "../api/errors.js";
+import type { Group } from "../group/group.js";
+import type { WantedChange } from "../group/membership/membership.js";
+import { notExecuted } from "../group/outcomes.js";
+import { checkTimeout, type SubmitChange, submitChange } from "../group/requests.js";
+import { memberName } from "../member-id.js";
+import { call, OneByOne, type Task } from "../task.js";
+import type { GroupReport, SurveyNote } from "../wire/notes.js";
+import { encodeNote, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
+import { groupsText, type LocalGroups } from "./group-placement.js";
+
+/** The reports of each host that is known to be running. Null for a host whose release cannot report. */
+export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
+
+/**
+ * `stranded` groups have a quorum now, but their remaining voters would not. `abandoned` groups have no voter that remains, so nobody
+ * is left waiting for them.
+ */
+export function judgeRemoval(survey: Survey, leaving: readonly MemberId[]): { stranded: number[]; abandoned: number[] } {
+  const latest = new Map<number, GroupReport>();
+  const stopped = new Set<string>();
+  for (const [host, reports] of survey)
+    for (const report of reports ?? []) {
+      const known = latest.get(report.group) ?? report;
+      if ((report.lastTerm - known.lastTerm || report.lastIndex - known.lastIndex) >= 0) latest.set(report.group, report);
+      if (!report.isRunning) stopped.add(`${report.group} ${host}`);
+    }
+  const stranded: number[] = [];
+  const abandoned: number[] = [];
+  for (const { group, voters, votersOutgoing } of latest.values()) {
+    const hasQuorum = (without: readonly MemberId[]): boolean =>
+      quorumValue({ ...NO_CONFIGURATION, voters, votersOutgoing }, (id) =>
+        Number(survey.has(id) && !stopped.has(`${group} ${id}`) && !without.includes(id)),
+      ) === 1;
+    if ([...voters, ...votersOutgoing].every((id) => leaving.includes(id))) abandoned.push(group);
+    else if (hasQuorum([]) && !hasQuorum(leaving)) stranded.push(group);
+  }
+  return { stranded, abandoned };
+}
+
+export class HostRemoval {
+  readonly #host: LocalGroups;
+  /** Keeps the calls in order, so that `wait` and `cancel` apply to a removal that is still being checked. */
+  readonly #calls = new OneByOne();
+  #onResponse: ((from: MemberId, note: Extract<SurveyNote, { kind: "groupsResponse" }>) => void) | null = null;
+
+  constructor(host: LocalGroups) {
+    this.#host = host;
+  }
+
+  readonly submit: SubmitChange = (wanted, options, settle) => {
+    const { root } = this.#host;
+    let isAborted = false;
+    let abandon: ReturnType<SubmitChange> = () => {
+      isAborted = true;
+      settle(notExecuted("aborted", "the signal was aborted before the change was requested"), null);
+    };
+    this.#calls.run(
+      () => this.#check(wanted, options.force === true, options.timeoutMs),
+      (refusal) => {
+        if (isAborted) return;
+        abandon = refusal === null ? submitChange(root, wanted, options, settle) : null;
+        if (refusal !== null) settle(refusal as RaftError, null);
+      },
+    );
+    return (error) => abandon?.(error);
+  };
+
+  /** Throws a RaftError to refuse the change. */
+  *#check(wanted: WantedChange, isForced: boolean, timeoutMs: number | undefined): Task<void> {
+    const { root } = this.#host;
+    const hosts = root.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+    const leaving = hosts.filter((id) => wanted.kind === "members" && wanted.remove?.includes(memberName(id)) === true);
+    if (leaving.length === 0 || isForced || !root.isUp || checkTimeout(timeoutMs) !== null) return;
+    const survey = yield* call<Survey>((done) => this.#survey(hosts, (result) => done(null, result)));
+    if (!root.isUp) return;
+    const { stranded, abandoned } = judgeRemoval(survey, leaving);
+    const known = new Map([...this.#host.groups].map(({ node }) => [node.number, node.name]));
+    const namesOf = (groups: readonly number[]): string[] => groups.map((group) => known.get(group) ?? `#${group}`);
+    const removing = `removing ${leaving.map(memberName).join(", ")}`;
+    if (stranded.length > 0)
+      throw new RaftError(
+        "votersNotReady",
+        `${removing} would leave ${groupsText(namesOf(stranded))} without a quorum: first replace the departing and the missing voters through host.group(name).membership, or pass force: true to accept the loss`,
+        { outcome: "not-executed", retry: "never", reason: "groupsStranded", value: namesOf(stranded) },
+      );
+    if (abandoned.length > 0)
+      root.warning(
+        `${removing} stops all voters of ${groupsText(namesOf(abandoned))}: keep their data (docs/guides/disaster.md)`,
+      );
+    const unknown = hosts.filter((id) => survey.get(id) == null).map(memberName);
+    if (unknown.length > 0)
+      root.warning(
+        `${removing} without checking the groups that run only on ${unknown.join(", ")} (no response, or a release before 0.8.0)`,
+      );
+  }
+
+  /** Waits at most an election timeout, after which a host counts as down for its groups too. */
+  #survey(hosts: readonly MemberId[], done: (survey: Survey) => void): void {
+    const { running, clock, options, hostProcess, whenStopped } = this.#host.root;
+    const { peers } = hostProcess;
+    const requestId = running?.driver.newRequestId() ?? 0;
+    const survey = new Map<MemberId, readonly GroupReport[] | null>([[running?.raft.id ?? "", this.#reports()]]);
+    const awaited = new Map<MemberId, GroupReport[]>();
+    for (const id of hosts) {
+      const connection = peers.connectionTo(id, "main");
+      if (connection === null) continue;
+      if (!peers.speaks(connection, SURVEY_SINCE)) survey.set(id, null);
+      else if (peers.send(connection, encodeNote(0, { kind: "groupsRequest", requestId }))) awaited.set(id, []);
+    }
+    if (awaited.size === 0) return done(survey);
+    const finish = (): void => {
+      clock.clearTimer(timer);
+      whenStopped.delete(finish);
+      this.#onResponse = null;
+      done(survey);
+    };
+    const timer = clock.setTimer(clock.now() + options.electionTimeoutMs * 1000, finish);
+    whenStopped.add(finish);
+    this.#onResponse = (from, response) => {
+      const reports = awaited.get(from);
+      if (reports === undefined || response.requestId !== requestId) return;
+      reports.push(...response.reports);
+      if (response.remaining > 0) return;
+      survey.set(from, reports);
+      awaited.delete(from);
+      if (awaited.size === 0) finish();
+    };
+    hostProcess.flush();
+  }
+
+  received(from: MemberId, note: SurveyNote): void {
+    if (note.kind === "groupsResponse") return this.#onResponse?.(from, note);
+    const { hostProcess } = this.#host.root;
+    const connection = hostProcess.peers.connectionTo(from, "main");
+    if (connection === null) return;
+    const left = this.#reports();
+    do {
+      const reports = left.splice(0, MAX_REPORTS);
+      const response = { kind: "groupsResponse", requestId: note.requestId, remaining: left.length, reports } as const;
+      if (!hostProcess.peers.send(connection, encodeNote(0, response))) break;
+    } while (left.length > 0);
+    hostProcess.flush();
+  }
+
+  #reports(): GroupReport[] {
+    const list = this.#host.root.running?.runner.machine;
+    return [...this.#host.groups]
+      .filter(({ node }) => list?.hasRemoved(node.name ?? "", node.number) !== true)
+      .map(({ node }) => reportOf(node))
+      .filter(({ voters }) => voters.length > 0);
+  }
+}
+
+function reportOf({ number, running, founding, hasStopped }: Group): GroupReport {
+  const raft = running?.raft;
+  const { voters, votersOutgoing } = raft?.configuration ?? founding ?? NO_CONFIGURATION;
+  const lastIndex = raft?.lastLogIndex ?? 0;
+  return { group: number, isRunning: !hasStopped, lastIndex, lastTerm: raft?.termAt(lastIndex) ?? 0, voters, votersOutgoing };
+}

@@ -1,0 +1,70 @@
+/** Removing a host must not cost a group its quorum, and hosts must report their groups' real health. */
+import { expect, test } from "vitest";
+import { metricsOf } from "../../../src/runtime/group/status/metrics.js";
+import { judgeRemoval } from "../../../src/runtime/process/host-removal.js";
+import { RecoveryWorld, upTo } from "./recovery-world.js";
+
+const report = (voters: string, rest = {}) => [
+  { group: 1, isRunning: true, lastIndex: 5, lastTerm: 1, voters: voters.split(""), votersOutgoing: [], ...rest },
+];
+
+test.each([
+  ["all voters run", { a: report("abc"), b: [], c: [] }, null],
+  ["a voter is gone", { a: report("abc"), b: [] }, "stranded"],
+  ["a voter has failed", { a: report("abc"), b: [], c: report("abc", { isRunning: false }) }, "stranded"],
+  ["a voter runs an older release", { a: report("abc"), b: [], c: null }, null],
+  ["the quorum is already lost", { a: report("abc") }, null],
+  ["the old half needs it", { a: report("ac", { votersOutgoing: ["a", "b"] }), b: [], c: [] }, "stranded"],
+  ["a later term has replaced it", { a: report("a", { lastTerm: 2, lastIndex: 4 }), b: report("ab") }, null],
+  ["it is the only voter", { a: [], b: report("b") }, "abandoned"],
+])("removing b when %s", (_title, survey, verdict) => {
+  const expected = { stranded: [], abandoned: [], ...(verdict !== null && { [verdict]: [1] }) };
+  expect(judgeRemoval(new Map(Object.entries(survey)), ["b"])).toEqual(expected);
+});
+
+test("the second removal is refused until the group has been changed, even through a host outside the group", () => {
+  const world = new RecoveryWorld("abcde");
+  world.fill("b", "g", 2, ["b"]);
+  world.changeGroup("b", "g", { add: "cd" });
+  world.removeHost("d");
+  expect(world.at("d").host.root.failure).toContain('keep its data directory until it has been replaced in group "g"');
+  expect(world.warnings("b")).toContain("hosts that were removed (d)");
+  expect(() => world.removeHost("c")).toThrow(expect.objectContaining({ reason: "groupsStranded", value: ["g"] }));
+  world.changeGroup("b", "g", { add: "ae", remove: "cd" });
+  world.removeHost("c");
+  expect(world.at("c").host.root.failure).toContain("its data directory can be deleted");
+  expect(world.at("b").host.root.status().warnings).toEqual([]);
+  expect(world.values("a", "g")).toEqual(upTo(2));
+});
+
+test("force overrides the refusal", () => {
+  const world = new RecoveryWorld("abc");
+  world.fill("b", "g", 1, ["b", "c"]);
+  expect(() => world.removeHost("c")).toThrow("force: true");
+  world.removeHost("c", true);
+  expect(world.node("b", "g").status().warnings.join()).toContain("hosts that were removed (c)");
+});
+
+test("a silent host, and a group that runs only on the departing host, cause warnings", () => {
+  const world = new RecoveryWorld("abcde");
+  world.fill("d", "g", 1, ["d"]);
+  world.at("e").clock.kill();
+  world.removeHost("d");
+  expect(world.warnings("a")).toMatch(/stops all voters of group "g".*\n.*groups that run only on e /);
+});
+
+test("a wiped host does not count as connected, and a host outside a group reports no missing leader", () => {
+  const world = new RecoveryWorld("abcd");
+  world.fill("a", "g", 1, ["a", "b", "c"]);
+  world.kill("c");
+  world.at("c").virtualDisk.wipe();
+  world.restart("c");
+  world.run(5000);
+  expect(world.node("a", "g").status().peers).toMatchObject([
+    { name: "b", connected: true },
+    { name: "c", connected: false },
+  ]);
+  expect(metricsOf([world.node("a", "g"), world.node("d", "g")]).match(/has_leader\{.*/g)).toEqual([
+    'has_leader{member="a",group="g"} 1',
+  ]);
+});

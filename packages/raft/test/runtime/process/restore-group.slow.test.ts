@@ -1,0 +1,156 @@
+/** Local backups and restored groups, with a power loss at every disk operation. */
+
+import { describe, expect, test } from "vitest";
+import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js";
+import { encodeConfiguration } from "../../../src/core/membership/configuration-codec.js";
+import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
+import { snapshotFolderOf } from "../../../src/runtime/process/group-files.js";
+import { runTask } from "../../../src/runtime/task.js";
+import { RecoveryWorld, upTo } from "./recovery-world.js";
+
+describe.each([
+  ["in memory", null],
+  ["on disk", (_group: string, id: number) => String(id)],
+])("with the state %s", (_where, pathOf) => {
+  /** Host a has lost its peers and has been killed, so it no longer knows that its last write was committed. */
+  function survivor(count: number): RecoveryWorld {
+    const world = new RecoveryWorld("abc", pathOf);
+    world.fill("a", "g", count);
+    world.kill("b");
+    world.kill("c");
+    world.cutPower("a", 0, () => undefined);
+    return world;
+  }
+
+  function backupOf(count: number) {
+    const world = survivor(count);
+    return world.finish(world.localBackup("a", "g"));
+  }
+
+  test.each([1, 4, 12])("a survivor's backup has all %d acknowledged writes, and the restored group grows", (count) => {
+    const world = new RecoveryWorld("abc", pathOf);
+    world.restore("b", "g", backupOf(count));
+    expect(world.node("b", "g").status().voters).toEqual(["b"]);
+    world.changeGroup("b", "g", { add: "ac" });
+    world.kill("b");
+    for (const name of "ac") expect(world.values(name, "g")).toEqual(upTo(count));
+    expect(["a", "b", "c"].map((name) => world.warnings(name))).toEqual(["", "", ""]);
+  });
+
+  test("a power loss during a local backup leaves the survivor with every write", () => {
+    for (let step = 0, wasCut = true; wasCut; step += 1) {
+      const world = survivor(12);
+      wasCut = world.cutPower("a", step, (done) => runTask(() => world.localBackup("a", "g"), done));
+      const next = new RecoveryWorld("a", pathOf);
+      next.restore("a", "g", world.finish(world.localBackup("a", "g")));
+      expect(next.values("a", "g")).toEqual(upTo(12));
+    }
+  });
+
+  test("after a power loss, a restored group is complete, or has no leader and can be restored from another backup", () => {
+    const [first, second] = [backupOf(12), backupOf(7)];
+    const seen = new Set<string>();
+    for (const seed of upTo(3))
+      for (let step = 0, wasCut = true; wasCut; step += 1) {
+        const world = new RecoveryWorld("a", pathOf);
+        world.fill("a", "other", 2);
+        wasCut = world.cutPower("a", step, (done) => runTask(() => world.at("a").host.restore("g", first), done), seed);
+        world.run(5000);
+        const status = world.at("a").host.find("g")?.node.status();
+        const isComplete = status?.leader != null;
+        seen.add(isComplete ? "complete" : status === undefined ? "absent" : status.snapshotIndex > 0 ? "partial" : "empty");
+        if (status !== undefined && !isComplete) {
+          expect(status.warnings.join()).toContain("repeat host.restoreGroup");
+          expect(() => world.finish(world.localBackup("a", "g"))).toThrow("is not a member");
+        }
+        if (isComplete || !wasCut) expect(() => world.restore("a", "g", second)).toThrow("a restore never overwrites data");
+        else world.restore("a", "g", second);
+        world.restart("a");
+        expect([world.values("a", "g"), world.values("a", "other")]).toEqual([upTo(isComplete ? 12 : 7), upTo(2)]);
+      }
+    expect([...seen].sort()).toEqual(["absent", "complete", "empty", "partial"]);
+  });
+
+  test("closing the host at any step ends a restore", () => {
+    const backup = backupOf(12);
+    for (let step = 0, isLast = false; !isLast; step += 1) {
+      const world = new RecoveryWorld("a", pathOf);
+      world.fill("a", "other", 1);
+      const { host, virtualDisk: disk } = world.at("a");
+      const [limit, outcomes] = [disk.operations + step, [] as unknown[]];
+      runTask(
+        () => host.restore("g", backup),
+        (error) => outcomes.push(error),
+      );
+      world.until("the next step", () => outcomes.length > 0 || disk.operations >= limit);
+      isLast = outcomes.length > 0;
+      world.result((done) => host.close(() => done(null, true)));
+      world.run(100);
+      expect(outcomes).toHaveLength(1);
+    }
+  });
+
+  test("a clean close stores the commit index, and a power loss during it loses nothing", () => {
+    for (let step = 0, wasCut = true; wasCut; step += 1) {
+      const world = new RecoveryWorld("abc", pathOf);
+      world.fill("a", "g", 7);
+      const { commitIndex } = world.node("a", "g").status();
+      for (const name of "bc") world.kill(name);
+      wasCut = world.cutPower("a", step, (done) => world.at("a").host.close(done));
+      expect(world.node("a", "g").status()).toMatchObject({ lastLogIndex: commitIndex, ...(!wasCut && { commitIndex }) });
+      world.kill("a");
+      const { findings } = world.finish(scanDirectory(world.at("a").virtualDisk.mount()));
+      expect(findings.filter(({ degree }) => degree === "damage")).toEqual([]);
+    }
+  });
+});
+
+test("a copy never lists the members of the original, even if its backup has configuration entries", () => {
+  const world = new RecoveryWorld("abc");
+  world.fill("a", "g", 6);
+  const backup = world.finish(world.localBackup("a", "g"));
+  const last = { ...backup.last, index: backup.last.index + 1 };
+  const data = encodeConfiguration(world.node("a", "g").running?.raft.configuration ?? NO_CONFIGURATION);
+  world.restore("a", "copy", { ...backup, entries: [...backup.entries, { ...last, type: "configuration", data }], last });
+  for (const index of [backup.last.index, last.index])
+    expect(world.node("a", "copy").running?.raft.configurationAt(index).configuration.members).toHaveLength(1);
+  world.write("a", "copy", 7);
+  expect([world.values("a", "copy"), world.values("b", "g")]).toEqual([upTo(7), upTo(6)]);
+});
+
+test("a host without a restored group's data does not mistake it for an interrupted restore", () => {
+  const world = new RecoveryWorld("abc");
+  world.fill("a", "g", 2);
+  const backup = world.finish(world.localBackup("a", "g"));
+  world.restore("a", "copy", backup);
+  expect(() => world.restore("b", "copy", backup)).toThrow(expect.objectContaining({ reason: "groupExists" }));
+  expect(() => world.finish(world.localBackup("b", "copy"))).toThrow("b is not a member");
+  expect(world.values("a", "copy")).toEqual(upTo(2));
+});
+
+test("a restore refuses the database of a removed group", () => {
+  const world = new RecoveryWorld("a", (group) => group);
+  world.fill("a", "g", 2);
+  const backup = world.finish(world.localBackup("a", "g"));
+  world.write("a", "g", 3);
+  world.result((done) => world.at("a").host.remove("g", undefined, done));
+  expect(() => world.restore("a", "g", backup)).toThrow("include the group's id in its path");
+});
+
+test("a member that has lost its snapshots is reported by group, and refuses a local backup", () => {
+  const world = new RecoveryWorld("abc");
+  world.fill("a", "g", 22);
+  world.create("a", "busy");
+  for (const value of upTo(20)) world.write("a", "busy", value, 8000);
+  for (const name of "abc") world.kill(name);
+  const disk = world.at("a").virtualDisk;
+  for (const path of disk.paths.filter((each) => each.startsWith(snapshotFolderOf(world.node("a", "g").number))))
+    disk.damage(path, (bytes) => bytes.fill(255, bytes.length - 20));
+  const { groups } = world.finish(scanDirectory(disk.mount()));
+  expect(groups).toMatchObject([
+    { name: "g", verdict: "damage" },
+    { name: "busy", verdict: "note" },
+  ]);
+  world.restart("a");
+  expect(() => world.finish(world.localBackup("a", "g"))).toThrow("waiting for a repair");
+});
