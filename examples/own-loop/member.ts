@@ -8,7 +8,7 @@
  */
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { type Entry, Raft, type RaftEvent, type ReadReady } from "@quorate/raft/core";
+import { type Entry, type PersistBatch, Raft, type RaftEvent, type ReadReady } from "@quorate/raft/core";
 import { openStorage } from "./storage.js";
 import { openTransport } from "./transport.js";
 
@@ -24,13 +24,14 @@ const self = members.find(({ id }) => id === process.argv[2]);
 if (self === undefined) throw new Error("usage: node member.js a|b|c [--new]");
 const peers = members.filter((member) => member !== self);
 
-// Listen first, so that a second copy of this member fails before it touches the file. No message arrives before `raft` exists,
-// because the rest of the startup is synchronous.
+// Listen first, so that a second copy of this member fails before it touches the file. Messages are dropped until `raft` exists.
+let isStarted = false;
 const send = await openTransport(self, peers, (from, message) => {
+  if (!isStarted) return;
   raft.receive(now(), from, message);
   wake();
 });
-const storage = openStorage(join(process.env["DATA"] ?? ".", `${self.id}.wal`), process.argv[3] === "--new");
+const storage = await openStorage(join(process.env["DATA"] ?? ".", `${self.id}.wal`), process.argv[3] === "--new");
 const raft = new Raft({
   id: self.id,
   now: now(),
@@ -45,6 +46,8 @@ const raft = new Raft({
 
 let timer: NodeJS.Timeout | undefined;
 let isTurnScheduled = false;
+let unsaved: PersistBatch | null = null;
+let isSaving = false;
 
 /** Follows every input. Inputs that arrive together share one turn, and therefore one batch on disk. */
 function wake(): void {
@@ -52,17 +55,13 @@ function wake(): void {
   isTurnScheduled = true;
 }
 
-/** Nothing catches an exception from here, so a disk error stops the process before it acknowledges anything. */
+/** Never await in here: turns would overlap, and apply their entries out of order. */
 function turn(): void {
   isTurnScheduled = false;
   raft.advance(now());
   const output = raft.take();
   for (const event of output.events) report(event);
-  if (output.persist !== null) {
-    storage.save(output.persist);
-    // Only now does the core release the votes and acknowledgements that depend on this batch.
-    raft.persisted(now(), output.persist.ticket);
-  }
+  if (output.persist !== null) persist(output.persist);
   for (const envelope of output.messages) send(envelope);
   for (const entry of output.committed) {
     if (entry.type === "command") apply(entry);
@@ -74,8 +73,31 @@ function turn(): void {
   else if (output.deadline !== null) timer = setTimeout(wake, Math.max(1, (output.deadline - now()) / 1000));
 }
 
+/** Batches that arrive during a write are merged into the next one, so that a slow disk does not fall behind. */
+function persist(batch: PersistBatch): void {
+  const replacedFrom = batch.entries[0]?.index ?? Number.POSITIVE_INFINITY;
+  const earlier = unsaved?.entries.filter(({ index }) => index < replacedFrom) ?? [];
+  unsaved = { ...batch, entries: [...earlier, ...batch.entries] };
+  if (!isSaving) void saveAll();
+}
+
+/** After a failure, nothing more is written or acknowledged, and the unhandled rejection stops the process. */
+async function saveAll(): Promise<void> {
+  isSaving = true;
+  while (unsaved !== null) {
+    const batch = unsaved;
+    unsaved = null;
+    await storage.save(batch);
+    // Only now does the core release the votes and acknowledgements that depend on this batch.
+    raft.persisted(now(), batch.ticket);
+    wake();
+  }
+  isSaving = false;
+}
+
 function report(event: RaftEvent): void {
   if (event.type === "invariantViolated") throw new Error(`${event.invariant}: ${event.detail}`);
+  if (event.type === "appliedOutOfOrder") throw new Error(`entry ${event.index} was applied after entry ${event.lastApplied}`);
   if (event.type === "leaderChanged") console.log(`term ${event.term}: the leader is ${event.leader ?? "unknown"}`);
   if (event.type === "messageIgnored" && event.reason === "malformed") console.error(`malformed message from ${event.from}`);
 }
@@ -129,6 +151,7 @@ function settleReads(ready: readonly ReadReady[], failed: readonly number[]): vo
   }
 }
 
+isStarted = true;
 wake();
 for await (const line of createInterface({ input: process.stdin }))
-  console.log(`${line} -> ${await (line.includes("=") ? write(line) : read(line))}`);
+  void (line.includes("=") ? write(line) : read(line)).then((result) => console.log(`${line} -> ${result}`));

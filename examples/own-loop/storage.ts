@@ -1,6 +1,7 @@
 /** Keeps the term, the vote and the log in one append-only file. Each batch is one line: a checksum, and then JSON. */
 import { createHash } from "node:crypto";
-import * as fs from "node:fs";
+import { createReadStream, existsSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Entry, HardState, PersistBatch } from "@quorate/raft/core";
 
@@ -13,43 +14,58 @@ interface StoredBatch {
 const lineOf = (json: string): string => `${createHash("sha256").update(json).digest("hex")} ${json}`;
 
 /** Creates the file only if `isNew`. A member that has lost its file must not start empty, or it could vote twice in a term. */
-export function openStorage(path: string, isNew: boolean) {
-  if (!isNew && !fs.existsSync(path)) throw new Error(`${path} is missing: pass --new, but only if this member has never run`);
-  if (isNew && fs.existsSync(path)) throw new Error(`${path} exists: keep it, and omit --new`);
-  const file = fs.openSync(path, isNew ? "ax+" : "a+");
-  const content = fs.readFileSync(file);
-  const recovered = replay(path, content.toString().split("\n").slice(0, -1));
+export async function openStorage(path: string, isNew: boolean) {
+  if (!isNew && !existsSync(path)) throw new Error(`${path} is missing: pass --new, but only if this member has never run`);
+  if (isNew && existsSync(path)) throw new Error(`${path} exists: keep it, and omit --new`);
+  const file = await open(path, isNew ? "ax" : "a");
+  const { length, ...recovered } = await replay(path).catch(async (error: unknown) => {
+    await file.close();
+    throw error;
+  });
   // Whatever follows the last newline is a torn write, which was never acknowledged.
-  fs.ftruncateSync(file, content.lastIndexOf("\n") + 1);
+  await file.truncate(length);
   // The core treats what was read as durable, but the last process may have died before it synced the file or its name.
-  fs.fsyncSync(file);
-  const directory = fs.openSync(dirname(path), "r");
-  fs.fsyncSync(directory);
-  fs.closeSync(directory);
+  await file.sync();
+  const directory = await open(dirname(path), "r");
+  await directory.sync();
+  await directory.close();
 
-  /** Returns once the batch is durable. If it throws, the process must exit, because a failed sync cannot be retried. */
-  function save({ hardState, entries }: Pick<PersistBatch, "hardState" | "entries">): void {
+  /** Resolves once the batch is durable. If it rejects, the process must exit, because a failed sync cannot be retried. */
+  async function save({ hardState, entries }: Pick<PersistBatch, "hardState" | "entries">): Promise<void> {
     const encoded = entries.map(({ index, term, type, data }) => ({
       index,
       term,
       type,
       data: Buffer.from(data).toString("base64"),
     }));
-    fs.appendFileSync(file, lineOf(JSON.stringify({ hardState, entries: encoded } satisfies StoredBatch)));
-    fs.fsyncSync(file);
+    await file.appendFile(lineOf(JSON.stringify({ hardState, entries: encoded } satisfies StoredBatch)));
+    await file.sync();
     // The newline completes the batch. It has its own sync, so that a bad line with a newline is corrupt, and never just torn.
-    fs.appendFileSync(file, "\n");
-    fs.fsyncSync(file);
+    await file.appendFile("\n");
+    await file.sync();
   }
-  return { ...recovered, save };
+  return { ...recovered, save, close: () => file.close() };
 }
 
-function replay(path: string, lines: readonly string[]): { hardState: HardState; entries: Entry[] } {
+/** Yields the complete lines one by one, because the whole file may be larger than a string can be. */
+async function* linesIn(path: string): AsyncGenerator<string> {
+  let partial = "";
+  for await (const chunk of createReadStream(path, "utf8")) {
+    const [first = "", ...others] = (chunk as string).split("\n");
+    const lines = [partial + first, ...others];
+    partial = lines.pop() ?? "";
+    yield* lines;
+  }
+}
+
+async function replay(path: string): Promise<{ hardState: HardState; entries: Entry[]; length: number }> {
+  let length = 0;
   let hardState: HardState = { currentTerm: 0, votedFor: null, commitIndex: 0 };
   const entries: Entry[] = [];
-  for (const [position, line] of lines.entries()) {
+  for await (const line of linesIn(path)) {
     const json = line.slice(line.indexOf(" ") + 1);
-    if (line !== lineOf(json)) throw new Error(`line ${position + 1} of ${path} is corrupt: keep this member stopped`);
+    if (line !== lineOf(json)) throw new Error(`the line at byte ${length} of ${path} is corrupt: keep this member stopped`);
+    length += Buffer.byteLength(line) + 1;
     const batch = JSON.parse(json) as StoredBatch;
     hardState = batch.hardState;
     for (const entry of batch.entries) {
@@ -59,5 +75,5 @@ function replay(path: string, lines: readonly string[]): { hardState: HardState;
     }
   }
   if (hardState.recovering === true) throw new Error(`${path} has lost acknowledged entries: keep this member stopped`);
-  return { hardState, entries };
+  return { hardState, entries, length };
 }

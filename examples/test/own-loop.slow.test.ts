@@ -7,8 +7,8 @@ import { fileURLToPath } from "node:url";
 import type { Entry, Message } from "@quorate/raft/core";
 import { decodeMessage, encodeMessage, PROTOCOL_VERSION } from "@quorate/raft/runtime";
 import { type Child, freePorts, GENEROUS_MS, Processes } from "@quorate/test-support";
-import { afterAll, expect, test } from "vitest";
-import { openStorage } from "../own-loop/storage.js";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { openStorage as openFile } from "../own-loop/storage.js";
 
 const MEMBER = fileURLToPath(new URL("../dist/own-loop/member.js", import.meta.url));
 const PATIENT = { timeout: GENEROUS_MS };
@@ -98,38 +98,87 @@ test.concurrent("a write is not reported as committed if another leader's entry 
   await expect.poll(() => type(member, "color"), PATIENT).toBe('"red"');
 });
 
+test.concurrent("concurrent writes are applied in order when syncs take random times", async ({ expect }) => {
+  const [DATA, PORT] = [processes.folder(), String((await freePorts(3))[0])];
+  const slowDisk = join(DATA, "slow-disk.mjs");
+  writeFileSync(
+    slowDisk,
+    `import { open } from "node:fs/promises";
+    import { setTimeout as sleep } from "node:timers/promises";
+    const file = await open(process.execPath);
+    const { sync } = file;
+    let seed = process.argv[2].charCodeAt(0);
+    Object.getPrototypeOf(file).sync = function () {
+      seed = (seed * 48271) % 2147483647;
+      return sleep(seed % 10).then(() => sync.call(this));
+    };
+    await file.close();`,
+  );
+  const environment = { DATA, PORT, NODE_OPTIONS: `--import=${slowDisk}` };
+  const members = ["a", "b", "c"].map((name) => processes.node(name, MEMBER, [name, "--new"], environment));
+  const committedOn = ({ lines }: Child) => lines.flatMap((line) => /^k=(\d+) -> committed/.exec(line)?.[1] ?? []).map(Number);
+  let next = 0;
+  const writeMore = (): number => {
+    next += 1;
+    for (const member of members) member.send(`k=${next}`);
+    return members.flatMap(committedOn).length;
+  };
+  await expect.poll(writeMore, { ...PATIENT, interval: 10 }).toBeGreaterThan(150);
+  for (const member of members) {
+    expect(committedOn(member)).toEqual(committedOn(member).sort((a, b) => a - b));
+    // A member that has applied an entry out of order has exited.
+    expect(await type(member, "k")).toMatch(/^("\d+"|refused|failed)/);
+  }
+});
+
 const FIRST = { hardState: { currentTerm: 1, votedFor: "a", commitIndex: 0 }, entries: [entry(1, 1), entry(2, 1), entry(3, 1)] };
 const SECOND = { hardState: { currentTerm: 2, votedFor: "b", commitIndex: 1 }, entries: [entry(2, 2)] };
 
-function twoBatches(): { path: string; content: Buffer } {
+async function openStorage(path: string, isNew: boolean) {
+  const storage = await openFile(path, isNew);
+  onTestFinished(storage.close);
+  return storage;
+}
+
+async function twoBatches(): Promise<{ path: string; content: Buffer }> {
   const path = join(processes.folder(), "a.wal");
-  const storage = openStorage(path, true);
-  storage.save(FIRST);
-  storage.save(SECOND);
+  const storage = await openStorage(path, true);
+  await storage.save(FIRST);
+  await storage.save(SECOND);
   return { path, content: readFileSync(path) };
 }
 
-test.each([1, 2, 100])("a batch that lacks %i bytes is discarded, and the next one replaces conflicting entries", (missing) => {
-  const { path, content } = twoBatches();
-  writeFileSync(path, content.subarray(0, -missing));
-  const storage = openStorage(path, false);
-  expect(storage).toMatchObject(FIRST);
-  storage.save(SECOND);
-  expect(openStorage(path, false)).toMatchObject({ ...SECOND, entries: [entry(1, 1), entry(2, 2)] });
-});
+test.each([1, 2, 100])(
+  "a batch that lacks %i bytes is discarded, and the next one replaces conflicting entries",
+  async (missing) => {
+    const { path, content } = await twoBatches();
+    writeFileSync(path, content.subarray(0, -missing));
+    const storage = await openStorage(path, false);
+    expect(storage).toMatchObject(FIRST);
+    await storage.save(SECOND);
+    expect(await openStorage(path, false)).toMatchObject({ ...SECOND, entries: [entry(1, 1), entry(2, 2)] });
+  },
+);
 
-test.each([100, -10])("a file with a corrupt byte at %i is refused, and left unchanged", (position) => {
-  const { path, content } = twoBatches();
+test.each([100, -10])("a file with a corrupt byte at %i is refused, and left unchanged", async (position) => {
+  const { path, content } = await twoBatches();
   const damaged = Buffer.from(content.with(position, 0));
   writeFileSync(path, damaged);
-  expect(() => openStorage(path, false)).toThrow("is corrupt");
+  await expect(openStorage(path, false)).rejects.toThrow("is corrupt");
   expect(readFileSync(path)).toEqual(damaged);
 });
 
-test("a file is created only for a new member", () => {
-  const { path } = twoBatches();
-  expect(() => openStorage(path, true)).toThrow("omit --new");
-  expect(() => openStorage(`${path}.lost`, false)).toThrow("is missing");
+test("a batch may span many reads of the file", async () => {
+  const { path } = await twoBatches();
+  const large = entry(3, 2, "x".repeat(300_000));
+  await (await openStorage(path, false)).save({ ...SECOND, entries: [large] });
+  expect(String((await openStorage(path, false)).entries[2]?.data)).toBe(String(large.data));
+});
+
+test("a file is created only for a new member", async () => {
+  const { path } = await twoBatches();
+  await expect(openStorage(path, true)).rejects.toThrow("omit --new");
+  await expect(openStorage(`${path}.lost`, false)).rejects.toThrow("is missing");
 });
 
 test("the guide shows the example's loop", () => {

@@ -144,6 +144,8 @@ export type RaftEvent =
   | ({ readonly type: "recoveryWaits" } & LogPosition & Pick<RepairStatus, "answers">)
   /** The log has been repaired. damaged-log/repair.ts describes the values of `how`. */
   | { readonly type: "recovered"; readonly how: "copied" | "discarded" | "led"; readonly lastIndex: Index }
+  /** `applied` went backwards, so the loop around the core has probably applied entries out of order. Stop the member. */
+  | { readonly type: "appliedOutOfOrder"; readonly index: Index; readonly lastApplied: Index }
   | { readonly type: "messageIgnored"; readonly from: MemberId; readonly message: MessageType; readonly reason: IgnoreReason }
   | { readonly type: "invariantViolated"; readonly invariant: string; readonly detail: string };
 

@@ -96,3 +96,11 @@ describe("log backtracking", () => {
     expect(raft.progress.get("b")?.nextIndex).toBe(4);
   });
 });
+
+test("a report of applied entries that goes backwards causes an event, and a repeated one does not", () => {
+  const raft = leader();
+  propose(raft, 2, 1);
+  acknowledge(raft);
+  for (const index of [3, 3, 2]) raft.applied(0, index);
+  expect(raft.take().events).toEqual([{ type: "appliedOutOfOrder", index: 2, lastApplied: 3 }]);
+});

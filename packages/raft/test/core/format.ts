@@ -197,6 +197,8 @@ export function formatEvent(event: RaftEvent): string {
       return `is whole again, ${event.how}: its log ends at ${event.lastIndex}`;
     case "messageIgnored":
       return `ignores ${event.message} of ${event.from}: ${event.reason}`;
+    case "appliedOutOfOrder":
+      return `applied ${event.index} after ${event.lastApplied}`;
     case "invariantViolated":
       return `INVARIANT VIOLATED: ${event.invariant}: ${event.detail}`;
   }

@@ -67,6 +67,9 @@ export function hasCommitted(state: RaftState): boolean {
 /** The state machine applied everything up to `index`. */
 export function recordApplied(state: RaftState, index: Index): void {
   invariant(index <= state.deliveredIndex, "applied <= delivered", () => `${index} > ${state.deliveredIndex}`);
+  // A received snapshot may overtake a report.
+  if (index < state.lastApplied && index > state.snapshot.lastIncludedIndex)
+    emit(state, { type: "appliedOutOfOrder", index, lastApplied: state.lastApplied });
   // Fast path: usually everything delivered has been applied.
   if (index === state.deliveredIndex) state.unappliedBytes = 0;
   else
