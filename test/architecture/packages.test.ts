@@ -83,7 +83,7 @@ describe("packages", () => {
   it.each(["raft", "quorate"])("%s exports only files that exist, and lists the source first", (name) => {
     const { exports = {}, engines, sideEffects } = manifest(`packages/${name}/package.json`);
     expect(engines).toEqual({ node: ">=20.19" });
-    expect(sideEffects).toEqual(name === "quorate" ? ["**/*-worker.js"] : false);
+    expect(sideEffects).toEqual([...(name === "quorate" ? ["**/*-worker.js"] : []), "**/dispose-symbols.js"]);
     for (const [door, target] of Object.entries(exports)) {
       if (typeof target === "string") continue;
       // The first condition that fits wins, so the order is part of the meaning.

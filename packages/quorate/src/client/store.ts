@@ -1,5 +1,6 @@
 /** The public interface of an embedded or remote store. */
 
+import "./basics/dispose-symbols.js";
 import { asNumber } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
 import { checkName, type Method, readCallOptions } from "./basics/call-options.js";

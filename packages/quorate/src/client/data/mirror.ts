@@ -1,4 +1,5 @@
 /** A local, read-only copy of a range of keys, which a watch keeps current. */
+import "../basics/dispose-symbols.js";
 import { isNamedAfterItsLease, type KeyValue } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
 import { type Codec, isPending } from "../basics/codec.js";

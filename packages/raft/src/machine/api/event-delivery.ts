@@ -5,6 +5,7 @@
  * Handlers have no time limit for their synchronous part. They have side effects, so terminating one could leave a connection pool
  * or a stream of the program half updated.
  */
+import "../../runtime/api/dispose-symbols.js";
 import { setMaxListeners } from "node:events";
 import { RaftError } from "../../runtime/api/errors.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";

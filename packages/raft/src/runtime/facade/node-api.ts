@@ -3,6 +3,7 @@
  * eventually settled by the driver, by `timeoutMs`, by the caller's signal or by `close`.
  */
 
+import "../api/dispose-symbols.js";
 import { RaftError } from "../api/errors.js";
 import { invalid, shown } from "../api/given-options.js";
 import type {
