@@ -60,7 +60,7 @@ test("the second release books seats before the migration has run", async () => 
 });
 
 test("an isolated leader cannot hold a seat that the majority gives to someone else", async () => {
-  await using cluster = await createTestCluster(v1);
+  await using cluster = await createTestCluster(v1, { failOnError: true });
   const old = await cluster.leader();
   cluster.partition([old]);
   await expect(v1.client(old).hold("S1", "ada")).rejects.toMatchObject({ outcome: "unknown" });
@@ -73,7 +73,7 @@ test("an isolated leader cannot hold a seat that the majority gives to someone e
 });
 
 test("a ticket is sent again, with the same key, if the leader crashes while sending it", async () => {
-  await using cluster = await createTestCluster(v1);
+  await using cluster = await createTestCluster(v1, { failOnError: true });
   const first = await cluster.leader();
   const keys: string[] = [];
   for (const node of cluster.nodes)
@@ -92,7 +92,7 @@ test("a ticket is sent again, with the same key, if the leader crashes while sen
 });
 
 test("a hold expires after a rolling deploy", async () => {
-  await using cluster = await createTestCluster(v1);
+  await using cluster = await createTestCluster(v1, { failOnError: true });
   await v1.client(await cluster.leader()).hold("S1", "ada");
   for (const node of cluster.nodes) await cluster.restart(node, v2);
 

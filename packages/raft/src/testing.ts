@@ -15,4 +15,13 @@ import "./index.js";
 export { createTestMachine } from "./machine/testing/test-machine.js";
 export type { DeployOptions, TestMachine, TestMachineOptions } from "./machine/testing/types.js";
 export { createTestCluster } from "./testing/test-cluster.js";
-export type { NodeOrId, SentMessage, TestCluster, TestClusterOptions, TestNode, WaitOptions } from "./testing/types.js";
+export type {
+  NetworkOptions,
+  NodeOrId,
+  RestartOptions,
+  SentMessage,
+  TestCluster,
+  TestClusterOptions,
+  TestNode,
+  WaitOptions,
+} from "./testing/types.js";

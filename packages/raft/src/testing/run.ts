@@ -1,5 +1,4 @@
 /** What the members of a test cluster share: the time, the network, the safety checks, and the record of the run. */
-import type { Message } from "../core/message.js";
 import type { Raft } from "../core/raft.js";
 import { PersistentStateChecker } from "../sim/checks/persistent-state-checker.js";
 import { RaftRules } from "../sim/checks/raft-rules.js";
@@ -17,7 +16,7 @@ const MAX_RECORDS = 500_000;
 export class Run {
   readonly seed: number;
   readonly time: VirtualTime;
-  readonly network: VirtualNetwork;
+  readonly network: VirtualNetwork<SentMessage>;
   readonly checks: Observer;
   /** Adds a record to the trace, and checks it against the reference model. */
   readonly record: ((record: TraceRecord) => void) | null;
@@ -27,15 +26,18 @@ export class Run {
   /** Null once the run has outgrown the limit. */
   #history: { readonly records: TraceRecord[]; readonly messages: SentMessage[] } | null = { records: [], messages: [] };
   #streams = 0;
+  readonly #failOnError: boolean;
+  readonly #reported = new Set<string>();
 
   /** `failed` is called after the step in which a check has failed. */
-  constructor(seed: number, epoch: number, failed: () => void) {
+  constructor(seed: number, epoch: number, failOnError: boolean, failed: () => void) {
     this.seed = seed;
     this.#failed = failed;
-    this.time = new VirtualTime(epoch, this.newRandom(), (error) => this.#fail(error.message, { cause: error }));
+    this.#failOnError = failOnError;
+    this.time = new VirtualTime(epoch, this.newRandom(), (error) => this.fail(error.message, { cause: error }));
     this.network = new VirtualNetwork({ scheduler: this.time.scheduler, random: this.newRandom() });
     const complain = (text: string): never => {
-      throw this.#fail(`a safety check failed: ${text}`);
+      throw this.fail(`a safety check failed: ${text}`);
     };
     this.checks = ruleObserver(new RaftRules(complain), new PersistentStateChecker(complain));
     const trace = (record: TraceRecord): void => {
@@ -56,9 +58,16 @@ export class Run {
     return new SeededRandom(this.seed, this.#streams);
   }
 
-  sent(from: string, to: string, message: Message, raft: Raft | null): void {
-    this.#history?.messages.push({ from, to, ...message });
-    this.checks.sent?.(from, to, message, raft);
+  sent(message: SentMessage, raft: Raft | null): void {
+    this.#history?.messages.push(message);
+    this.checks.sent?.(message.from, message.to, message, raft);
+  }
+
+  /** Reports an error that no call receives. A test may expect one, for example after a rollback, so by default it only warns. */
+  reportError(text: string): void {
+    if (this.#failOnError) this.fail(text);
+    else if (!this.#reported.has(text)) process.emitWarning(text, "QuorateWarning");
+    this.#reported.add(text);
   }
 
   /** Lets time pass until the promise settles. A failed check replaces its outcome. */
@@ -69,7 +78,7 @@ export class Run {
     if (this.failure !== null) throw this.failure;
   }
 
-  #fail(text: string, options?: ErrorOptions): Error {
+  fail(text: string, options?: ErrorOptions): Error {
     if (this.failure !== null) return this.failure;
     this.failure = new Error(`${text} (seed ${this.seed}, after ${Math.floor(this.time.now())} ms)`, options);
     // With `await using`, a call and the disposal both throw it, and test runners do not print the inside of a SuppressedError.

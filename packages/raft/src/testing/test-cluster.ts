@@ -1,4 +1,5 @@
 /** A cluster that a unit test scripts: its members, its partitions, and the conditions that a test waits for. */
+import "../runtime/api/dispose-symbols.js";
 import { quorumValue } from "../core/membership/quorum.js";
 import type { MessageType } from "../core/message.js";
 import type { Entry } from "../core/types.js";
@@ -11,9 +12,20 @@ import { memberName, type RaftNodeOptions, type StateMachine } from "../runtime/
 import { firstAddress } from "../sim/cluster.js";
 import { VirtualDisk } from "../sim/ports/virtual-disk.js";
 import { MESSAGES, printTrace } from "../sim/reference/trace-lines.js";
+import { describeEntry } from "./describe-entry.js";
 import { Run } from "./run.js";
+import { TestNetwork } from "./test-network.js";
 import { TestProcess } from "./test-process.js";
-import type { NodeOrId, SentMessage, TestCluster, TestClusterOptions, TestNode, WaitOptions } from "./types.js";
+import type {
+  NetworkOptions,
+  NodeOrId,
+  RestartOptions,
+  SentMessage,
+  TestCluster,
+  TestClusterOptions,
+  TestNode,
+  WaitOptions,
+} from "./types.js";
 
 /** The playground shows no more nodes than this. */
 const IDS = Array.from("abcdefghijklmnop");
@@ -22,6 +34,11 @@ const WAIT_MS = 60_000;
 const MAX_WAIT_MS = 3_600_000;
 /** Several round trips: enough for a forwarded command to reach the leader, and for a new leader to start its handlers. */
 const SETTLE_MS = 200;
+const SETTLE_DELAYS = 8;
+/** The longest pause between two checks of a condition that takes time. */
+const MAX_BACKOFF_MS = 100;
+/** How long an open watch keeps the process alive after the test's last call, unless a timer or an event is pending. */
+const LINGER_MS = 10_000;
 const STALLED =
   "a test cluster has unhandled events, but its time is stopped because no call is pending: wait for a handler with cluster.settle() or cluster.until()";
 
@@ -41,11 +58,13 @@ export async function createTestCluster<Machine extends StateMachine>(
   stateMachine: (id: string) => Machine,
   options: TestClusterOptions = {},
 ): Promise<TestCluster<Machine>> {
-  const known = ["nodes", "seed", "now", "nodeOptions"];
+  const known = ["nodes", "seed", "now", "failOnError", "nodeOptions"];
   checkOptionNames("createTestCluster", options, known, "{ seed: 1 }");
   const unknown = Object.keys(options).find((name) => !known.includes(name));
   if (unknown !== undefined)
-    throw invalid(`createTestCluster has no option ${unknown}: use nodes, seed or now, and pass a node's options in nodeOptions`);
+    throw invalid(
+      `createTestCluster has no option ${unknown}: use nodes, seed, now or failOnError, and pass a node's options in nodeOptions`,
+    );
   const cluster = new ScriptedCluster(stateMachine, options);
   try {
     await cluster.start();
@@ -62,19 +81,33 @@ class ScriptedCluster implements TestCluster<StateMachine> {
   readonly #common: Omit<RaftNodeOptions, "id" | "directory" | "stateMachine">;
   /** The latest process of each node. */
   readonly #processes = new Map<string, TestProcess>();
-  /** The sides of the partition. The nodes that are not listed form one more. */
-  #sides: readonly (readonly string[])[] = [];
-  #healers: (() => void)[] = [];
+  readonly #network: TestNetwork;
   /** Followers report their results with a heartbeat response, so it takes this long to find a divergence. */
-  #settleMs = SETTLE_MS;
+  #reportMs = SETTLE_MS;
   #isClosed = false;
 
-  constructor(factory: Factory, { nodes = 3, seed = 1, now = "2030-01-01T00:00:00Z", nodeOptions }: TestClusterOptions) {
+  constructor(
+    factory: Factory,
+    { nodes = 3, seed = 1, now = "2030-01-01T00:00:00Z", failOnError = false, nodeOptions }: TestClusterOptions,
+  ) {
+    if (typeof failOnError !== "boolean") throw invalid(`failOnError is ${shown(failOnError)}: it must be true or false`);
     const cluster = IDS.slice(0, checkInteger("nodes", nodes, 1, 9)).map((name) => ({ name, address: firstAddress(name) }));
     this.#factory = factory;
     // Segments are filled with zeros in advance, which takes memory here.
     this.#common = { segmentBytes: 65_536, ...nodeOptions, cluster };
-    this.#run = new Run(checkInteger("seed", seed, 0, 2 ** 32 - 1), checkStartTime(now), () => this.#endAll());
+    this.#run = new Run(checkInteger("seed", seed, 0, 2 ** 32 - 1), checkStartTime(now), failOnError, () => this.#endAll());
+    this.#network = new TestNetwork(this.#run.network);
+    const hasBacklog = (): boolean =>
+      this.nodes
+        .map((node) => node.status().machine)
+        .some((machine) => machine !== undefined && machine.timers + machine.events > 0);
+    let backlogAt = 0;
+    this.#run.time.isAbandoned = (idleMs) => {
+      if (idleMs <= LINGER_MS || idleMs > WAIT_MS) return idleMs > WAIT_MS;
+      if (hasBacklog()) backlogAt = this.#run.time.now();
+      // A watch has yet to report the last timer's change.
+      return this.#run.time.now() - backlogAt > SETTLE_MS;
+    };
     this.#run.time.onStall = () => {
       if (this.nodes.some((node) => (node.status().machine?.events ?? 0) > 0)) process.emitWarning(STALLED, "QuorateWarning");
     };
@@ -83,14 +116,21 @@ class ScriptedCluster implements TestCluster<StateMachine> {
   async start(): Promise<void> {
     await Promise.all(this.#common.cluster.map(({ name }) => this.#create(name, this.#factory, false)));
     const { electionTimeoutMs, heartbeatIntervalMs } = checkNodeOptions(this.#process("a").options);
-    this.#settleMs = Math.max(SETTLE_MS, 2 * heartbeatIntervalMs);
+    this.#reportMs = Math.max(SETTLE_MS, 2 * heartbeatIntervalMs);
     await this.settle({ timeoutMs: Math.min(MAX_WAIT_MS, WAIT_MS + 10 * electionTimeoutMs) });
   }
 
   // ---- Nodes ----
 
   get nodes(): TestNode[] {
-    return this.#alive.map(({ node }) => node);
+    // A removed node runs on until it hears of its removal, so the other nodes' configurations count too.
+    const committed = [...this.#processes.values()].flatMap(({ raft }) => raft?.configurationAt(raft.commitIndex) ?? []);
+    const isRemoved = ({ raft }: TestProcess): boolean =>
+      committed.some(
+        ({ index, configuration }) =>
+          index > (raft?.memberAt ?? index) && configuration.members.every(({ id }) => id !== raft?.id),
+      );
+    return this.#alive.filter((each) => !isRemoved(each)).map(({ node }) => node);
   }
 
   node<Current extends StateMachine>(id: string): TestNode<Current> {
@@ -101,12 +141,24 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     this.#process(node).crash();
   }
 
-  async restart<Next extends StateMachine>(node: NodeOrId, factory?: (id: string) => Next): Promise<TestNode<Next>> {
+  async restart<Next extends StateMachine>(
+    node: NodeOrId,
+    change: ((id: string) => Next) | RestartOptions<Next> = {},
+  ): Promise<TestNode<Next>> {
     const old = this.#process(node);
+    const isOptions = Object.keys(change ?? {}).every((name) => name === "stateMachine" || name === "nodeOptions");
+    if (typeof change !== "function" && (typeof change !== "object" || change === null || !isOptions || "apply" in change))
+      throw invalid(
+        `restart was given ${shown(change)}: pass a function that creates an empty state machine, or { stateMachine, nodeOptions }`,
+      );
+    const { stateMachine: factory, nodeOptions }: RestartOptions<Next> =
+      typeof change === "function" ? { stateMachine: change } : change;
     const stateMachine = factory === undefined ? old.options.stateMachine : machineOf(old.id, factory);
+    const options = { ...old.options, ...nodeOptions, id: old.id, stateMachine };
+    this.#reportMs = Math.max(this.#reportMs, 2 * checkNodeOptions(options).heartbeatIntervalMs);
     await old.node.close();
     if (this.#process(node) !== old) throw invalid(`${old.id} is already being restarted: await the first call`);
-    await this.#open({ ...old.options, stateMachine }, old.disk);
+    await this.#open(options, old.disk);
     return this.node(old.id);
   }
 
@@ -149,26 +201,32 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     const ids = sides.map((side) => [side].flat().map((node) => this.#process(node).id));
     const twice = ids.flat().find((id, index, all) => all.indexOf(id) !== index);
     if (twice !== undefined) throw invalid(`the partition lists ${twice} twice: a node can be on only one side`);
-    this.#sides = ids;
+    this.#network.sides = ids;
+    this.#cutLinks();
+  }
+
+  cut(from: NodeOrId, to: NodeOrId): void {
+    const ids = [this.#process(from).id, this.#process(to).id] as const;
+    if (ids[0] === ids[1]) throw invalid(`cut was given ${ids[0]} twice: pass two different nodes`);
+    this.#network.cuts = [...this.#network.cuts, ids];
     this.#cutLinks();
   }
 
   heal(): void {
+    this.#network.cuts = [];
     this.partition();
   }
 
-  #reaches(from: string, to: string): boolean {
-    return this.#sides.every((side) => side.includes(from) === side.includes(to));
+  setNetwork(options: NetworkOptions = {}): void {
+    this.#network.set(options);
   }
 
-  /** The new cuts come first, so that a link that stays cut releases none of its messages. */
   #cutLinks(): void {
-    const earlier = this.#healers;
-    const ids = [...this.#processes.keys()];
-    this.#healers = ids.flatMap((from) =>
-      ids.filter((to) => !this.#reaches(from, to)).map((to) => this.#run.network.cut(firstAddress(from), firstAddress(to))),
-    );
-    for (const heal of earlier) heal();
+    this.#network.update([...this.#processes.keys()]);
+  }
+
+  get #settleMs(): number {
+    return Math.max(this.#reportMs, SETTLE_DELAYS * this.#network.maxDelayMs);
   }
 
   // ---- Time ----
@@ -204,7 +262,10 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     await settled();
   }
 
-  /** Resolves with the first truthy result of `find`, which is called after every step. */
+  /**
+   * Resolves with the first truthy result of `find`, which is called after every step. If `find` takes time, as a read does, it causes
+   * steps itself, so it is called less often as the wait goes on.
+   */
   async #wait<Found>(
     problem: string,
     find: () => Found | Promise<Found> | undefined,
@@ -215,10 +276,14 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     const { time, call } = this.#run;
     let isOver = false;
     const poll = async (): Promise<Awaited<Found> | undefined> => {
-      for (; !isOver; await time.nextStep()) {
+      for (const start = time.now(); !isOver; ) {
         this.#throwIfOver();
+        const before = time.now();
         const found = await find();
         if (found) return found;
+        const waitedMs = time.now() - start;
+        const pauseMs = Math.floor(Math.min(MAX_BACKOFF_MS, waitedMs / 10, (timeoutMs - waitedMs) / 2));
+        await (time.now() > before && pauseMs > 0 ? time.sleep(pauseMs) : time.nextStep());
       }
       return undefined;
     };
@@ -226,7 +291,7 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     isOver = true;
     if (found) return found;
     const lines = Array.from(this.#processes.values(), (each) => each.describe());
-    for (const side of this.#sides) lines.push(`partitioned from the rest: ${side.join(", ")}`);
+    lines.push(...this.#network.describe());
     if (time.runningHandlers > 0) lines.push(`event handlers still running: ${time.runningHandlers}`);
     throw new Error([`${problem} within ${timeoutMs} ms of virtual time (seed ${this.#run.seed})`, ...lines].join("\n  "));
   }
@@ -236,7 +301,7 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     return this.#alive.find(({ id, running: raft }) => {
       if (raft?.role !== "leader" || raft.transferring || raft.termAt(raft.commitIndex) !== raft.currentTerm) return false;
       const follows = (peer: string): boolean =>
-        this.#reaches(id, peer) && this.#processes.get(peer)?.running?.currentTerm === raft.currentTerm;
+        this.#network.connects(id, peer) && this.#processes.get(peer)?.running?.currentTerm === raft.currentTerm;
       return quorumValue(raft.configuration, (member) => Number(follows(memberName(member)))) === 1;
     });
   }
@@ -247,7 +312,7 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     if (leader?.raft == null || runningHandlers > 0 || scheduler.nextAt === scheduler.now()) return false;
     const { id: leaderId, lastLogIndex, configuration } = leader.raft;
     return this.#alive
-      .filter(({ id }) => this.#reaches(leader.id, id) && configuration.members.some(({ name }) => name === id))
+      .filter(({ id }) => this.#network.connects(leader.id, id) && configuration.members.some(({ name }) => name === id))
       .every(({ running }) => running?.leaderId === leaderId && running.lastApplied === lastLogIndex);
   }
 
@@ -261,6 +326,10 @@ class ScriptedCluster implements TestCluster<StateMachine> {
       const { index, term, type, data } = raft.entryAt(raft.logStart.index + 1 + offset) as Entry;
       return { index, term, type, data: new Uint8Array(data) };
     });
+  }
+
+  describeLog(node: NodeOrId): string[] {
+    return this.log(node).map(describeEntry);
   }
 
   messages<Type extends MessageType>(...types: readonly Type[]): SentMessage<Type>[] {
@@ -279,6 +348,8 @@ class ScriptedCluster implements TestCluster<StateMachine> {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    // The members' last reports of their results must not be lost.
+    this.#network.set({ delayMs: this.#network.maxDelayMs || undefined });
     await this.advance(this.#settleMs).finally(() => this.#endAll());
     await this.advance(0);
   }

@@ -4,9 +4,7 @@ import { atTime, TEST_STOPWATCH } from "../machine/testing/clock.js";
 import type { Query } from "../runtime/group/requests.js";
 import type { RaftNode, Session, StateMachine } from "../runtime/index.js";
 import type { TestNode } from "./types.js";
-import type { VirtualTime } from "./virtual-time.js";
-
-const MIN_CALL_MS = 1;
+import { MIN_CALL_MS, type VirtualTime } from "./virtual-time.js";
 
 export interface TestNodeParts {
   readonly id: string;
@@ -26,7 +24,6 @@ export function testNode(node: RaftNode<StateMachine>, { id, time, call, ended, 
       Reflect.set(api, name, (...args: unknown[]) => {
         const result = atTime(time.date, (): unknown => Reflect.apply(method, api, args));
         if (!(result instanceof Promise)) return result;
-        // Even a local read takes time, or a loop that polls with it would never see a change.
         return call(Promise.allSettled([result, time.sleep(MIN_CALL_MS)]).then((): unknown => result));
       });
     }

@@ -1,4 +1,5 @@
 /** One process of a test cluster: a real node on virtual ports, from its start until it is closed or crashes. */
+
 import type { Raft } from "../core/raft.js";
 import { TEST_STOPWATCH } from "../machine/testing/clock.js";
 import { logNode, writerOf } from "../platform/log/logger.js";
@@ -9,6 +10,7 @@ import { firstAddress, nameAt } from "../sim/cluster.js";
 import { VirtualClock } from "../sim/ports/virtual-clock.js";
 import type { VirtualDisk } from "../sim/ports/virtual-disk.js";
 import { TracedRaft } from "../sim/reference/index.js";
+import { describeEntry } from "./describe-entry.js";
 import type { Run } from "./run.js";
 import { testNode } from "./test-node.js";
 import type { TestNode } from "./types.js";
@@ -66,14 +68,20 @@ export class TestProcess {
     host.onEvent = (event) => {
       if (!this.isAlive) return;
       log?.log(event);
+      const entry = event.type === "diverged" ? this.raft?.entryAt(event.index) : null;
+      if (event.type === "diverged" && entry != null)
+        this.#run.fail(
+          `a safety check failed: the results at ${event.index} differ between ${event.sides.join(" and ")}, for entry ${describeEntry(entry)}`,
+        );
       this.#checks().event?.(this.id, event, this.raft);
     };
-    // A test may expect a failure, for example after a rollback, so it only warns.
     host.onFailure = (reason) =>
-      host.state === "removed"
-        ? this.end()
-        : process.emitWarning(`the test node ${this.id} has failed: ${reason}`, "QuorateWarning");
-    this.#clock.afterRun = () => this.isAlive && this.#checks().stepped?.(this.id);
+      host.state === "removed" ? this.end() : this.#run.reportError(`the test node ${this.id} has failed: ${reason}`);
+    this.#clock.afterRun = () => {
+      if (!this.isAlive) return;
+      this.#checks().stepped?.(this.id);
+      for (const failure of host.running?.execution?.leader?.failures?.() ?? []) this.#run.reportError(failure);
+    };
     return new Promise((resolve, reject) => {
       void this.#ended.then(() => reject(new Error(`${this.id} was stopped while it was starting`)));
       host.open((error) => {
@@ -101,7 +109,7 @@ export class TestProcess {
     this.disk.kill();
     this.#run.network.crash(firstAddress(this.id));
     // With its ports dead, closing the node settles its pending calls, but never gets to its events and its storage.
-    this.#host.close(() => undefined);
+    if (this.#host.state !== "removed") this.#host.close(() => undefined);
     // A node that was already closing, and transferring its leadership, needs this to stop.
     this.#host.fail("the node crashed");
     this.#host.events.close();
@@ -132,9 +140,10 @@ export class TestProcess {
     return {
       ...inner,
       send: (peer, channel, payload) => {
-        if (!inner.send(peer, channel, payload)) return false;
         const decoded = decodePayload(payload.slice());
-        if (decoded.ok && decoded.kind === "message") this.#run.sent(this.id, nameAt(peer), decoded.message, this.raft);
+        const message = decoded.ok && decoded.kind === "message" ? { from: this.id, to: nameAt(peer), ...decoded.message } : null;
+        if (!inner.sendNoted(peer, channel, payload, message)) return false;
+        if (message !== null) this.#run.sent(message, this.raft);
         return true;
       },
     };

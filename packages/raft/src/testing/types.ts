@@ -11,11 +11,34 @@ export interface TestClusterOptions {
   readonly seed?: number | undefined;
   /** The start time, as a `Date`, an ISO 8601 string or milliseconds since 1970. Default: the start of 2030, UTC. */
   readonly now?: Date | string | number | undefined;
+  /**
+   * Fails the test if a timer or a migration throws, or if a node fails: every asynchronous call then rejects, including `close`. By
+   * default, these errors only cause a process warning.
+   */
+  readonly failOnError?: boolean | undefined;
   /** Options of `openRaftNode` for every node, such as `logger` or `snapshotLogEntries`. */
   readonly nodeOptions?: Omit<
     RaftNodeOptions,
     "id" | "address" | "listenAddress" | "join" | "cluster" | "directory" | "stateMachine" | "tls" | "secret"
   >;
+}
+
+/** What a test cluster's `restart` changes. The node keeps everything else. */
+export interface RestartOptions<Machine extends StateMachine> {
+  readonly stateMachine?: ((id: string) => Machine) | undefined;
+  readonly nodeOptions?: TestClusterOptions["nodeOptions"];
+}
+
+/** Options of a test cluster's `setNetwork`. Only the messages that `messages` lists are lost or reordered. */
+export interface NetworkOptions {
+  /** The probability that a message is lost, from 0 to 1. Default 0. */
+  readonly loss?: number | undefined;
+  /** The one-way delay or its range, up to 200. One message in a hundred takes ten times as long. Default `[0.05, 2]`. */
+  readonly delayMs?: number | readonly [min: number, max: number] | undefined;
+  /** The probability that a message is held back for up to 20 delays, while later ones pass it. Default 0. */
+  readonly reorder?: number | undefined;
+  /** Called when a message is about to arrive. If it returns true, the message is lost. */
+  readonly drop?: ((message: SentMessage) => boolean) | undefined;
 }
 
 /** Options of a test cluster's `leader`, `settle` and `until`. */
@@ -36,6 +59,8 @@ export type NodeOrId = string | { readonly id: string };
 export type SentMessage<Type extends MessageType = MessageType> = Extract<Message, { readonly type: Type }> & {
   readonly from: string;
   readonly to: string;
+  /** Set once `setNetwork` has lost or dropped the message. */
+  readonly lost?: true;
 };
 
 /** Real nodes on a simulated network, disks and clock. Virtual time passes while a call to the cluster or a node is pending. */
@@ -53,7 +78,7 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   node<Current extends StateMachine = Machine>(id: string): TestNode<Current>;
   /**
-   * Waits for a leader that can reach a majority, and has committed an entry in its term.
+   * Waits for a leader that can exchange messages with a majority, and has committed an entry in its term.
    *
    * ```ts
    * await counter.client(await cluster.leader()).add(1);
@@ -61,8 +86,8 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   leader<Current extends StateMachine = Machine>(options?: WaitOptions): Promise<TestNode<Current>>;
   /**
-   * Waits until there is a leader, every running member on its side of a partition has applied its whole log, and no event
-   * handler is running. Takes at least 200 ms of virtual time, and does not wait for later timers or retries.
+   * Waits until there is a leader, every running member that it can exchange messages with has applied its whole log, and
+   * no event handler is running. Takes at least 200 ms of virtual time, and does not wait for later timers or retries.
    *
    * ```ts
    * await cluster.settle();
@@ -71,7 +96,7 @@ export interface TestCluster<Machine extends StateMachine> {
   settle(options?: WaitOptions): Promise<void>;
   /**
    * Advances virtual time until `condition` returns, or resolves to, a truthy value. The condition is checked after every
-   * simulation step.
+   * simulation step. A condition that takes time itself, such as a read, is checked after pauses that grow to 100 ms.
    *
    * ```ts
    * await cluster.until(() => cluster.node("a").status().role === "candidate");
@@ -104,13 +129,17 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   crash(node: NodeOrId): void;
   /**
-   * Restarts a node from its disk, with its previous state machine or a new one. A running node is first closed gracefully.
+   * Restarts a node from its disk, optionally with a new state machine or other options. A running node is first closed gracefully.
    *
    * ```ts
    * const node = await cluster.restart("a");
+   * await cluster.restart("b", { nodeOptions: { snapshotLogEntries: 10 } });
    * ```
    */
-  restart<Next extends StateMachine = Machine>(node: NodeOrId, stateMachine?: (id: string) => Next): Promise<TestNode<Next>>;
+  restart<Next extends StateMachine = Machine>(
+    node: NodeOrId,
+    change?: ((id: string) => Next) | RestartOptions<Next>,
+  ): Promise<TestNode<Next>>;
   /**
    * Starts a node with the next free ID and an empty disk, and resolves once it is a voter. By default, it runs the state machine
    * that the cluster was created with. To remove a node, use the leader's `membership`.
@@ -130,7 +159,23 @@ export interface TestCluster<Machine extends StateMachine> {
    */
   partition(...sides: readonly (readonly NodeOrId[])[]): void;
   /**
-   * Heals the partition.
+   * Blocks the messages from one node to another, until `heal`. The other direction stays open, but as with TCP, it cannot reconnect.
+   *
+   * ```ts
+   * cluster.cut("a", "b");
+   * ```
+   */
+  cut(from: NodeOrId, to: NodeOrId): void;
+  /**
+   * Makes the network unreliable, and replaces the earlier settings. Without options, it is reliable again.
+   *
+   * ```ts
+   * cluster.setNetwork({ loss: 0.1, delayMs: [1, 20], drop: ({ type }) => type === "InstallSnapshot" });
+   * ```
+   */
+  setNetwork(options?: NetworkOptions): void;
+  /**
+   * Heals the partition and all cuts. The settings of `setNetwork` stay.
    *
    * ```ts
    * cluster.heal();
@@ -145,6 +190,14 @@ export interface TestCluster<Machine extends StateMachine> {
    * ```
    */
   log(node: NodeOrId): Entry[];
+  /**
+   * Like `log`, but with one line for each entry, which has its command's name and changes. Long values are abbreviated.
+   *
+   * ```ts
+   * expect(cluster.describeLog("a")).toEqual(cluster.describeLog("b"));
+   * ```
+   */
+  describeLog(node: NodeOrId): string[];
   /**
    * Lists the messages of the given types, or of all types, in the order in which they were sent. Some may not have arrived.
    *

@@ -16,11 +16,13 @@ import type { SeededRandom } from "../sim/ports/random.js";
 import { Scheduler } from "../sim/ports/scheduler.js";
 
 // Saved before a test can install fake timers.
-const { setImmediate: realTurn, setTimeout: realSleep } = timers.promises;
+const { setImmediate: realTurn } = timers.promises;
 const { setTimeout: setRealTimer, clearTimeout: clearRealTimer } = timers;
 const realNow = performance.now.bind(performance);
 /** Below the default timeout of Vitest and Jest. */
 const STALL_MS = 2000;
+/** Even a local read takes this long, or a loop that polls with it would never see a change. */
+export const MIN_CALL_MS = 1;
 
 export class VirtualTime implements Timing {
   readonly scheduler = new Scheduler();
@@ -28,6 +30,11 @@ export class VirtualTime implements Timing {
   epoch: number;
   /** Called when time has been paused for so long that the test may be stuck. */
   onStall = (): void => undefined;
+  /** Whether a test that has only subscriptions, and has made no call for this long, has probably failed before it closed them. */
+  isAbandoned = (_idleMs: number): boolean => false;
+  /** The end of the latest call other than a local read, which a watch makes by itself. */
+  #calledAt = 0;
+  #pause: NodeJS.Timeout | undefined;
   #stall: NodeJS.Timeout | undefined;
   readonly #random: SeededRandom;
   readonly #failed: (error: Error) => void;
@@ -76,7 +83,12 @@ export class VirtualTime implements Timing {
   }
 
   begin(activity: Activity): () => void {
-    const end = (): void => void this.#pending[activity].delete(end);
+    const start = this.scheduler.now();
+    const end = (): void => {
+      this.#pending[activity].delete(end);
+      if (activity === "call" && this.scheduler.now() - start > MIN_CALL_MS * 1000) this.#calledAt = this.now();
+    };
+    this.#pause?.ref();
     this.#pending[activity].add(end);
     if (!this.#isRunning) void this.#run();
     return end;
@@ -93,7 +105,10 @@ export class VirtualTime implements Timing {
       const isPaced = call.size === 0 || handler.size > 0;
       if (next === null || (isPaced && next > horizon)) {
         const start = realNow();
-        await realSleep(1);
+        await new Promise((resolve) => {
+          this.#pause = setRealTimer(resolve, 1);
+          if (call.size === 0 && this.isAbandoned(this.now() - this.#calledAt)) this.#pause.unref();
+        });
         horizon += 1000 * (realNow() - start);
       } else {
         if (!isPaced) horizon = next;

@@ -272,3 +272,119 @@ describe("checks", () => {
     await expect(cluster.advance(DAY_MS)).rejects.toThrow("use skip");
   });
 });
+
+describe("an unreliable network", () => {
+  test("loses the given share of the messages, in the same way for one seed", async () => {
+    async function losses(): Promise<boolean[]> {
+      await using cluster = await createTestCluster(notes, { seed: 3 });
+      cluster.setNetwork({ loss: 0.2, delayMs: [1, 20], reorder: 0.2 });
+      await cluster.advance(10_000);
+      return cluster.messages().map(({ lost }) => lost === true);
+    }
+    const first = await losses();
+    expect(first.filter(Boolean).length / first.length).toBeCloseTo(0.2, 1);
+    expect(await losses()).toEqual(first);
+  });
+
+  test("delays, reorders and drops", async () => {
+    await using cluster = await createTestCluster(notes);
+    const arrived: number[] = [];
+    cluster.setNetwork({
+      delayMs: 50,
+      reorder: 0.3,
+      drop(message) {
+        if (message.from === "a" && message.to === "b") arrived.push(cluster.messages().indexOf(message));
+        return message.type === "AppendEntries" && message.to === "c";
+      },
+    });
+    const before = cluster.now;
+    await notes.client(cluster.node("a")).add("x");
+    expect(cluster.now - before).toBeGreaterThanOrEqual(100);
+    await cluster.advance(2000);
+    expect(arrived).not.toEqual(arrived.toSorted((a, b) => a - b));
+    expect(cluster.log("c").length).toBeLessThan(cluster.log("a").length);
+    cluster.setNetwork();
+    await cluster.settle();
+    expect(cluster.describeLog("c").at(-1)).toBe("3 (term 1): add (state[0] = 'x')");
+    expect(() => cluster.setNetwork({ loss: 10 })).toThrow("loss is 10: it must be a number from 0 to 1");
+    expect(() => cluster.setNetwork({ delay: 1 } as never)).toThrow("no option delay");
+  });
+
+  test.each(["hear", "reach"])("a leader that cannot %s its followers is not returned or waited for", async (verb) => {
+    await using cluster = await createTestCluster(notes);
+    for (const id of "bc") cluster.cut(verb === "hear" ? id : "a", verb === "hear" ? "a" : id);
+    const leader = await cluster.leader();
+    expect(leader.id).not.toBe("a");
+    await notes.client(leader).add("x");
+    await cluster.settle();
+    cluster.heal();
+    await cluster.settle();
+    expect(cluster.log("a")).toEqual(cluster.log(leader));
+  });
+});
+
+describe("what a test sees", () => {
+  const broken = (): never => expect.unreachable("a bug");
+  const definition = { strict: true, initial: {}, commands: { broken } } as const;
+  const v1 = defineMachine({
+    ...definition,
+    version: 1,
+    commands: {
+      broken,
+      arm() {
+        this.after(100, "broken");
+      },
+    },
+  });
+  const v2 = defineMachine({ ...definition, version: 2, migrations: { 2: broken } });
+
+  test.each([
+    ["timer", false],
+    ["timer", true],
+    ["migration", false],
+    ["migration", true],
+  ])("a %s that throws is reported once (failOnError: %s)", async (what, failOnError) => {
+    const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+    const cluster = await createTestCluster(v1, { failOnError });
+    if (what === "timer") await v1.client(cluster.node("a")).arm();
+    else for (const id of "abc") await cluster.restart(id, v2);
+    await errorOf(cluster.advance(5000));
+    expect(String(await errorOf(cluster.close()))).toContain(failOnError ? "a bug" : "undefined");
+    expect(warn.mock.calls).toEqual([[expect.stringMatching(`${what}.*a bug`), "QuorateWarning"]]);
+  });
+
+  test("a divergence names its command", async () => {
+    const random = defineMachine({ initial: {}, commands: { roll: (_state, _sides: number) => Math.random() } });
+    const cluster = await createTestCluster(random);
+    await random.client(cluster.node("a")).roll(6);
+    await expect(cluster.close()).rejects.toThrow("for entry 2 (term 1): roll [6]");
+  });
+
+  test("restart changes a node's options, and checks them first", async () => {
+    await using cluster = await createTestCluster(notes);
+    await expect(cluster.restart("b", { nodeOptions: { snapshotLogEntries: -1 } })).rejects.toThrow("snapshotLogEntries");
+    await expect(cluster.restart("b", { snapshotLogEntries: 2 } as never)).rejects.toThrow("nodeOptions");
+    expect(cluster.nodes).toHaveLength(3);
+    await cluster.restart("b", { nodeOptions: { snapshotLogEntries: 2 } });
+    await cluster.settle();
+    expect(cluster.nodes.map((node) => node.status().snapshotIndex > 0)).toEqual([false, true, false]);
+  });
+
+  test("a removed node is no longer listed", async () => {
+    await using cluster = await createTestCluster(notes);
+    await cluster.node("a").membership.remove("b");
+    expect(cluster.nodes.map(({ id }) => id)).toEqual(["a", "c"]);
+    expect(cluster.describeLog("a").at(-1)).toMatch(/: voters a, c$/);
+    await cluster.advance(2000);
+    expect(cluster.node("b").status().state).toBe("removed");
+  });
+
+  test("until pauses between reads", async () => {
+    await using cluster = await createTestCluster(notes);
+    const client = notes.client(cluster.node("a"));
+    await client.addAfter(5000);
+    const read = vi.fn(() => client.read((state) => state.length));
+    await cluster.until(read);
+    expect(read.mock.calls.length).toBeLessThan(100);
+  });
+});

@@ -245,6 +245,10 @@ export class Leader implements MachineLeader {
     this.#warnings.report("a migration", this.#migrationWarning);
   };
 
+  failures(): readonly string[] {
+    return [this.#versionFailure, this.#timerFailure?.message].filter((failure) => failure != null);
+  }
+
   #warn(command: Uint8Array, message: string): void {
     const name = splitCommand(command)?.name;
     this.#warnings.report(name !== undefined && this.#applied.definition.commands.has(name) ? name : null, message);

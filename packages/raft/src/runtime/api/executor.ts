@@ -95,6 +95,8 @@ export interface MachineLeader {
   /** Starts a batch. The whole log must be applied, and nothing may be applied until the batch is complete. */
   begin(): Batch;
   waitingFor(): readonly string[];
+  /** Why a timer or a migration has failed. No caller receives these errors. */
+  failures?(): readonly string[];
   warnings(): readonly string[];
 }
 

@@ -94,7 +94,7 @@ export class VirtualNetwork<Note = never> {
   onProgress: ((at: string, peer: string) => void) | null = null;
   /** Asked before a payload with a note is delivered. If it returns true, the payload is lost. */
   shouldDrop: ((note: Note) => boolean) | null = null;
-  onIncident: ((what: NetworkIncident, from: string, to: string) => void) | null = null;
+  onIncident: ((what: NetworkIncident, from: string, to: string, note?: Note | null) => void) | null = null;
 
   constructor(options: VirtualNetworkOptions) {
     this.#options = options;
@@ -418,7 +418,8 @@ export class VirtualNetwork<Note = never> {
     const { lossPerMille, duplicatePerMille, reorderPerMille } = this.#weather;
     if (packet.note !== null && lossPerMille + duplicatePerMille + reorderPerMille > 0) {
       const { random } = this.#options;
-      const report = (what: NetworkIncident): void => this.onIncident?.(what, connection.from.address, connection.to.address);
+      const report = (what: NetworkIncident): void =>
+        this.onIncident?.(what, connection.from.address, connection.to.address, packet.note);
       const later = (): void =>
         this.#later(connection.to, this.#delay() * random.between(1, 20), () => {
           if (!this.#isGone(connection)) this.#deliver(connection, packet);

@@ -1,0 +1,39 @@
+/** Describes a log entry in one line, for a test's output. */
+import { isUtf8 } from "node:buffer";
+import { decodeConfiguration } from "../core/membership/configuration-codec.js";
+import type { Entry } from "../core/types.js";
+import { splitCommand } from "../machine/values/messages.js";
+import { describeCommand } from "../machine/versioned/entries.js";
+import { decodeSessionEntry } from "../runtime/group/sessions/request.js";
+import { memberName } from "../runtime/index.js";
+
+const MAX_LENGTH = 80;
+
+export function describeEntry(entry: Entry): string {
+  return `${entry.index} (term ${entry.term}): ${contentOf(entry)}`;
+}
+
+function contentOf({ type, data }: Entry): string {
+  if (type === "command") return commandText(data);
+  if (type === "configuration") {
+    const { voters = [], votersOutgoing = [], learners = [] } = decodeConfiguration(data) ?? {};
+    const lists = Object.entries({ voters, "outgoing voters": votersOutgoing, learners }).filter(([, ids]) => ids.length > 0);
+    return lists.map(([role, ids]) => `${role} ${ids.map(memberName).join(", ")}`).join("; ");
+  }
+  const request = type === "session" ? decodeSessionEntry(data) : null;
+  if (request === null) return type;
+  if (request.kind !== "command") return `session ${request.kind}`;
+  return `${commandText(request.command)} [session ${request.session}, sequence ${request.sequence}]`;
+}
+
+function commandText(data: Uint8Array): string {
+  const call = splitCommand(data);
+  return call === null ? (describeCommand(data) ?? bytesText(data)) : `${call.name} ${bytesText(call.args)}`;
+}
+
+/** Printable text as it is, and anything else in hexadecimal. */
+function bytesText(bytes: Uint8Array): string {
+  const start = Buffer.from(bytes.subarray(0, MAX_LENGTH));
+  const text = isUtf8(bytes) && /^\P{C}+$/u.test(start.toString()) ? start.toString() : `0x${start.toString("hex")}`;
+  return bytes.length > MAX_LENGTH ? `${text}… (${bytes.length} bytes)` : text;
+}
