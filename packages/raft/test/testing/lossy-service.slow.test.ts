@@ -57,7 +57,7 @@ async function verdictOf(seed: number, usesSessions: boolean): Promise<string> {
   }
 
   await Promise.all([...[0, 1, 2].map(runClient), crashLeaders()]);
-  expect(cluster.messages().filter(({ lost }) => lost).length).toBeGreaterThan(20);
+  expect(cluster.messages().filter(({ lost }) => lost).length).toBeGreaterThan(0.04 * cluster.messages().length);
   return checkHistory(parseHistory(JSON.stringify(history)), keyValue).verdict;
 }
 
