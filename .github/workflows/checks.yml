@@ -24,7 +24,7 @@ jobs:
           - { name: Slow tests 3, steps: --only TESTS=slow, shard: 3/4 }
           - { name: Slow tests 4, steps: --only TESTS=slow, shard: 4/4 }
           - { name: Compatibility, steps: --only contract --only upgrade }
-          - { name: Faults and cost, steps: --only simulate --only partitions --only bench }
+          - { name: Faults, steps: --only simulate --only partitions }
           - { name: Packages, steps: --only package --only tarballs --only portability }
     runs-on: ubuntu-latest
     timeout-minutes: 30

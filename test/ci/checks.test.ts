@@ -15,12 +15,11 @@ test("the release check runs every suite, and every step of CI or a larger run o
 test("GitHub's jobs run every step of CI once, and every shard of the tests", () => {
   const workflow = readFileSync(".github/workflows/checks.yml", "utf8");
   const jobs = [...workflow.matchAll(/steps: (--only .*?)(?:, shard: (\S+))? }/g)];
+  const selections = (steps = "") => [...steps.matchAll(/--only ('?)(.+?)\1(?= |$)/g)].map(([, , text = ""]) => text);
+  // .ci/run refuses a selection that matches no step.
+  expect(jobs.flatMap(([, steps]) => selections(steps)).filter((text) => !CI.some((step) => step.includes(text)))).toEqual([]);
   const shardsOf = (command: string) =>
-    jobs
-      .filter(([, steps = ""]) =>
-        [...steps.matchAll(/--only ('?)(.+?)\1(?= |$)/g)].some(([, , text = ""]) => command.includes(text)),
-      )
-      .map(([, , shard]) => shard ?? "whole");
+    jobs.filter(([, steps]) => selections(steps).some((text) => command.includes(text))).map(([, , shard]) => shard ?? "whole");
   for (const command of CI)
     expect(shardsOf(command), command).toEqual(command.includes("TEST_SHARD") ? ["1/4", "2/4", "3/4", "4/4"] : ["whole"]);
 });
