@@ -177,4 +177,12 @@ export const GROUPS: readonly Mutant[] = [
       replace: "length: last.index - start.index - 1",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/process/group-host.ts", "runtime/process/restore-group", [
+    {
+      id: "DR08",
+      title: "a restored group adopts the database of a removed one",
+      find: "isRestored && !hasLog &&",
+      replace: "isRestored && hasLog &&",
+    },
+  ]),
 ];

@@ -20,14 +20,14 @@ import { submitProposal, submitRead } from "../group/requests.js";
 import type { SavedState } from "../group/snapshots/backup-file.js";
 import type { StoredGroup } from "../group/storage.js";
 import type { Ports, TimerHandle } from "../ports.js";
-import { call, OneByOne, perform, runTask, type Task, together } from "../task.js";
+import { asError, call, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import type { Directory } from "./data-directory.js";
 import { type GroupRecord, readGroupFiles, removeGroupFile, writeGroupFiles } from "./group-files.js";
 import { decodeOutcome, encodeCreate, encodeRemove, GroupList, type ListOutcome } from "./group-list.js";
 import { GroupPlacement } from "./group-placement.js";
 import { HostRemoval } from "./host-removal.js";
 import { ProcessResources } from "./process-resources.js";
-import { awaitsRestore, fillGroup, standInFor } from "./restore-group.js";
+import { awaitsRestore, fillGroup, hasStandIn, standInFor } from "./restore-group.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
 /** Loading a restored state takes as long as its size requires. */
@@ -36,6 +36,8 @@ const LOAD_TIMEOUT_MS = 86_400_000;
 const MAX_AT_ONCE = 64;
 /** The delay before retrying a directory change that failed, for example for lack of space. */
 const RETRY_MICROS = 1_000_000;
+const STORAGE_IN_USE =
+  "a restored group needs empty storage, but its state machine opened the data of another group: move that storage aside, or include the group's id in its path";
 
 export interface GroupHostOptions<Machine extends StateMachine> {
   /** The options for every group, including the names and addresses of the processes. */
@@ -142,12 +144,16 @@ export class GroupHost<Machine extends StateMachine> {
         hosted.refusal = error?.message ?? null;
         if (hosted.state === "opening") hosted.state = "open";
         if (error !== null) this.root.warning(`group "${record.name}" cannot be opened on this node: ${error.message}`);
-        for (const { group, settle } of [...this.#waiting]) if (group === record.group) settleOpened(hosted, settle);
+        this.#settleWaiting(hosted);
         done(null);
       }),
     );
     // It may have been removed while it was being opened.
     this.#follow();
+  }
+
+  #settleWaiting(hosted: HostedGroup<Machine>): void {
+    for (const { group, settle } of [...this.#waiting]) if (group === hosted.record.group) settleOpened(hosted, settle);
   }
 
   // ---- Following the list ----
@@ -216,13 +222,19 @@ export class GroupHost<Machine extends StateMachine> {
 
   *#begin(directory: Directory, record: GroupRecord): Task<void> {
     const hosted = this.#host(record);
+    const isRestored = hasStandIn(record.founding);
+    const hasLog = isRestored && directory.unclaimed().includes(record.group);
     try {
       yield* perform((done) => directory.addGroup(hosted.node.loader, done));
       if (this.#closed) throw new Error("the process was closed");
+      // The database of a removed group would pass for a prefix of the restored log, and this member would silently diverge.
+      if (isRestored && !hasLog && directory.storageOf(record.group).checkpoint !== null) throw new Error(STORAGE_IN_USE);
     } catch (error) {
       this.#groups.delete(record.group);
       // Its state machine may be open.
       hosted.node.close(() => undefined);
+      hosted.refusal = asError(error).message;
+      if (isRestored) this.#settleWaiting(hosted);
       throw error;
     }
     runTask(
@@ -361,19 +373,15 @@ export class GroupHost<Machine extends StateMachine> {
     );
     if (outcome !== "made" && outcome !== "exists") throw numbersUsedUp(name);
     const hosted = yield* this.#opened(group, DEFAULT_TIMEOUT_MS);
-    if (outcome === "made" && hosted.node.running?.raft.lastLogIndex === 0) return hosted;
-    if (outcome === "exists" && !awaitsRestore(hosted.node))
+    if (outcome === "made") return hosted;
+    if (!awaitsRestore(hosted.node))
       throw new RaftError(
         "invalidArgument",
         `the group "${name}" exists, and a restore never overwrites data: choose another name, or call removeGroup first`,
         { outcome: "not-executed", retry: "never", reason: "groupExists", value: name },
       );
     yield* call((done) => this.remove(name, undefined, done));
-    if (outcome === "exists") return yield* this.#createEmpty(name, founding);
-    throw refused(
-      "invalidArgument",
-      `the state machine of the new group "${name}" opened storage that has data: move it aside on every host, or include the group's id in its path`,
-    );
+    return yield* this.#createEmpty(name, founding);
   }
 
   *#reopen(directory: Directory, hosted: HostedGroup<Machine>): Task<void> {

@@ -128,13 +128,36 @@ test("a host without a restored group's data does not mistake it for an interrup
   expect(world.values("a", "copy")).toEqual(upTo(2));
 });
 
-test("a restore refuses the database of a removed group", () => {
-  const world = new RecoveryWorld("a", (group) => group);
+test("a restore refuses the database of a removed group, and can be repeated without it", () => {
+  let path = "old";
+  const world = new RecoveryWorld("a", () => path);
   world.fill("a", "g", 2);
   const backup = world.finish(world.localBackup("a", "g"));
   world.write("a", "g", 3);
   world.result((done) => world.at("a").host.remove("g", undefined, done));
   expect(() => world.restore("a", "g", backup)).toThrow("include the group's id in its path");
+  path = "empty";
+  world.restore("a", "g", backup);
+  expect(world.values("a", "g")).toEqual(upTo(2));
+});
+
+test.each([0, 2])("another host does not bring the database of a removed group into a restored one (%d restarts)", (restarts) => {
+  let path = "old";
+  const world = new RecoveryWorld("abc", () => path);
+  world.fill("b", "g", 2, ["b"]);
+  const backup = world.finish(world.localBackup("b", "g"));
+  world.write("b", "g", 99);
+  world.result((done) => world.at("a").host.remove("g", undefined, done));
+  world.restore("a", "g", backup);
+  world.run(1000);
+  expect(world.warnings("b")).toContain("move that storage aside");
+  for (const _ of upTo(restarts)) world.restart("b");
+  expect(world.at("b").host.find("g")?.node.isUp).not.toBe(true);
+  path = "empty";
+  if (restarts > 0) world.restart("b");
+  world.changeGroup("a", "g", { add: "b" });
+  world.write("a", "g", 3);
+  expect(world.values("b", "g")).toEqual(upTo(3));
 });
 
 test("a member that has lost its snapshots is reported by group, and refuses a local backup", () => {
