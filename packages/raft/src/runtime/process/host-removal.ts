@@ -9,11 +9,13 @@ import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import { quorumValue } from "../../core/membership/quorum.js";
 import type { MemberId } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
+import { invalid } from "../api/given-options.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
 import { notExecuted } from "../group/outcomes.js";
 import { checkTimeout, type SubmitChange, submitChange } from "../group/requests.js";
 import { memberName } from "../member-id.js";
+import type { TimerHandle } from "../ports.js";
 import { call, OneByOne, type Task } from "../task.js";
 import type { GroupReport, SurveyNote } from "../wire/notes.js";
 import { encodeNote, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
@@ -65,12 +67,17 @@ export class HostRemoval {
       isAborted = true;
       settle(notExecuted("aborted", "the signal was aborted before the change was requested"), null);
     };
+    const check = this.#check(wanted, options.force === true, options.timeoutMs);
     this.#calls.run(
-      () => this.#check(wanted, options.force === true, options.timeoutMs),
-      (refusal) => {
-        if (isAborted) return;
-        abandon = refusal === null ? submitChange(root, wanted, options, settle) : null;
-        if (refusal !== null) settle(refusal as RaftError, null);
+      function* () {
+        yield* check;
+        // A malformed change throws. Outside the task, that would crash the process, or block all later calls.
+        if (!isAborted) abandon = submitChange(root, wanted, options, settle);
+      },
+      (error) => {
+        if (error === null || isAborted) return;
+        abandon = null;
+        settle(error instanceof RaftError ? error : malformed(error), null);
       },
     );
     return (error) => abandon?.(error);
@@ -79,12 +86,15 @@ export class HostRemoval {
   /** Throws a RaftError to refuse the change. */
   *#check(wanted: WantedChange, isForced: boolean, timeoutMs: number | undefined): Task<void> {
     const { root } = this.#host;
-    const hosts = root.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+    const currentHosts = (): MemberId[] => root.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+    const hosts = currentHosts();
     const leaving = hosts.filter((id) => wanted.kind === "members" && wanted.remove?.includes(memberName(id)) === true);
     if (leaving.length === 0 || isForced || !root.isUp || checkTimeout(timeoutMs) !== null) return;
     const survey = yield* call<Survey>((done) => this.#survey(hosts, (result) => done(null, result)));
     if (!root.isUp) return;
-    const { stranded, abandoned } = judgeRemoval(survey, leaving);
+    // Another change may have removed a host after it responded.
+    const remaining = new Map([...survey].filter(([id]) => currentHosts().includes(id)));
+    const { stranded, abandoned } = judgeRemoval(remaining, leaving);
     const known = new Map([...this.#host.groups].map(({ node }) => [node.number, node.name]));
     const namesOf = (groups: readonly number[]): string[] => groups.map((group) => known.get(group) ?? `#${group}`);
     const removing = `removing ${leaving.map(memberName).join(", ")}`;
@@ -112,20 +122,27 @@ export class HostRemoval {
     const requestId = running?.driver.newRequestId() ?? 0;
     const survey = new Map<MemberId, readonly GroupReport[] | null>([[running?.raft.id ?? "", this.#reports()]]);
     const awaited = new Map<MemberId, GroupReport[]>();
-    for (const id of hosts) {
-      const connection = peers.connectionTo(id, "main");
-      if (connection === null) continue;
-      if (!peers.speaks(connection, SURVEY_SINCE)) survey.set(id, null);
-      else if (peers.send(connection, encodeNote(0, { kind: "groupsRequest", requestId }))) awaited.set(id, []);
-    }
-    if (awaited.size === 0) return done(survey);
+    const deadline = clock.now() + options.electionTimeoutMs * 1000;
+    const isComplete = (): boolean => hosts.every((id) => survey.has(id));
+    let timer: TimerHandle | null = null;
     const finish = (): void => {
-      clock.clearTimer(timer);
+      if (timer !== null) clock.clearTimer(timer);
       whenStopped.delete(finish);
       this.#onResponse = null;
       done(survey);
     };
-    const timer = clock.setTimer(clock.now() + options.electionTimeoutMs * 1000, finish);
+    // This repeats, because just after a start, the connection for the request or the one for the response may not be open yet.
+    const ask = (): void => {
+      for (const id of hosts) {
+        const connection = peers.connectionTo(id, "main");
+        if (connection === null || survey.has(id) || (awaited.get(id)?.length ?? 0) > 0) continue;
+        if (!peers.speaks(connection, SURVEY_SINCE)) survey.set(id, null);
+        else if (peers.send(connection, encodeNote(0, { kind: "groupsRequest", requestId }))) awaited.set(id, []);
+      }
+      if (isComplete() || clock.now() >= deadline) return finish();
+      timer = clock.setTimer(Math.min(deadline, clock.now() + options.heartbeatIntervalMs * 1000), ask);
+      hostProcess.flush();
+    };
     whenStopped.add(finish);
     this.#onResponse = (from, response) => {
       const reports = awaited.get(from);
@@ -134,9 +151,9 @@ export class HostRemoval {
       if (response.remaining > 0) return;
       survey.set(from, reports);
       awaited.delete(from);
-      if (awaited.size === 0) finish();
+      if (isComplete()) finish();
     };
-    hostProcess.flush();
+    ask();
   }
 
   received(from: MemberId, note: SurveyNote): void {
@@ -160,6 +177,10 @@ export class HostRemoval {
       .map(({ node }) => reportOf(node))
       .filter(({ voters }) => voters.length > 0);
   }
+}
+
+function malformed({ message }: Error): RaftError {
+  return invalid(`the change is malformed (${message}): a new member is { name, address }, and replace takes two arrays`);
 }
 
 function reportOf({ number, running, founding, hasStopped }: Group): GroupReport {

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { metricsOf } from "../../../src/runtime/group/status/metrics.js";
 import { judgeRemoval } from "../../../src/runtime/process/host-removal.js";
-import { RecoveryWorld, upTo } from "./recovery-world.js";
+import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
 
 const report = (voters: string, rest = {}) => [
   { group: 1, isRunning: true, lastIndex: 5, lastTerm: 1, voters: voters.split(""), votersOutgoing: [], ...rest },
@@ -68,3 +68,35 @@ test("a wiped host does not count as connected, and a host outside a group repor
     'has_leader{member="a",group="g"} 1',
   ]);
 });
+
+test("a host that has just started waits for its connections before it judges a removal", () => {
+  const world = new RecoveryWorld("abcde");
+  world.fill("c", "g", 1, ["b", "c"]);
+  world.kill("a");
+  world.run(20_000);
+  world.start("a");
+  world.until("a knows the leader", () => world.at("a").host.root.leader() !== null);
+  expect(() => world.removeHost("c")).toThrow(expect.objectContaining({ reason: "groupsStranded" }));
+});
+
+test("a host that is removed during the check no longer counts as a voter", () => {
+  const world = new RecoveryWorld("abcdef");
+  world.fill("b", "g", 1, ["b", "c", "d"]);
+  // The check waits for this host, which gives the first removal time to finish.
+  const silent = world.at("a").host.root.leader()?.name === "f" ? "e" : "f";
+  world.at(silent).clock.kill();
+  world.at("a").host.removal.submit({ kind: "members", remove: ["d"] }, { ...CHANGE, force: true }, () => undefined);
+  expect(() => world.removeHost("c")).toThrow(expect.objectContaining({ reason: "groupsStranded" }));
+});
+
+test.each([{ remove: ["c"], add: { name: "d", address: "d:1" } }, { remove: "c", add: [] }, { add: [undefined] }])(
+  "the malformed change %j fails only its own call",
+  (change) => {
+    const world = new RecoveryWorld("abc");
+    world.fill("a", "g", 1);
+    const codes: unknown[] = [];
+    world.at("a").host.removal.submit({ kind: "members", ...change } as never, CHANGE, (error) => codes.push(error?.code));
+    world.removeHost("c");
+    expect(codes).toEqual(["invalidArgument"]);
+  },
+);

@@ -11,7 +11,7 @@ import { Ledger, VirtualHosts } from "./virtual-hosts.js";
 
 export const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 
-const CHANGE = { expectedIndex: null, timeoutMs: 20_000, onProgress: null, untilCommitted: false };
+export const CHANGE = { expectedIndex: null, timeoutMs: 20_000, onProgress: null, untilCommitted: false };
 
 function ledgerOn(disk: StateMachineDisk): Ledger {
   const ledger = new Ledger();
