@@ -14,8 +14,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR10",
       title: "a stale group list removes a newer group, along with its votes and its log",
-      find: "if (group <= list.knownThrough && list.find(name)",
-      replace: "if (list.find(name)",
+      find: "if (list.hasRemoved(name, group))",
+      replace: "if (list.find(name)?.group !== group)",
       caughtBy: { file: "runtime/process/shared-log" },
     },
     {

@@ -74,8 +74,8 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF11",
       title: "a log scan reports no loss for a recovering member that does not know which entries it lost",
-      find: "endIsLost: scanned.endIsLost || (isRecovering && lost.length === 0),",
-      replace: "endIsLost: scanned.endIsLost,",
+      find: "log.endIsLost || (isRecovering && lost.length === 0)",
+      replace: "log.endIsLost",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/offline/backup.ts", "runtime/offline/recover", [
