@@ -43,7 +43,7 @@ function namesIn(folders: readonly string[]): ReadonlyMap<string, ReadonlySet<st
 
 test.each([
   ["Per-node invariants", ["packages/raft/src/core/"], 20],
-  ["Storage invariants", ["packages/raft/src/runtime/", "packages/quorate/src/store/"], 10],
+  ["Storage invariants", ["packages/raft/src/runtime/", "packages/raft/src/machine/", "packages/quorate/src/store/"], 10],
 ])("the table of %s matches the code, and links to the files that enforce them", (heading, folders, minimum) => {
   const names = namesIn(folders);
   expect(names.size).toBeGreaterThan(minimum);

@@ -89,6 +89,7 @@ export const SUITES = {
     files: [
       `${RAFT}/machine/differential.slow.test.ts`,
       `${RAFT}/machine/libraries.slow.test.ts`,
+      `${RAFT}/machine/model.slow.test.ts`,
       `${RAFT}/machine/one-pass.test.ts`,
     ],
     numbers: { seeds: "DIFFERENTIAL_SEEDS", "first-seed": "DIFFERENTIAL_FIRST_SEED" },

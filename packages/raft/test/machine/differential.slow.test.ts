@@ -96,7 +96,9 @@ test.each(withStrictness(SEEDS))("seed %i, strict: %s", { timeout: 120_000 }, (s
       ending: ["rejects", "unstorable"][random.below(8)] ?? "commits",
     }));
     const prepared = steps.map(({ program, ending }) => definition.prepare("run", program, ending));
-    const results = running.apply(running.batch(prepared.map(({ command }) => command)));
+    const encoded = prepared.map(({ command }) => command);
+    const results =
+      batch === 0 ? running.apply(running.batch(encoded)) : running.pipelined(encoded, new SeededRandom(seed, batch));
     for (const [index, { program, ending }] of steps.entries()) {
       const next = plainCopy(model);
       const expected = ending === "unstorable" ? "refused" : run(next, program, false);

@@ -7,8 +7,9 @@ import { createTestCluster, type TestClusterOptions } from "../../src/testing.js
 export const ROUND_TRIP_MS = 30;
 
 export async function distantCluster<Machine extends StateMachine>(machine: () => Machine, options?: TestClusterOptions) {
-  const usual = { ...FAIR_WEATHER };
-  Object.assign(FAIR_WEATHER, { delayLow: 500 * ROUND_TRIP_MS, delayHigh: 500 * ROUND_TRIP_MS });
+  const usual = { links: undefined, ...FAIR_WEATHER };
+  const links = { bytesPerSecond: [1e9], latency: 500 * ROUND_TRIP_MS, receiptMicros: 400_000 };
+  Object.assign(FAIR_WEATHER, { delayHigh: FAIR_WEATHER.delayLow, links });
   onTestFinished(() => void Object.assign(FAIR_WEATHER, usual));
   const cluster = await createTestCluster(machine, { seed: 1, ...options });
   onTestFinished(() => cluster.close());

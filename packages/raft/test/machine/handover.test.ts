@@ -43,13 +43,19 @@ function start() {
 
 test("a leader that a termination may have damaged commits the failure, and leaves the rest of its batch to its successor", () => {
   const { cluster, leader, call, outcomes } = start();
-  const follower = leader === "a" ? "b" : "a";
-  const raft = cluster.node(leader).host.running?.raft;
-  // The next two calls share a batch, because both arrive before this one is committed.
-  const first = call(leader, "whoRuns");
-  cluster.until("the first call is appended", () => raft?.lastLogIndex !== raft?.lastApplied);
-  const [before, hung, after] = outcomes(first, call(leader, "hang"), call(follower, "whoRuns"));
-  expect([before, String(hung)]).toEqual([leader, expect.stringContaining("the command hang failed and changed nothing")]);
+  const { clock } = cluster.node(leader);
+  // The calls share a batch, because both arrive while the leader is paused.
+  clock.pause();
+  const calls = cluster.nodes
+    .filter(({ name }) => name !== leader)
+    .map(({ name }, index) => {
+      const forwarded = call(name, index === 0 ? "hang" : "whoRuns");
+      cluster.run(25);
+      return forwarded;
+    });
+  clock.resume();
+  const [hung, after] = outcomes(...calls);
+  expect(String(hung)).toContain("the command hang failed and changed nothing");
   expect(after).toBe(cluster.lead());
   expect(after).not.toBe(leader);
 });

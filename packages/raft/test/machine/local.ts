@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { DefinedMachine, MachineDefinition } from "../../src/index.js";
 import { type Executor, executorOf, type LeaderContext, type MachineLeader } from "../../src/runtime/api/executor.js";
 import type { RaftNode, ReadOptions } from "../../src/runtime/index.js";
+import type { SeededRandom } from "../../src/sim/index.js";
 
 export function localClient<State, Commands>(definition: MachineDefinition<State, Commands>, machine = definition()) {
   const node: Pick<RaftNode<DefinedMachine<State>>, "propose" | "read"> = {
@@ -58,8 +59,8 @@ export class LocalLeader<State, Commands> {
   }
 
   /** Returns the entries of one batch, without applying them. */
-  batch(commands: readonly Uint8Array[] = []): Uint8Array[] {
-    const batch = this.leader.begin();
+  batch(commands: readonly Uint8Array[] = [], isAhead = false): Uint8Array[] {
+    const batch = this.leader.begin(isAhead);
     const own = [...batch.own].filter((entry) => entry !== null);
     if (batch.commands === "log") return [...own, ...commands];
     const entries: Uint8Array[] = [];
@@ -70,6 +71,27 @@ export class LocalLeader<State, Commands> {
 
   apply(entries: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] {
     return this.machine.apply(entries.map((data) => ({ index: this.log.push(data), term: 1, data })));
+  }
+
+  /** Runs the commands in random pipelined batches, and applies random parts of the log between any two. Returns their results. */
+  pipelined(commands: readonly Uint8Array[], random: SeededRandom): readonly (Uint8Array | undefined)[] {
+    const entries: Uint8Array[] = [];
+    const results: (Uint8Array | undefined)[] = [];
+    const applyUpTo = (end: number): number => results.push(...this.apply(entries.slice(results.length, end)));
+    let batch = this.leader.begin();
+    let appended = 0;
+    for (const command of commands) {
+      entries.push(batch.execute(command));
+      const endsBatch = random.chance(600);
+      if (endsBatch) appended = entries.length;
+      if (random.chance(500)) applyUpTo(Math.min(appended, results.length + 1 + random.below(2)));
+      // This freezes the state, so that the next entry replaces the containers that it changes.
+      if (random.chance(300)) void this.machine.state;
+      if (!this.leader.mayRunAhead()) applyUpTo(appended);
+      if (endsBatch) batch = this.leader.begin(results.length < appended);
+    }
+    applyUpTo(entries.length);
+    return results;
   }
 
   /** Does the machine's own work that is due: version changes and timers. */

@@ -143,6 +143,29 @@ test.each(CODECS)("random batches of a versioned machine match plain JavaScript,
   fc.assert(property, { seed: 29, numRuns: 30 });
 });
 
+test.each(CODECS)(
+  "random pipelines match plain JavaScript, with %s",
+  (_, options) => {
+    const definition = defineMachine({ version: 1, initial, commands: { run }, ...options });
+    for (let seed = 0; seed < Number(process.env["DIFFERENTIAL_SEEDS"] ?? 30); seed += 1) {
+      const random = new SeededRandom(seed);
+      const steps = Array.from({ length: 20 }, () => [random.below(2 ** 31), random.chance(150)] as const);
+      const prepared = steps.map((step) => definition.prepare("run", ...step));
+      const running = new LocalLeader(definition).settle();
+      const encoded = prepared.map(({ command }) => command);
+      const results = running.pipelined(encoded, random);
+      let model = unshared(initial) as Container;
+      for (const [index, [program, rejects]] of steps.entries()) {
+        const next = unshared(model) as Container;
+        expect(outcomeOf(() => prepared[index]?.decode(results[index] as Uint8Array))).toEqual(mutate(next, program));
+        if (!rejects) model = unshared(next) as Container;
+      }
+      expect(text(unshared(running.machine.state))).toBe(text(model));
+    }
+  },
+  600_000,
+);
+
 function outcomeOf(decode: () => unknown): unknown {
   try {
     return decode();

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { CommandError, defineMachine } from "../../src/index.js";
-import { StagedBacklog } from "../../src/machine/versioned/staged-backlog.js";
+import { Pipeline } from "../../src/machine/versioned/pipeline.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { UserCodeSlices } from "../../src/runtime/api/executor.js";
 import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
@@ -124,7 +124,7 @@ describe("termination", () => {
   test("a slice that is terminated while a command's effects are being recorded invalidates the batch", () => {
     const leader = new LocalLeader(v1, v1(), { slices: realSlices() }).settle();
     const batch = leader.leader.begin();
-    const record = vi.spyOn(StagedBacklog.prototype, "record").mockImplementation(() => block());
+    const record = vi.spyOn(Pipeline.prototype, "add").mockImplementation((entry) => block() ?? entry);
     batch.slice(() => batch.execute(add.command) === null);
     record.mockRestore();
     expect(batch.isBroken()).toBe(true);

@@ -53,7 +53,7 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD02",
       title: "changes to a plain copy that stands in for a proxy are lost",
-      find: "for (const draft of this.#copies?.values() ?? []) writeBack(draft);",
+      find: "if (this.#copies !== null) for (const draft of this.#copies.values()) writeBack(draft);",
       replace: "void writeBack;",
     },
     {

@@ -5,10 +5,28 @@ export const VERSIONED: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/machine/execution.ts", "sim/versioned/seeds", [
     {
       id: "VM01",
-      title: "a leader runs commands before it has applied its whole log",
-      find: "if (!this.#isCaughtUp) return NEVER;",
-      replace:
-        "if (!this.#isCaughtUp && !(hasLocal && this.#executor.status().stateVersion === this.#executor.code.version)) return NEVER;",
+      title: "a batch starts from the applied state although earlier entries are unapplied",
+      find: "begin(!this.#isCaughtUp)",
+      replace: "begin(false)",
+    },
+    {
+      id: "VP03",
+      title: "the session forecast ignores unapplied requests",
+      find: "this.#since, this.#unappliedRequests)",
+      replace: "this.#since, [])",
+    },
+    {
+      id: "VP04",
+      title: "the session forecast forgets all unapplied requests when the first is applied",
+      find: "index > raft.lastApplied)",
+      replace: "index > raft.lastLogIndex)",
+    },
+    {
+      id: "VP05",
+      title: "a batch is refused because it ran ahead",
+      find: "raft.lastApplied >= previousEnd",
+      replace: "previousEnd >= 0",
+      caughtBy: { file: "machine/pipeline" },
     },
     {
       id: "VM05",
@@ -21,8 +39,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VM02",
       title: "an entry's changes are applied to a state other than the one they were computed from",
-      find: "if (base !== this.header.stamp) return false;",
-      replace: "void base;",
+      find: "base === this.header.stamp",
+      replace: "base >= 0",
       caughtBy: { file: "machine/versioned" },
     },
     {
@@ -62,10 +80,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VM03",
       title: "a command's changes reach the leader's state before they are committed",
-      find: "    this.#staged.record(steps, this.#link.stamp);\n",
-      replace: `    this.#staged.record(steps, this.#link.stamp);
-    for (const change of logged) this.#applied.tree.apply(change);
-`,
+      find: "return this.#pipeline.add(entry, changes, steps);",
+      replace: "for (const change of changes) this.#applied.tree.apply(change);\nreturn this.#pipeline.add(entry, [], steps);",
     },
     {
       id: "VM04",
@@ -76,8 +92,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VM06",
       title: "a command does not see the changes of the earlier commands in its batch",
-      find: "for (const change of changes) addToOverlays(this.#overlays, change.container, change);",
-      replace: "void addToOverlays;",
+      find: "this.#pipeline.catchUp();\n    this.#running = command;",
+      replace: "this.#running = command;",
     },
     {
       id: "VM11",
@@ -95,8 +111,8 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL02",
       title: "a batch continues although it was stopped while recording a command's effects",
-      find: "    this.#running = null;\n    for (",
-      replace: "    for (",
+      find: "    this.#running = null;\n    return this.#pipeline",
+      replace: "    return this.#pipeline",
       caughtBy: { file: "machine/time-limit" },
     },
     {
@@ -114,7 +130,63 @@ export const VERSIONED: readonly Mutant[] = [
       caughtBy: { file: "machine/repair" },
     },
   ]),
+  ...bugsIn("packages/raft/src/machine/versioned/pipeline.ts", "sim/versioned/seeds", [
+    {
+      id: "VP06",
+      title: "rebuilt overlays omit the entries that the previous ones included",
+      find: "this.#included = 0;",
+      replace: "this.#included = Math.max(0, this.#included - count);",
+    },
+    {
+      id: "VP07",
+      title: "overlays outlive the entries that were applied",
+      find: "this.overlays = new Map();",
+      replace: "",
+    },
+    {
+      id: "VP08",
+      title: "timers and events are staged twice after a rebuild",
+      find: "this.staged = new StagedBacklog(this.#applied);",
+      replace: "",
+    },
+    {
+      id: "VP09",
+      title: "a pipeline keeps growing after an entry was discarded",
+      find: "this.#applied.discarded !== this.#discardedBefore",
+      replace: "this.#discardedBefore < 0",
+      caughtBy: { file: "machine/pipeline" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/overlay.ts", "sim/versioned/seeds", [
+    {
+      id: "VP10",
+      title: "a change's path is followed through the applied state instead of the overlays",
+      find: "overlay === undefined ? memberOf(container, key) : overlay.get(key)",
+      replace: "memberOf(container, key) ?? overlay?.get(key)",
+    },
+  ]),
   ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "sim/versioned/seeds", [
+    {
+      id: "VP11",
+      title: "a migration starts while commands are unapplied",
+      find: " && !this.#mayChangeVersion();",
+      replace: ";",
+      caughtBy: { file: "machine/pipeline" },
+    },
+    {
+      id: "VP12",
+      title: "a timer whose entry was discarded never fires",
+      find: "if (this.#pipeline?.isApplied === false) this.#timers = new TimerQueue(this.#applied.timers);",
+      replace: "",
+      caughtBy: { file: "machine/pipeline" },
+    },
+    {
+      id: "VP13",
+      title: "a timer overtakes an earlier one that is not applied yet",
+      find: "Math.min(now, this.#firstUnappliedDeadline())",
+      replace: "now",
+      caughtBy: { file: "machine/pipeline" },
+    },
     {
       id: "VM07",
       title: "a migration starts before every member has announced its version",

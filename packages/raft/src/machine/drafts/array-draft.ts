@@ -4,12 +4,12 @@
  * way, so the draft then switches to a list of all slots, from which it derives moves.
  */
 import { LONG_ARRAY } from "../values/arrays.js";
-import type { Move } from "../values/change.js";
+import { type Move, NONE } from "../values/change.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import type { Member } from "../values/round-trip.js";
 import { arrayIndex, checkShape, hasGaps, InvalidValue, isObject, kindOf, withLength } from "../values/values.js";
 import { FROZEN_STEPS_PER_COUNT } from "./cursor.js";
-import { Draft, type DraftChange } from "./draft.js";
+import { Draft, type DraftChange, extended } from "./draft.js";
 import { ArrayOverlay } from "./overlay.js";
 
 /** The index of an original element, a value that the command stored, or a hole. `from` is the index that the value may equal. */
@@ -238,20 +238,28 @@ export class ArrayDraft extends Draft {
   }
 
   #collectWrites(changes: DraftChange[], path: readonly unknown[]): void {
-    const [original, shifted, length] = [this.#original, this.#shifted, this.#length];
+    const original = this.#original;
+    const shifted = this.#shifted;
+    const length = this.#length;
     this.#collectChildren(changes, path);
-    const written = [...(this.#written ?? [])].filter(([position]) => position >= shifted && position < shifted + length);
+    const written: { readonly position: number; readonly slot: Slot }[] = [];
+    let appended = 0;
+    this.#written?.forEach((slot, position) => {
+      if (position < shifted || position >= shifted + length) return;
+      written.push({ position, slot });
+      if (position >= original.length) appended += 1;
+    });
+    if (written.length > 1) written.sort((one, other) => one.position - other.position);
     const remaining = Math.max(0, Math.min(original.length - shifted, length));
-    const appended = written.filter(([position]) => position >= original.length).length;
     if (remaining + appended < length) throw new InvalidValue(hasGaps(this.path));
     const members: Member[] = [];
-    for (const [position, slot] of written.sort(([one], [other]) => one - other)) {
+    for (const { position, slot } of written) {
       if (typeof slot !== "object") throw new InvalidValue(hasGaps(this.path));
       const { value } = slot;
       const isSame = isObject(value) && (value === this.#children[position] || isSameLeaf(value, original.at(position)));
       if (!isSame && !this.reuseChild(String(position), value, changes, path)) members.push([String(position - shifted), value]);
     }
-    this.#addChange(changes, path, { members, length, moves: shifted > 0 && remaining > 0 ? [[0, shifted, remaining]] : [] });
+    this.#addChange(changes, path, { members, length, moves: shifted > 0 && remaining > 0 ? [[0, shifted, remaining]] : NONE });
   }
 
   #collectSlots(slots: Slot[], changes: DraftChange[], path: readonly unknown[]): void {
@@ -285,12 +293,12 @@ export class ArrayDraft extends Draft {
 
   /** The changes inside an element come first, so their path has its original index. */
   #collectChildren(changes: DraftChange[], path: readonly unknown[]): void {
-    for (const child of [...(this.changed ?? [])]) if (this.holds(child)) child.collect(changes, [...path, String(child.key)]);
+    for (const child of this.changedChildren()) if (this.holds(child)) child.collect(changes, extended(path, String(child.key)));
   }
 
   #addChange(changes: DraftChange[], path: readonly unknown[], { members, length, moves }: Edits): void {
     if (members.length === 0 && moves.length === 0 && length === this.#original.length) return;
-    changes.push({ container: this.base, path, deleted: [], members: this.checked(members, path), length, moves });
+    changes.push({ container: this.base, path, deleted: NONE, members: this.checked(members, path), length, moves });
   }
 
   #originOf({ value, from = NOWHERE }: Slot & object, primitives: PrimitiveFinder, expected: number): number {

@@ -4,12 +4,12 @@
  * not on the size of the state.
  */
 
-import type { Change } from "../values/change.js";
-import type { MachineCodec } from "../values/codec.js";
+import { type Change, NONE } from "../values/change.js";
+import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import { unguarded } from "../values/read-only.js";
-import { checkedMembers, type Member } from "../values/round-trip.js";
-import { hasGaps, hasMember, InvalidValue, isObject, type Kind, kindOf, memberOf, pathTo } from "../values/values.js";
+import { checkedMembers, isPrimitiveMember, type Member } from "../values/round-trip.js";
+import { hasGaps, hasMember, InvalidValue, isObject, type Kind, kindOf, memberOf, pathTo, withLength } from "../values/values.js";
 import { Overlay, type Overlays } from "./overlay.js";
 
 /** A change, and the container that it belongs to. */
@@ -31,8 +31,8 @@ export interface Scope {
   readonly overlays: Overlays | undefined;
   /** Whether changes may contain moves. */
   readonly mayMove: boolean;
-  /** The members that the function has stored, by container. Filled by `collect`. */
-  readonly placed: (readonly [Draft, readonly Member[]])[] | null;
+  /** The members that the function has stored, by container, unless all are primitives. Filled by `collect`. */
+  readonly placed: { readonly draft: Draft; readonly members: readonly Member[] }[] | null;
   /** Whether a running query gets immutable values without proxies. */
   readonly sharesFrozen: boolean;
   /** Creates what the function sees instead of an object in the state. It is the object itself if that is immutable. */
@@ -96,6 +96,7 @@ export class Draft {
   }
 
   set length(length: number) {
+    this.scope.count(this);
     this.#writable().length = length;
   }
 
@@ -131,6 +132,7 @@ export class Draft {
   }
 
   delete(key: unknown): boolean {
+    this.scope.count(this);
     this.scope.wrote();
     return this.#writable().delete(key);
   }
@@ -213,17 +215,22 @@ export class Draft {
     (this.#children as Map<unknown, object>).set(key, view);
   }
 
+  /** The caller has counted the access. */
   #writable(): Overlay {
-    this.markChanged();
+    this.#noteChange();
     this.overlay ??= new Overlay(this.base);
     return this.overlay;
   }
 
-  markChanged(): Draft[] {
+  markChanged(): void {
     this.scope.count(this);
+    this.#noteChange();
+  }
+
+  #noteChange(): Draft[] {
     if (this.changed === null) {
       this.changed = [];
-      this.parent?.markChanged().push(this);
+      if (this.parent !== null) this.parent.#noteChange().push(this);
     }
     return this.changed;
   }
@@ -255,25 +262,39 @@ export class Draft {
   }
 
   protected reuseChild(key: unknown, value: unknown, changes: DraftChange[], path: readonly unknown[]): boolean {
-    return Array.isArray(value) && this.scope.draftOf(this.childAt(key))?.reuseFor(value, changes, [...path, key]) === true;
+    return Array.isArray(value) && this.scope.draftOf(this.childAt(key))?.reuseFor(value, changes, extended(path, key)) === true;
   }
 
   /** Adds the changes to this container and those inside it, without changing the state. Throws InvalidValue. */
   collect(changes: DraftChange[], path: readonly unknown[]): void {
     const { overlay } = this;
-    for (const child of this.scope.purpose === "replayed" ? this.#visited() : [...(this.changed ?? [])])
-      if (this.isInPlace(child)) child.collect(changes, [...path, this.#keyOf(child)]);
+    for (const child of this.scope.purpose === "replayed" ? this.#visited() : this.changedChildren())
+      if (this.isInPlace(child)) child.collect(changes, extended(path, this.#keyOf(child)));
     if (overlay === null) return;
     const { replaced, added, deleted, length } = overlay;
     if ((replaced ?? added ?? deleted) === undefined) return;
     if (this.kind === "array") this.#checkNoGaps(overlay);
     const changed: Member[] = [];
-    for (const [key, value] of replaced ?? [])
-      if (!isSameLeaf(value, overlay.original(key)) && !this.reuseChild(key, value, changes, path)) changed.push([key, value]);
-    for (const member of added ?? []) changed.push(member);
+    replaced?.forEach((value, key) => {
+      if (!isObject(value) || !(isSameLeaf(value, overlay.original(key)) || this.reuseChild(key, value, changes, path)))
+        changed.push([key, value]);
+    });
+    added?.forEach((value, key) => void changed.push([key, value]));
     if (changed.length === 0 && deleted === undefined) return;
     const members = this.checked(changed, path);
-    changes.push({ container: this.base, path, deleted: deleted === undefined ? [] : [...deleted], members, length });
+    changes.push({
+      container: this.base,
+      path,
+      deleted: deleted === undefined ? NONE : [...deleted],
+      members,
+      length,
+      moves: NONE,
+    });
+  }
+
+  /** A copy, because checking a value can change further children. */
+  protected changedChildren(): readonly Draft[] {
+    return this.changed === null || this.changed.length === 0 ? NONE : this.changed.slice();
   }
 
   /** Checking a value can read, and thereby change, a draft that is collected later. Replayed commands keep that order. */
@@ -283,7 +304,8 @@ export class Draft {
   }
 
   protected checked(members: readonly Member[], path: readonly unknown[]): readonly Member[] {
-    this.scope.placed?.push([this, members]);
+    if (this.scope.codec === defaultCodec && members.every(isPrimitiveMember)) return members;
+    this.scope.placed?.push({ draft: this, members });
     return checkedMembers(this.scope.codec, this.kind, members, () => this.path, path.length, this.scope.purpose === "replayed");
   }
 
@@ -293,4 +315,12 @@ export class Draft {
     for (let index = originalLength; index < this.length && !hasGap; index += 1) hasGap = isGap(String(index));
     if (hasGap) throw new InvalidValue(hasGaps(this.path));
   }
+}
+
+/** A spread would allocate several times as much, because it leaves space for more keys. */
+export function extended(path: readonly unknown[], key: unknown): unknown[] {
+  const longer = withLength(path.length + 1);
+  for (let index = 0; index < path.length; index += 1) longer[index] = path[index];
+  longer[path.length] = key;
+  return longer;
 }

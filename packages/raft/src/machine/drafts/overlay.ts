@@ -1,9 +1,10 @@
 /** Uncommitted changes to one container of the state, and the container as it would be with them. */
+import { invariant } from "../../core/invariants.js";
 import { headOf, rearrange, shiftOf } from "../values/arrays.js";
 import type { Change } from "../values/change.js";
-import { hasMember, memberOf, withLength } from "../values/values.js";
+import { hasMember, isObject, memberOf, withLength } from "../values/values.js";
 
-/** The overlays of a batch, by container. They hold the changes of the batch's earlier commands. */
+/** The changes of the commands that a leader has run but not applied, by container. */
 export type Overlays = Map<object, Overlay | ArrayOverlay>;
 
 export class Overlay {
@@ -102,6 +103,10 @@ export class ArrayOverlay {
     this.length = array.length - this.#head;
   }
 
+  get(key: unknown): unknown {
+    return this.at(Number(key));
+  }
+
   at(index: number): unknown {
     if (index < 0 || index >= this.length) return undefined;
     const position = index + this.#shifted;
@@ -121,15 +126,26 @@ export class ArrayOverlay {
     this.#shifted += shift;
     this.length = change.length;
     this.#written ??= new Map();
-    for (const [key, value] of change.members) this.#written.set(Number(key) + this.#shifted, value);
+    for (const member of change.members) this.#written.set(Number(member[0]) + this.#shifted, member[1]);
   }
 }
 
-/** Makes a command's changes visible to the later commands of its batch. */
-export function addToOverlays(overlays: Overlays, container: object, change: Change): void {
-  const overlay = overlays.get(container) ?? (Array.isArray(container) ? new ArrayOverlay(container) : new Overlay(container));
-  overlays.set(container, overlay);
+/** Makes a change visible to later commands. Like `StateTree.apply`, it follows the path through the earlier changes. */
+export function addToOverlays(overlays: Overlays, root: object, change: Change): void {
+  let container = root;
+  let overlay = overlays.get(root);
+  for (const key of change.path) {
+    if (Array.isArray(container)) overlay ??= new ArrayOverlay(container);
+    const member = overlay === undefined ? memberOf(container, key) : overlay.get(key);
+    if (!isObject(member)) invariant(false, "an unapplied change has a container", `at a depth of ${change.path.length}`);
+    container = member;
+    overlay = overlays.get(container);
+  }
+  if (overlay === undefined) {
+    overlay = Array.isArray(container) ? new ArrayOverlay(container) : new Overlay(container);
+    overlays.set(container, overlay);
+  }
   if (overlay instanceof ArrayOverlay) return overlay.add(change);
   for (const key of change.deleted) overlay.delete(key);
-  for (const [key, value] of change.members) overlay.set(key, value);
+  for (const member of change.members) overlay.set(member[0], member[1]);
 }

@@ -71,8 +71,9 @@ export class Placement {
     return !isElsewhere;
   }
 
-  /** Call this after `drafts.changes()`. */
-  static of(drafts: DraftScope): Placement {
+  /** Checks what a command has stored, and returns the `alias`. Call this after `drafts.changes()`. */
+  static check(drafts: DraftScope): string | null {
+    if (drafts.placed === null || drafts.placed.length === 0) return null;
     const placement = new Placement();
     const visit = (container: object, path: () => string): boolean => {
       const draft = drafts.draftOf(container);
@@ -80,10 +81,10 @@ export class Placement {
       else if (isInState(draft)) return placement.add(container, path, true);
       return placement.add(container, path) && draft?.isChanged !== false;
     };
-    for (const [draft, members] of drafts.placed ?? [])
-      for (const [key, value] of members)
-        if (isObject(value)) for (const _ of walk(value, () => pathTo(draft.path, draft.kind, key), visit));
-    return placement;
+    for (const { draft, members } of drafts.placed)
+      for (const member of members)
+        if (isObject(member[1])) for (const _ of walk(member[1], () => pathTo(draft.path, draft.kind, member[0]), visit));
+    return placement.alias;
   }
 }
 

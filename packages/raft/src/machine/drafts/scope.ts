@@ -5,7 +5,6 @@ import { emptyLike } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
 import { mapsOfImmutables } from "../values/read-only.js";
-import type { Member } from "../values/round-trip.js";
 import { put } from "../values/state-tree.js";
 import { kindOf } from "../values/values.js";
 import { saveBuiltIns } from "./built-ins.js";
@@ -52,7 +51,7 @@ export class DraftScope implements ViewScope {
   readonly purpose: Purpose;
   readonly overlays: Overlays | undefined;
   readonly mayMove: boolean;
-  readonly placed: (readonly [Draft, readonly Member[]])[] | null;
+  readonly placed: ViewScope["placed"];
   /** The draft whose proxy could not imitate its container, if any. The outcome of the call is then void. */
   unimitable: Draft | null = null;
   /** The proxy that the function received last. */
@@ -70,7 +69,7 @@ export class DraftScope implements ViewScope {
   /** It stays negative once it is, so that a value never has both a frozen view and a proxy. */
   #proxiedReads: number;
   #closedBecause: string | null = null;
-  #staysUsable: (draft: object) => boolean = () => false;
+  #staysUsable: ((draft: object) => boolean) | undefined;
   /** The drafts of real copies, by copy. */
   readonly #copies: Map<unknown, Draft> | null;
 
@@ -165,7 +164,7 @@ export class DraftScope implements ViewScope {
   }
 
   count(draft: { readonly path: string }, accesses = 1): void {
-    if (this.#closedBecause !== null && !this.#staysUsable(draft))
+    if (this.#closedBecause !== null && this.#staysUsable?.(draft) !== true)
       throw new TypeError(`${draft.path} was used ${this.#closedBecause}`);
     this.#proxiedReads -= accesses;
     this.#stopwatch?.check();
@@ -176,7 +175,7 @@ export class DraftScope implements ViewScope {
   }
 
   /** Ends the use of the drafts. `reason` completes the error message "state.x was used". */
-  close(reason: string, staysUsable: (draft: object) => boolean = () => false): void {
+  close(reason: string, staysUsable?: (draft: object) => boolean): void {
     this.#staysUsable = staysUsable;
     this.#closedBecause = reason;
   }
@@ -192,7 +191,7 @@ export class DraftScope implements ViewScope {
 
   /** Returns the changes, without changing the state. Throws InvalidValue. */
   changes(): DraftChange[] {
-    for (const draft of this.#copies?.values() ?? []) writeBack(draft);
+    if (this.#copies !== null) for (const draft of this.#copies.values()) writeBack(draft);
     const changes: DraftChange[] = [];
     this.draftOf(this.state)?.collect(changes, []);
     return changes;

@@ -4,7 +4,7 @@
  * Removing the first element of a real array moves all the others. A long array of a versioned machine therefore keeps the slots
  * of removed elements, and its *head* says how many there are. Such an array is never frozen, and user code never sees it.
  */
-import type { Change } from "./change.js";
+import { type Change, NONE } from "./change.js";
 
 /** From this length on, copying or moving all elements costs more than the rest of a command. */
 export const LONG_ARRAY = 256;
@@ -22,8 +22,8 @@ export function removeHead(array: object): void {
 }
 
 /** The number of leading elements that a change removes, if that is all that its moves do. Otherwise 0. */
-export function shiftOf({ moves = [], members, length }: Change): number {
-  const [move] = moves;
+export function shiftOf({ moves = NONE, members, length }: Change): number {
+  const move = moves[0];
   if (move === undefined || moves.length > 1 || move[0] !== 0) return 0;
   const [, from, count] = move;
   // An element that is neither moved nor set keeps its index, so it would not be shifted with the others.
@@ -32,7 +32,7 @@ export function shiftOf({ moves = [], members, length }: Change): number {
 
 /** Moves the elements of an array, and truncates it. A shift takes amortized constant time if `mayHaveHead` is set. */
 export function rearrange(array: unknown[], change: Change, mayHaveHead = false): void {
-  const { moves = [], length } = change;
+  const { moves = NONE, length } = change;
   const shift = mayHaveHead && array.length >= LONG_ARRAY ? shiftOf(change) : 0;
   if (moves.length > 0 && shift === 0) {
     removeHead(array);

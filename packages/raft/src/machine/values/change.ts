@@ -14,3 +14,6 @@ export interface Change {
   readonly length: number;
   readonly moves?: readonly Move[];
 }
+
+/** Most changes delete and move nothing, and share this list. */
+export const NONE: readonly never[] = [];

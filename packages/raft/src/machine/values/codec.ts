@@ -1,4 +1,5 @@
 /** How a defined machine turns arguments, results and its state into bytes. */
+import { decodeText } from "./text.js";
 import { isOwnInLoop, kindOf } from "./values.js";
 
 /**
@@ -10,8 +11,6 @@ export interface MachineCodec {
   decode(bytes: Uint8Array): unknown;
 }
 
-const decoder = new TextDecoder();
-
 /**
  * JSON, in which a value that JSON lacks is written as `{ "$": type, "v": contents }`. Logs and snapshots store this format, so it
  * must not change.
@@ -20,7 +19,7 @@ export const defaultCodec: MachineCodec = {
   // For short texts, Buffer.from is several times faster than TextEncoder, because it allocates from a pool.
   encode: (value) => Buffer.from(JSON.stringify(toJson(value))),
   decode(bytes): unknown {
-    const text = decoder.decode(bytes);
+    const text = decodeText(bytes);
     // JSON is full of quotes, which makes the second search slow.
     return text.includes("$") && text.includes('"$"') ? fromJson(JSON.parse(text)) : JSON.parse(text);
   },

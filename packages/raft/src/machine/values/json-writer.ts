@@ -2,6 +2,7 @@
  * Writes the default codec's format straight into bytes, without the intermediate tree and text of `defaultCodec.encode`. It gives
  * the same bytes, but only for values that have been checked, which contain no drafts, getters or holes.
  */
+import { type Change, NONE } from "./change.js";
 import { toJson } from "./codec.js";
 import { isOwnInLoop } from "./values.js";
 
@@ -19,6 +20,7 @@ const CLOSE_OBJECT = 0x7d;
 
 /** Holds a typical slice of a state. */
 const scratch = Buffer.alloc(256 * 1024);
+const SCRATCH_BUFFER = scratch.buffer;
 let output = scratch;
 let end = 0;
 
@@ -26,7 +28,36 @@ let end = 0;
 export function writeJson(checked: unknown): Uint8Array {
   end = 0;
   write(checked);
-  const { buffer } = output;
+  return written();
+}
+
+/** Like `writeJson` for the list that `encodeChanges` passes to a custom codec, without building that list. */
+export function writeChanges(changes: readonly Change[]): Uint8Array {
+  end = 0;
+  writeByte(OPEN_ARRAY);
+  for (const { path, deleted, members, length, moves = NONE } of changes) {
+    writeAscii(end === 1 ? "[" : ",[");
+    writeArray(path);
+    writeByte(COMMA);
+    writeArray(deleted);
+    writeAscii(",[");
+    const start = end;
+    for (const member of members) {
+      if (end > start) writeByte(COMMA);
+      writeArray(member[1] === undefined ? [member[0]] : member);
+    }
+    writeAscii('],"');
+    write(length);
+    if (moves.length > 0) writeAscii(`","${moves.join(" ")}`);
+    writeAscii('"]');
+  }
+  writeByte(CLOSE_ARRAY);
+  return written();
+}
+
+function written(): Uint8Array {
+  // The `buffer` of a view is a call into the runtime.
+  const buffer = output === scratch ? SCRATCH_BUFFER : output.buffer;
   output = scratch;
   return new Uint8Array(buffer, 0, end);
 }

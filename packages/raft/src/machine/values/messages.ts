@@ -10,6 +10,7 @@ import { RaftError } from "../../runtime/api/errors.js";
 import type { MachineCodec } from "./codec.js";
 import { CommandError, Rejection } from "./errors.js";
 import { decode, encodeChecked } from "./round-trip.js";
+import { decodeText } from "./text.js";
 
 export const MAX_NAME_BYTES = 255;
 /** Not a valid first byte of UTF-8 text, so JSON that is proposed by mistake is never taken for a command. */
@@ -22,7 +23,6 @@ const REFUSAL = 3;
 const MAX_FAILURE_LENGTH = 2000;
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
 
 /** The bytes have a buffer of their own, because a program's `propose` may transfer it. */
 export function encodeCommand(codec: MachineCodec, name: string, args: readonly unknown[]): Uint8Array {
@@ -40,7 +40,7 @@ export function encodeCommand(codec: MachineCodec, name: string, args: readonly 
 export function splitCommand(bytes: Uint8Array): { readonly name: string; readonly args: Uint8Array } | null {
   const end = 2 + (bytes[1] ?? 0);
   if (bytes[0] !== COMMAND || bytes.length < end) return null;
-  return { name: decoder.decode(bytes.subarray(2, end)), args: bytes.subarray(end) };
+  return { name: decodeText(bytes, 2, end), args: bytes.subarray(end) };
 }
 
 export function encodeResult(codec: MachineCodec, result: unknown): Uint8Array {
@@ -66,9 +66,9 @@ export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
   // A view of a short array would make V8 allocate a buffer for it.
   const body = bytes.slice(1);
   if (bytes[0] === RESULT) return body.length === 0 ? undefined : (decode(codec, body) as { readonly result: unknown }).result;
-  if (bytes[0] === FAILURE) throw new CommandError(decoder.decode(body));
+  if (bytes[0] === FAILURE) throw new CommandError(decodeText(body));
   if (bytes[0] === REFUSAL) {
-    const [code, ...words] = decoder.decode(body).split(" ");
+    const [code, ...words] = decodeText(body).split(" ");
     const retry = code === "outdated" ? "elsewhere" : "now";
     throw new RaftError(code as RefusalCode, words.join(" "), { outcome: "not-executed", retry });
   }

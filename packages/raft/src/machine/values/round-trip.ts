@@ -43,6 +43,10 @@ export function roundTrip(codec: MachineCodec, value: unknown, path: string, dep
 /** A key and its value in a container. In a set, the value is unused. */
 export type Member = readonly [key: unknown, value: unknown];
 
+export function isPrimitiveMember(member: Member): boolean {
+  return isPrimitive(member[0]) && isPrimitive(member[1]);
+}
+
 /**
  * Returns copies of the members of a container. Throws InvalidValue if the codec would change them. With `isKept`, the copies become
  * part of the state, so they take the round trip: a substring that it has not copied would keep its whole source in memory.

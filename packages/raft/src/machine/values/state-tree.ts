@@ -5,7 +5,7 @@ import { Capture } from "./capture.js";
 import type { Change } from "./change.js";
 import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded, writableLeaf } from "./read-only.js";
 import type { Member } from "./round-trip.js";
-import { memberOf, setOwn, shallowCopy } from "./values.js";
+import { memberOf, setOwn, shallowCopy, withLength } from "./values.js";
 
 /** A member that serves no reads would otherwise freeze everything that has changed since its last snapshot in one step. */
 const MAX_THAWED = 16_384;
@@ -78,20 +78,20 @@ export class StateTree {
     this.revision += 1;
     if (this.#mustKeepArrays) this.#freezeAll();
     if (this.#thawed.size >= MAX_THAWED) this.#freezeShort();
-    const containers: object[] = [];
+    const containers = withLength<object>(path.length + 1);
     let parent: object = this.#top;
     let key: unknown = "root";
-    for (const next of path) {
+    for (let depth = 0; depth < path.length; depth += 1) {
       parent = this.#writable(parent, key, 0);
-      containers.push(parent);
-      key = storedKey(parent, next);
+      containers[depth] = parent;
+      key = storedKey(parent, path[depth]);
     }
     const container = this.#writable(parent, key, isLarge ? Number.POSITIVE_INFINITY : members.length);
     const target = this.#open(container);
     if (Array.isArray(target)) rearrange(target, change, this.isReadOnly);
     else for (const each of deleted) remove(target, each);
     for (const member of members) put(target, storedKey(target, member[0]), member[1]);
-    containers.push(container);
+    containers[path.length] = container;
     if (this.isReadOnly) protect(containers, members);
   }
 
@@ -137,7 +137,7 @@ function protect(containers: readonly object[], members: readonly Member[]): voi
   for (let index = containers.length - 1; index >= 0; index -= 1) {
     const container = containers[index] as object;
     if (holdsMutable) mapsOfImmutables.delete(container);
-    holdsMutable ||= isLongArray(container) || unguarded(container) !== container;
+    holdsMutable ||= index > 0 && (isLongArray(container) || unguarded(container) !== container);
   }
 }
 

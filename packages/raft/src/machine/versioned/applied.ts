@@ -10,6 +10,8 @@ export interface Applied {
   readonly tree: StateTree;
   readonly timers: Backlog;
   readonly events: Backlog;
+  /** How many entries this instance has discarded because they had the wrong base. */
+  readonly discarded: number;
   /** True until the state has been logged, or an unversioned command has run. */
   readonly isPristine: boolean;
   /** True if some parts of a migrated state have been applied, but not the last. */

@@ -1,6 +1,6 @@
 /**
  * Runs commands on the leader, and encodes their effects as log entries. Each command sees the effects of the earlier ones through
- * overlays. The applied state is never touched, so nothing uncommitted is visible to reads, snapshots, watchers or handlers.
+ * the pipeline. The applied state is never touched, so nothing uncommitted is visible to reads, snapshots, watchers or handlers.
  */
 import type { CodeVersion, LeaderContext } from "../../runtime/api/executor.js";
 import { shown } from "../../runtime/api/given-options.js";
@@ -9,7 +9,6 @@ import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../classic/machine.js";
 import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
 import type { DraftChange } from "../drafts/draft.js";
-import { addToOverlays, type Overlays } from "../drafts/overlay.js";
 import { Placement } from "../drafts/placement.js";
 import type { DraftScope } from "../drafts/scope.js";
 import { LONG_ARRAY } from "../values/arrays.js";
@@ -33,12 +32,12 @@ import {
   encodeChanges,
   encodeEffects,
   encodePart,
-  type Link,
   type Part,
   type Step,
 } from "./entries.js";
 import { describeFailure } from "./location.js";
-import { BacklogFull, type Scope, StagedBacklog } from "./staged-backlog.js";
+import type { Pipeline } from "./pipeline.js";
+import { BacklogFull, type Scope } from "./staged-backlog.js";
 
 const EMPTY = new Uint8Array(0);
 /** Names the entry of a repair, for tools that display the log. */
@@ -73,9 +72,7 @@ export class CommandBatch {
   readonly #context: LeaderContext;
   readonly #listener: BatchListener;
   readonly #arena: PayloadArena;
-  readonly #overlays: Overlays = new Map();
-  readonly #staged: StagedBacklog;
-  #link: Link;
+  readonly #pipeline: Pipeline;
   /** The command in progress, for as long as it has changed nothing in this batch. Only then can it be stopped safely. */
   #running: Uint8Array | null = null;
   #stopwatch = NO_LIMIT;
@@ -87,16 +84,13 @@ export class CommandBatch {
   /** Whether every member can apply moves. Otherwise, an element that moves is logged as a copy. */
   readonly #mayMove: boolean;
 
-  constructor(applied: Applied, context: LeaderContext, arena: PayloadArena, listener: BatchListener) {
+  constructor(applied: Applied, pipeline: Pipeline, context: LeaderContext, arena: PayloadArena, listener: BatchListener) {
     this.#applied = applied;
     this.#context = context;
     this.#arena = arena;
     this.#listener = listener;
-    this.#staged = new StagedBacklog(applied);
+    this.#pipeline = pipeline;
     this.#mayMove = applied.header.hasMoves === true || context.members().every(({ code }) => acceptsMoves(code));
-    // 52 random bits leave space to count up within the safe integers.
-    const stamp = 1 + (context.nextUint32() >>> 12) * 2 ** 32 + context.nextUint32();
-    this.#link = { base: applied.header.stamp, stamp };
   }
 
   /** Runs a slice of steps under the time limit. */
@@ -111,6 +105,8 @@ export class CommandBatch {
 
   /** Runs a slice of steps that call `execute` or `fire`. Returns false if one was stopped, and must be repeated. */
   slice(step: () => boolean): boolean {
+    // A rebuild must not count toward the first command's time limit.
+    this.#pipeline.catchUp();
     const overrun = this.limited(this.#applied.definition.versioning.timeLimit, (stopwatch) => {
       this.#stopwatch = stopwatch;
       return step();
@@ -144,19 +140,21 @@ export class CommandBatch {
 
   /** Runs a timer's command, in the entry that removes the timer. Returns null, or the failure, if the timer did not fire. */
   fire({ id, message }: Item): Uint8Array | Failure | null {
-    return this.#staged.has("timers", id) ? this.#run(message, [{ kind: "remove", backlog: "timers", id }]) : null;
+    this.#pipeline.catchUp();
+    return this.#pipeline.staged.get("timers", id) === undefined
+      ? null
+      : this.#run(message, [{ kind: "remove", backlog: "timers", id }]);
   }
 
   /** Returns null if the changes do not fit in an entry. */
   migration(version: number, changes: readonly DraftChange[], steps: readonly Step[]): Uint8Array | null {
-    const entry = this.#entry(EMPTY, EMPTY, changes, [...steps, { kind: "version", version }]);
+    const logged = changes.map((change) => (Array.isArray(change.container) ? { ...change, deleted: [] } : change));
+    const entry = this.#entry(EMPTY, EMPTY, logged, [...steps, { kind: "version", version }]);
     return entry instanceof Uint8Array ? entry : null;
   }
 
   part(part: Part): Uint8Array {
-    const entry = encodePart(this.#link, part);
-    this.#advance();
-    return entry;
+    return this.#pipeline.add(encodePart(this.#pipeline.link, part));
   }
 
   #acknowledge(ids: readonly number[]): Uint8Array | Failure {
@@ -171,6 +169,7 @@ export class CommandBatch {
     const failed = (reason: string): Failure => ({ message: `${work.title} failed and changed nothing: ${reason}` });
     const stopped = this.#stopped;
     if (command === stopped?.command && stopped.isFinal) return { ...failed(describeOverrun(stopped.overrun)), hasOverrun: true };
+    this.#pipeline.catchUp();
     this.#running = command;
     const outcome = this.#call(work, before, failed);
     this.#running = null;
@@ -201,7 +200,8 @@ export class CommandBatch {
 
   #call(work: Work, before: readonly Step[], failed: (reason: string) => Failure): Uint8Array | Failure {
     const { definition, tree } = this.#applied;
-    const [overlays, stopwatch] = [this.#overlays, this.#stopwatch];
+    const { overlays, staged } = this.#pipeline;
+    const stopwatch = this.#stopwatch;
     const options = {
       codec: definition.codec,
       purpose: "command",
@@ -213,7 +213,7 @@ export class CommandBatch {
     } as const;
     let scope!: Scope;
     const outcome = callWithDrafts(tree.draftBase, options, (state) => {
-      scope = this.#staged.scope(before);
+      scope = staged.scope(before);
       return definition.within(scope, () => work.handler(state, ...work.args()), stopwatch);
     });
     const named = (entry: Uint8Array | Failure): Uint8Array | Failure =>
@@ -237,48 +237,39 @@ export class CommandBatch {
   #succeeded({ title, name }: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Uint8Array | Failure {
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
     const changes = drafts.changes();
-    const { alias } = Placement.of(drafts);
+    const alias = Placement.check(drafts);
     if (alias !== null) this.#listener.warned(title, `after ${title}, ${alias}`);
     return this.#entry(name, encodeResult(this.#applied.definition.codec, result), changes, steps);
   }
 
-  /** Encodes effects and, if they fit in an entry, makes them visible to the later commands of the batch. */
+  /** Encodes effects and, if they fit in an entry, makes them visible to later commands. */
   #entry(name: Uint8Array, result: Uint8Array, changes: readonly DraftChange[], steps: readonly Step[]): Uint8Array | Failure {
-    const logged = changes.map((change) => (Array.isArray(change.container) ? { ...change, deleted: [] } : change));
     // A long array records the support for moves in advance, so that it can be shifted even while a member is down.
     const needsMoves = ({ moves = [], length }: DraftChange): boolean =>
       moves.length > 0 || (length >= LONG_ARRAY && this.#applied.header.hasMoves !== true);
     const effects: Effects = {
       name,
       result,
-      changes: encodeChanges(this.#applied.definition.codec, logged),
+      changes: encodeChanges(this.#applied.definition.codec, changes),
       steps: this.#mayMove && changes.some(needsMoves) ? [{ kind: "moves" }, ...steps] : steps,
     };
-    const entry = encodeEffects(this.#link, effects, this.#arena);
+    const entry = encodeEffects(this.#pipeline.link, effects, this.#arena);
     const { maxEntryBytes } = this.#context;
     if (entry.length > maxEntryBytes)
       return {
         message: `its changes and result take ${entry.length} bytes, more than maxEntryBytes (${maxEntryBytes}): split the work into several commands`,
       };
     this.#running = null;
-    for (const change of changes) addToOverlays(this.#overlays, change.container, change);
-    this.#staged.record(steps, this.#link.stamp);
-    this.#advance();
-    return entry;
+    return this.#pipeline.add(entry, changes, steps);
   }
 
   #resultOnly(command: Uint8Array, result: Uint8Array): Uint8Array {
     const name = splitCommand(command) === null ? EMPTY : nameOf(command);
     const effects = { name, result: EMPTY, changes: EMPTY, steps: [] };
+    const { link } = this.#pipeline;
     // With a small maxEntryBytes, the message may have to be shortened.
-    const space = this.#context.maxEntryBytes - encodeEffects(this.#link, effects).length;
-    const entry = encodeEffects(this.#link, { ...effects, result: result.subarray(0, space) });
-    this.#advance();
-    return entry;
-  }
-
-  #advance(): void {
-    this.#link = { base: this.#link.stamp, stamp: this.#link.stamp + 1 };
+    const space = this.#context.maxEntryBytes - encodeEffects(link, effects).length;
+    return this.#pipeline.add(encodeEffects(link, { ...effects, result: result.subarray(0, space) }));
   }
 }
 

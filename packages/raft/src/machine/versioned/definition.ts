@@ -67,7 +67,8 @@ export class VersionedDefinition {
 
   /** Calls `body`, during which `this` in a command refers to `scope`. */
   within<Result>(scope: CommandScope | null, body: () => Result, stopwatch = NO_LIMIT): Result {
-    const [outer, outerStopwatch] = [this.#scope, this.#stopwatch];
+    const outer = this.#scope;
+    const outerStopwatch = this.#stopwatch;
     this.#scope = scope;
     this.#stopwatch = stopwatch;
     try {

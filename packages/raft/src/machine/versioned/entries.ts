@@ -2,14 +2,14 @@
  * The log entries of a versioned machine. Logs store them, so the formats must not change (docs/internals/versioned-machines.md).
  *
  * Every entry has a `base` and a `stamp`. The stamp identifies the state after the entry, and the base is the stamp of the state from
- * which the entry was computed. Stamps start at a random number in each batch, so two different states do not share one.
+ * which the entry was computed. Stamps start at a random number in each pipeline, so two different states do not share one.
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import type { PayloadArena } from "../../runtime/log/record.js";
 import { isPartEntry, PART_PREFIX } from "../classic/versioned-markers.js";
-import type { Change, Move } from "../values/change.js";
+import { type Change, type Move, NONE } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
-import { writeJson } from "../values/json-writer.js";
+import { writeChanges } from "../values/json-writer.js";
 import { splitCommand } from "../values/messages.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
 import { describeChanges } from "./describe-changes.js";
@@ -56,6 +56,7 @@ const ADD = 0;
 const REMOVE = 2;
 const VERSION = 4;
 const MOVES = 5;
+const STEP_BYTES = { add: 13, remove: 9, version: 5, moves: 1 };
 const EMPTY = new Uint8Array(0);
 
 export const PART_HEADER_BYTES = PART_PREFIX.length + 23;
@@ -65,8 +66,9 @@ export function encodeEffects(
   { name, result, changes, steps }: Effects,
   arena?: PayloadArena,
 ): Uint8Array {
-  const length = 26 + name.length + result.length + changes.length;
-  const writer = new ByteWriter(arena !== undefined && steps.length === 0 ? arena.allocate(length) : length);
+  let length = 26 + name.length + result.length + changes.length;
+  for (const step of steps) length += STEP_BYTES[step.kind] + (step.kind === "add" ? step.message.length : 0);
+  const writer = new ByteWriter(arena?.allocate(length) ?? length);
   writer.u8(EFFECTS);
   writer.u64(base);
   writer.u64(stamp);
@@ -164,11 +166,11 @@ type EncodedChange = readonly [path: unknown[], deleted: unknown[], members: Mem
  */
 export function encodeChanges(codec: MachineCodec, changes: readonly Change[], isChecked = true): Uint8Array {
   if (changes.length === 0) return EMPTY;
+  if (codec === defaultCodec) return writeChanges(changes);
   const list = changes.map(({ path, deleted, members, length, moves = [] }) => {
     const fields = [path, deleted, members.map((member) => (member[1] === undefined ? [member[0]] : member)), String(length)];
     return moves.length === 0 ? fields : [...fields, moves.join(" ")];
   });
-  if (codec === defaultCodec) return writeJson(list);
   // A custom codec may treat a value differently here than in the container in which it was checked.
   return isChecked ? roundTrip(codec, list, "the changes").bytes : codec.encode(list);
 }
@@ -176,11 +178,13 @@ export function encodeChanges(codec: MachineCodec, changes: readonly Change[], i
 export function decodeChanges(codec: MachineCodec, bytes: Uint8Array): Change[] {
   if (bytes.length === 0) return [];
   const list = decode(codec, bytes) as EncodedChange[];
-  return list.map(([path, deleted, members, length, moves]) => {
-    const change = { path, deleted, members, length: Number(length) };
-    if (moves === undefined) return change;
-    return { ...change, moves: moves.split(" ").map((move) => move.split(",").map(Number) as unknown as Move) };
-  });
+  return list.map(({ 0: path, 1: deleted, 2: members, 3: length, 4: moves }) => ({
+    path,
+    deleted,
+    members,
+    length: Number(length),
+    moves: moves?.split(" ").map((move) => move.split(",").map(Number) as unknown as Move) ?? NONE,
+  }));
 }
 
 /** Describes a log entry of a machine from `defineMachine`, starting with its command's name. Returns null for any other bytes. */

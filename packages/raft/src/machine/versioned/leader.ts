@@ -1,4 +1,5 @@
 /** Decides what each of a leader's batches contains: a change of the state's version, or due timers followed by commands. */
+import { invariant } from "../../core/invariants.js";
 import type { Batch, LeaderContext, MachineLeader } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
@@ -14,6 +15,7 @@ import { encodeAcknowledgement, PART_HEADER_BYTES, type Part, type Step } from "
 import { describeFailure } from "./location.js";
 import { type Migrated, runMigration, stateChunks } from "./migration.js";
 import type { Migration } from "./options.js";
+import { Pipeline } from "./pipeline.js";
 import { stepRecords } from "./snapshot.js";
 import { StagedBacklog } from "./staged-backlog.js";
 import { TimerQueue } from "./timer-queue.js";
@@ -40,6 +42,8 @@ export class Leader implements MachineLeader {
   readonly #applied: Applied;
   readonly #context: LeaderContext;
   #timers: TimerQueue;
+  /** Null unless the last batch had only timers and commands. No other batch can be built on. */
+  #pipeline: Pipeline | null = null;
   /** The version change that is in progress. */
   #rewrite: Rewrite | null = null;
   /** Set when a version change has failed. The next leader, which may run fixed code, tries again. */
@@ -57,16 +61,37 @@ export class Leader implements MachineLeader {
     this.#warnings = new WarningLimit((message) => context.warn(message));
   }
 
-  idleMs(): number {
+  idleMs(isAhead = false): number {
+    if (!isAhead) this.#endPipeline();
     if (this.#applied.refusal !== null) return Number.POSITIVE_INFINITY;
     if (this.#rewrite !== null || this.#mayChangeVersion() || this.#applied.isPartlyMigrated) return 0;
     const now = Date.now();
-    return this.#timers.refresh(now) - now;
+    const next = this.#timers.refresh(now);
+    return next <= now && next > this.#firstUnappliedDeadline() ? Number.POSITIVE_INFINITY : next - now;
   }
 
-  begin(): Batch {
+  /** A migration that is ready lets the pipeline drain, because it works on the applied state. */
+  mayRunAhead(): boolean {
+    return this.#pipeline?.mayGrow() === true && !this.#mayChangeVersion();
+  }
+
+  /** The whole log is applied, so any entries that remain are lost, and their timers must fire again. */
+  #endPipeline(): void {
+    if (this.#pipeline?.isApplied === false) this.#timers = new TimerQueue(this.#applied.timers);
+    this.#pipeline = null;
+  }
+
+  /** 52 random bits leave space to count up within the safe integers. */
+  #randomStamp(): number {
+    return 1 + (this.#context.nextUint32() >>> 12) * 2 ** 32 + this.#context.nextUint32();
+  }
+
+  begin(isAhead = false): Batch {
+    if (isAhead) invariant(this.mayRunAhead(), "a batch runs ahead only of an open pipeline", this.#context.name);
+    else this.#endPipeline();
+    const pipeline = this.#pipeline ?? new Pipeline(this.#applied, this.#randomStamp());
     const { refusal, header } = this.#applied;
-    const batch = new CommandBatch(this.#applied, this.#context, this.#arena, {
+    const batch = new CommandBatch(this.#applied, pipeline, this.#context, this.#arena, {
       failed: (command, message) => this.#warn(command, message),
       warned: (title, message) => this.#warnings.report(title, message),
       hint: () => this.#hint(),
@@ -90,6 +115,7 @@ export class Leader implements MachineLeader {
     // Any other entry makes the members discard the parts of an abandoned migration, and stop reporting it.
     if (this.#applied.isPartlyMigrated)
       return { own: [execute(encodeAcknowledgement([]))], commands: "execute", execute, ...common };
+    this.#pipeline = pipeline;
     return { own: this.#fireTimers(batch), commands: "execute", execute, ...common };
   }
 
@@ -192,20 +218,28 @@ export class Leader implements MachineLeader {
 
   // ---- Timers ----
 
+  /** The queue has only applied timers. Those with a later deadline must not overtake one that is not applied yet. */
+  #firstUnappliedDeadline(): number {
+    this.#pipeline?.catchUp();
+    return this.#pipeline?.staged.firstDeadline ?? Number.POSITIVE_INFINITY;
+  }
+
   /** Timers get one slice of each batch, so that many slow timers cannot keep the commands waiting. */
   *#fireTimers(batch: CommandBatch): Generator<Uint8Array | null, void> {
     const now = Date.now();
     if (this.#timers.refresh(now) > now) return;
+    const until = Math.min(now, this.#firstUnappliedDeadline());
     const entries: Uint8Array[] = [];
     let count = 0;
     let bytes = 0;
     let timer: Item | null = null;
     let wasStopped = false;
     const step = (): boolean => {
-      timer ??= this.#timers.takeDue(now);
+      timer ??= this.#timers.takeDue(until);
       if (timer === null) return false;
       const outcome = batch.fire(timer);
       if (outcome instanceof Uint8Array) {
+        this.#timers.fired();
         entries.push(outcome);
         bytes += outcome.length;
       } else if (outcome !== null) {

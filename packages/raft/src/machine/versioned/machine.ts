@@ -30,6 +30,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   header: Header = { version: 0, stamp: 0, convertedAt: 0 };
   timers = new Backlog();
   events = new Backlog();
+  discarded = 0;
   isPristine = true;
   #incoming: IncomingState | null = null;
   /** Null before the first chunk of a snapshot. */
@@ -68,9 +69,10 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
 
   /** Changes apply only to the state that they were computed from. */
   #follows({ base, stamp }: Link): boolean {
-    if (base !== this.header.stamp) return false;
-    this.header.stamp = stamp;
-    return true;
+    const follows = base === this.header.stamp;
+    if (follows) this.header.stamp = stamp;
+    else this.discarded += 1;
+    return follows;
   }
 
   #applyEffects({ stamp, result, changes, steps }: Effects & Link): Uint8Array {

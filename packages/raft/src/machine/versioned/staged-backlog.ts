@@ -1,4 +1,4 @@
-/** The timers and events as the commands of a batch see them: the applied ones, and the effects of the batch so far. */
+/** The timers and events as a leader's commands see them: the applied ones, and the effects of the unapplied entries. */
 
 import type { Applied } from "./applied.js";
 import type { Item } from "./backlog.js";
@@ -10,106 +10,136 @@ const MAX_BACKLOG_BYTES = 256 * 1024 * 1024;
 /** A command would exceed the limit on timers or events. */
 export class BacklogFull extends Error {}
 
-/** What one call of a command, a migration or a repair has done through `this`. */
-export interface Scope extends CommandScope {
-  readonly steps: readonly Step[];
-  readonly hasReadVersion: boolean;
-}
-
-interface Amount {
-  count: number;
-  bytes: number;
+/** What has been added to a backlog and removed from it. */
+class Edits {
+  readonly added: Item[] = [];
+  readonly ended = new Set<number>();
+  /** The net change. */
+  bytes = 0;
 }
 
 export class StagedBacklog {
-  readonly #applied: Applied;
-  readonly #added = perBacklog(() => ({ items: [] as Item[], bytes: 0 }));
-  readonly #ended = perBacklog(() => new Set<number>());
+  /** The earliest deadline of a timer that is not applied yet. */
+  firstDeadline = Number.POSITIVE_INFINITY;
+  readonly applied: Applied;
+  readonly #edits = { timers: new Edits(), events: new Edits() };
 
   constructor(applied: Applied) {
-    this.#applied = applied;
+    this.applied = applied;
   }
 
-  has(backlog: BacklogName, id: number, addedByCommand = 0): boolean {
-    const { items, nextId } = this.#applied[backlog];
-    const isNew = Number.isInteger(id) && id >= nextId && id < nextId + this.#added[backlog].items.length + addedByCommand;
-    return (isNew || items.has(id)) && !this.#ended[backlog].has(id);
+  get(backlog: BacklogName, id: number): Item | undefined {
+    const { items, nextId } = this.applied[backlog];
+    const { added, ended } = this.#edits[backlog];
+    if (!Number.isInteger(id) || ended.has(id)) return undefined;
+    return id < nextId ? items.get(id) : added[id - nextId];
+  }
+
+  nextId(backlog: BacklogName): number {
+    return this.applied[backlog].nextId + this.#edits[backlog].added.length;
+  }
+
+  count(backlog: BacklogName): number {
+    const { added, ended } = this.#edits[backlog];
+    return this.applied[backlog].items.size + added.length - ended.size;
+  }
+
+  bytes(backlog: BacklogName): number {
+    return this.applied[backlog].bytes + this.#edits[backlog].bytes;
   }
 
   /** Records the steps of the entry that has this stamp. */
   record(steps: readonly Step[], stamp: number): void {
     for (const step of steps) {
-      if (step.kind === "remove") this.#ended[step.backlog].add(step.id);
-      if (step.kind !== "add") continue;
-      const added = this.#added[step.backlog];
-      added.items.push({
-        id: this.#applied[step.backlog].nextId + added.items.length,
-        at: step.at,
-        stamp,
-        message: step.message,
-      });
-      added.bytes += step.message.length;
+      if (step.kind !== "add" && step.kind !== "remove") continue;
+      const edits = this.#edits[step.backlog];
+      if (step.kind === "add") {
+        edits.added.push({ id: this.nextId(step.backlog), at: step.at, stamp, message: step.message });
+        edits.bytes += step.message.length;
+        if (step.backlog === "timers") this.firstDeadline = Math.min(this.firstDeadline, step.at);
+        continue;
+      }
+      // An event may be acknowledged twice.
+      const item = this.get(step.backlog, step.id);
+      if (item === undefined) continue;
+      edits.ended.add(item.id);
+      edits.bytes -= item.message.length;
     }
   }
 
-  *#pending(backlog: BacklogName, ended: ReadonlySet<number>): Generator<Item, void> {
-    for (const items of [this.#applied[backlog].items.values(), this.#added[backlog].items])
-      for (const item of items) if (!this.#ended[backlog].has(item.id) && !ended.has(item.id)) yield item;
+  *pending(backlog: BacklogName): Generator<Item, void> {
+    const { added, ended } = this.#edits[backlog];
+    for (const items of [this.applied[backlog].items.values(), added])
+      for (const item of items) if (!ended.has(item.id)) yield item;
   }
 
   /** Collects the steps of one command, after those in `before`. */
   scope(before: readonly Step[]): Scope {
-    const { header, definition } = this.#applied;
-    const steps = [...before];
-    const own = perBacklog(nothing);
-    const ended = perBacklog(() => new Set<number>());
-    // A command may always replace the items that it ends. Otherwise, recurring timers that reach a limit could never fire again.
-    const freed = perBacklog(nothing);
-    const markRemoved = (backlog: BacklogName, id: number): void => {
-      ended[backlog].add(id);
-      count(freed[backlog], this.#applied[backlog].items.get(id)?.message.length ?? 0);
-    };
-    for (const step of before) if (step.kind === "remove") markRemoved(step.backlog, step.id);
-    const scope = {
-      steps,
-      hasReadVersion: false,
-      version: (): number => {
-        scope.hasReadVersion = true;
-        return header.version;
-      },
-      add: (backlog: BacklogName, delayMs: number, message: Uint8Array): number => {
-        const { items, bytes, nextId } = this.#applied[backlog];
-        const earlier = this.#added[backlog].items.length + own[backlog].count;
-        if (own[backlog].count >= freed[backlog].count && items.size + earlier >= definition.versioning.limits[backlog])
-          throw new BacklogFull(`${items.size + earlier} ${backlog} are pending (limits.${backlog}): try again later`);
-        const ownBytes = own[backlog].bytes + message.length;
-        if (ownBytes > freed[backlog].bytes && bytes + this.#added[backlog].bytes + ownBytes > MAX_BACKLOG_BYTES)
-          throw new BacklogFull(`the pending ${backlog} would take more than 256 MiB: try again later`);
-        count(own[backlog], message.length);
-        steps.push({ kind: "add", backlog, at: Math.max(0, Math.ceil(Date.now() + delayMs)), message });
-        return nextId + earlier;
-      },
-      remove: (backlog: BacklogName, id: number): boolean => {
-        if (!this.has(backlog, id, own[backlog].count) || ended[backlog].has(id)) return false;
-        markRemoved(backlog, id);
-        steps.push({ kind: "remove", backlog, id });
-        return true;
-      },
-      pending: (backlog: BacklogName) => this.#pending(backlog, ended[backlog]),
-    };
-    return scope;
+    return new Scope(this, before);
   }
 }
 
-function perBacklog<Value>(create: () => Value): Record<BacklogName, Value> {
-  return { timers: create(), events: create() };
+/** What one call has done to a backlog. */
+interface Own {
+  added: number;
+  readonly ended: Set<number>;
+  /** The net change. */
+  bytes: number;
 }
 
-function nothing(): Amount {
-  return { count: 0, bytes: 0 };
-}
+/** What one call of a command, a migration or a repair has done through `this`. */
+export class Scope implements CommandScope {
+  readonly steps: Step[] = [];
+  hasReadVersion = false;
+  readonly #staged: StagedBacklog;
+  /** Created on first use, because most commands have neither timers nor events. */
+  #own: Partial<Record<BacklogName, Own>> | null = null;
 
-function count(amount: Amount, bytes: number): void {
-  amount.count += 1;
-  amount.bytes += bytes;
+  constructor(staged: StagedBacklog, before: readonly Step[]) {
+    this.#staged = staged;
+    for (const step of before) if (step.kind === "remove") this.remove(step.backlog, step.id);
+  }
+
+  #ownOf(backlog: BacklogName): Own {
+    this.#own ??= {};
+    this.#own[backlog] ??= { added: 0, ended: new Set(), bytes: 0 };
+    return this.#own[backlog];
+  }
+
+  version(): number {
+    this.hasReadVersion = true;
+    return this.#staged.applied.header.version;
+  }
+
+  /** A command may always replace the items that it ends. Otherwise, recurring timers that reach a limit could never fire again. */
+  add(backlog: BacklogName, delayMs: number, message: Uint8Array): number {
+    const staged = this.#staged;
+    const own = this.#ownOf(backlog);
+    const count = staged.count(backlog) + own.added;
+    if (own.added >= own.ended.size && count >= staged.applied.definition.versioning.limits[backlog])
+      throw new BacklogFull(`${count} ${backlog} are pending (limits.${backlog}): try again later`);
+    const bytes = own.bytes + message.length;
+    if (bytes > 0 && staged.bytes(backlog) + bytes > MAX_BACKLOG_BYTES)
+      throw new BacklogFull(`the pending ${backlog} would take more than 256 MiB: try again later`);
+    own.bytes = bytes;
+    this.steps.push({ kind: "add", backlog, at: Math.max(0, Math.ceil(Date.now() + delayMs)), message });
+    return staged.nextId(backlog) + own.added++;
+  }
+
+  remove(backlog: BacklogName, id: number): boolean {
+    const own = this.#ownOf(backlog);
+    const item = this.#staged.get(backlog, id);
+    const nextId = this.#staged.nextId(backlog);
+    const isOwn = Number.isInteger(id) && id >= nextId && id < nextId + own.added;
+    if ((item === undefined && !isOwn) || own.ended.has(id)) return false;
+    own.ended.add(id);
+    own.bytes -= item?.message.length ?? 0;
+    this.steps.push({ kind: "remove", backlog, id });
+    return true;
+  }
+
+  *pending(backlog: BacklogName): Generator<Item, void> {
+    const { ended } = this.#ownOf(backlog);
+    for (const item of this.#staged.pending(backlog)) if (!ended.has(item.id)) yield item;
+  }
 }

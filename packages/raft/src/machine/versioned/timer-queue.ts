@@ -27,7 +27,7 @@ export class TimerQueue {
   /** The timers that have yet to be queued while the queue is being built. The iterator also sees later changes to the backlog. */
   #loading: Iterator<Item, undefined> | null;
   #nextId = 1;
-  /** The timers that the last batch took. Those that are still in the backlog afterwards have failed. */
+  /** The timers that the last batch took, but did not fire. Those that are still in the backlog are tried again. */
   #taken: Item[] = [];
 
   constructor(backlog: Backlog) {
@@ -78,6 +78,11 @@ export class TimerQueue {
     const timer = heap.pop()?.timer ?? null;
     if (timer !== null) this.#taken.push(timer);
     return timer;
+  }
+
+  /** Forgets the timer that was taken last, although it stays in the backlog until its entry is applied. */
+  fired(): void {
+    this.#taken.pop();
   }
 
   /** Puts the timers of the same command behind all others, until none is due any more. */

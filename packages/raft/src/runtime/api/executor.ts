@@ -90,10 +90,18 @@ export interface UserCodeSlices {
 }
 
 export interface MachineLeader {
-  /** Milliseconds until the machine has work of its own, such as a timer or a migration. Infinity if none is expected. */
-  idleMs(): number;
-  /** Starts a batch. The whole log must be applied, and nothing may be applied until the batch is complete. */
-  begin(): Batch;
+  /**
+   * Milliseconds until the machine has work of its own, such as a timer or a migration. Infinity if none is expected. Call it only
+   * when a batch could begin, with the same `isAhead`.
+   */
+  idleMs(isAhead?: boolean): number;
+  /** Whether a batch may start or continue now, although entries of this leader's earlier batches are not applied yet. */
+  mayRunAhead(): boolean;
+  /**
+   * Starts a batch. Without `isAhead`, the whole log must be applied. With it, the batch builds on the previous one, all of which
+   * must have been appended. Earlier entries may then be applied between its slices.
+   */
+  begin(isAhead?: boolean): Batch;
   waitingFor(): readonly string[];
   /** Why a timer or a migration has failed. No caller receives these errors. */
   failures?(): readonly string[];

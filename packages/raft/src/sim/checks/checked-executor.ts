@@ -3,7 +3,7 @@
  * to the entry that replaces the command, and runs the machine's code with simulated clocks and randomness.
  *
  * It checks Exactly once (docs/internals/invariants.md): a leader does not run a command that its state already contains, or that
- * its batch has already run.
+ * its pipeline has already run.
  */
 import type { Batch, Executor, MachineLeader } from "../../runtime/api/executor.js";
 import { type Surroundings, within } from "../ports/controlled-globals.js";
@@ -22,6 +22,13 @@ export interface ExecutorOwner {
   blame(operation: number): string;
 }
 
+/** What a leader has computed since it last started a batch on the applied state. */
+interface Computed {
+  /** The position of its next entry in the order. */
+  position: number;
+  readonly executed: Set<number>;
+}
+
 export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor {
   const run = <T>(body: () => T): T => within(owner.surroundings, body);
   return {
@@ -33,13 +40,15 @@ export function checkedExecutor(inner: Executor, owner: ExecutorOwner): Executor
     warnings: () => run(() => inner.warnings()),
     lead(context): MachineLeader {
       const leader = run(() => inner.lead({ ...context, maxEntryBytes: context.maxEntryBytes - NUMBER_BYTES }));
+      let pipeline: Computed = { position: 0, executed: new Set() };
       return {
-        idleMs: () => run(() => leader.idleMs()),
-        begin: () =>
-          checkedBatch(
-            run(() => leader.begin()),
-            owner,
-          ),
+        idleMs: (isAhead) => run(() => leader.idleMs(isAhead)),
+        mayRunAhead: () => run(() => leader.mayRunAhead()),
+        begin(isAhead) {
+          if (isAhead !== true) pipeline = { position: owner.position(), executed: new Set() };
+          const batch = run(() => leader.begin(isAhead));
+          return checkedBatch(batch, pipeline, owner);
+        },
         waitingFor: () => leader.waitingFor(),
         warnings: () => run(() => leader.warnings()),
       };
@@ -52,14 +61,13 @@ export function isOutdated(executor: Executor): boolean {
   return executor.status().stateVersion > executor.code.version;
 }
 
-function checkedBatch(batch: Batch, owner: ExecutorOwner): Batch {
+function checkedBatch(batch: Batch, pipeline: Computed, owner: ExecutorOwner): Batch {
   const { name, surroundings, complain } = owner;
-  const executed = new Set<number>();
-  let position = owner.position();
+  const { executed } = pipeline;
   const entryOf = (operation: number, data: Uint8Array): Uint8Array => {
     const entry = numbered(operation, data);
-    owner.computed(entry, position);
-    position += 1;
+    owner.computed(entry, pipeline.position);
+    pipeline.position += 1;
     return entry;
   };
   function* own(): Generator<Uint8Array | null> {

@@ -6,6 +6,7 @@ import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { defineMachine, Rejection } from "../../../src/index.js";
 
 export const SEATS = 12;
+export const RECENT = 3;
 /** The lowest value allowed, so that the state takes several entries, and one command can exceed it. */
 export const MAX_ENTRY_BYTES = 1024;
 
@@ -19,6 +20,8 @@ export interface BoxOffice {
   /** Differs between the releases' `initial`. */
   edition: string;
   tickets: number;
+  /** The last tickets, and how many have followed each. Every ticket changes and moves containers that earlier ones created. */
+  recent: { ticket: number; followers: number }[];
   seats: Map<number, Seat>;
   booked: number;
   released: number;
@@ -37,7 +40,7 @@ interface Reminders {
 }
 
 function initial(edition: string): BoxOffice {
-  return { edition, tickets: 0, seats: new Map(), booked: 0, released: 0 };
+  return { edition, tickets: 0, recent: [], seats: new Map(), booked: 0, released: 0 };
 }
 
 function noReminders(): Reminders {
@@ -57,7 +60,12 @@ function take(state: BoxOffice, seat: number, booking: Seat): void {
 }
 
 const deterministic = {
-  ticket: (state: BoxOffice): number => (state.tickets += 1),
+  ticket(state: BoxOffice): number {
+    state.tickets += 1;
+    for (const earlier of state.recent) earlier.followers += 1;
+    if (state.recent.push({ ticket: state.tickets, followers: 0 }) > RECENT) state.recent.shift();
+    return state.tickets;
+  },
   book: (state: BoxOffice, seat: number, customer: number): void => take(state, seat, { customer }),
   release(state: BoxOffice, seat: number): void {
     if (!state.seats.delete(seat)) throw new Rejection("free");

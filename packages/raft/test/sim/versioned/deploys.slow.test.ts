@@ -105,7 +105,10 @@ test("a command that needs a migration that has not run yet is found, shrunk and
     commands: { add: (state: State) => (state.log as number[]).push(state.n) },
   });
   const workload = { name: "early", stateMachine: first, deploys: [second], operation: () => first.operation("add") };
-  const finding = runPlan(drawPlan(3, { ...CALM, stormMicros: 3_000_000 }), workload);
+  // The bug shows only if an upgraded member leads before the last one is upgraded.
+  let finding: unknown = null;
+  for (let seed = 1; seed <= 10 && !(finding instanceof Finding); seed += 1)
+    finding = runPlan(drawPlan(seed, { ...CALM, stormMicros: 3_000_000 }), workload);
   const failure = finding instanceof Finding ? explainFinding(finding, workload, 20) : null;
   expect(failure?.timeline.at(-1)).toMatch(/the command add failed .*deploys\.slow\.test\.[jt]s.*The state still has version 1/);
   expect(failure?.timeline.join("\n")).toMatch(/n\d is upgraded to deploys\[0\]/);

@@ -13,7 +13,18 @@ import {
   type Workload,
   type WriteOperation,
 } from "../../../src/sim/index.js";
-import { type BoxOffice, MAX_ENTRY_BYTES, SEATS, unversioned, version1, version2, version3, version3Held } from "./box-office.js";
+import {
+  type BoxOffice,
+  MAX_ENTRY_BYTES,
+  RECENT,
+  SEATS,
+  unversioned,
+  version1,
+  version2,
+  version3,
+  version3Held,
+} from "./box-office.js";
+import { PipelineCoverage } from "./pipeline-coverage.js";
 
 type Machine = DefinedMachine<BoxOffice>;
 
@@ -74,9 +85,11 @@ function operation(random: SeededRandom, customer: number, hasNewCommands: boole
 }
 
 function violation(machine: Machine): string | null {
-  const { seats, booked, released, reminders, prices } = machine.state;
+  const { seats, booked, released, reminders, prices, recent, tickets: sold } = machine.state;
   const { stateVersion = 0, timers = 0 } = executorOf(machine)?.status() ?? {};
   if (booked - released !== seats.size) return `${booked} bookings and ${released} releases leave ${seats.size} seats taken`;
+  const isWrong = recent.some(({ ticket, followers }, at) => followers !== recent.length - 1 - at || ticket + followers !== sold);
+  if (isWrong || recent.length !== Math.min(RECENT, sold)) return `the last of ${sold} tickets are ${JSON.stringify(recent)}`;
   if (timers !== (reminders?.pending.size ?? 0)) return `${reminders?.pending.size} reminders have ${timers} timers`;
   if (stateVersion > 0 && stateVersion !== 1 + [reminders, prices].filter(Boolean).length)
     return `the state does not have the shape of version ${stateVersion}`;
@@ -86,6 +99,7 @@ function violation(machine: Machine): string | null {
 export interface Run {
   readonly plan: Plan;
   readonly workload: Workload<Machine, number>;
+  readonly pipelines: PipelineCoverage;
   /** What the run has reached so far. */
   readonly reached: { stateVersion: number; fired: number; canceled: number; pending: number; handled: Map<number, number> };
 }
@@ -95,10 +109,11 @@ export function runOf(seed: number): Run {
   const drawn = drawPlan(seed, { slowNetworks: true });
   const [stateMachine, ...deploys] = HISTORIES[seed % HISTORIES.length] ?? HISTORIES[0];
   const reached: Run["reached"] = { stateVersion: 0, fired: 0, canceled: 0, pending: 0, handled: new Map() };
+  const pipelines = new PipelineCoverage();
   const workload: Run["workload"] = {
     name: "box-office",
-    stateMachine,
-    deploys,
+    stateMachine: pipelines.observed(stateMachine),
+    deploys: deploys.map((each) => pipelines.observed(each)),
     model: tickets,
     operation(random, { number, deployed = 0 }) {
       return operation(random, number, deployed + (seed % HISTORIES.length) >= 2);
@@ -109,13 +124,16 @@ export function runOf(seed: number): Run {
       reached.stateVersion = executorOf(machine)?.status().stateVersion ?? 0;
       return violation(machine);
     },
-    program: (node) => handleEvents(node, reached.handled),
+    program(node) {
+      pipelines.nodes.set(node.node, node);
+      handleEvents(node, reached.handled);
+    },
     eventually: {
       what: "every timer fires, and every event is handled",
       holds: () => reached.pending === 0 && reached.handled.size === reached.fired,
     },
   };
-  return { plan: { ...drawn, options: { ...drawn.options, maxEntryBytes: MAX_ENTRY_BYTES } }, workload, reached };
+  return { plan: { ...drawn, options: { ...drawn.options, maxEntryBytes: MAX_ENTRY_BYTES } }, workload, reached, pipelines };
 }
 
 /** Does what `handle` does, without promises. `handled` maps each event's ID to its stamp, which together form its key. */

@@ -1,20 +1,30 @@
 /**
  * Runs a versioned state machine's commands on the leader, and appends the entries that replace them.
  *
- * A batch starts only when the leader has applied its whole log, so it is computed from the state to which every member will apply
- * it. Commands that arrive meanwhile form the next batch, as in group commit. Each command still becomes exactly one entry, even if
- * it is rejected. Proposals and sessions therefore track it like any other command, and a rejection is linearizable because it is
- * committed.
+ * A batch must be computed from the state to which every member will apply it. A leader's first batch therefore waits until the
+ * whole log is applied. Later ones may run ahead, on the effects of its unapplied batches. Each command becomes exactly one entry,
+ * even if it is rejected. Proposals and sessions therefore track it like any other command, and a rejection is linearizable because
+ * it is committed.
  */
+import { readStamp } from "../../../core/cluster-time.js";
 import type { Raft } from "../../../core/raft.js";
 import type { ProposeOutcome, ProposeRefusal } from "../../../core/replication/log-append.js";
-import { EMPTY_BYTES, type MemberId, type Micros, type ProposedType, type Term } from "../../../core/types.js";
+import {
+  EMPTY_BYTES,
+  type Entry,
+  type Index,
+  type MemberId,
+  type Micros,
+  type ProposedType,
+  type Term,
+} from "../../../core/types.js";
 import { type Batch, type Executor, executorOf, type MachineLeader } from "../../api/executor.js";
 import type { NodeEvent } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { GroupContext } from "../context.js";
 import { WHO_IS_UP } from "../outcomes.js";
-import { decodeSessionRequest, encodeSessionRequest } from "../sessions/request.js";
+import { decodeSessionRequest, encodeSessionRequest, type SessionRequest } from "../sessions/request.js";
+import type { LoggedRequest } from "../sessions/table.js";
 import type { CodeVersions } from "./code-versions.js";
 import type { MachineRunner } from "./machine-runner.js";
 import { MigrationAttempts } from "./migration-attempts.js";
@@ -64,6 +74,12 @@ export class Execution {
   /** The requests in the batch that is in progress. */
   #requests: Request[] = [];
   #steps: Iterator<unknown> | null = null;
+  /** The log's last index after the previous batch, or null if work must wait until the whole log is applied. */
+  #pipelineEnd: Index | null = null;
+  /** The index of the last entry that was the machine's own, such as a timer's. */
+  #ownEnd: Index = 0;
+  /** The session requests that this leader has appended, and the session table has not seen yet. */
+  #unappliedRequests: LoggedRequest[] = [];
   #handedOverAt = Number.NEGATIVE_INFINITY;
   /** A process that a termination may have damaged gives up leadership only once, because every member may be in that state. */
   #hasLeftDamaged = false;
@@ -118,16 +134,16 @@ export class Execution {
     for (const command of commands) this.#queuedBytes += sign * command.length;
   }
 
-  /** When `step` should be called next. `hasLocal` is true if commands are waiting on this node. */
+  /** When `step` should be called next. `hasLocal` is true if the admission window admits a command of this node. */
   deadline(hasLocal: boolean): Micros {
     const leader = this.#leader;
     if (this.#migrations.hasFinished) return 0;
     if (!this.#mayAppend) return leader !== null || this.#queue.length > 0 ? 0 : NEVER;
-    if (!this.#mayRun) return NEVER;
-    if (this.#steps !== null) return 0;
-    if (!this.#isCaughtUp) return NEVER;
-    if (leader === null || hasLocal || this.#queue.length > 0) return 0;
-    const idleMs = leader.idleMs();
+    if (!this.#mayRun || !this.#knowsState) return NEVER;
+    if (this.#steps !== null || leader === null || hasLocal || this.#queue.length > 0) return 0;
+    // Due timers join any batch, but start at most one per round trip.
+    if (this.#parts.raft.lastApplied < this.#ownEnd) return NEVER;
+    const idleMs = leader.idleMs(!this.#isCaughtUp);
     if (idleMs === Number.POSITIVE_INFINITY) return NEVER;
     return idleMs <= 0 ? 0 : this.#parts.group.clock.now() + Math.ceil(Math.min(idleMs, MAX_IDLE_MS) * 1000);
   }
@@ -144,6 +160,15 @@ export class Execution {
   get #isCaughtUp(): boolean {
     const { raft, runner } = this.#parts;
     return raft.lastApplied === raft.lastLogIndex && !runner.isBusy;
+  }
+
+  /** Whether commands can run on the state at the end of the log. A damaged leader lets its pipeline drain, so that it can leave. */
+  get #knowsState(): boolean {
+    const { raft, runner } = this.#parts;
+    if (this.#isCaughtUp) return true;
+    // While entries are applied in steps, the session table is ahead of `lastApplied`.
+    if (this.#pipelineEnd !== raft.lastLogIndex || runner.isBusy || this.#mustLeave) return false;
+    return this.#leader?.mayRunAhead() === true;
   }
 
   /** Starts or continues a batch. `takeLocal` removes and returns the commands that are waiting on this node. */
@@ -163,11 +188,13 @@ export class Execution {
       return this.#abandon(raft.transferring ? "transferring" : "notLeader");
     }
     this.#leader ??= this.#lead();
+    if ((this.#unappliedRequests[0]?.index ?? NEVER) <= raft.lastApplied)
+      this.#unappliedRequests = this.#unappliedRequests.filter(({ index }) => index > raft.lastApplied);
     if (this.#steps === null && this.deadline(hasLocal) === 0)
-      this.#steps = this.#run(this.#leader.begin(), hasLocal ? takeLocal : null);
+      this.#steps = this.#run(this.#leader.begin(!this.#isCaughtUp), hasLocal ? takeLocal : null);
     if (this.#steps === null) return;
     const start = group.clock.now();
-    while (this.#steps !== null && group.clock.now() - start < SLICE_MICROS && this.#mayRun)
+    while (this.#steps !== null && group.clock.now() - start < SLICE_MICROS && this.#mayRun && this.#knowsState)
       if (this.#steps.next().done === true) this.#steps = null;
     this.#migrations.worked(group.clock.now() - start);
   }
@@ -217,9 +244,12 @@ export class Execution {
     this.#requests.push(request);
   }
 
-  /** Drops the batch in progress. Nothing of it was appended, so its commands can be executed again. */
+  /** Drops the batch in progress. Its remaining requests were not appended, so their commands can be executed again. */
   #abandon(refusal: ProposeRefusal): void {
     this.#leader = null;
+    this.#pipelineEnd = null;
+    this.#ownEnd = 0;
+    this.#unappliedRequests = [];
     this.#steps = null;
     for (const request of this.#requests.splice(0)) request.respond({ refusal });
   }
@@ -242,7 +272,7 @@ export class Execution {
     const entries =
       batch.commands === "log" ? requests.map(({ commands }) => commands) : yield* this.#execute(batch, isNewlyDamaged);
     if (batch.isBroken()) this.#abandon("notLeader");
-    else this.#append(own, entries);
+    else yield* this.#append(own, entries);
   }
 
   #choose(takeLocal: (() => Request) | null): void {
@@ -289,10 +319,11 @@ export class Execution {
 
   #jobs(): Job[] {
     const { group, runner } = this.#parts;
-    const willExecute = runner.sessions.forecast(this.#term, group.clock.now() - this.#since);
+    let willExecute: ((request: SessionRequest) => boolean) | undefined;
     const alone = (request: Request, command: Uint8Array): Job => ({ request, command, toEntry: (executed) => executed });
     const inSession = (request: Request, data: Uint8Array): Job => {
       const decoded = decodeSessionRequest(data);
+      willExecute ??= runner.sessions.forecast(this.#term, group.clock.now() - this.#since, this.#unappliedRequests);
       const isNew = decoded !== null && willExecute(decoded);
       if (decoded?.kind !== "command") return { request, command: null, toEntry: () => data };
       // A retry must not run again. Its entry remains, because the session table responds to it with the first result.
@@ -305,17 +336,41 @@ export class Execution {
   }
 
   /** Each entry depends on those before it, so once the core refuses some entries, the rest must be refused too. */
-  #append(own: readonly Uint8Array[], entries: readonly (readonly Uint8Array[])[]): void {
-    const { raft, group } = this.#parts;
-    const now = group.clock.now();
-    const first = own.length === 0 ? null : raft.propose(now, own);
+  *#append(own: readonly Uint8Array[], entries: readonly (readonly Uint8Array[])[]): Generator<undefined, void> {
+    const { raft } = this.#parts;
+    const previousEnd = raft.lastLogIndex;
+    const first = own.length === 0 ? null : yield* this.#propose(own, "command", previousEnd);
     if (first !== null && "refusal" in first) return this.#abandon(first.refusal);
+    if (first !== null) this.#ownEnd = raft.lastLogIndex;
     for (const each of entries) {
       const request = this.#requests[0] as Request;
-      const outcome = raft.propose(now, each, request.entryType);
+      const outcome = yield* this.#propose(each, request.entryType, previousEnd);
       if ("refusal" in outcome) return this.#abandon(outcome.refusal);
+      if (request.entryType === "session") this.#noteRequests(outcome.firstIndex);
       this.#requests.shift();
       request.respond(outcome);
+    }
+    this.#pipelineEnd = raft.lastLogIndex;
+  }
+
+  /** Running ahead must cause no refusal, so entries that do not fit beside earlier batches wait until those are applied. */
+  *#propose(entries: readonly Uint8Array[], type: ProposedType, previousEnd: Index): Generator<undefined, ProposeOutcome> {
+    const { raft, group } = this.#parts;
+    for (;;) {
+      const outcome = raft.propose(group.clock.now(), entries, type);
+      if (!("refusal" in outcome) || outcome.refusal !== "overloaded" || raft.lastApplied >= previousEnd) return outcome;
+      this.#pipelineEnd = null;
+      yield;
+    }
+  }
+
+  /** Reads the requests back from the log, because their stamps decide which sessions expire. */
+  #noteRequests(firstIndex: Index): void {
+    const { raft } = this.#parts;
+    for (let index = firstIndex; index <= raft.lastLogIndex; index += 1) {
+      const stamp = readStamp((raft.entryAt(index) as Entry).data);
+      const request = stamp === null ? null : decodeSessionRequest(stamp.request);
+      if (stamp !== null && request !== null) this.#unappliedRequests.push({ index, ledFor: stamp.ledFor, request });
     }
   }
 }

@@ -40,6 +40,13 @@ export interface SessionStep {
   finish(result: Uint8Array | undefined): SessionReply;
 }
 
+/** A request in the log, with its entry's stamp. */
+export interface LoggedRequest {
+  readonly index: Index;
+  readonly ledFor: Micros;
+  readonly request: SessionRequest;
+}
+
 /** A command that was executed. */
 interface Executed {
   readonly index: Index;
@@ -103,25 +110,26 @@ export class SessionTable {
   }
 
   /**
-   * Returns a function that predicts, for each request that a leader is about to append after this table's last entry, whether its
-   * command will be executed. It runs the first pass on copies of the sessions. `ledFor` must not exceed the entries' stamp. The
-   * prediction is wrong only for a session that expires in between.
+   * Returns a function that predicts, for each request that a leader is about to append, whether its command will be executed. It
+   * runs the first pass on copies of the sessions, starting with `unapplied`: the requests of this term that follow the table's last
+   * entry. `ledFor` must not exceed the new entries' stamp. The prediction is wrong only for a session that expires in between.
    */
-  forecast(term: Term, ledFor: Micros): (request: SessionRequest) => boolean {
+  forecast(term: Term, ledFor: Micros, unapplied: readonly LoggedRequest[] = []): (request: SessionRequest) => boolean {
     const copy = Object.assign(new SessionTable(), { time: this.time, term: this.term, termBegan: this.termBegan });
     const copied = new Set<Index>();
-    return (request) => {
-      // No client knows the ID of a session before its entry is applied.
-      if (request.kind === "open") return false;
-      const session = copied.has(request.session) ? undefined : this.sessions.get(request.session);
+    const decide = (request: SessionRequest, index: Index, stamp: Micros): boolean => {
+      const session = request.kind === "open" || copied.has(request.session) ? undefined : this.sessions.get(request.session);
       if (session !== undefined) {
         copied.add(session.id);
         copy.sessions.set(session.id, { ...session, executed: new Map(session.executed) });
         copy.#expiresAt(expiryOf(session));
       }
-      copy.#passTime(term, ledFor);
-      return copy.#decide({ index: 0, term }, request).command !== null;
+      copy.#passTime(term, stamp);
+      return copy.#decide({ index, term }, request).command !== null;
     };
+    for (const logged of unapplied) decide(logged.request, logged.index, logged.ledFor);
+    // No client knows the ID of a session before its entry is committed.
+    return (request) => request.kind !== "open" && decide(request, 0, ledFor);
   }
 
   #decide(entry: LogPosition, request: SessionRequest): SessionStep {

@@ -1,0 +1,214 @@
+/** A leader runs batches ahead of its applied state. The simulator and the differential tests cover random pipelines. */
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { defineMachine } from "../../src/index.js";
+import { addToOverlays } from "../../src/machine/drafts/overlay.js";
+import { StagedBacklog } from "../../src/machine/versioned/staged-backlog.js";
+import { submitProposal } from "../../src/runtime/group/requests.js";
+import type { SessionRequest } from "../../src/runtime/group/sessions/request.js";
+import { SessionTable } from "../../src/runtime/group/sessions/table.js";
+import { SeededRandom } from "../../src/sim/index.js";
+import { VirtualNodes } from "../runtime/virtual-nodes.js";
+import { distantCluster, ROUND_TRIP_MS } from "./distant.js";
+import { LocalLeader, replayed } from "./local.js";
+
+afterEach(() => void vi.restoreAllMocks());
+
+const range = (length: number, first = 1): number[] => Array.from({ length }, (_, index) => first + index);
+
+const counterOf = (version: number, onAdd = (): void => undefined) =>
+  defineMachine({
+    version,
+    strict: true,
+    initial: { count: 0, rung: [] as string[], queue: range(300, -299).map((id) => ({ id, next: id + 1 })) },
+    migrations: version === 1 ? {} : { 2: (state: { rung: string[] }) => void state.rung.push("migrated") },
+    limits: { timers: 2 },
+    commands: {
+      /** Returns the new count only if a long queue, which keeps moving, agrees with it. */
+      add(state) {
+        onAdd();
+        const id = state.queue.at(-1)?.next ?? 0;
+        state.queue.push({ id, next: id + 1 });
+        return ++state.count === id && state.queue.shift()?.id === id - 300 ? id : -1;
+      },
+      echo: (_state, bytes: number) => "x".repeat(bytes),
+      ring: (state, name: string) => void state.rung.push(name),
+      set(_state, delayMs: number, name: string): number {
+        return this.after(delayMs, "ring", name);
+      },
+      cancel(_state, id: number): boolean {
+        return this.cancelTimer(id);
+      },
+      tick(state): void {
+        state.rung.push("tick");
+        this.after(0, "tick");
+      },
+    },
+  });
+const counter = counterOf(1);
+const add = counter.prepare("add");
+
+/** Calls `call` every 5 ms, so that the log is never fully applied. */
+async function steadily<Result>(cluster: { advance(ms: number): Promise<void> }, count: number, call: () => Promise<Result>) {
+  const calls: Promise<Result>[] = [];
+  while (calls.push(call()) < count) await cluster.advance(5);
+  return calls;
+}
+
+describe("under steady writes", () => {
+  test.each([false, true])("each takes one round trip, even beside a recurring timer (session: %s)", async (hasSession) => {
+    const { cluster, leader } = await distantCluster(counter);
+    const client = counter.client(leader, hasSession ? { session: await leader.openSession() } : {});
+    await client.tick();
+    const calls = await steadily(cluster, 60, async () => {
+      const start = cluster.now;
+      return { count: await client.add(), ms: cluster.now - start };
+    });
+    const { count, rung } = await client.read((state) => state, { consistency: "stale" });
+    expect(count).toBeLessThanOrEqual(60 - ROUND_TRIP_MS / 5);
+    expect(rung.length).toBeOneOf([9, 10, 11]);
+    const results = await Promise.all(calls);
+    expect(results.map((each) => each.count)).toEqual(range(60));
+    // The virtual disk has an occasional slow sync.
+    expect(results.map(({ ms }) => ms).sort((one, other) => one - other)[54]).toBeLessThanOrEqual(1.1 * ROUND_TRIP_MS);
+  });
+
+  test("leadership can be transferred", async () => {
+    const { cluster, leader, follower } = await distantCluster(counter);
+    const client = counter.client(leader);
+    const before = await steadily(cluster, 10, client.add);
+    const transfer = leader.transferLeadership({ to: follower.id });
+    const after = await steadily(cluster, 30, client.add);
+    expect(follower.status().role).toBe("leader");
+    await transfer;
+    expect(await Promise.all([...before, ...after])).toEqual(range(40));
+  });
+
+  test("entries that exceed maxPendingBytes only together wait instead of being refused", async () => {
+    const { cluster, leader } = await distantCluster(counter, { nodeOptions: { maxEntryBytes: 8192, maxPendingBytes: 8192 } });
+    const results = await Promise.all(await steadily(cluster, 3, () => counter.client(leader).echo(5000)));
+    expect(results.map(({ length }) => length)).toEqual([5000, 5000, 5000]);
+  });
+});
+
+test("a batch that takes several turns sees each entry once, although some are applied meanwhile", () => {
+  const random = new SeededRandom(1);
+  const cluster: VirtualNodes = new VirtualNodes(["a", "b", "c"], {}, (name) => ({
+    stateMachine: counterOf(1, () => {
+      if (!random.chance(200)) return;
+      cluster.node(name).clock.jump(10_000);
+      cluster.node(name).clock.takes(500);
+    }) as never,
+  }));
+  const { host } = cluster.node(cluster.lead());
+  const results: unknown[] = [];
+  for (let call = 0; call < 400; call += 1) {
+    submitProposal(host, add.command, 60_000, (error, done) => results.push(error ?? add.decode(done?.result as Uint8Array)));
+    if (random.chance(100)) cluster.run(1);
+  }
+  cluster.until("the calls have ended", () => results.length === 400);
+  expect(results).toEqual(range(400));
+});
+
+describe("a pipeline", () => {
+  const members = () => [{ name: "a", code: { version: 1, allowed: 1, entryFormat: 2 } }];
+  const start = () => new LocalLeader(counter, undefined, { maxEntryBytes: 2 ** 21, members }).settle();
+  const set = (delayMs: number, name: string) => counter.prepare("set", delayMs, name).command;
+
+  test("ends once an entry is lost, as that of an expired session is, and its timers fire again", () => {
+    const now = vi.spyOn(Date, "now").mockReturnValue(0);
+    const running = start();
+    running.run([set(10, "due")]);
+    running.batch([add.command]);
+    now.mockReturnValue(10);
+    const [, result] = running.apply(running.batch([add.command], true));
+    expect(() => add.decode(result as Uint8Array)).toThrow(expect.objectContaining({ outcome: "not-executed" }));
+    expect(running.leader.mayRunAhead()).toBe(false);
+    running.run([add.command]);
+    expect(running.machine.state).toMatchObject({ count: 1, rung: ["due"] });
+  });
+
+  test("fires timers in the order of their deadlines, even if the earlier one is not applied yet", () => {
+    const now = vi.spyOn(Date, "now").mockReturnValue(0);
+    const running = start();
+    running.run([set(10, "second")]);
+    const entries = running.batch([set(5, "first")]);
+    now.mockReturnValue(10);
+    expect(running.leader.idleMs(true)).toBe(Number.POSITIVE_INFINITY);
+    running.apply([...entries, ...running.batch([add.command], true)]);
+    expect(running.settle().machine.state.rung).toEqual(["first", "second"]);
+  });
+
+  test("numbers timers consecutively, and does not count canceled ones toward the limit", () => {
+    const commands = range(30).flatMap((id) => [set(60_000, "never"), counter.prepare("cancel", id).command]);
+    const results = start().pipelined(commands, new SeededRandom(1));
+    expect(results.map((result) => add.decode(result as Uint8Array))).toEqual(range(30).flatMap((id) => [id, true]));
+  });
+
+  test("drains for a migration, and nothing runs ahead of that, even if a member leaves", () => {
+    const next = counterOf(2);
+    const code = { version: 2, allowed: 1 };
+    const running = new LocalLeader(next, replayed(next, start().log), { members: () => [{ name: "b", code }] });
+    const entries = running.batch([add.command]);
+    expect(running.leader.mayRunAhead()).toBe(true);
+    code.allowed = 2;
+    expect(running.leader.mayRunAhead()).toBe(false);
+    running.apply(entries);
+    const migration = running.batch();
+    code.allowed = 1;
+    expect(() => running.leader.begin(true)).toThrow("a batch runs ahead only of an open pipeline");
+    running.apply(migration);
+    expect(running.machine.state).toMatchObject({ count: 1, rung: ["migrated"] });
+  });
+
+  test("stops growing at 1 MiB", () => {
+    const running = start();
+    const { command } = counter.prepare("echo", 600_000);
+    const first = running.batch([command]);
+    running.batch([command], true);
+    expect(running.leader.mayRunAhead()).toBe(false);
+    running.apply(first);
+    expect(running.leader.mayRunAhead()).toBe(true);
+  });
+
+  test("of many tiny batches is rebuilt in linear time", () => {
+    const running = start();
+    const entries = running.batch(range(200).map(() => add.command));
+    const record = vi.spyOn(StagedBacklog.prototype, "record");
+    for (let step = 0; step < 200; step += 1) {
+      running.apply(entries.splice(0, 1));
+      while (entries.length < 200 && running.leader.mayRunAhead()) entries.push(...running.batch([add.command], true));
+      expect(entries.length).toBeGreaterThan(175);
+    }
+    expect(record.mock.calls.length).toBeLessThan(20 * 200);
+  });
+
+  test("asserts that its entries fit the applied state", () => {
+    const running = start();
+    running.batch([add.command]);
+    new LocalLeader(counter, running.machine).run([add.command]);
+    expect(() => running.leader.mayRunAhead()).toThrow("only a pipeline's own entries change its base");
+    const change = { path: ["missing"], deleted: [], members: [], length: 0 };
+    expect(() => addToOverlays(new Map(), {}, change)).toThrow("an unapplied change has a container");
+  });
+});
+
+test("the session forecast replays unapplied requests at the times of their stamps", () => {
+  const open: SessionRequest = { kind: "open", expireAfter: 100, maxSessions: 1, maxRequests: 9, maxResultBytes: 9 };
+  const call = (sequence: number): SessionRequest => ({
+    kind: "command",
+    session: 1,
+    sequence,
+    lowestWaiting: 1,
+    command: add.command,
+  });
+  const forecast = (firstCallAt: number, now: number) =>
+    [call(1), call(2)].map(
+      new SessionTable().forecast(1, now, [
+        { index: 1, ledFor: 0, request: open },
+        { index: 2, ledFor: firstCallAt, request: call(1) },
+      ]),
+    );
+  expect(forecast(90, 190)).toEqual([false, true]);
+  expect(forecast(90, 191)).toEqual([false, false]);
+  expect(forecast(101, 102)).toEqual([false, false]);
+});
