@@ -54,15 +54,20 @@ export function sourceFile(path) {
   return `${path.replace(/(^|\/)\./g, "$1")}.html`;
 }
 
-/** One group for each section of the manual's index, with the pages that it lists. */
+/** @param {string} markdown */
+function sidebarLinks(markdown) {
+  return [...markdown.matchAll(/\[([^\]]+)\]\((\/[^)]+)\.md\)/g)].map(([, text, path = ""]) => ({
+    text,
+    link: path.replace(/index$/, ""),
+  }));
+}
+
+/** One group for each section of the manual's index, with the pages that it lists. Those after "More:" are folded. */
 export function sidebar() {
   const [, ...sections] = convert("docs/README.md").markdown.split(/^## /m);
-  return sections.map((section) => ({
-    text: section.slice(0, section.indexOf("\n")),
-    collapsed: true,
-    items: [...section.matchAll(/\[([^\]]+)\]\((\/[^)]+)\.md\)/g)].map(([, text, path = ""]) => ({
-      text,
-      link: path.replace(/index$/, ""),
-    })),
-  }));
+  return sections.map((section) => {
+    const [main = "", ...rest] = section.split(/^More:/m);
+    const folded = rest.map((more) => ({ text: "More", collapsed: true, items: sidebarLinks(more) }));
+    return { text: section.slice(0, section.indexOf("\n")), collapsed: true, items: [...sidebarLinks(main), ...folded] };
+  });
 }

@@ -5,6 +5,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { listFiles } from "./repository-files.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const PAGES = [
@@ -29,6 +30,19 @@ test.each(PAGES)("%s links only to files that exist", (page) => {
 test("the index lists every page of the manual", () => {
   const listed = linked("docs/README.md");
   expect(PAGES.filter((page) => /^docs\/(?!api\/).+\//.test(page) && !listed.includes(page))).toEqual([]);
+});
+
+test("the pages that messages and comments name exist", () => {
+  const sources = listFiles(/^packages\/[^/]+\/src\/.*\.tsx?$/).map((path) => readFileSync(join(ROOT, path), "utf8"));
+  const named = sources.flatMap((text) => text.match(/\bdocs\/[\w/-]+\.md/g) ?? []);
+  expect(named).toContain("docs/guides/disaster.md");
+  expect(named.filter((page) => !PAGES.includes(page))).toEqual([]);
+});
+
+test("the pages that the messages of releases since 0.3.0 name still exist", () => {
+  const guides = "checker data-directories disaster discovery divergence membership migrating operating security tls".split(" ");
+  const named = [...guides.map((name) => `docs/guides/${name}.md`), "docs/reference/command-line.md"];
+  expect(named.filter((page) => !PAGES.includes(page))).toEqual([]);
 });
 
 /** The anchors that GitHub generates from a page's headings. */

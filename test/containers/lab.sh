@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs Docker and a three-node Kubernetes in unprivileged namespaces that have no uplink. See docs/internals/container-suite.md.
+# Runs Docker and a three-node Kubernetes in unprivileged namespaces that have no uplink. See docs/internals/test-suites.md.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 : "${LAB_DIR:?set LAB_DIR to a directory for the lab}"

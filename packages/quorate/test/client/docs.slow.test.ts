@@ -7,19 +7,21 @@ import { freePorts, Processes } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 import { examplesIn, promised, runProgram } from "./page-program.js";
 
+/** Opens the store that the other guides use. */
+const [OPENING = ""] = examplesIn("docs/guides/embedding.md");
+
 /** The examples in the doc comments of the store's methods, after the guide's opening lines. */
 function docCommentExamples(): readonly string[] {
   const examples = examplesIn("packages/quorate/src/client/store.ts").map((example) => example.replace(/^ *\* ?/gm, ""));
-  return [examplesIn("docs/guides/store.md")[0] ?? "", ...examples];
+  return [OPENING, ...examples];
 }
 
-/** The first of these guides opens the store that the others use. */
-const STORE_GUIDES = ["store", "keys", "watches", "locks", "connecting", "shutdown"].map((name) => `docs/guides/${name}.md`);
+const STORE_GUIDES = ["keys", "watches", "locks", "connecting", "shutdown"].map((name) => `docs/guides/${name}.md`);
 
 test.concurrent.each([
-  ["the store's guides", STORE_GUIDES.flatMap(examplesIn), 13],
-  ["docs/guides/jobs.md", examplesIn("docs/guides/jobs.md"), 3],
-  ["docs/guides/recipes.md", ["docs/guides/store.md", "docs/guides/recipes.md"].flatMap(examplesIn), 5],
+  ["the store's guides", [OPENING, ...STORE_GUIDES.flatMap(examplesIn)], 13],
+  ["docs/guides/jobs.md", examplesIn("docs/guides/jobs.md"), 4],
+  ["docs/guides/recipes.md", [OPENING, ...examplesIn("docs/guides/recipes.md")], 5],
   ["the store's doc comments", docCommentExamples(), 11],
 ])("every example of %s compiles, runs, and prints what it says", async (_, [opening = "", ...examples], count) => {
   const imports = examples.flatMap((example) => example.match(/^import .*$/gm) ?? []);
@@ -40,8 +42,7 @@ function hasZod(): boolean {
 
 test.skipIf(!hasZod())("the example of a schema runs, and prints what it says", async () => {
   const [, example = ""] = /```js\n(import { z }.*?)```/s.exec(readFileSync(join(ROOT, "docs/guides/keys.md"), "utf8")) ?? [];
-  const [opening] = examplesIn("docs/guides/store.md");
-  expect(await runProgram(`import { json } from "quorate";\n${opening}${example}await store.close();`)).toEqual(
+  expect(await runProgram(`import { json } from "quorate";\n${OPENING}${example}await store.close();`)).toEqual(
     promised(example),
   );
 });

@@ -127,7 +127,7 @@ test("a linearizable read without a quorum is counted, and a stale one is not", 
 });
 
 test("the metrics that the manual lists as absent are not exported", async () => {
-  const page = readFileSync(new URL("../../../../docs/reference/etcd-differences.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/reference/etcd-compatibility.md", import.meta.url), "utf8");
   const absent = /\| Absent metrics \|.*?\n\n/s.exec(page)?.[0].match(/(?<=`)\w+(?=\*?`)/g) ?? [];
   expect(absent).toContain("go_");
   expect([...(await scrape()).keys()].filter((sample) => absent.some((name) => sample.startsWith(name)))).toEqual([]);

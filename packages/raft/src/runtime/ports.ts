@@ -189,6 +189,9 @@ export interface Objection {
 /**
  * The network port. Each node dials every peer once per channel, and sends only on connections that it dialed. The accepting side
  * only responds to the handshake. A link can therefore fail in one direction, and simultaneous dials need no tie-break.
+ *
+ * A transport must deliver each payload at most once, so it must not resend after a reconnect. A leader that has restarted cannot
+ * recognize a duplicate of a forwarded command, and executes it again unless the command has a session.
  */
 export interface Transport {
   /**

@@ -1,4 +1,4 @@
-/** The intended differences from etcd. docs/reference/etcd-differences.md gives the reason for each. */
+/** The intended differences from etcd. docs/reference/etcd-compatibility.md gives the reason for each. */
 import { Election } from "../../../src/protocol/gen/election_pb.js";
 import { KV } from "../../../src/protocol/gen/kv_pb.js";
 import { Lock } from "../../../src/protocol/gen/lock_pb.js";
