@@ -3,7 +3,7 @@ import dns from "node:dns";
 import { type ClientHttp2Session, connect as connectHttp2, type ServerHttp2Session } from "node:http2";
 import { connect } from "quorate";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { CallCode, RemoteChannel, Store, text } from "../../src/client/index.js";
+import { CallCode, Endpoint, RemoteChannel, Store, text } from "../../src/client/index.js";
 import { openSingle } from "../server/single.js";
 import { type Handler, mockServer, refuse, relay, succeed } from "./mock-server.js";
 
@@ -129,6 +129,44 @@ test("a server that freezes with writes pending fails them, and does not crash t
   // The old connection's timer must be gone: a ping on its destroyed session would throw.
   expect(vi.getTimerCount()).toBe(0);
   expect(await store.revision()).toBe(7);
+});
+
+/** A channel with a working connection through each of `count` relays. */
+async function connectedThrough(count: number) {
+  fakeIntervals();
+  const servers = await Promise.all(Array.from({ length: count }, () => mockServer(succeed)));
+  const fronts = await Promise.all(servers.map(({ port }) => relay(port)));
+  const endpoints = fronts.map(({ address }) => new Endpoint(address, { connectTimeoutMs: 30_000 }));
+  const channel = new RemoteChannel(endpoints);
+  onTestFinished(() => channel.close());
+  const call = (timeoutMs: number): Promise<string> =>
+    channel.unary("/call", new Uint8Array(1), { timeoutMs }).then(
+      () => "ok",
+      (error: Error) => error.message,
+    );
+  while (servers.some(({ requests }) => requests === 0)) await call(30_000);
+  return { fronts, endpoints, call };
+}
+
+test.each([
+  [3, 3000, "no response within"],
+  [1, 3000, "no response within"],
+  [3, 6000, "stopped responding"],
+])("if a NAT forgets %i connections, the attempt after %i ms of silence uses a new one", async (count, silenceMs, failure) => {
+  const { fronts, call } = await connectedThrough(count);
+  for (const front of fronts) front.freeze();
+  const first = call(failure === "stopped responding" ? 30_000 : 1);
+  vi.advanceTimersByTime(silenceMs);
+  expect(await first).toContain(failure);
+  expect(await call(10_000)).toBe("ok");
+});
+
+test("a short timeout casts no doubt on idle connections", async () => {
+  const { fronts, endpoints, call } = await connectedThrough(3);
+  vi.advanceTimersByTime(10_000);
+  for (const front of fronts) front.freeze();
+  expect(await call(1)).toContain("no response within");
+  expect(endpoints.filter(({ isHealthy }) => isHealthy)).toHaveLength(2);
 });
 
 test("silence after GOAWAY is noticed", async () => {

@@ -8,6 +8,7 @@ import { CLIENT_LOGIN } from "./client-login.js";
 import { CLIENT_RECIPES } from "./client-recipes.js";
 import { CLIENT_SESSIONS } from "./client-sessions.js";
 import { CLIENT_SIMULATION } from "./client-simulation.js";
+import { CLIENT_TRANSPORT } from "./client-transport.js";
 import { CLIENT_WATCHES } from "./client-watches.js";
 import { CONSOLE } from "./console.js";
 import { EMBEDDED } from "./embedded.js";
@@ -49,6 +50,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_RECIPES,
   ...CLIENT_SESSIONS,
   ...CLIENT_SIMULATION,
+  ...CLIENT_TRANSPORT,
   ...CLIENT_WATCHES,
   ...CONSOLE,
   ...EMBEDDED,

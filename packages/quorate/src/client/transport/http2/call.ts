@@ -88,9 +88,9 @@ export class GrpcCall {
     if (!this.#stream.destroyed && !this.#stream.writableEnded) this.#stream.write(frame(message));
   }
 
-  sendLast(message: Uint8Array, isWrite: boolean): void {
+  sendLast(message: Uint8Array, isOrdered: boolean): void {
     this.isLongLived = false;
-    this.#host.uploads.send(this.#stream, frame(message), isWrite, () => this.#listener.heard?.());
+    this.#host.uploads.send(this.#stream, frame(message), isOrdered, () => this.#listener.heard?.());
   }
 
   /** Ends the call and notifies the listener. A null error means status OK. */

@@ -4,6 +4,8 @@
  */
 import { type ClientHttp2Session, connect, constants } from "node:http2";
 import type { Socket } from "node:net";
+import { Lease } from "../../../protocol/gen/lease_pb.js";
+import { pathOf } from "../../../protocol/rpc.js";
 import { CallCode, CallError, type StreamListener } from "../channel.js";
 import { type CallHost, GrpcCall, type Http2Call, requestHeaders } from "./call.js";
 import { describeConnectionError, withPortHint } from "./connection-errors.js";
@@ -14,6 +16,8 @@ const TICK_MS = 500;
 /** After this much silence, a server with open calls is pinged. */
 const PING_AFTER_MS = 1500;
 const PING_TIMEOUT_MS = 3000;
+/** If a call times out after this much silence, the connection is suspected instead of the call: a ping would have ended the silence. */
+const SUSPECT_AFTER_MS = PING_AFTER_MS + TICK_MS;
 /** etcd closes connections that ping more often than every 5 s. */
 const MIN_PING_INTERVAL_MS = 6000;
 /**
@@ -27,10 +31,14 @@ const DRAIN_SILENCE_MS = 10_000;
  */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 1024 * 1024;
+/** RFC 9113, 6.5.2. */
+const DEFAULT_WINDOW_BYTES = 65_535;
 /** How much memory Node.js may use for a connection, in MB. */
 const SESSION_MEMORY_MB = 1024;
 /** Stream IDs have 31 bits and are never reused (RFC 9113, 5.1.1). A busy client exhausts them within days. */
 const LAST_STREAM_ID = 2 ** 31 - 1;
+/** The only write that may overtake others. A revocation may not, because it deletes the keys that earlier writes attach. */
+const LEASE_GRANT = pathOf(Lease.method.leaseGrant);
 
 export interface CallSettings {
   readonly path: string;
@@ -53,8 +61,10 @@ export class Connection implements CallHost {
   /** The server may have refused the certificate (ask-refusal.ts). Node.js reports that as a protocol error, and Bun as a GOAWAY. */
   mayBeRefused = false;
   isLeader = false;
-  /** A call timed out, and nothing has arrived since. */
+  /** A call timed out or the connection is in doubt, and nothing has arrived since. */
   isSilent = false;
+  /** Called when the whole connection seems to have stopped responding, once per silence. */
+  onSuspected: (() => void) | null = null;
   readonly uploads = new Uploads();
 
   readonly #socket: Socket;
@@ -70,6 +80,9 @@ export class Connection implements CallHost {
   #pingAgeMs: number | null = null;
   #lastPingAt = Number.NEGATIVE_INFINITY;
   #bytesRead = 0;
+  /** Like `#silenceMs`, but includes the time without calls. */
+  #quietMs = 0;
+  #isSuspected = false;
 
   constructor(url: string, socket: Socket, connectTimeoutMs: number) {
     this.#socket = socket;
@@ -98,6 +111,13 @@ export class Connection implements CallHost {
     const ticks = setInterval(() => this.#tick(), TICK_MS).unref();
     session.once("connect", () => {
       if (!session.destroyed) session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
+      const connectedAt = performance.now();
+      session.once("localSettings", () => {
+        this.uploads.roundTripTicks = (performance.now() - connectedAt) / TICK_MS;
+      });
+    });
+    session.on("remoteSettings", ({ initialWindowSize = DEFAULT_WINDOW_BYTES }) => {
+      this.uploads.windowBytes = initialWindowSize;
     });
     session.on("goaway", (code: number) => {
       this.mayBeRefused ||= code === constants.NGHTTP2_INADEQUATE_SECURITY;
@@ -114,6 +134,11 @@ export class Connection implements CallHost {
 
   get acceptsCalls(): boolean {
     return !this.#isDraining && !this.#session.closed && !this.#session.destroyed;
+  }
+
+  /** Nothing recent shows that the connection works. */
+  get isQuiet(): boolean {
+    return this.#quietMs >= PING_AFTER_MS;
   }
 
   open({ path, needsLeader, isBackground, isWrite = false, token }: CallSettings, listener: StreamListener): Http2Call {
@@ -146,20 +171,23 @@ export class Connection implements CallHost {
         this.#progress.sent(tracked);
         call.send(message);
       },
-      sendLast: (message) => call.sendLast(message, isWrite),
+      sendLast: (message) => call.sendLast(message, isWrite && path !== LEASE_GRANT),
       pause: () => stream.pause(),
       resume: () => stream.resume(),
       cancel: (reason) => {
         if (reason === "silent") this.isSilent = true;
         call.cancel();
         forget();
+        if (reason === "silent" && this.#silenceMs >= SUSPECT_AFTER_MS) this.#suspect();
       },
     };
   }
 
   onActivity(): void {
     this.#silenceMs = 0;
+    this.#quietMs = 0;
     this.isSilent = false;
+    this.#isSuspected = false;
   }
 
   /**
@@ -201,6 +229,7 @@ export class Connection implements CallHost {
     // During a large upload, the ping waits behind the data. The server's window updates show that it is alive.
     const isMoving = this.uploads.tick() || this.#socket.bytesRead !== this.#bytesRead;
     this.#silenceMs = isMoving ? 0 : this.#silenceMs + TICK_MS;
+    this.#quietMs = isMoving ? 0 : this.#quietMs + TICK_MS;
     this.#bytesRead = this.#socket.bytesRead;
     this.#progress.tick(isMoving);
     if (this.#pingAgeMs !== null) this.#pingAgeMs += TICK_MS;
@@ -208,8 +237,16 @@ export class Connection implements CallHost {
     const isDead = this.#session.closed
       ? this.#silenceMs >= DRAIN_SILENCE_MS
       : Math.min(this.#pingAgeMs ?? 0, this.#silenceMs) >= PING_TIMEOUT_MS;
-    if (isDead) this.destroy(new Error("the server stopped responding"));
-    else if (this.#needsPing()) this.#ping();
+    if (isDead) {
+      this.destroy(new Error("the server stopped responding"));
+      this.#suspect();
+    } else if (this.#needsPing()) this.#ping();
+  }
+
+  #suspect(): void {
+    if (this.#isSuspected) return;
+    this.#isSuspected = true;
+    this.onSuspected?.();
   }
 
   #needsPing(): boolean {

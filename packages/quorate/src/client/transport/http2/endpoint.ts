@@ -57,6 +57,8 @@ export class Endpoint {
   failure = "no connection has been attempted yet";
   /** The server's reason, if it refused this client's certificate in the latest attempt to connect. */
   refusal: string | null = null;
+  /** Called when the current connection seems to have stopped responding. */
+  onSuspected: (() => void) | null = null;
 
   readonly #connectTimeoutMs: number;
   readonly #needsLeader: boolean;
@@ -116,6 +118,18 @@ export class Endpoint {
     if (this.#dialing !== null) return this.#dialing;
     if (this.isConnected) return Promise.resolve();
     return this.#isClosed || (!skipsBackoff && performance.now() < this.#backoffUntil) ? null : this.#redial();
+  }
+
+  /** The dial in progress. Rejects with a CallError. */
+  get dialing(): Promise<void> | null {
+    return this.#dialing;
+  }
+
+  /** Replaces the connection unless it has recently been heard from. Calls avoid it until then, or until it responds. */
+  refresh(): void {
+    if (this.#current?.isQuiet !== true || !this.isConnected) return;
+    this.#current.isSilent = true;
+    this.#redial().catch(() => undefined);
   }
 
   /** Whether the server keeps refusing the certificate, and its files have not been replaced. Further dials must then back off. */
@@ -223,6 +237,9 @@ export class Endpoint {
     this.#failedDials = 0;
     this.#current?.drain();
     this.#current = connection;
+    connection.onSuspected = () => {
+      if (connection === this.#current) this.onSuspected?.();
+    };
   }
 
   /** Asks the server that was just dialed. */

@@ -15,6 +15,7 @@ export class RemoteChannel implements Channel {
 
   constructor(endpoints: readonly Endpoint[]) {
     this.#endpoints = endpoints;
+    for (const endpoint of endpoints) endpoint.onSuspected = () => this.#refreshAfter(endpoint);
   }
 
   /** The addresses must be normalized (see address.ts). */
@@ -77,6 +78,15 @@ export class RemoteChannel implements Channel {
     for (const endpoint of this.#endpoints) endpoint.close();
   }
 
+  /**
+   * A NAT or firewall that has forgotten one connection has probably forgotten them all, and trying each in turn would outlast a
+   * call's timeout. The suspect is redialed only as a last resort, because its server may be the cause.
+   */
+  #refreshAfter(suspect: Endpoint): void {
+    const others = this.#endpoints.filter((endpoint) => endpoint !== suspect && endpoint.isConnected);
+    for (const endpoint of others.length > 0 ? others : [suspect]) endpoint.refresh();
+  }
+
   #route(call: RoutedCall, target: CallTarget): void {
     const begin = (endpoint: Endpoint): void => call.begin((listener) => endpoint.open(target, listener));
     // Fast path: if the leader is known or all endpoints are healthy, route the call synchronously.
@@ -90,8 +100,8 @@ export class RemoteChannel implements Channel {
   async #choose(redials = 0): Promise<Endpoint> {
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
     const skipsBackoff = redials > 0;
-    const dialled = this.#endpoints.flatMap((endpoint) =>
-      endpoint.isConnected ? [] : (endpoint.connect({ skipsBackoff }) ?? []),
+    const dialled = this.#endpoints.flatMap(
+      (endpoint) => (endpoint.isConnected ? endpoint.dialing : endpoint.connect({ skipsBackoff })) ?? [],
     );
     for (const each of dialled) each.catch(() => undefined);
     // A server that failed recently may have recovered, for example after an election. Trying it is quicker than waiting for a dial.
