@@ -219,10 +219,11 @@ export class Raft {
 
   /**
    * Reports that data from this member (`inbound`) or to it is moving, and may be delaying other messages. This postpones an
-   * election or a step-down, for up to ten election timeouts after the member's last message.
+   * election or a step-down, for up to ten election timeouts after the member's last message. `bytes` is how much has arrived
+   * since the previous inbound report. With it, a follower tries to replace a leader that delivers less than 96 KB per election timeout.
    */
-  signOfLife(now: Micros, id: MemberId, direction: "inbound" | "outbound"): void {
-    this.#enter(now, (state) => signOfLife(state, id, direction));
+  signOfLife(now: Micros, id: MemberId, direction: "inbound" | "outbound", bytes?: number): void {
+    this.#enter(now, (state) => signOfLife(state, id, direction, bytes));
   }
 
   /** Reports that messages in flight to this member may have been lost, or that its process has gone silent. */

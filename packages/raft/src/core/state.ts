@@ -168,6 +168,10 @@ export class RaftState {
   leaderHeardAt: Micros | null = null;
   /** The latest sign of life from the leader or, while there is none, from any peer (election/signs-of-life.ts). */
   signOfLifeAt: Micros = Number.NEGATIVE_INFINITY;
+  /** The leader's partial data since it last counted as a sign of life. Null after a complete message (election/slow-leader.ts). */
+  arrival: { readonly since: Micros; bytes: number; isTrickle: boolean } | null = null;
+  /** The leader that this server recently gave up on because its data arrived too slowly, and how often it did. */
+  slowLeader: { readonly id: MemberId; readonly attempts: number; readonly until: Micros } | null = null;
   /** The terms that this server has entered since it last knew a leader. */
   leaderlessTerms = 0;
   /** True on a follower that expects no heartbeats, because the group is idle (quiescence.ts). */

@@ -256,9 +256,10 @@ export interface TransportHandler {
   received(hello: PeerHello, channel: Channel, payload: Uint8Array): void;
   /**
    * On the main channel, part of a payload has arrived from this peer (`inbound`), or is known to have reached it. A transport that
-   * does not report this must deliver its queue within an election timeout.
+   * does not report this must deliver its queue within an election timeout. `bytes` is how much has arrived on the connection since
+   * the previous inbound report, including complete payloads. Without it, followers cannot detect a leader on a choked link.
    */
-  progressed?(hello: PeerHello, direction: "inbound" | "outbound"): void;
+  progressed?(hello: PeerHello, direction: "inbound" | "outbound", bytes?: number): void;
   /** An authenticated probe arrived. A null response closes its connection. If the method is absent, probes are refused. */
   probed?(request: Uint8Array, respond: (response: Uint8Array | null) => void): void;
   /** Responds to an empty probe, with which a joining node asks for the cluster ID. Null refuses the probe. */

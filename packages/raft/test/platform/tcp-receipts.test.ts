@@ -166,6 +166,7 @@ describe("between nodes", () => {
     a.say("b", "x".repeat(10_000));
     await a.until("progress", () => a.progress.size > 0);
     expect([[...a.progress], [...b.progress], b.texts]).toEqual([["b outbound"], ["a inbound"], []]);
+    expect([a.progressBytes, b.progressBytes > 4000, b.progressBytes < 5000]).toEqual([0, true, true]);
   });
 
   test("receipts are sent to a peer of version 6, but not of version 5", async () => {

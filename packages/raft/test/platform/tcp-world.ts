@@ -36,6 +36,7 @@ export class Endpoint implements TransportHandler {
   readonly openings: string[] = [];
   readonly closings: { readonly link: string; readonly reason: string; readonly refused: boolean }[] = [];
   readonly open = new Set<string>();
+  progressBytes = 0;
   readonly progress = new Set<string>();
   isListening = false;
   error: Error | null = null;
@@ -119,7 +120,8 @@ export class Endpoint implements TransportHandler {
   greet(hello: Hello): string | null {
     return hello.clusterId[0] === this.self.clusterId[0] ? null : `${hello.name} belongs to another cluster`;
   }
-  progressed({ name }: Hello, direction: string): void {
+  progressed({ name }: Hello, direction: string, bytes = 0): void {
+    this.progressBytes += bytes;
     this.progress.add(`${name} ${direction}`);
     this.#happened();
   }

@@ -80,6 +80,36 @@ export const FLOW: readonly Mutant[] = [
       replace: "progress.lastContact = now;",
     },
   ]),
+  ...bugsIn("packages/raft/src/core/election/slow-leader.ts", "sim/slow/choked", [
+    {
+      id: "CK01",
+      title: "a leader on a choked link keeps leading",
+      find: "arrival.bytes < USEFUL_BYTES * timeouts",
+      replace: "arrival.bytes < -USEFUL_BYTES",
+    },
+    {
+      id: "CK02",
+      title: "on uniformly slow links, every leader is replaced",
+      find: "bytes !== undefined && id === state.leaderId",
+      replace: "bytes !== undefined && id !== null",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/election/slow-leader.ts", "core/signs-of-life", [
+    {
+      id: "CK03",
+      title: "slow leaders are tolerated forever after the first",
+      find: "now >= state.slowLeader.until",
+      replace: "now < 0",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/process-resources.ts", "sim/slow/choked", [
+    {
+      id: "CK04",
+      title: "only some of the arriving bytes count toward the useful rate",
+      find: "total = arriving.bytes",
+      replace: "total = bytes",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/process/process-resources.ts", "sim/slow/edges", [
     {
       id: "FL29",

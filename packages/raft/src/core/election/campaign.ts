@@ -23,6 +23,7 @@ import { becomeFollower, enterTerm, noteLeaderOfTerm, resetElectionTimer, setLea
 /** The election timer ran out. */
 export function onElectionTimeout(state: RaftState): void {
   emit(state, { type: "electionTimeout", term: state.currentTerm });
+  const reason = state.arrival?.isTrickle === true ? "the leader's data arrives too slowly" : "election timeout";
   setLeader(state, null);
   if (state.repair !== null) return onRepairTimeout(state, state.repair);
   if (!mayCampaign(state)) {
@@ -32,7 +33,7 @@ export function onElectionTimeout(state: RaftState): void {
     state.electionDeadline += state.options.idleHeartbeatMicros;
     return;
   }
-  startPreVote(state, "election timeout");
+  startPreVote(state, reason);
 }
 
 /**

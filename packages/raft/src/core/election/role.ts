@@ -3,6 +3,7 @@ import { invariant } from "../invariants.js";
 import { failReads } from "../reads/read-index.js";
 import { emit, type RaftState } from "../state.js";
 import type { MemberId, Role, Term } from "../types.js";
+import { noteLeaderLost } from "./slow-leader.js";
 import { endTransfer } from "./transfer.js";
 
 /**
@@ -68,6 +69,7 @@ export function setRole(state: RaftState, role: Role, reason: string): void {
 
 export function setLeader(state: RaftState, leader: MemberId | null): void {
   if (state.leaderId === leader) return;
+  noteLeaderLost(state);
   state.leaderId = leader;
   failReads(state);
   emit(state, { type: "leaderChanged", leader, term: state.currentTerm });
@@ -113,6 +115,7 @@ export function noteLeaderContact(state: RaftState, leader: MemberId): void {
   else setLeader(state, leader);
   state.leaderGone = null;
   state.dismissed = false;
+  state.arrival = null;
   state.leaderHeardAt = state.now;
   resetElectionTimer(state);
 }

@@ -56,6 +56,8 @@ interface Connection {
   greeted: Greeted | null;
   /** A reason to reject the caller regardless of its handshake, such as an invalid certificate. Null if there is none. */
   objection: string | null;
+  /** What has arrived since the last call of `progressed`. */
+  unreportedBytes: number;
 }
 
 export class TcpListener {
@@ -167,6 +169,7 @@ export class TcpListener {
       state: "handshake",
       greeted: null,
       objection: null,
+      unreportedBytes: 0,
     };
     this.#pending.add(connection);
     const { handshakeTimeoutMs } = this.#context.settings;
@@ -320,6 +323,7 @@ export class TcpListener {
 
   #deliver(connection: Connection, { channel, hello, decoder, receipts }: Greeted, chunk: Uint8Array): void {
     receipts?.received(chunk.length);
+    connection.unreportedBytes += chunk.length;
     const payloads = decoder.push(chunk);
     // The decoder has copied the chunk. A chunk that is only part of its buffer may share it with later reads.
     if (chunk.length === chunk.buffer.byteLength) freeBuffer(chunk);
@@ -328,8 +332,10 @@ export class TcpListener {
       if (receipts === null) this.#context.noteActivity(hello.name);
       this.#context.handler.received(hello, channel, payload);
     }
-    if (channel === "main" && decoder.bufferedBytes > 0 && !isClosed(connection))
-      this.#context.handler.progressed?.(hello, "inbound");
+    if (channel === "main" && decoder.bufferedBytes > 0 && !isClosed(connection)) {
+      this.#context.handler.progressed?.(hello, "inbound", connection.unreportedBytes);
+      connection.unreportedBytes = 0;
+    }
     if (decoder.failure === null || isClosed(connection)) return;
     this.#context.warn(
       `stream ${connection.remote}`,

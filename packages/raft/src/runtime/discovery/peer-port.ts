@@ -35,7 +35,7 @@ export class PeerPort {
       opened: (peer, channel, hello) => this.#node?.opened(peer, channel, hello),
       closed: (peer, channel, reason, refused) => this.#node?.closed(peer, channel, reason, refused),
       received: (hello, channel, payload) => this.#node?.received(hello, channel, payload),
-      progressed: (hello, direction) => this.#node?.progressed?.(hello, direction),
+      progressed: (hello, direction, bytes) => this.#node?.progressed?.(hello, direction, bytes),
     });
   }
 

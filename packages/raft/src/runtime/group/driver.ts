@@ -185,9 +185,9 @@ export class Driver implements GroupLogHandler {
   }
 
   /** This only postpones deadlines, so it needs no turn. */
-  signOfLife(member: MemberId, direction: "inbound" | "outbound"): void {
+  signOfLife(member: MemberId, direction: "inbound" | "outbound", bytes?: number): void {
     const now = this.#clock.now();
-    this.#raft.signOfLife(now, member, direction);
+    this.#raft.signOfLife(now, member, direction, bytes);
     if (member === this.#raft.leaderId) this.#dispatcher.linkBusyAt = now;
   }
 

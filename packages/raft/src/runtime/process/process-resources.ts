@@ -56,8 +56,8 @@ export class ProcessResources implements TransportHandler {
   /** The groups that are running or waiting for bootstrap, starting with the first group. */
   readonly #groups = new Map<number, Group>();
   readonly #watch: SilenceWatch | null;
-  /** When the groups were last told that data is arriving on each connection. */
-  readonly #arrivingAt = new WeakMap<Hello, Micros>();
+  /** When the groups were last told that data is arriving on each connection, and how much has arrived since. */
+  readonly #arriving = new WeakMap<PeerHello, { readonly reportedAt: Micros; bytes: number }>();
   #bootstrap: StaticBootstrap | null = null;
   /** Set from the start of a member that was just imported until it has stored the IDs of the other members. */
   #imported: { readonly state: ImportedState; isStoring: boolean } | null = null;
@@ -423,12 +423,16 @@ export class ProcessResources implements TransportHandler {
     else if (decoded.kind === "message" && isRequestToLeader(decoded.message)) this.#sendNoSuchGroup(hello, decoded.group);
   }
 
-  progressed(hello: PeerHello, direction: "inbound" | "outbound"): void {
+  progressed(hello: PeerHello, direction: "inbound" | "outbound", bytes?: number): void {
+    let total: number | undefined;
     if (direction === "inbound") {
       const now = this.clock.now();
+      const arriving = this.#arriving.get(hello) ?? { reportedAt: 0, bytes: 0 };
+      arriving.bytes += bytes ?? 0;
       // A busy connection has thousands of partial frames per second.
-      if (now - (this.#arrivingAt.get(hello) ?? 0) < this.options.heartbeatIntervalMs * 1000) return;
-      this.#arrivingAt.set(hello, now);
+      if (now - arriving.reportedAt < this.options.heartbeatIntervalMs * 1000) return;
+      if (bytes !== undefined) total = arriving.bytes;
+      this.#arriving.set(hello, { reportedAt: now, bytes: 0 });
       this.#watch?.noteSignOfLife(memberOf(hello));
     }
     const member = memberOf(hello);
@@ -438,7 +442,7 @@ export class ProcessResources implements TransportHandler {
       const { raft, driver } = running;
       // The traffic of other groups must not delay the election in a group whose leader has stopped.
       if (raft.leaderId !== member || raft.quiescent || (raft.leaderHeardAt ?? 0) >= dueSince)
-        driver.signOfLife(member, direction);
+        driver.signOfLife(member, direction, total);
     }
   }
 

@@ -13,6 +13,8 @@ export interface LinkCapacity {
   readonly bytesPerSecond: readonly number[];
   /** The bandwidth that all links from one host share. Default: unlimited. */
   readonly uplinkBytesPerSecond?: number;
+  /** One host with a bandwidth of its own, which applies to its uplink and to each link to it. */
+  readonly choked?: { readonly host: string; readonly bytesPerSecond: number };
   /** The one-way delay, in addition to the random one. */
   readonly latency: Micros;
   /** How often a receiver tells the sender how much has arrived. */
@@ -26,8 +28,10 @@ export interface Flow<Note> {
   readonly packets: Packet<Note>[];
   /** How much of the first packet has left. */
   sentBytes: number;
-  /** A segment has left, and completed these packets. `isPartial` is true if it ended within the next one. */
-  departed(packets: readonly Packet<Note>[], isPartial: boolean): void;
+  /** How much has left since a segment last ended within a packet. */
+  unreportedBytes: number;
+  /** A segment has left, and completed these packets. If it ended within the next one, `progress` is the unreported bytes, and otherwise 0. */
+  departed(packets: readonly Packet<Note>[], progress: number): void;
 }
 
 const SECOND = 1_000_000;
@@ -50,11 +54,14 @@ export class VirtualLinks {
 
   #sendSegment<Note>(flow: Flow<Note>): void {
     const { from, to, packets } = flow;
-    const { bytesPerSecond = [], uplinkBytesPerSecond = Number.POSITIVE_INFINITY } = this.#capacity() ?? {};
+    const { bytesPerSecond = [], uplinkBytesPerSecond, choked } = this.#capacity() ?? {};
+    const rateAt = (host: string, usual = Number.POSITIVE_INFINITY): number =>
+      host === choked?.host ? choked.bytesPerSecond : usual;
     const link = this.#links.get(`${from} ${to}`) ?? { number: this.#links.size, freeAt: 0 };
     this.#links.set(`${from} ${to}`, link);
-    const rate = bytesPerSecond[link.number % bytesPerSecond.length] ?? Number.POSITIVE_INFINITY;
-    const maxBytes = Math.ceil(Math.min(rate, uplinkBytesPerSecond) / SEGMENTS_PER_SECOND);
+    const rate = rateAt(to, bytesPerSecond[link.number % bytesPerSecond.length]);
+    const uplinkRate = rateAt(from, uplinkBytesPerSecond);
+    const maxBytes = Math.ceil(Math.min(rate, uplinkRate) / SEGMENTS_PER_SECOND);
     let bytes = 0;
     let completed = 0;
     for (const { payload } of packets) {
@@ -67,10 +74,12 @@ export class VirtualLinks {
     }
     const now = this.#scheduler.now();
     link.freeAt = Math.max(link.freeAt, now) + (bytes * SECOND) / rate;
-    const uplinkFreeAt = Math.max(this.#uplinksFreeAt.get(from) ?? 0, now) + (bytes * SECOND) / uplinkBytesPerSecond;
+    const uplinkFreeAt = Math.max(this.#uplinksFreeAt.get(from) ?? 0, now) + (bytes * SECOND) / uplinkRate;
     this.#uplinksFreeAt.set(from, uplinkFreeAt);
     this.#scheduler.schedule(Math.max(link.freeAt, uplinkFreeAt) - now, () => {
-      flow.departed(packets.splice(0, completed), flow.sentBytes > 0);
+      const progress = flow.sentBytes > 0 ? flow.unreportedBytes + bytes : 0;
+      flow.unreportedBytes += bytes - progress;
+      flow.departed(packets.splice(0, completed), progress);
       if (packets.length > 0) this.#sendSegment(flow);
     });
   }

@@ -354,7 +354,7 @@ export class VirtualNetwork<Note = never> {
     connection.queue = [];
     // Once a connection has a flow, it keeps it, so that its order survives a change of the weather.
     const flow = this.#flows.get(connection) ?? (this.#weather.links === undefined ? null : this.#addFlow(connection));
-    if (flow === null) this.#propagate(connection, packets, false);
+    if (flow === null) this.#propagate(connection, packets, 0);
     else this.#links.send(flow, packets);
   }
 
@@ -364,8 +364,9 @@ export class VirtualNetwork<Note = never> {
       to: hostOf(connection.to.address),
       packets: [],
       sentBytes: 0,
-      departed: (packets, isPartial) => {
-        if (connection.open) this.#propagate(connection, packets, isPartial);
+      unreportedBytes: 0,
+      departed: (packets, progress) => {
+        if (connection.open) this.#propagate(connection, packets, progress);
         else flow.packets.length = 0;
       },
     };
@@ -373,7 +374,7 @@ export class VirtualNetwork<Note = never> {
     return flow;
   }
 
-  #propagate(connection: Connection<Note>, packets: readonly Packet<Note>[], isPartial: boolean): void {
+  #propagate(connection: Connection<Note>, packets: readonly Packet<Note>[], progress: number): void {
     const { scheduler } = this.#options;
     let bytes = 0;
     for (const { payload } of packets) bytes += payload.length;
@@ -389,15 +390,15 @@ export class VirtualNetwork<Note = never> {
       if (connection.stalled.length > 0 || this.isCut(connection.from.address, connection.to.address))
         return this.#stall(connection, packets);
       for (const packet of packets) this.#arrive(connection, packet);
-      if (isPartial && connection.channel === "main" && !this.#isGone(connection)) this.#reportProgress(connection);
+      if (progress > 0 && connection.channel === "main" && !this.#isGone(connection)) this.#reportProgress(connection, progress);
     });
   }
 
   /** The receiver sees a partial payload at once. The sender learns of it from a receipt (platform/tcp/receipts.ts). */
-  #reportProgress(connection: Connection<Note>): void {
+  #reportProgress(connection: Connection<Note>, bytes: number): void {
     const { from, to } = connection;
     this.onProgress?.(to.address, from.address);
-    to.handler?.progressed?.(connection.hello, "inbound");
+    to.handler?.progressed?.(connection.hello, "inbound", bytes);
     const now = this.#options.scheduler.now();
     if (now - connection.lastReceipt < (this.#weather.links?.receiptMicros ?? 0)) return;
     connection.lastReceipt = now;

@@ -14,10 +14,13 @@ import {
   type RaftNodeOptions,
   type StateMachine,
 } from "../../../src/runtime/index.js";
+import type { LinkCapacity } from "../../../src/sim/ports/virtual-links.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
 import { type VirtualProcess, VirtualWorld } from "../../runtime/virtual-world.js";
 
 accelerateCrc32c(createSimdFolder);
+
+const WEATHER = { ...FAIR_WEATHER, delayHigh: 500, maxQueueBytes: 64 * 1024 * 1024 };
 
 export interface Setting {
   readonly seed: number;
@@ -74,6 +77,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
   /** How many commands each member has run. */
   readonly executed = new Map<string, number>();
   readonly #setting: Setting;
+  readonly #links: LinkCapacity;
 
   constructor(setting: Setting) {
     super(setting.seed);
@@ -84,7 +88,8 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
     const rate = mbit * 125_000;
     const bandwidth = sharesUplink ? { bytesPerSecond: [100 * rate], uplinkBytesPerSecond: (members - 1) * rate } : {};
     const links = { bytesPerSecond: [rate], ...bandwidth, latency: roundTripMs * 500, receiptMicros: 400_000 };
-    this.network.setWeather({ ...FAIR_WEATHER, delayHigh: 500, maxQueueBytes: 64 * 1024 * 1024, links });
+    this.#links = links;
+    this.network.setWeather({ ...WEATHER, links });
     for (const name of this.names) this.add(name);
     for (const { virtualDisk } of this.processes) virtualDisk.faults.extraSyncMicros = syncMs * 1000;
     for (const name of this.names) this.start(name);
@@ -154,6 +159,12 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
       clock.pause();
       resume();
     };
+  }
+
+  /** Slows down one member's links, while the others still reach each other at full speed. */
+  choke(name: string, mbit: number): void {
+    const [host = ""] = this.at(name).address.split(":");
+    this.network.setWeather({ ...WEATHER, links: { ...this.#links, choked: { host, bytesPerSecond: mbit * 125_000 } } });
   }
 
   node(name: string, group = ""): NodeHost<StateMachine> {
