@@ -2,7 +2,7 @@
  * An HTTP/2 connection and its calls. It detects an unresponsive server, which the operating system would notice only after
  * minutes, and drains gracefully when it can accept no more calls.
  */
-import { type ClientHttp2Session, connect, constants } from "node:http2";
+import { type ClientHttp2Session, connect, constants, type Settings } from "node:http2";
 import type { Socket } from "node:net";
 import { Lease } from "../../../protocol/gen/lease_pb.js";
 import { pathOf } from "../../../protocol/rpc.js";
@@ -116,7 +116,7 @@ export class Connection implements CallHost {
         this.uploads.roundTripTicks = (performance.now() - connectedAt) / TICK_MS;
       });
     });
-    session.on("remoteSettings", ({ initialWindowSize = DEFAULT_WINDOW_BYTES }) => {
+    session.on("remoteSettings", ({ initialWindowSize = DEFAULT_WINDOW_BYTES }: Settings) => {
       this.uploads.windowBytes = initialWindowSize;
     });
     session.on("goaway", (code: number) => {
