@@ -21,6 +21,9 @@ function heapBytes(): number {
 async function fill(): Promise<void> {
   const node = await openRaftNode({ ...options, stateMachine: ledger });
   const client = ledger.client(node, PATIENCE);
+  await ledger.admin(node).repair((state) => {
+    state.maxRecords = Number.MAX_SAFE_INTEGER;
+  });
   const before = heapBytes();
   let started = 0;
   const write = async (): Promise<void> => {
@@ -34,7 +37,7 @@ async function fill(): Promise<void> {
 async function restart(): Promise<void> {
   const start = performance.now();
   const node = await openRaftNode({ ...options, stateMachine: ledger });
-  await ledger.client(node, PATIENCE).read((state) => state.nextId);
+  await ledger.client(node, PATIENCE).read((state) => state.next);
   console.log(`restart: ${Math.round(performance.now() - start)} ms`);
   await node.close();
 }
