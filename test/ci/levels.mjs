@@ -44,6 +44,7 @@ export const CI_STAGES = [
       ...STATIC_CHECKS,
       "npm run simulate --silent -- --first-seed 1 --seeds 3 --jobs 1",
       suite("portability --only esm,windows --scenarios embedded"),
+      suite("heap --only node --scenarios install,install-classic,migrate,grow"),
     ],
     [...COMPATIBILITY, suite("partitions --short")],
   ],
@@ -73,7 +74,7 @@ export const RELEASE = [
   ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
 
   onNode(OLDEST_NODE, suite("install --from git --npm 10")),
-  ...["install --from git --npm 12.2.3", "frameworks", "loaders", "portability"].map(suite),
+  ...["install --from git --npm 12.2.3", "frameworks", "loaders", "portability", "heap"].map(suite),
   "npm test --silent",
   ...OTHER_NODES.slice(1).map((version) => onNode(version, "npm test --silent")),
   ...OTHER_NODES.flatMap((version) => ["platform", "etcdctl"].map((name) => onNode(version, suite(name)))),

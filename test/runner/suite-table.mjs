@@ -247,6 +247,11 @@ export const SUITES = {
     synopsis: "",
   },
   package: { about: "publint and arethetypeswrong check the packed packages", program: "test/package/run.mjs", synopsis: "" },
+  heap: {
+    about: "snapshot installs, migrations and a growing state in a small heap, on several runtimes",
+    program: "test/heap/run.mjs",
+    synopsis: "[--only node,node20,node24,node26,bun,deno] [--scenarios install,migrate,grow,…]",
+  },
   portability: {
     about: "an application runs with pnpm, as esbuild bundles, on Bun and Deno, and on an emulation of Windows",
     program: "test/portability/run.mjs",

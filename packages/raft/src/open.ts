@@ -1,6 +1,7 @@
 /** Opens a node, or a host of many groups, on the real ports, and wraps it in promises. */
 import { createClock, createDisk, createRandom, createTransport, locateFile } from "./platform/index.js";
 import { logHost, logNode, writerOf } from "./platform/log/logger.js";
+import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
 import { warnOfProblems } from "./replica.js";
 import { MEMBER_ALIASES, resolveAliases } from "./runtime/api/member-options.js";
@@ -102,6 +103,7 @@ function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, extras: OpenExt
     clock: createClock(),
     random: createRandom(),
     disk: createDisk(options.directory),
+    heap: createHeapGauge(),
     transport: createTransport(options, own),
   };
   return wrappedPorts(ports, extras, options);

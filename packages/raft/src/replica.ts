@@ -13,6 +13,7 @@ import {
   retryingLookup,
 } from "./platform/index.js";
 import { logNode, writerOf } from "./platform/log/logger.js";
+import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { createProber } from "./platform/tcp/create-transport.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
@@ -131,6 +132,7 @@ export async function openReplica<Machine extends StateMachine>(
     clock,
     random: createRandom(),
     disk: createDisk(options.directory),
+    heap: createHeapGauge(),
     lookup,
     findOwnAddress: (addresses, done) => void findOwnAddress(addresses, options.listenAddress).then(done, () => done(null)),
     transportAt: (address) => createTransport(options, address),

@@ -175,6 +175,6 @@ function openNode(scheduler: Scheduler, observers: KvMachineOptions): Promise<Ra
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       segmentBytes: MEBIBYTE,
     },
-    { wrapPorts: (ports) => withoutPeers({ ...ports, clock: new VirtualClock(scheduler), disk: disk.mount() }) },
+    { wrapPorts: (ports) => withoutPeers({ ...ports, clock: new VirtualClock(scheduler), disk: disk.mount(), heap: undefined }) },
   );
 }

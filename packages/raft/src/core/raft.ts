@@ -7,7 +7,7 @@ import { compareLogs, finishIfCaughtUp, notifyOfRollback, type RepairStatus, rep
 import { countOwnVote, mayCampaign, onElectionTimeout } from "./election/campaign.js";
 import { discountPause, quorumContactAt } from "./election/check-quorum.js";
 import { peerRefused, peerRestarted, voterReachable } from "./election/leader-gone.js";
-import { becomeFollower } from "./election/role.js";
+import { becomeFollower, resetElectionTimer } from "./election/role.js";
 import { signOfLife } from "./election/signs-of-life.js";
 import { isTransferring, type TransferRefusal, transferLeadership } from "./election/transfer.js";
 import { receive } from "./handlers.js";
@@ -242,6 +242,16 @@ export class Raft {
     this.#enter(now, (state) => {
       if (state.role !== "follower") becomeFollower(state, state.currentTerm, null, "it is no longer a member");
       state.dismissed = true;
+    });
+  }
+
+  /** Keeps this server from becoming leader, for example while its state machine is being restored. It still votes. */
+  suspendCampaigns(now: Micros, isSuspended: boolean): void {
+    this.#enter(now, (state) => {
+      state.campaignsSuspended = isSuspended;
+      if (isSuspended && state.role !== "follower") becomeFollower(state, state.currentTerm, null, "its state is being restored");
+      // A server that could not campaign may have backed off to the idle interval.
+      if (!isSuspended && state.leaderId === null) resetElectionTimer(state);
     });
   }
 

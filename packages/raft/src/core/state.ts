@@ -181,6 +181,8 @@ export class RaftState {
    * again.
    */
   dismissed = false;
+  /** True while the driver has no state machine, so that this server could not serve as leader. */
+  campaignsSuspended = false;
   /** The period of early campaigns after the leader's process appears to have exited (leader-gone.ts). */
   leaderGone: { readonly from: Micros; readonly until: Micros } | null = null;
   /** What this follower has promised to a leader that uses leases. */

@@ -272,10 +272,32 @@ export interface TransportHandler {
   failed(error: Error): void;
 }
 
+/** The state of the JavaScript heap. Sizes are in bytes. */
+export interface HeapReading {
+  /** The amount of live data at which the process crashes. */
+  readonly limit: number;
+  /** The current usage, including garbage. */
+  readonly used: number;
+  /** The usage after the last major collection, or 0 if none has been seen. */
+  readonly live: number;
+  /** Grows with every major collection. */
+  readonly collections: number;
+}
+
+/** Reads the JavaScript heap (see docs/guides/memory.md). */
+export interface HeapGauge {
+  /** Returns null if the runtime has no reliable figures. */
+  read(): HeapReading | null;
+  /** Called when the node stops. */
+  close(): void;
+}
+
 /** The four ports through which a node performs all I/O. */
 export interface Ports {
   readonly clock: Clock;
   readonly random: Random;
   readonly disk: Disk;
   readonly transport: Transport;
+  /** Without a gauge, the node assumes that every copy of its state fits in memory. */
+  readonly heap?: HeapGauge | undefined;
 }

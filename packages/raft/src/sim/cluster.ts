@@ -12,7 +12,14 @@ import { Raft } from "../core/raft.js";
 import type { RaftStart } from "../core/start.js";
 import type { MemberId, Micros } from "../core/types.js";
 import { checkNodeOptions } from "../runtime/api/options.js";
-import { type NodeEvent, NodeHost, type RaftNodeOptions, type StateMachine, type Transport } from "../runtime/index.js";
+import {
+  type HeapGauge,
+  type NodeEvent,
+  NodeHost,
+  type RaftNodeOptions,
+  type StateMachine,
+  type Transport,
+} from "../runtime/index.js";
 import { STORAGE_WARNINGS } from "../runtime/process/data-directory.js";
 import { decodePayload } from "../runtime/wire/payload.js";
 import type { ApplyOrderChecker, CheckedMachine, Slices } from "./checks/apply-order-checker.js";
@@ -74,6 +81,7 @@ export interface ClusterOptions<Machine extends StateMachine> {
 }
 
 const RESTART_MICROS = 100_000;
+const MAX_CHUNK_MICROS = 100_000;
 /** The wall-clock time at which every run starts: 2030-01-01T00:00:00Z. */
 const EPOCH_MS = 1_893_456_000_000;
 
@@ -189,6 +197,7 @@ export class Cluster<Machine extends StateMachine> {
         random,
         disk: member.virtualDisk.mount((body) => clock.asNode(body)),
         transport: this.#transport(member, clock),
+        heap: this.#heap(member),
       },
       options.stateMachine,
       (start) => this.#newRaft(member, start),
@@ -217,6 +226,10 @@ export class Cluster<Machine extends StateMachine> {
     clock.afterRun = () => {
       if (member.instance !== instance) return;
       noticeCore();
+      if (host.isUp && host.running?.runner.isDropped === true) {
+        coverage.note("stateDropped");
+        if (host.running.raft.role !== "follower") this.#options.complain(`${member.name} campaigns without a state`);
+      }
       for (const observer of observers) observer.stepped?.(member.name);
     };
     host.onEvent = (event) => {
@@ -350,7 +363,8 @@ export class Cluster<Machine extends StateMachine> {
     if (raft?.role === "leader") coverage.note("leaderCrashed");
     if (raft?.transferring === true) coverage.note("transferLeaderCrashed");
     if (raft?.role === "candidate") coverage.note("candidateCrashed");
-    if (instance.host.running?.runner.isBusy === true) coverage.note("crashedBetweenSlices");
+    if (instance.host.running?.runner.isDropped === true) coverage.note("crashedWithoutState");
+    else if (instance.host.running?.runner.isBusy === true) coverage.note("crashedBetweenSlices");
     member.instance = null;
     if (raft !== null) this.#options.trace?.({ type: "stop", node: raft.id, ...(forGood ? { forGood } : {}) });
     instance.clock.kill();
@@ -448,6 +462,21 @@ export class Cluster<Machine extends StateMachine> {
       monotonicMs: () => (clock.now() - startedAt) / 1000,
       random: new SeededRandom(seed, 2_000_000 + 1000 * place + starts),
     };
+  }
+
+  /** The heap is full only during restores, because the checks expect every migration to finish. */
+  #heap(member: Member<Machine>): HeapGauge | undefined {
+    const { seed, fullHeapPerMille } = this.#options.plan;
+    if (fullHeapPerMille === undefined) return undefined;
+    const random = new SeededRandom(seed, 3_000_000 + 1000 * member.place + member.starts);
+    const read: HeapGauge["read"] = () => {
+      const running = member.instance?.host.running;
+      const isFull = running?.runner.isRestoring === true && running.raft.role !== "leader" && random.chance(fullHeapPerMille);
+      // A simulated state is restored at once, which would leave no time for anything to happen without it.
+      if (isFull) member.instance?.clock.takes(random.below(MAX_CHUNK_MICROS));
+      return isFull ? { limit: 1, used: 1, live: 0, collections: 0 } : null;
+    };
+    return { read, close: () => undefined };
   }
 
   /** The same commands take long on every node and after every restart. */

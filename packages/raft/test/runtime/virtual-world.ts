@@ -4,7 +4,7 @@
  * the test supplies (log/virtual-cluster.ts).
  */
 import type { NodeEvent } from "../../src/runtime/index.js";
-import type { Ports } from "../../src/runtime/ports.js";
+import type { HeapGauge, Ports } from "../../src/runtime/ports.js";
 import { addressOf } from "../../src/sim/crash-points/virtual-node.js";
 import { SeededRandom } from "../../src/sim/ports/random.js";
 import { Scheduler } from "../../src/sim/ports/scheduler.js";
@@ -26,6 +26,8 @@ export interface VirtualProcess {
   /** The events since its first start. */
   events: NodeEvent[];
   boots: number;
+  /** The gauge of its next start. */
+  heap?: HeapGauge;
 }
 
 export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
@@ -108,6 +110,7 @@ export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
     process.boots += 1;
     return {
       clock,
+      heap: process.heap,
       random: new SeededRandom(firstSeed + process.boots, process.name.charCodeAt(0)),
       disk: process.virtualDisk.mount((body) => clock.asNode(body)),
       transport: this.network.attach(process.address, clock),

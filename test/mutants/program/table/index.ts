@@ -23,6 +23,7 @@ import { ELECTION } from "./raft-election.js";
 import { FILES } from "./raft-files.js";
 import { FLOW } from "./raft-flow.js";
 import { GROUPS } from "./raft-groups.js";
+import { HEAP } from "./raft-heap.js";
 import { LEADERSHIP } from "./raft-leadership.js";
 import { LOG } from "./raft-log.js";
 import { MACHINE } from "./raft-machine.js";
@@ -65,6 +66,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FILES,
   ...FLOW,
   ...GROUPS,
+  ...HEAP,
   ...LEADERSHIP,
   ...LOG,
   ...MACHINE,

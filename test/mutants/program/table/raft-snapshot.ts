@@ -155,15 +155,15 @@ export const SNAPSHOT: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-takeover.ts", "runtime/node", [
     {
       id: "SN21",
-      title: "a node keeps its old state machine after it installs a snapshot",
-      find: "if (runner.durable === null) runner.replace(machine, sessions);",
-      replace: "if (runner.durable === null && position.index === 0) runner.replace(machine, sessions);",
+      title: "a node has an empty state machine after it installs a snapshot",
+      find: "lastChunk(); runner.replace(machine, sessions);",
+      replace: "lastChunk(); runner.replace(group.newMachine(), sessions);",
     },
     {
       id: "SN22",
       title: "the state machine is replaced from a stale snapshot that the core has rejected",
-      find: "if (!core.snapshotInstalled(now, metadata)) return;",
-      replace: "core.snapshotInstalled(now, metadata);",
+      find: 'core.snapshotInstalled(now, metadata) ? "installed" : "overtaken"',
+      replace: 'core.snapshotInstalled(now, metadata) || now > -1 ? "installed" : "overtaken"',
     },
     {
       id: "SN43",

@@ -41,6 +41,7 @@ export function onElectionTimeout(state: RaftState): void {
  * 4.2.2).
  */
 export function mayCampaign(state: RaftState): boolean {
+  if (state.campaignsSuspended) return false;
   return !state.dismissed && possibleConfigurations(state).some(({ configuration }) => isVoter(configuration, state.id));
 }
 
@@ -95,6 +96,7 @@ export function startElection(state: RaftState, reason: string, leadershipTransf
  */
 export function handleTimeoutNow(state: RaftState, from: MemberId, message: TimeoutNow): void {
   if (state.leaderId !== from) return ignore(state, from, message, "notExpected");
+  if (state.campaignsSuspended) return ignore(state, from, message, "notExpected");
   // The local configuration may be newer than the one that the leader used to choose this server.
   if (!isVoter(configurationOf(state), state.id)) return ignore(state, from, message, "notVoter");
   startElection(state, "the leader transferred leadership to it", true);

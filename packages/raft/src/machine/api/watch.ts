@@ -94,17 +94,24 @@ function inOrder(value: unknown): unknown {
   ];
 }
 
-/** A pause of the process can interrupt an innocent query, and must not end a watch. */
-function readAgain<State, Result>(
+/** Neither a long restore nor a pause of the process, which can interrupt an innocent query once, must end a watch. */
+async function readAgain<State, Result>(
   node: WatchedNode<State>,
   query: (state: State) => Result,
   options: ReadOptions,
 ): Promise<Result> {
-  const read = (): Promise<Result> => readState(node, query, { ...options, consistency: "stale" });
-  return read().catch((error: unknown) => {
-    if (hasCode(error, "timeout") && (error as RaftError).retry === "now") return read();
-    throw error;
-  });
+  let runs = 0;
+  const counted = (state: State): Result => {
+    runs += 1;
+    return query(state);
+  };
+  for (;;) {
+    try {
+      return await readState(node, counted, { ...options, consistency: "stale" });
+    } catch (error) {
+      if (!hasCode(error, "timeout") || (error as RaftError).retry !== "now" || runs > 1) throw error;
+    }
+  }
 }
 
 export async function* watch<State, Result>(

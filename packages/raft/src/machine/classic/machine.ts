@@ -15,7 +15,7 @@ import { decode, isStackOverflow } from "../values/round-trip.js";
 import { StateTree } from "../values/state-tree.js";
 import { InvalidValue, isPromise } from "../values/values.js";
 import { checksumOfChanges, FAILED, REJECTED, withResult } from "./checksum.js";
-import { classicSnapshot } from "./snapshot.js";
+import { classicSnapshot, decodeClassicSnapshot } from "./snapshot.js";
 import { isPartEntry, isPristineSnapshot, isVersionedSnapshot } from "./versioned-markers.js";
 
 /** One member's instance of a machine from `defineMachine`. */
@@ -116,7 +116,7 @@ export class Machine<State extends object> implements DefinedMachine<State> {
     if (isVersionedSnapshot(first) && !isPristine) throw new Error(NEEDS_VERSION);
     this.#chunks.push(new Uint8Array(chunk));
     if (!last) return;
-    if (!isPristine) this.tree = new StateTree(decode(this.codec, Buffer.concat(this.#chunks)) as State, this.tree.isReadOnly);
+    if (!isPristine) this.tree = new StateTree(decodeClassicSnapshot(this.#chunks, this.codec) as State, this.tree.isReadOnly);
     this.#chunks = [];
   }
 

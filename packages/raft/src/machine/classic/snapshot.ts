@@ -5,8 +5,10 @@
 import { type Capture, TOO_LARGE } from "../values/capture.js";
 import { defaultCodec, type MachineCodec, toJson } from "../values/codec.js";
 import { writableLeaf } from "../values/read-only.js";
+import { decode } from "../values/round-trip.js";
 import type { StateTree } from "../values/state-tree.js";
 import { copyTree, kindOf } from "../values/values.js";
+import { decodeLargeJson } from "./large-json.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 const encoder = new TextEncoder();
@@ -15,6 +17,11 @@ export function classicSnapshot(tree: StateTree, codec: MachineCodec): Iterable<
   if (codec === defaultCodec) return jsonChunks(tree.capture());
   // A custom codec can only encode the whole state at once.
   return cut(codec.encode(tree.isReadOnly ? copyTree(tree.root, "state", 0, writableLeaf) : tree.root));
+}
+
+export function decodeClassicSnapshot(chunks: readonly Uint8Array[], codec: MachineCodec): unknown {
+  const bytes = Buffer.concat(chunks);
+  return codec === defaultCodec ? decodeLargeJson(bytes) : decode(codec, bytes);
 }
 
 /** Cuts bytes into chunks of the size that a snapshot should have. */

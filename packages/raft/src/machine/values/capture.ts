@@ -10,6 +10,9 @@ import { checkDepth, isObject, isOwnInLoop, type Kind, kindOfCopy, setOwn, shall
 /** Part of a container: either copies of consecutive members, or one member that is large enough to have slices of its own. */
 export type Slice = { readonly members: readonly Member[] } | { readonly key: unknown; readonly large: object };
 
+/** Sees the members of every slice. */
+export type SliceListener = (kind: Kind, members: readonly Member[]) => void;
+
 /** The members of a container. Two arrays are several times quicker to create than an array of pairs. */
 interface Contents {
   /** Null for an array. */
@@ -28,10 +31,12 @@ export class Capture {
   readonly root: object;
   readonly release: () => void;
   readonly #copyLeaf: (leaf: object) => unknown;
+  readonly #onSlice: SliceListener | undefined;
   readonly #preserved = new Map<object, Contents>();
   #weight = 0;
 
-  constructor(root: object, copyLeaf: (leaf: object) => unknown, release: () => void) {
+  constructor(root: object, copyLeaf: (leaf: object) => unknown, release: () => void, onSlice?: SliceListener) {
+    this.#onSlice = onSlice;
     this.root = root;
     this.#copyLeaf = copyLeaf;
     this.release = release;
@@ -61,11 +66,13 @@ export class Capture {
       if (copy !== TOO_LARGE) members.push([key, copy]);
       weight += this.#weight + weightOf(key);
       if (weight < SLICE_WEIGHT) continue;
+      this.#onSlice?.(kindOfCopy(container) as Kind, members);
       if (members.length > 0) yield { members };
       if (copy === TOO_LARGE) yield { key, large: localized(values?.[index] as object) };
       members = [];
       weight = 0;
     }
+    this.#onSlice?.(kindOfCopy(container) as Kind, members);
     if (members.length > 0) yield { members };
   }
 

@@ -61,7 +61,7 @@ export function toJson(value: unknown): unknown {
 function fromJson(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(fromJson);
-  if ("$" in value && Object.hasOwn(value, "$")) return fromTagged(value as Tagged);
+  if ("$" in value && Object.hasOwn(value, "$")) return fromContents((value as Tagged).$, fromJson((value as Tagged).v));
   const object = value as Record<string, unknown>;
   for (const key in object) {
     const member = object[key];
@@ -70,8 +70,8 @@ function fromJson(value: unknown): unknown {
   return object;
 }
 
-function fromTagged({ $: type, v }: Tagged): unknown {
-  const contents = fromJson(v);
+/** Builds a tagged value from its decoded contents. Those of a container may be any iterable. */
+export function fromContents(type: string, contents: unknown): unknown {
   switch (type) {
     case "undefined":
       return undefined;

@@ -1,7 +1,7 @@
 /** The committed state of a defined machine. It changes only by `apply`, which keeps snapshots in progress consistent. */
 
 import { headOf, LONG_ARRAY, rearrange, removeHead } from "./arrays.js";
-import { Capture } from "./capture.js";
+import { Capture, type SliceListener } from "./capture.js";
 import type { Change } from "./change.js";
 import { guarded, MAX_FROZEN_KEYS, makeReadOnly, mapsOfImmutables, unguarded, writableLeaf } from "./read-only.js";
 import type { Member } from "./round-trip.js";
@@ -96,8 +96,8 @@ export class StateTree {
   }
 
   /** Captures the current state, in constant time. Call `release` when the capture is no longer needed. */
-  capture(copyLeaf: (leaf: object) => unknown = writableLeaf): Capture {
-    const capture = new Capture(this.root, copyLeaf, () => this.#captures.delete(reference));
+  capture(copyLeaf: (leaf: object) => unknown = writableLeaf, onSlice?: SliceListener): Capture {
+    const capture = new Capture(this.root, copyLeaf, () => this.#captures.delete(reference), onSlice);
     const reference: WeakRef<Capture> = new WeakRef(capture);
     this.#captures.add(reference);
     return capture;

@@ -5,6 +5,7 @@ import { describeOverrun } from "../../runtime/api/time-limit.js";
 import { PayloadArena } from "../../runtime/log/record.js";
 import { cut } from "../classic/snapshot.js";
 import type { DraftChange } from "../drafts/draft.js";
+import type { SliceListener } from "../values/capture.js";
 import { splitCommand } from "../values/messages.js";
 import type { StateTree } from "../values/state-tree.js";
 import { InvalidValue } from "../values/values.js";
@@ -14,6 +15,7 @@ import { CommandBatch } from "./command-batch.js";
 import { encodeAcknowledgement, PART_HEADER_BYTES, type Part, type Step } from "./entries.js";
 import { describeFailure } from "./location.js";
 import { type Migrated, runMigration, stateChunks } from "./migration.js";
+import { HeapShortage, MigrationBudget } from "./migration-budget.js";
 import type { Migration } from "./options.js";
 import { Pipeline } from "./pipeline.js";
 import { stepRecords } from "./snapshot.js";
@@ -143,7 +145,7 @@ export class Leader implements MachineLeader {
     // Timers that have been failing on the old state are tried again right after the migration.
     this.#timers = new TimerQueue(this.#applied.timers);
     try {
-      this.#rewrite ??= this.#rewriteState(batch, version);
+      this.#rewrite ??= this.#rewriteWithinHeap(batch, version);
       for (let bytes = 0; this.#rewrite !== null && bytes < OWN_BYTES; ) {
         const next: Part | SmallMigration | null = this.#rewrite.next().value ?? null;
         const isSmall = next !== null && "changes" in next;
@@ -153,7 +155,10 @@ export class Leader implements MachineLeader {
         yield entry;
       }
     } catch (error) {
-      this.#fail(version, `${describeFailure(error)}. Deploy a fixed migration, or roll back`);
+      this.#fail(
+        version,
+        error instanceof HeapShortage ? error.message : `${describeFailure(error)}. Deploy a fixed migration, or roll back`,
+      );
     }
   }
 
@@ -164,8 +169,20 @@ export class Leader implements MachineLeader {
     this.#context.warn(this.#versionFailure);
   }
 
+  *#rewriteWithinHeap(batch: CommandBatch, version: number): Rewrite {
+    const budget = new MigrationBudget(this.#applied.definition.codec, () => this.#context.readHeap?.() ?? null);
+    for (const step of this.#rewriteState(batch, version, budget)) {
+      yield step;
+      budget.check();
+    }
+  }
+
   /** Returns the migrated state, and the migration's changes to timers and events. */
-  *#migrate(batch: CommandBatch, version: number): Generator<null, Migrated & { readonly steps: readonly Step[] }> {
+  *#migrate(
+    batch: CommandBatch,
+    version: number,
+    budget: MigrationBudget,
+  ): Generator<null, Migrated & { readonly steps: readonly Step[] }> {
     const { definition, tree } = this.#applied;
     const migration = definition.versioning.migrations.get(version);
     if (migration === undefined) return { tree, changes: [], steps: [] };
@@ -179,28 +196,32 @@ export class Leader implements MachineLeader {
       if (overrun !== null) throw new InvalidValue(describeOverrun(overrun));
       return result;
     };
-    return { ...(yield* runMigration(definition, tree, { migrate, warn: this.#warnOfMigration })), steps: scope.steps };
+    const onCopied = yield* budget.plan(tree, "writable");
+    return { ...(yield* runMigration(definition, tree, { migrate, onCopied, warn: this.#warnOfMigration })), steps: scope.steps };
   }
 
   /**
    * A conversion logs the whole state too, so that afterwards it no longer matters with which code a member replayed the commands
    * before it.
    */
-  *#rewriteState(batch: CommandBatch, version: number): Rewrite {
+  *#rewriteState(batch: CommandBatch, version: number, budget: MigrationBudget): Rewrite {
     const { header, isPristine } = this.#applied;
     const purpose = header.version > 0 ? "migration" : isPristine ? "initial state" : "conversion";
     // This is determined at the start, when every member has announced its code.
     const older = this.#context.members().flatMap(({ name, code }) => ((code?.entryFormat ?? 1) < 2 ? [name] : []));
     const { tree, changes, steps } =
-      purpose === "migration" ? yield* this.#migrate(batch, version) : { tree: this.#applied.tree, changes: null, steps: [] };
+      purpose === "migration"
+        ? yield* this.#migrate(batch, version, budget)
+        : { tree: this.#applied.tree, changes: null, steps: [] };
     if (changes !== null) yield { changes, steps };
     if (steps.length > 0 && older.length > 0)
       throw new InvalidValue(
         `a large migration can change timers and events only after Quorate is upgraded on ${older.join(", ")}`,
       );
+    const onCopied = yield* budget.plan(tree, "decoded");
     let isFirst = true;
     let previous: Uint8Array | null = null;
-    for (const bytes of this.#chunks(tree, steps)) {
+    for (const bytes of this.#chunks(tree, steps, onCopied)) {
       if (previous !== null) {
         yield { purpose, version, isFirst, isLast: false, bytes: previous };
         isFirst = false;
@@ -210,10 +231,10 @@ export class Leader implements MachineLeader {
     yield { purpose, version, isFirst, isLast: true, bytes: previous as Uint8Array };
   }
 
-  *#chunks(tree: StateTree, steps: readonly Step[]): Generator<Uint8Array, void> {
+  *#chunks(tree: StateTree, steps: readonly Step[], onCopied?: SliceListener): Generator<Uint8Array, void> {
     const maxBytes = Math.min(MAX_PART_BYTES, this.#context.maxEntryBytes - PART_HEADER_BYTES);
     for (const record of stepRecords(steps)) yield* cut(record, maxBytes);
-    yield* stateChunks(this.#applied.definition.codec, tree, maxBytes);
+    yield* stateChunks(this.#applied.definition.codec, tree, maxBytes, onCopied);
   }
 
   // ---- Timers ----

@@ -8,7 +8,7 @@ import { cut } from "../classic/snapshot.js";
 import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
 import type { DraftChange } from "../drafts/draft.js";
 import { Placement, walk } from "../drafts/placement.js";
-import { emptyLike, TOO_LARGE } from "../values/capture.js";
+import { emptyLike, type SliceListener, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
 import { localized } from "../values/realms.js";
@@ -24,6 +24,7 @@ const RETURN_REMEDY = "either modify the state and return nothing, or leave it u
 
 export interface Migrator {
   readonly migrate: Migration;
+  readonly onCopied?: SliceListener | undefined;
   warn(message: string): void;
 }
 
@@ -39,7 +40,7 @@ export function* runMigration(
   tree: StateTree,
   migrator: Migrator,
 ): Generator<null, Migrated> {
-  const root = yield* writableCopy(codec, tree);
+  const root = yield* writableCopy(codec, tree, migrator.onCopied);
   const result = withoutPollution(() => migrator.migrate(root));
   const returned = meaningOf(result, root);
   const migrated = returned === "a container" ? localized(result as object) : root;
@@ -63,8 +64,8 @@ export function* runMigration(
 }
 
 /** Returns plain data that shares nothing with the state. Yields between slices. */
-export function* writableCopy(codec: MachineCodec, tree: StateTree): Generator<null, object> {
-  const capture = tree.capture((leaf) => copyLeaf(codec, leaf));
+export function* writableCopy(codec: MachineCodec, tree: StateTree, onSlice?: SliceListener): Generator<null, object> {
+  const capture = tree.capture((leaf) => copyLeaf(codec, leaf), onSlice);
   function* copyOf(container: object, depth: number): Generator<null, object> {
     const copy = emptyLike(container);
     for (const slice of capture.slices(container, depth)) {
@@ -120,9 +121,14 @@ export function* placementOf(root: object, check?: typeof checkShape): Generator
 }
 
 /** Yields the state in chunks of at most `maxBytes`. Throws InvalidValue for a value that the codec would change. */
-export function* stateChunks(codec: MachineCodec, tree: StateTree, maxBytes: number): Generator<Uint8Array, void> {
+export function* stateChunks(
+  codec: MachineCodec,
+  tree: StateTree,
+  maxBytes: number,
+  onSlice?: SliceListener,
+): Generator<Uint8Array, void> {
   let small: Uint8Array = new Uint8Array(0);
-  for (const record of stateRecords(codec, tree.capture(), true)) {
+  for (const record of stateRecords(codec, tree.capture(undefined, onSlice), true)) {
     // Short records are joined, so that a small state takes one entry.
     small = small.length === 0 ? record : Buffer.concat([small, record]);
     if (small.length < maxBytes / 8) continue;

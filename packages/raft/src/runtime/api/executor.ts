@@ -2,6 +2,7 @@
  * The interface between a node and a versioned state machine (machine/versioned). Such a machine runs each command once, on the
  * leader, and the log carries the resulting changes instead of the command. group/machine/execution.ts drives it.
  */
+import type { HeapReading } from "../ports.js";
 import type { CommittedEntry, Results, StateMachine } from "./state-machine.js";
 import type { Overrun, Stopwatch, TimeLimit } from "./time-limit.js";
 
@@ -72,6 +73,7 @@ export interface LeaderContext {
   readonly migrations?: MigrationListener;
   /** The members of the latest configuration. `code` is null unless the member is connected and has announced it. */
   members(): readonly { readonly name: string; readonly code: CodeVersion | null }[];
+  readHeap?(): HeapReading | null;
   nextUint32(): number;
   warn(message: string): void;
 }

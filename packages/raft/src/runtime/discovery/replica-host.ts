@@ -367,7 +367,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     this.#isDecided = true;
     const { name, incarnation, cluster } = state;
     const { node: options, policy, zone } = this.#settings;
-    const { clock, random, disk } = this.#ports;
+    const { clock, random, disk, heap } = this.#ports;
     const { initialVoters } = cluster;
     const isInitialVoter = initialVoters.some((voter) => idOf(voter) === idOf(state));
     const bootstrap = isInitialVoter ? bootstrapConfiguration(initialVoters, initialVoters, options.leases) : NO_CONFIGURATION;
@@ -376,7 +376,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     const transport = port.lend((proceed) => this.#update(() => ({ hasNode: true }), proceed));
     const node = this.#newNode(
       { ...options, id: name, address: port.address, discovered },
-      { clock, random, transport, disk: lent(disk) },
+      { clock, random, transport, disk: lent(disk), heap },
     );
     this.node = node;
     const addressCheck = new DiscoveryAddressCheck(this.#neighbors, clock, options.electionTimeoutMs * 1000);

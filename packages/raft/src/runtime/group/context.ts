@@ -6,6 +6,7 @@ import type { NodeEvent } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
 import type { Channel, Clock, PeerAddress, PeerHello, Random } from "../ports.js";
 import type { FounderRecord } from "../wire/notes.js";
+import type { HeapWatch } from "./machine/heap-watch.js";
 import type { TimeSlices } from "./machine/time-slices.js";
 import type { NodeStorage } from "./storage.js";
 
@@ -14,6 +15,7 @@ export interface GroupContext<Machine = unknown> {
   readonly number: number;
   readonly founding: Configuration | null;
   readonly mayReturn: boolean;
+  readonly mayDropState: boolean;
   readonly options: NodeOptions;
   readonly clock: Clock;
   readonly hostProcess: ProcessServices;
@@ -32,6 +34,7 @@ export interface ProcessServices {
   readonly clusterId: Uint8Array;
   readonly random: Random;
   readonly slices: TimeSlices;
+  readonly heap: HeapWatch;
   readonly peers: GroupPeers;
   readonly seeds: readonly PeerAddress[];
   readonly idleHeartbeatMicros: Micros;

@@ -409,6 +409,7 @@ export class Driver implements GroupLogHandler {
 
   /** Runs the next step of a long batch. Only one step runs per turn, so that messages and timers are handled in between. */
   #applyNext(): void {
+    if (this.#parts.runner.isDropped) return;
     this.schedule();
     if (!this.#parts.runner.applyNext()) return;
     this.#applied(this.#applying);

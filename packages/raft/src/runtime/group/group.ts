@@ -26,6 +26,7 @@ import type { GroupPayload, PeerLog } from "../wire/payload.js";
 import type { GroupContext, ProcessServices } from "./context.js";
 import { handOver } from "./leadership/hand-over.js";
 import { Transfers } from "./leadership/transfers.js";
+import { STATE_DROPPED } from "./machine/dropped-machine.js";
 import { type LoadedState, StateLoader } from "./machine/state-loader.js";
 import type { MembershipWork } from "./membership/membership.js";
 import { Proposals } from "./proposals/proposals.js";
@@ -107,6 +108,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
    * kept for as long as the ID, and nobody is there to empty the directory of a member that was removed while it was down.
    */
   readonly mayReturn: boolean;
+  /** @internal False for a host's list of groups, which is small, and which the host reads without waiting for a restore. */
+  mayDropState = true;
   readonly proposals: Proposals = new Proposals(
     () => this.blocker ?? this.#started?.execution?.blocker ?? this.#started?.driver.dispatcher.congestion ?? null,
   );
@@ -341,6 +344,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   /** Why requests cannot be served, and what to do about it. Null if no known problem needs an operator's attention. */
   get blocker(): string | null {
     const started = this.#started;
+    if (started?.runner.isDropped === true) return STATE_DROPPED;
     const recovering = started === null ? null : recoveringIn(started.raft);
     return started?.driver.outOfSpace ?? this.stall ?? this.executor?.refusal ?? this.#obstacles.at(-1) ?? recovering;
   }

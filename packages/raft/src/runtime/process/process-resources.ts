@@ -13,6 +13,7 @@ import { isEveryAddress, unreachableIn } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { clusterIdOf, fromHexadecimal, hexadecimal } from "../cluster-id.js";
 import type { Group } from "../group/group.js";
+import { HeapWatch } from "../group/machine/heap-watch.js";
 import type { LoadedState } from "../group/machine/state-loader.js";
 import { TimeSlices } from "../group/machine/time-slices.js";
 import type { NodeStorage, StoredGroup } from "../group/storage.js";
@@ -46,6 +47,7 @@ export class ProcessResources implements TransportHandler {
   readonly clusterId: Uint8Array;
   readonly peers: Peers;
   readonly slices: TimeSlices;
+  readonly heap: HeapWatch;
   readonly vetting: Vetting;
   /** Addresses to try while there is no leader, in addition to those in the log. */
   seeds: readonly PeerAddress[];
@@ -84,6 +86,7 @@ export class ProcessResources implements TransportHandler {
       known === undefined ? clusterIdOf(names, clusterToken, leases ? electionTimeoutMs : 0) : fromHexadecimal(known);
     this.seeds = cluster;
     this.slices = new TimeSlices(ports.clock, options);
+    this.heap = new HeapWatch(ports);
     this.peers = new Peers(options, ports.clock, ports.transport, (member) => this.lost(member));
     this.vetting = new Vetting(this, ports.transport);
     this.#watch = many === null ? null : new SilenceWatch(this);
@@ -131,6 +134,13 @@ export class ProcessResources implements TransportHandler {
   #openDirectory(root: StoredGroup): Task<Directory> {
     const { options, clusterId } = this;
     const { transport } = this.#ports;
+    // An idle member may see no major collection after those that loading its state causes.
+    this.heap.begin((message) => {
+      // Without a leader, a warning would be reported as the reason why there is none.
+      const hasLeader = this.#root?.leader() != null;
+      if (hasLeader) this.warning(message);
+      return hasLeader;
+    });
     return openDirectory(
       {
         ...this.#ports,
@@ -514,6 +524,7 @@ export class ProcessResources implements TransportHandler {
       return done();
     }
     this.peers.end();
+    this.heap.end();
     this.#endLockWatch?.();
     this.#ports.disk.waitForDescriptors?.(false);
     this.#watch?.end();

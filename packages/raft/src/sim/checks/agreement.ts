@@ -30,7 +30,7 @@ export function agree<Machine extends StateMachine>(
     if (raft === null || raft.recovering !== null) return false;
     if (raft.lastLogIndex !== last || raft.commitIndex !== last || raft.lastApplied !== last) return false;
     if (raft.currentTerm !== leader.currentTerm || raft.leaderId !== leader.id) return false;
-    if (member.instance?.clock.isPaused === true) return false;
+    if (member.instance?.clock.isPaused === true || member.instance?.host.running?.runner.isDropped === true) return false;
   }
   return true;
 }

@@ -60,6 +60,7 @@ export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
       leasePerMille: leases ? (leadership.pick([300, 700, 1000]) ?? 700) : 50,
     },
     onDisk: new SeededRandom(seed, 41).chance(250),
+    ...(new SeededRandom(seed, 71).chance(250) && { fullHeapPerMille: 500 }),
     stormMicros,
     stormEvents: random.between(15_000, 28_000),
     incidents: drawIncidents(random, { nodes, stormMicros, electionMicros, kinds: kindsFor(limits, leases) }),

@@ -229,6 +229,8 @@ export interface Plan {
   readonly onDisk?: boolean;
   /** Some commands are applied in slices. Default: none. */
   readonly longCommands?: PlannedLongCommands;
+  /** How often, per thousand readings, a node that restores a snapshot finds its heap full, and drops its state. Default 0. */
+  readonly fullHeapPerMille?: number;
   /**
    * When the faults end, a bare majority plus this many nodes are healed first. `outsiders` sets the state of the other nodes
    * meanwhile.

@@ -73,6 +73,8 @@ export const SITUATIONS = {
   // Snapshots
   snapshotTaken: "a snapshot was taken",
   snapshotSent: "a leader sent a snapshot",
+  stateDropped: "a follower ran without a state while it restored a snapshot",
+  crashedWithoutState: "a follower stopped between dropping its state and restoring a snapshot",
   snapshotInstalled: "a follower installed a snapshot and dropped its log",
   snapshotKeptSuffix: "a follower installed a snapshot and kept the entries after it",
   snapshotWhilePartitioned: "a snapshot was taken by a node that was cut off",

@@ -210,6 +210,7 @@ export class Execution {
       slices: { run: (limit, step) => group.hostProcess.slices.run(sliceLimitOf(limit, raft, group.options), step) },
       migrations: this.#migrations,
       members: () => raft.configuration.members.map(({ id, name }) => ({ name, code: versions.of(id) })),
+      readHeap: () => group.hostProcess.heap.read(),
       nextUint32: () => group.hostProcess.random.nextUint32(),
       warn: (message) => this.#events.push({ type: "warning", message }),
     });

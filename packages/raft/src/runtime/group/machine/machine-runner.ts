@@ -12,6 +12,7 @@ import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine 
 import type { Clock } from "../../ports.js";
 import { type SessionReply, type SessionStep, SessionTable } from "../sessions/table.js";
 import { freezeSessions } from "../sessions/table-codec.js";
+import { standInFor } from "./dropped-machine.js";
 import { type CheckpointOwner, changedRecords, recordsOf } from "./durable-machine.js";
 import { SLICE_MICROS } from "./time-slices.js";
 import { checkChunk, checkIterable, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
@@ -59,6 +60,8 @@ export class MachineRunner<Machine extends StateMachine> {
   entriesSinceSnapshot = 0;
   /** True while an on-disk state machine is receiving a snapshot. No transaction may stay open during that time. */
   isRestoring = false;
+  /** The last index that was applied to a state that has been dropped. Null while there is a state. */
+  droppedAt: Index | null = null;
   /** Sees the results of every batch before the callers do. */
   onResults: ((commands: readonly CommittedEntry[], results: Results) => void) | null = null;
   #work: Work | null = null;
@@ -106,9 +109,22 @@ export class MachineRunner<Machine extends StateMachine> {
     invariant(!this.isBusy && this.#index === index, "a snapshot holds the state at its index", `${state} as ${index}`);
   }
 
+  /** Lets the garbage collector have an in-memory state. The runner is busy until `replace`. */
+  drop(lastApplied: Index): void {
+    this.#machine = standInFor(this.#machine) as Machine;
+    this.#work = null;
+    this.droppedAt = lastApplied;
+    this.resetCounters();
+  }
+
+  get isDropped(): boolean {
+    return this.droppedAt !== null;
+  }
+
   /** Swaps in a state machine that was restored from a snapshot. */
   replace(machine: Machine, sessions: SessionTable): void {
     this.#machine = machine;
+    this.droppedAt = null;
     Object.assign(sessions.counts, this.#sessions.counts);
     this.#work = null;
     this.#sessions = sessions;
@@ -129,9 +145,9 @@ export class MachineRunner<Machine extends StateMachine> {
     this.replace(this.#machine, sessions);
   }
 
-  /** True while a batch is partly applied. The machine must not be read or snapshotted during that time. */
+  /** True while a batch is partly applied or the state is dropped. The machine must not be read or snapshotted meanwhile. */
   get isBusy(): boolean {
-    return this.#work !== null;
+    return this.#work !== null || this.isDropped;
   }
 
   /** Applies a batch. Returns false if the machine applies it in steps, in which case `applyNext` continues it. */

@@ -24,10 +24,15 @@ export function* restoreFrom(
   position: LogPosition,
   machine: StateMachine,
   inTurn: (body: () => void) => void,
+  beforeChunk?: (bytes: number) => void,
 ): Task<Restored> {
   const feed = new Feed(machine);
   guard("durable.beginRestore", () => machine.durable?.beginRestore());
-  yield* perform((loaded) => files.load(position, (chunk) => feed.take(chunk), inTurn, loaded));
+  const take = (chunk: SnapshotChunk): void => {
+    beforeChunk?.(chunk.bytes.length);
+    feed.take(chunk);
+  };
+  yield* perform((loaded) => files.load(position, take, inTurn, loaded));
   return feed.finish();
 }
 
@@ -64,20 +69,23 @@ class Feed<Machine extends StateMachine> {
  */
 export class TentativeRestore<Machine extends StateMachine> implements EarlyRestore {
   readonly #newMachine: () => Machine | null;
+  readonly #isAffordable: () => boolean;
   #feed: Feed<Machine> | null = null;
 
-  /** `newMachine` returns null to decline. */
-  constructor(newMachine: () => Machine | null) {
+  /** `newMachine` returns null to decline. The attempt is discarded as soon as `isAffordable` returns false. */
+  constructor(newMachine: () => Machine | null, isAffordable = (): boolean => true) {
+    this.#isAffordable = isAffordable;
     this.#newMachine = newMachine;
   }
 
   begin(): boolean {
-    const machine = this.#attempt(this.#newMachine);
+    const machine = this.#isAffordable() ? this.#attempt(this.#newMachine) : null;
     this.#feed = machine === null ? null : new Feed(machine);
     return machine !== null;
   }
 
   take(chunk: SnapshotChunk): void {
+    if (this.#feed !== null && !this.#isAffordable()) this.discard();
     this.#attempt(() => this.#feed?.take(chunk));
   }
 

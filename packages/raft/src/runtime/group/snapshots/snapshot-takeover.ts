@@ -1,6 +1,10 @@
 /**
  * Installs snapshots from the leader. It writes the chunks to a file, verifies the file, restores a state machine from it, and
- * swaps that in for the current one. For a large in-memory state, the first three steps overlap.
+ * swaps that in for the current one. For a large in-memory state, the first three steps overlap while the heap is ample.
+ *
+ * An in-memory state is dropped before the new one gets its last chunk, or earlier if the heap cannot hold both. That is irrevocable,
+ * so the file is verified and durable by then, and the core has installed it. Until the restore ends, the node replicates and votes,
+ * but does not apply, read, take a snapshot or campaign. A failure stops it, and its next start loads the file.
  */
 import type { SnapshotMetadata, SnapshotWriteRequest } from "../../../core/output.js";
 import type { LogPosition } from "../../../core/types.js";
@@ -27,7 +31,7 @@ interface Received {
 }
 
 export function createTakeover(work: SnapshotWork): Takeover {
-  const { group, raft, driver, runner, files, proposals, peers } = work.parts;
+  const { group, raft, driver, runner, files, peers } = work.parts;
   let receiving: Receiving | null = null;
   let restoring = false;
   /** The newest snapshot received during a restore. It is restored next. */
@@ -82,33 +86,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
       return ended();
     }
     runner.isRestoring = true;
-    const what = `the snapshot at ${position.index} could not be restored: `;
-    const early = received.early.finish();
-    const machine = early?.machine ?? work.orFail(() => (runner.durable === null ? group.newMachine() : runner.machine), what);
-    if (machine === null) return;
-    const swapIn = (failure: Error | null, restored: Restored | null): void => {
-      if (work.isStopped) return;
-      if (failure !== null || restored === null)
-        return group.fail(`${what}${failure?.message ?? "unknown reason"}`, causeOf(failure));
-      const { sessions, lastChunk } = restored;
-      work.orFail(() => {
-        // A state machine may publish its state with the last chunk, so one that is about to be discarded must not get it.
-        const isNeeded = position.index > raft.commitIndex && raft.role !== "leader";
-        if (runner.durable === null && isNeeded) lastChunk();
-        driver.feed((core, now) => {
-          if (!core.snapshotInstalled(now, metadata)) return;
-          runner.skipTo(position.index);
-          if (runner.durable === null) runner.replace(machine, sessions);
-          else runner.replaceDurable(metadata, sessions, lastChunk);
-          driver.stateReplaced();
-          proposals.skippedTo(position.index);
-          group.publish({ type: "snapshotRestored", lastIncludedIndex: position.index });
-        });
-      }, what);
-      if (!work.isStopped) ended();
-    };
-    if (early === null) runTask(() => restoreFrom(files, position, machine, work.inTurn), swapIn);
-    else swapIn(null, early);
+    restore(work, received, ended);
   }
 
   /** A new instance that can be discarded. Null for an on-disk state machine, or if the factory always returns the same. */
@@ -122,7 +100,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
     const position = positionOf(request);
     if (request.offset === 0) {
       receiving?.file.abort();
-      const early = new TentativeRestore(spareMachine);
+      const early = new TentativeRestore(spareMachine, () => group.hostProcess.heap.isAmple);
       receiving = { position, early, file: files.receive(position, request.content, early) };
     }
     const current = receiving;
@@ -145,4 +123,64 @@ export function createTakeover(work: SnapshotWork): Takeover {
   }
 
   return { writeChunk, dropPartial };
+}
+
+/** Restores a verified, durable snapshot. Calls `ended` unless the node stops. */
+function restore(work: SnapshotWork, received: Received, ended: () => void): void {
+  const { group, driver, runner, files, proposals } = work.parts;
+  const { heap } = group.hostProcess;
+  const { metadata } = received;
+  const position = positionOf(metadata);
+  const what = `the snapshot at ${position.index} could not be restored: `;
+  const early = received.early.finish();
+  const machine = early?.machine ?? work.orFail(() => (runner.durable === null ? group.newMachine() : runner.machine), what);
+  if (machine === null) return;
+
+  const mayDrop = runner.durable === null && group.mayDropState;
+  let outcome: "undecided" | "installed" | "overtaken" = "undecided";
+  const decide = (): void =>
+    driver.feed((core, now) => {
+      const { lastApplied } = core;
+      outcome = core.snapshotInstalled(now, metadata) ? "installed" : "overtaken";
+      if (outcome === "overtaken") return;
+      runner.skipTo(position.index);
+      driver.stateReplaced();
+      if (!mayDrop) return;
+      runner.drop(lastApplied);
+      if (!heap.isAmple) work.releaseState();
+    });
+
+  const mustDrop = heap.followRestore();
+  const beforeChunk = (bytes: number): void => {
+    if (outcome !== "undecided" || !mayDrop || !mustDrop(bytes)) return;
+    decide();
+    if (!runner.isDropped) throw new Error("the snapshot is no longer needed");
+    driver.feed((core, now) => core.suspendCampaigns(now, true));
+  };
+
+  const swapIn = (failure: Error | null, restored: Restored | null): void => {
+    if (work.isStopped) return;
+    if (outcome === "overtaken") return ended();
+    if (failure !== null || restored === null)
+      return group.fail(`${what}${failure?.message ?? "unknown reason"}`, causeOf(failure));
+    const { sessions, lastChunk } = restored;
+    work.orFail(() => {
+      if (outcome === "undecided") decide();
+      else driver.feed((core, now) => core.suspendCampaigns(now, false));
+      // A state machine may publish its state with the last chunk, so one that is about to be discarded must not get it.
+      if (outcome !== "installed") return;
+      if (runner.durable === null) {
+        lastChunk();
+        runner.replace(machine, sessions);
+      } else {
+        runner.replaceDurable(metadata, sessions, lastChunk);
+      }
+      proposals.skippedTo(position.index);
+      group.publish({ type: "snapshotRestored", lastIncludedIndex: position.index });
+      work.resume();
+    }, what);
+    if (!work.isStopped) ended();
+  };
+  if (early === null) runTask(() => restoreFrom(files, position, machine, work.inTurn, beforeChunk), swapIn);
+  else swapIn(null, early);
 }

@@ -31,7 +31,10 @@ import { createTakeover } from "./snapshot-takeover.js";
 import { SnapshotWriter } from "./snapshot-writer.js";
 
 export interface SnapshotParts {
-  readonly group: Pick<GroupContext<StateMachine>, "clock" | "fail" | "newMachine" | "options" | "publish" | "warning">;
+  readonly group: Pick<
+    GroupContext<StateMachine>,
+    "clock" | "fail" | "hostProcess" | "mayDropState" | "newMachine" | "options" | "publish" | "warning"
+  >;
   readonly proposals: Pick<Proposals, "skippedTo">;
   readonly raft: Raft;
   readonly driver: Pick<Driver, "stateReplaced" | "feed">;
@@ -49,6 +52,8 @@ export interface Takeover {
   dropPartial(): void;
 }
 
+class StateDropped extends Error {}
+
 export class SnapshotWork {
   readonly parts: SnapshotParts;
   readonly pace: Pace;
@@ -56,7 +61,7 @@ export class SnapshotWork {
   readonly trimming: { review(): void; stop(): void };
   readonly takeover: Takeover;
   readonly #read: ReadChunk;
-  /** Work that waits for the state machine to finish a partly applied batch. */
+  /** Work that waits for the state machine to finish a partly applied batch, or to be restored. */
   readonly #postponed: (() => void)[] = [];
   #writer: SnapshotWriter | null = null;
   #isSyncing = false;
@@ -109,7 +114,7 @@ export class SnapshotWork {
     const { group, driver, runner } = this.parts;
     // `take` postpones itself while the state machine is busy.
     if (runner.isBusy && (this.#postponed.length > 0 || runner.durable !== null)) return;
-    for (const each of this.#postponed.splice(0)) each();
+    this.resume();
     if (this.isStopped) return;
     const seen = this.observe();
     if (mustCompactToBarrier(seen)) driver.feed((core, now) => core.compact(now, seen.barrier));
@@ -129,7 +134,8 @@ export class SnapshotWork {
     if (action === "reuse") return done(null, positionOf(raft.snapshot));
     const position = positionOf(metadataAt(raft, raft.lastApplied));
     if (action === "wait") this.#writer?.waiting.push(() => this.takeNow(done));
-    else this.take((error) => done(error, error === null ? position : null));
+    else
+      this.take((error) => (error instanceof StateDropped ? this.takeNow(done) : done(error, error === null ? position : null)));
     this.#writer?.hurry();
   }
 
@@ -156,7 +162,7 @@ export class SnapshotWork {
     this.isStopped = true;
     this.trimming.stop();
     this.#writer?.hurry();
-    for (const each of this.#postponed.splice(0)) each();
+    this.resume();
     this.freeing.stop();
     this.#end(this.#nothingToTake());
     this.takeover.dropPartial();
@@ -171,6 +177,13 @@ export class SnapshotWork {
     if (done === undefined) return;
     if (this.#writer === null) done(this.#nothingToTake());
     else this.#writer.waiting.push(done);
+  }
+
+  /** Gives up a snapshot in progress, because it keeps a dropped state in memory. */
+  releaseState(): void {
+    if (this.#writer?.holdsState !== true) return;
+    this.#writer.hurry();
+    this.#end(new StateDropped("a snapshot from the leader replaces the state"));
   }
 
   /** Whether `writer`, or by default any writer, is still at work. */
@@ -272,7 +285,12 @@ export class SnapshotWork {
     this.parts.group.clock.setImmediate(() => this.isStopped || this.orFail(body));
   };
 
-  /** Runs `body` once the state machine has finished its partly applied batch. */
+  /** Runs the work that was postponed while the state machine was busy. */
+  resume(): void {
+    for (const each of this.#postponed.splice(0)) each();
+  }
+
+  /** Runs `body` once the state machine is no longer busy. */
   whenIdle(body: () => void): void {
     this.#postponed.push(() => this.isStopped || body());
   }

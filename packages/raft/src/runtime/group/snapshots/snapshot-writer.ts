@@ -19,7 +19,7 @@ export class SnapshotWriter implements Writing {
   readonly waiting: ((error: Error | null) => void)[] = [];
   readonly file: SnapshotWriting;
   readonly #work: SnapshotWork;
-  readonly #chunks: Iterator<SnapshotChunk>;
+  #chunks: Iterator<SnapshotChunk> | null;
   readonly #finished: Finished;
   /** The wait for the voters that go first. */
   #turn: "unknown" | { readonly share: number; readonly begin: () => void } | "begun" = "unknown";
@@ -72,22 +72,33 @@ export class SnapshotWriter implements Writing {
     this.#work.pace.hurry();
   }
 
+  get holdsState(): boolean {
+    return this.#chunks !== null;
+  }
+
   /** Removes the file, and lets the state machine release what it captured, such as a database's read transaction. */
   abort(): void {
     this.file.abort();
+    const chunks = this.#chunks;
+    this.#chunks = null;
     try {
-      this.#chunks.return?.();
+      chunks?.return?.();
     } catch (error) {
       this.#work.parts.group.warning(`the state machine failed to release an unfinished snapshot: ${errorMessage(error)}`);
     }
   }
 
   #write(): void {
+    const chunks = this.#chunks;
+    if (chunks === null) return;
     const { pace, parts } = this.#work;
     pace.begin();
     for (let togetherBytes = 0; ; ) {
-      const next = guard("snapshot", () => this.#chunks.next());
-      if (next.done === true) return this.file.finish(this.#finished);
+      const next = guard("snapshot", () => chunks.next());
+      if (next.done === true) {
+        this.#chunks = null;
+        return this.file.finish(this.#finished);
+      }
       const { part, bytes } = next.value;
       this.writtenBytes += bytes.length;
       togetherBytes += bytes.length;

@@ -1,0 +1,71 @@
+/** Bugs in what a node does when its heap is nearly full. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const HEAP: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/group/machine/machine-runner.ts", "runtime/heap", [
+    {
+      id: "HP01",
+      title: "a dropped state is read and applied to",
+      find: "return this.#work !== null || this.isDropped;",
+      replace: "return this.#work !== null;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/election/campaign.ts", "runtime/heap", [
+    {
+      id: "HP02",
+      title: "a follower without a state campaigns after a timeout",
+      find: "if (state.campaignsSuspended) return false;",
+      replace: "",
+    },
+    {
+      id: "HP03",
+      title: "a follower without a state accepts a leadership transfer",
+      find: 'if (state.campaignsSuspended) return ignore(state, from, message, "notExpected");',
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-takeover.ts", "runtime/heap", [
+    {
+      id: "HP04",
+      title: "a follower never campaigns again after it has dropped its state",
+      find: "core.suspendCampaigns(now, false)",
+      replace: "core.suspendCampaigns(now, true)",
+    },
+    {
+      id: "HP05",
+      title: "a snapshot in progress keeps a dropped state in memory",
+      find: "if (!heap.isAmple) work.releaseState();",
+      replace: "",
+    },
+    {
+      id: "HP06",
+      title: "a backup that waits for a restore is forgotten",
+      find: "work.resume();",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/status/status.ts", "runtime/heap", [
+    {
+      id: "HP07",
+      title: "the status reports a snapshot as applied before it is restored",
+      find: "group.running?.runner.droppedAt ?? raft?.lastApplied",
+      replace: "raft?.lastApplied",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/api/heap-policy.ts", "runtime/heap", [
+    {
+      id: "HP08",
+      title: "garbage makes a follower drop its state",
+      find: "Math.min(used, live + unmeasured",
+      replace: "Math.max(used, live + unmeasured",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/migration-budget.ts", "runtime/heap", [
+    {
+      id: "HP09",
+      title: "a migration does not count the copy that it has yet to decode",
+      find: "reading.live + this.#remaining()",
+      replace: "reading.live + 0 * this.#remaining()",
+    },
+  ]),
+];
