@@ -33,11 +33,11 @@ export class Histogram {
     this.counts = [0, ...bounds.map(() => 0)];
   }
 
-  observe(value: number): void {
+  observe(value: number, times = 1): void {
     let bucket = 0;
     while (value > (this.bounds[bucket] ?? Number.POSITIVE_INFINITY)) bucket += 1;
-    this.counts[bucket] = (this.counts[bucket] ?? 0) + 1;
-    this.sum += value;
+    this.counts[bucket] = (this.counts[bucket] ?? 0) + times;
+    this.sum += value * times;
   }
 }
 

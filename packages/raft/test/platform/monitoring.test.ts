@@ -56,9 +56,12 @@ function parse(text: string): Map<string, number> {
     const [name = ""] = help.split(" ");
     expect(names).not.toContain(name);
     names.add(name);
-    expect(type).toBe(`# TYPE ${name} ${name.endsWith("_total") ? "counter" : "gauge"}`);
+    const isHistogram = name.endsWith("_duration_seconds");
+    expect(type).toBe(`# TYPE ${name} ${isHistogram ? "histogram" : name.endsWith("_total") ? "counter" : "gauge"}`);
     for (const line of lines) {
-      expect(line).toMatch(new RegExp(String.raw`^${name}\{(\w+="([^"\\]|\\["\\n])*",?)+\} \d+$`));
+      expect(line).toMatch(
+        new RegExp(String.raw`^${name}${isHistogram ? "_(bucket|sum|count)" : ""}\{(\w+="([^"\\]|\\["\\n])*",?)+\} \d+(\.\d+)?$`),
+      );
       const key = line.slice("quorate_raft_".length, line.lastIndexOf(" "));
       expect(series.has(key)).toBe(false);
       series.set(key, Number(line.slice(line.lastIndexOf(" "))));
@@ -135,6 +138,32 @@ test("a node's metrics follow its status, with escaped labels", async () => {
   });
   await node.close();
   expect(parse(node.metrics()).get(`up{${member}}`)).toBe(0);
+});
+
+test("the metrics report commands, the snapshot's size, the oldest event and readiness", async () => {
+  const mailer = defineMachine({
+    version: 1,
+    initial: {},
+    commands: {
+      send() {
+        this.emit("mail", null);
+      },
+    },
+  });
+  const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), stateMachine: mailer, maxPendingProposals: 3 }));
+  const metric = (name: string, labels = ""): number | undefined => parse(node.metrics()).get(`${name}{member="a"${labels}}`);
+  expect([metric("snapshot_bytes"), metric("machine_oldest_event_age_seconds")]).toEqual([0, 0]);
+  await Promise.allSettled(Array.from({ length: 5 }, () => mailer.client(node).send()));
+  const outcomes = ["executed", "not-executed", "unknown"].map((outcome) => metric("commands_total", `,outcome="${outcome}"`));
+  expect([outcomes, metric("command_duration_seconds_count")]).toEqual([[3, 2, 0], 3]);
+  expect(metric("command_duration_seconds_sum")).toBeGreaterThan(0);
+  await node.backup().next();
+  expect(metric("snapshot_bytes")).toBeGreaterThan(0);
+  await expect.poll(() => metric("ready"), LONG_TIMEOUT).toBe(1);
+  vi.spyOn(Date, "now").mockReturnValue(Date.now() + 3_600_000);
+  expect(metric("machine_oldest_event_age_seconds")).toBeCloseTo(3600, -2);
+  await node.close();
+  expect(metric("ready")).toBe(0);
 });
 
 test("a random number that no result shows is reported in the log and the metrics of every member", async () => {

@@ -34,6 +34,58 @@ export const FLOW: readonly Mutant[] = [
       replace: "MIN_BYTES : this.#size);",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "runtime/shedding", [
+    {
+      id: "OV01",
+      title: "a command that was reported as shed is still sent",
+      find: "proposal.state);\n      this.#waiting.remove(proposal);",
+      replace: "proposal.state);",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/proposals/shedding.ts", "runtime/shedding", [
+    {
+      id: "OV02",
+      title: "lease renewals and keep-alives are shed",
+      find: "if (isUrgent(proposal.caller)) continue;",
+      replace: "",
+    },
+    {
+      id: "OV03",
+      title: "commands are shed from a backlog that fits their timeout",
+      find: "(proposal.caller) > timeout)",
+      replace: "(proposal.caller) > 0)",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/proposals/admission-window.ts", "runtime/admission-window", [
+    {
+      id: "OV04",
+      title: "one stall counts as two slow rounds",
+      find: "flight.sentAt >= last.completedAt",
+      replace: "completedAt >= last.completedAt",
+    },
+    {
+      id: "OV05",
+      title: "the bytes of an overdue batch are freed twice",
+      find: "if (!flight.isInDoubt) this.#bytes -=",
+      replace: "this.#bytes -=",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/proposals/proposal-dispatcher.ts", "sim/slow/overload", [
+    {
+      id: "OV06",
+      title: "commands are started although they cannot finish",
+      find: "if (proposals.hasWaiting) this.#shed();",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/sessions/client-session.ts", "sim/slow/overload", [
+    {
+      id: "OV07",
+      title: "refused commands suppress a session's keep-alive",
+      find: "if (reply !== null) this.#used = true;",
+      replace: "this.#used = true;",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "sim/slow/seeds", [
     {
       id: "FL23",

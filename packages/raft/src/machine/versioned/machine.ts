@@ -204,9 +204,14 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
     };
   }
 
+  oldestEventMs(): number {
+    const [oldest] = this.events.items.values();
+    return oldest === undefined ? 0 : Math.max(0, Date.now() - oldest.at);
+  }
+
   warnings(): readonly string[] {
     const [oldest] = this.events.items.values();
-    const waitedMs = oldest === undefined ? 0 : Date.now() - oldest.at;
+    const waitedMs = this.oldestEventMs();
     if (oldest === undefined || waitedMs < OVERDUE_EVENT_MS) return [];
     return [
       `the event ${splitCommand(oldest.message)?.name} has not been handled for ${Math.round(waitedMs / 1000)} s (backlog: ${this.events.items.size}): call handle on every member, and check why its handler fails`,

@@ -29,7 +29,7 @@ export type RaftErrorCode =
   | "overloaded"
   /** The command is larger than `maxEntryBytes`. */
   | "tooLarge"
-  /** `timeoutMs` has passed. */
+  /** `timeoutMs` has passed, or an overloaded cluster could not have completed the command within it. */
   | "timeout"
   /** The caller's signal was aborted. */
   | "aborted"

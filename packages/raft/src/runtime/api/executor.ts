@@ -56,6 +56,8 @@ export interface Executor {
   readonly code: CodeVersion;
   /** Why this member may neither run commands nor serve reads, or null if it may. */
   readonly refusal: string | null;
+  /** How long the oldest unhandled event has waited, or 0 if there is none. */
+  oldestEventMs?(): number;
   status(): Omit<MachineStatus, "waitingFor">;
   /** Problems that need an operator's attention. */
   warnings(): readonly string[];

@@ -320,6 +320,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return this.#readiness;
   }
 
+  /** @internal Null until the check has started. */
+  get isReady(): boolean | null {
+    return this.#readiness?.isReady ?? null;
+  }
+
   /** @internal Why the log is stalled, or null if it is not. The text is constant for one cause, so that repeats can be dropped. */
   get stall(): string | null {
     const started = this.#started;

@@ -69,13 +69,14 @@ export function refuseProposal(
   timeoutMs: number | undefined,
   caller: string,
 ): RaftError | null {
-  return (
+  return counted(
+    node,
     unavailable(node) ??
-    outdated(node) ??
-    checkTimeout(timeoutMs) ??
-    checkCaller(caller) ??
-    refuseSize(node, command) ??
-    refuseOverload(node, command, caller)
+      outdated(node) ??
+      checkTimeout(timeoutMs) ??
+      checkCaller(caller) ??
+      refuseSize(node, command) ??
+      refuseOverload(node, command, caller),
   );
 }
 
@@ -106,10 +107,16 @@ export function submitSessionRequest(
   settle: SettleProposal,
   caller: string,
 ): GiveUp | null {
-  const refusal = unavailable(node) ?? outdated(node) ?? refuseOverload(node, request, caller);
+  const refusal = counted(node, unavailable(node) ?? outdated(node) ?? refuseOverload(node, request, caller));
   if (refusal !== null) return settleNow(settle, refusal);
   const proposal = add(node, createProposal("session", caller, request, expiry, 0, settle));
   return (code) => node.proposals.abandon(proposal, code);
+}
+
+/** Records a refusal in the metrics. */
+export function counted({ proposals }: RequestTarget, refusal: RaftError | null): RaftError | null {
+  if (refusal !== null) proposals.meters.failed(refusal);
+  return refusal;
 }
 
 function add(node: RequestTarget, proposal: Proposal): Proposal {

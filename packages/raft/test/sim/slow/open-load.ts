@@ -75,6 +75,10 @@ export class OpenLoad {
   /** Waits for all calls, and returns how many have failed in total. */
   finish(): number {
     this.#cluster.until("all calls are settled", () => this.pending === 0, 70_000);
+    return this.failed;
+  }
+
+  get failed(): number {
     return this.outcomes.unknown + this.outcomes["not-executed"];
   }
 }

@@ -93,7 +93,10 @@ export class AdmissionWindow {
 
   /** An overload outlasts an election, so the window of the previous term can pass on its limit in commands. */
   constructor(electionMicros: Micros, previous?: AdmissionWindow) {
-    if (previous?.isBusy === true) this.#commandLimit = previous.#commandLimit;
+    if (previous?.isBusy === true) {
+      this.#commandLimit = previous.#commandLimit;
+      this.#fastest = previous.#fastest;
+    }
     // The load of other members looks like distance. Without a limit, busy members would keep lengthening each other's queues.
     this.#maxUnloaded = Math.max(0.8 * electionMicros, 2 * QUEUE_MICROS);
     this.#unloaded = this.#maxUnloaded;
@@ -264,16 +267,16 @@ export class AdmissionWindow {
     // A batch has entries of one type, so it can be small despite a backlog. It then says little about the capacity.
     const isPartial =
       leavesBacklog && duration <= target && commands < this.#commandLimit / 4 && this.#commandLimit !== UNLIMITED;
-    if (limit > this.#commandLimit || !isPartial) this.#commandLimit = limit;
+    // A batch that happened to meet none of the other members' commands overstates this member's share.
+    const ceiling = missedTimeout === UNLIMITED ? UNLIMITED : 2 * this.#commandLimit;
+    if (limit > this.#commandLimit || !isPartial) this.#commandLimit = Math.min(limit, ceiling);
   }
 
   /** The latency at which the limit in commands aims. */
   #target(missedTimeout: Micros, pauseShare: number): Micros {
-    const forPauses = Math.min(
-      PAUSES_PER_TARGET * pauseShare * Math.min(this.#fastest, this.#maxUnloaded),
-      missedTimeout / 4,
-      0.6 * this.#maxTarget,
-    );
+    // A member that has only ever seen a queue does not know the round trip.
+    const pause = this.#fastest < this.#maxUnloaded ? pauseShare * this.#fastest : 0;
+    const forPauses = Math.min(PAUSES_PER_TARGET * pause, missedTimeout / 4, 0.6 * this.#maxTarget);
     return Math.min(Math.max(TIMEOUT_SHARE * missedTimeout, this.#lateAfter - QUEUE_MICROS / 2), this.#maxTarget) + forPauses;
   }
 

@@ -152,6 +152,7 @@ export class ProposalDispatcher {
   /** Frees the part of the window that has been applied or lost. */
   endTurn(now: Micros): void {
     const { raft, proposals, execution, schedule } = this.#parts;
+    proposals.meters.endTurn(now);
     if (!this.#window.isEmpty) {
       this.#dropLost(now);
       // A versioned leader may wait for one round trip between batches. A follower's latency consists of two.

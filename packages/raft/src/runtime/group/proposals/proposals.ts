@@ -12,8 +12,9 @@ import { URGENT_CALLER } from "../../api/node-call-options.js";
 import { PayloadArena } from "../../log/record.js";
 import { CONGESTED, notExecuted, unknownOutcome, WHO_IS_UP } from "../outcomes.js";
 import type { SessionReply } from "../sessions/table.js";
+import { CommandMeters } from "./command-meters.js";
 import { Lanes } from "./lanes.js";
-import { expiryOf, isUrgent, KEEP_ALIVE_CALLER, type Proposal, ProposalList, timeoutOf } from "./proposal.js";
+import { expiryOf, isUrgent, KEEP_ALIVE_CALLER, type Proposal, ProposalList, startOf, timeoutOf } from "./proposal.js";
 
 /** Proposals that were forwarded to a leader in one request, and await its response. */
 interface Forwarded {
@@ -70,6 +71,7 @@ export class Proposals {
   readonly #bound = new Set<Proposal>();
   /** The pending commands of each named caller, in any state. */
   readonly #callers = new Map<string, { count: number; bytes: number }>();
+  readonly meters = new CommandMeters();
   readonly room = new PayloadArena();
   /** No proposal expires before this time. */
   #nextExpiry: Micros = Number.MAX_SAFE_INTEGER;
@@ -442,6 +444,8 @@ export class Proposals {
     proposal.state = "settled";
     if (proposal.onlyInTerm !== 0) this.#bound.delete(proposal);
     this.#hold(proposal, -1);
+    if (error === null) this.meters.succeeded(startOf(proposal));
+    else this.meters.failed(error);
     proposal.settle(error, result, reply, proposal.waiter);
   }
 }

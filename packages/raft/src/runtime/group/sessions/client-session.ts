@@ -9,7 +9,7 @@ import type { ProposeResult } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { TimerHandle } from "../../ports.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../outcomes.js";
-import { checkTimeout, type RequestTarget, refuseSize } from "../requests.js";
+import { checkTimeout, counted, type RequestTarget, refuseSize } from "../requests.js";
 import type { SessionRequest } from "./request.js";
 import { asUnknown, retryUntilKnown } from "./retry-until-known.js";
 import type { SessionReply } from "./table.js";
@@ -107,7 +107,7 @@ export class ClientSession<Machine extends StateMachine> {
     // Even if this attempt was not executed, an attempt from before the client restarted may have been.
     const acrossAttempts = (error: RaftError | null): RaftError | null =>
       error !== null && sequence < this.#inDoubtBelow ? asUnknown(error) : error;
-    if (refusal !== null) return settleNow(settle, acrossAttempts(refusal));
+    if (refusal !== null) return settleNow(settle, counted(this.#node, acrossAttempts(refusal)));
     this.#nextSequence += 1;
     this.#waiting.add(sequence);
     let asked = false;

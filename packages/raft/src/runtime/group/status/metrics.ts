@@ -1,7 +1,8 @@
 /** A node's Prometheus metrics, which docs/guides/monitoring.md lists. They are computed on request, from its status. */
 import type { NodeEvent, NodeStatus, PeerStatus } from "../../api/node.js";
 import { exposition, type Labels, type Metric } from "../../prometheus.js";
-import type { GroupContext } from "../context.js";
+import type { RequestTarget } from "../requests.js";
+import type { Readiness } from "./readiness.js";
 
 /** Counts the events that the status does not reflect. */
 export class EventCounts {
@@ -18,10 +19,11 @@ export class EventCounts {
 
 const ROLES = ["follower", "preCandidate", "candidate", "leader"] as const;
 
-const METRICS: readonly Metric<NodeStatus & Pick<MetricsSource, "counts" | "isOutsider">>[] = [
+const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts; readonly group: MetricsSource }>[] = [
   ["up", "Whether the node is a running member.", ({ state }) => state === "running"],
+  ["ready", "Whether calls through the node succeed now.", ({ group }) => group.isReady ?? []],
   ["role", "1 for the node's current role.", (node) => ROLES.map((role) => [{ role }, role === node.role])],
-  ["has_leader", "Whether the node knows a leader.", ({ leader, isOutsider }) => (isOutsider ? [] : leader !== null)],
+  ["has_leader", "Whether the node knows a leader.", ({ leader, group }) => (group.isOutsider ? [] : leader !== null)],
   ["term", "The current term.", ({ currentTerm }) => currentTerm],
   ["leader_changes_total", "New leaders that the node has seen.", ({ counts }) => counts.leaderChanges],
   ["commit_index", "The highest index that is known to be committed.", ({ commitIndex }) => commitIndex],
@@ -31,6 +33,13 @@ const METRICS: readonly Metric<NodeStatus & Pick<MetricsSource, "counts" | "isOu
   ["snapshot_index", "The last index that the newest snapshot covers.", ({ snapshotIndex }) => snapshotIndex],
   ["pending_proposals", "Proposals that are waiting on this node.", ({ pendingProposals }) => pendingProposals],
   ["pending_reads", "Reads that are waiting on this node.", ({ pendingReads }) => pendingReads],
+  [
+    "commands_total",
+    "Commands that were proposed on this node, by outcome.",
+    ({ group }) => Object.entries(group.proposals.meters.outcomes).map(([outcome, count]) => [{ outcome }, count]),
+  ],
+  ["commands_shed_total", "Commands that were not started because of overload.", ({ group }) => group.proposals.meters.shed],
+  ["command_duration_seconds", "The time from a call to its result.", ({ group }) => group.proposals.meters.seconds],
   ["voters", "Voters in the latest configuration.", ({ voters }) => voters.length],
   ["learners", "Learners in the latest configuration.", ({ learners }) => learners.length],
   ["peer_connected", "Whether the node is connected to the peer.", (node) => perPeer(node, ({ connected }) => connected)],
@@ -41,6 +50,7 @@ const METRICS: readonly Metric<NodeStatus & Pick<MetricsSource, "counts" | "isOu
   ["session_retries_total", "Retries that received a stored result.", ({ sessions }) => sessions.answeredAgain],
   ["snapshots_taken_total", "Snapshots that the node has taken.", ({ counts }) => counts.snapshotsTaken],
   ["snapshots_installed_total", "Snapshots that the node has received and installed.", ({ counts }) => counts.snapshotsInstalled],
+  ["snapshot_bytes", "The size of the newest snapshot.", ({ group }) => group.running?.snapshots.observe().snapshotBytes ?? 0],
   ["log_syncs_total", "Syncs of the write-ahead log.", ({ log }) => log.syncs],
   ["log_written_bytes_total", "Bytes written to the write-ahead log.", ({ log }) => log.bytes],
   ["log_memory_bytes", "The size of the commands held in memory.", ({ logBytesInMemory }) => logBytesInMemory],
@@ -49,6 +59,11 @@ const METRICS: readonly Metric<NodeStatus & Pick<MetricsSource, "counts" | "isOu
   ["machine_state_version", "The version of the replicated state.", ({ machine }) => machine?.stateVersion ?? []],
   ["machine_timers", "Timers that have not fired.", ({ machine }) => machine?.timers ?? []],
   ["machine_events", "Events that have not been handled.", ({ machine }) => machine?.events ?? []],
+  [
+    "machine_oldest_event_age_seconds",
+    "How long the oldest unhandled event has waited.",
+    ({ group: { executor } }) => (executor?.oldestEventMs === undefined ? [] : executor.oldestEventMs() / 1000),
+  ],
   ["diverged", "Whether the members' state machines have diverged.", ({ divergences }) => divergences.length > 0],
   [
     "divergence_members",
@@ -74,7 +89,9 @@ function perPeer(
   return [...values].flatMap(([peer, value]) => (value === null ? [] : [[{ peer }, value]]));
 }
 
-interface MetricsSource extends Pick<GroupContext, "options"> {
+interface MetricsSource extends Pick<RequestTarget, "executor" | "options" | "proposals" | "running"> {
+  readonly isReady: boolean | null;
+  readonly readiness: Readiness;
   readonly name: string | null;
   readonly counts: EventCounts;
   readonly isOutsider: boolean;
@@ -82,11 +99,14 @@ interface MetricsSource extends Pick<GroupContext, "options"> {
 }
 
 export function metricsOf(groups: readonly MetricsSource[]): string {
-  return exposition(
+  const text = exposition(
     METRICS,
     groups.map((group) => [
       { member: group.options.id, ...(group.name !== null && { group: group.name }) },
-      { ...group.status(), counts: group.counts, isOutsider: group.isOutsider },
+      { ...group.status(), counts: group.counts, group },
     ]),
   );
+  // Start the check for the next scrape. Its reads would wake a host's idle groups, so they have it only if the program asks.
+  for (const group of groups) if (group.name === null) void group.readiness;
+  return text;
 }
