@@ -144,6 +144,7 @@ test("the metrics report commands, the snapshot's size, the oldest event and rea
   const mailer = defineMachine({
     version: 1,
     initial: {},
+    events: {} as { mail: null },
     commands: {
       send() {
         this.emit("mail", null);
@@ -152,6 +153,7 @@ test("the metrics report commands, the snapshot's size, the oldest event and rea
   });
   const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), stateMachine: mailer, maxPendingProposals: 3 }));
   const metric = (name: string, labels = ""): number | undefined => parse(node.metrics()).get(`${name}{member="a"${labels}}`);
+  await node.read(() => null);
   expect([metric("snapshot_bytes"), metric("machine_oldest_event_age_seconds")]).toEqual([0, 0]);
   await Promise.allSettled(Array.from({ length: 5 }, () => mailer.client(node).send()));
   const outcomes = ["executed", "not-executed", "unknown"].map((outcome) => metric("commands_total", `,outcome="${outcome}"`));
