@@ -16,6 +16,8 @@ export class Backend {
   term: number;
   /** The number of client writes that failed with an error from the node. */
   failedProposals = 0;
+  /** When the node last shed a write, on the clock of `performance.now()`. */
+  shedAt: number | null = null;
   /** The numbers of linearizable reads that the node could not confirm in time, and that it has rejected for another reason. */
   timedOutReads = 0;
   failedReads = 0;

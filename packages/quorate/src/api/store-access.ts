@@ -1,5 +1,6 @@
 /** How a request reads from the store and writes to it, within its deadline. */
 import { RaftError } from "@quorate/raft/runtime";
+import { firstAttemptMs } from "../protocol/session.js";
 import {
   AuthFaults,
   type AuthState,
@@ -21,11 +22,22 @@ import { begin } from "./long-reads.js";
 
 /** etcd gives a request five seconds plus two election timeouts. */
 const REQUEST_TIMEOUT_MS = 7000;
+/** A member counts as overloaded for this long after it has shed a write. */
+const OVERLOADED_MS = 10_000;
 
 /** The timeout for a request to the node: the client's timeout, capped at etcd's. */
 export function timeoutOf(context: CallContext): number {
   const { timeoutMs } = context;
   return timeoutMs === null ? REQUEST_TIMEOUT_MS : Math.max(1, Math.min(timeoutMs, REQUEST_TIMEOUT_MS));
+}
+
+/**
+ * The client of a session sends no timeout, but abandons an attempt after a known time. That attempt normally keeps its place in the
+ * queue. Under overload, it must be executed or shed while the client still listens, or every outcome would be unknown.
+ */
+export function writeTimeoutOf({ shedAt }: Pick<Backend, "shedAt">, context: CallContext, bytes: number): number {
+  const isOverloaded = context.session !== undefined && shedAt !== null && performance.now() - shedAt < OVERLOADED_MS;
+  return isOverloaded ? Math.min(timeoutOf(context), firstAttemptMs(bytes)) : timeoutOf(context);
 }
 
 /** The client's deadline on the clock of `performance.now()`. */
@@ -128,9 +140,14 @@ export async function propose(
     if (context.caller.transport === "in-process" && isEmpty(backend)) await read(backend, context, false, () => undefined);
     const command = commandOf(kind, request, identityOf(backend, context));
     const caller = laneOf(kind, session !== undefined);
-    applied = await backend.node.propose(command, { caller, timeoutMs: timeoutOf(context), session });
+    applied = await backend.node.propose(command, {
+      caller,
+      timeoutMs: writeTimeoutOf(backend, context, request.length),
+      session,
+    });
   } catch (error) {
     backend.failedProposals += 1;
+    if (error instanceof RaftError && error.reason === "shed") backend.shedAt = performance.now();
     throw error;
   }
   if (session !== undefined) {

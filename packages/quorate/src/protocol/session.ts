@@ -15,6 +15,18 @@ export const SESSION_METHODS: readonly (string | undefined)[] = [
 
 export const MAX_CALLS_PER_WRITE = 256;
 
+const FIRST_ATTEMPT_MS = 3000;
+/** A write in a session gets another millisecond per this many bytes, because the client cannot see it being replicated. */
+const SLOW_BYTES_PER_MS = 100;
+
+/**
+ * How long the first attempt of a retryable call may go without progress before the client tries another server. It doubles with
+ * each attempt, because some requests are legitimately slow.
+ */
+export function firstAttemptMs(sessionWriteBytes = 0): number {
+  return FIRST_ATTEMPT_MS + 1000 * Math.floor(sessionWriteBytes / SLOW_BYTES_PER_MS / 1000);
+}
+
 export interface SessionCall {
   readonly sequence: number;
   /** An index into `SESSION_METHODS`. */

@@ -5,7 +5,7 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Outcome } from "@quorate/raft/runtime";
 import { decode, encode, pathOf } from "../../protocol/rpc.js";
-import { SESSION_METHODS } from "../../protocol/session.js";
+import { firstAttemptMs, SESSION_METHODS } from "../../protocol/session.js";
 import { type Clock, SYSTEM_CLOCK } from "../basics/clock.js";
 import { abortedBy, StoreError } from "../basics/errors.js";
 import { type Deadlines, deadlinesOn } from "../basics/expiry.js";
@@ -43,13 +43,6 @@ export interface InternalOptions extends RequestOptions {
 export type CallKind = "read" | "repeatable" | "write";
 
 export const DEFAULT_TIMEOUT_MS = 10_000;
-/**
- * How long the first attempt of a retryable call may go without progress before another server is tried. It doubles with each
- * attempt, because some requests are legitimately slow.
- */
-const FIRST_ATTEMPT_MS = 3000;
-/** A write in a session gets another millisecond per this many bytes, because the client cannot see it being replicated. */
-const SLOW_BYTES_PER_MS = 100;
 /** An attempt with less time would probably time out in flight, and turn a known outcome into an unknown one. */
 const MIN_ATTEMPT_MS = 100;
 const FIRST_PAUSE_MS = 20;
@@ -96,7 +89,7 @@ export class Calls {
     let now = this.clock.monotonicMs();
     const deadline = now + timeoutMs;
     const method = kind === "write" ? SESSION_METHODS.indexOf(path) : -1;
-    let attemptMs = FIRST_ATTEMPT_MS + (method < 0 ? 0 : 1000 * Math.floor(request.length / SLOW_BYTES_PER_MS / 1000));
+    let attemptMs = firstAttemptMs(method < 0 ? 0 : request.length);
     let ticket: Ticket | null = null;
     let known: CallError | null = null;
     // The outcome covers all attempts, because a later rejection proves nothing about an earlier attempt.
@@ -154,7 +147,10 @@ export class Calls {
           const reason: CallError = isVague ? (known ?? error) : error;
           backoff ??= pauses();
           const pause = backoff.next().value;
-          if (!mayRepeat || this.clock.monotonicMs() + pause + Math.min(MIN_ATTEMPT_MS, timeoutMs / 10) >= deadline)
+          const failedAt = this.clock.monotonicMs();
+          // A server that took long to shed this attempt has a queue, in which the next one would outlast a close deadline.
+          const queueMs = verdict.code === "overloaded" ? Math.min(4 * (failedAt - now), firstAttemptMs()) : 0;
+          if (!mayRepeat || failedAt + pause + Math.max(queueMs, Math.min(MIN_ATTEMPT_MS, timeoutMs / 10)) >= deadline)
             throw fromCallError(reason, outcome);
           known = reason;
           // Only a timeout suggests that the request needs more time. After other failures, a frozen server is still left quickly.
