@@ -51,6 +51,21 @@ test("a keep-alive is confirmed through the log, not from a partitioned member's
   expect(await answer).toMatchObject({ ttl: 0 });
 });
 
+test("a renewal is proposed without waiting for any read", async () => {
+  const store = new TestStore();
+  store.grant(1n, 60);
+  let isBusy = false;
+  const never = new Promise(() => undefined);
+  const propose = vi.fn(() => never);
+  const read = async (query: (machine: KvMachine) => unknown): Promise<unknown> => (isBusy ? never : query(store.machine));
+  const host = hostOf(store, { read, propose });
+  host.start();
+  onTestFinished(() => host.stop());
+  isBusy = true;
+  host.renewals.renew(1n, () => undefined);
+  await expect.poll(() => propose.mock.calls.length, { timeout: 10_000 }).toBe(1);
+});
+
 test("a lease that is renewed while a long command blocks reads gets its full TTL", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval", "performance"] });
   const store = new TestStore();

@@ -13,6 +13,8 @@ export class LeaseHost {
   readonly #leaseTimer: LeaseTimer;
   readonly #features: FeatureGate;
   readonly #poll = new Poll(() => this.#leaseTimer.poll(), LEASE_POLL_MS);
+  /** Spares the first renewal a linearizable read, which takes seconds under overload. */
+  #hasSeenLease = false;
 
   constructor(node: RaftNode<KvMachine>, features: FeatureGate, warn: (message: string) => void = ignore) {
     this.#features = features;
@@ -25,6 +27,7 @@ export class LeaseHost {
         void node
           .read(({ leases }) => ({ leases, seen: select(leases) }), { consistency: "stale" })
           .then(({ leases, seen }) => {
+            this.#hasSeenLease ||= leases.size > 0;
             done(seen);
             this.deadlines.check(leases);
             if (leases.size === 0 && this.keeper.isIdle) this.#poll.foundNothing();
@@ -66,7 +69,7 @@ export class LeaseHost {
 
   /** False if no lease was ever granted and none can be granted now. Lease commands must not be proposed then. */
   mayExist(timeoutMs: number): Promise<boolean> {
-    return this.#features.isAvailable(FeatureVersion.leases, timeoutMs);
+    return this.#hasSeenLease ? Promise.resolve(true) : this.#features.isAvailable(FeatureVersion.leases, timeoutMs);
   }
 
   /** Resolves when leases can be granted. In a new cluster, that is when all members have started. */

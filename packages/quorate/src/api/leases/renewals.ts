@@ -57,8 +57,14 @@ export class Renewals {
   }
 
   async #send(ids: readonly bigint[]): Promise<{ readonly revision: number; readonly ttls: readonly number[] }> {
-    const revision = await this.#node.read((machine) => machine.currentRevision, { consistency: "stale" });
-    if (!(await this.#mayExist(GIVE_UP_AFTER_MS))) return { revision, ttls: [] };
+    // The read waits for the batch that is being applied, so it precedes the renewal. Meanwhile, more commands would get ahead.
+    const reading = this.#node.read((machine) => machine.currentRevision, { consistency: "stale" });
+    const [revision, ttls] = await Promise.all([reading, this.#commit(ids)]);
+    return { revision, ttls };
+  }
+
+  async #commit(ids: readonly bigint[]): Promise<readonly number[]> {
+    if (!(await this.#mayExist(GIVE_UP_AFTER_MS))) return [];
     const command = encodeCommand("leaseRenew", encodeLeaseIds(ids));
     const deadline = performance.now() + GIVE_UP_AFTER_MS;
     for (;;) {
@@ -66,7 +72,7 @@ export class Renewals {
         const timeoutMs = Math.max(1, Math.ceil(deadline - performance.now()));
         const result = decodeResult((await this.#node.propose(command, { timeoutMs, caller: Lane.renewals })).result);
         if (!result.ok) throw new Error(result.fault.message);
-        return { revision, ttls: decodeRenewedTtls(result.body) };
+        return decodeRenewedTtls(result.body);
       } catch (error) {
         if (!(error instanceof RaftError) || error.retry !== "now" || performance.now() + AGAIN_MS >= deadline) throw error;
         await sleep(AGAIN_MS);
