@@ -56,7 +56,7 @@ test("a renewal is proposed without waiting for any read", async () => {
   store.grant(1n, 60);
   let isBusy = false;
   const never = new Promise(() => undefined);
-  const propose = vi.fn(() => never);
+  const propose = vi.fn<() => unknown>(() => never);
   const read = async (query: (machine: KvMachine) => unknown): Promise<unknown> => (isBusy ? never : query(store.machine));
   const host = hostOf(store, { read, propose });
   host.start();
