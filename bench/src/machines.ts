@@ -60,12 +60,12 @@ await runBench({
   about: "Measures a bank from defineMachine, with and without version, at the given size and at a tenth of it.",
   numbers: {
     accounts: { meaning: "accounts, in thousands", standard: 500, low: 10, high: 2000 },
-    rounds: { meaning: "alternating rounds of transfers", standard: 7, low: 1, high: 100 },
+    rounds: { meaning: "alternating rounds of balance updates", standard: 7, low: 1, high: 100 },
   },
   hasProfiles: true,
   async measure({ accounts, rounds }, where) {
     const lines = [
-      `| Accounts | Machine | Transfers per second, ${IN_FLIGHT} in flight | Longest block: snapshot and backup | Longest block: restore | Scan through \`read\`, relative to a plain loop |`,
+      `| Accounts | Machine | Balance updates per second, ${IN_FLIGHT} in flight | Longest block: snapshot and backup | Longest block: restore | Scan through \`read\`, relative to a plain loop |`,
       "|---|---|---|---|---|---|",
     ];
     for (const thousands of [Math.round(accounts / 10), accounts])

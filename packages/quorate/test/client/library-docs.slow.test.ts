@@ -3,9 +3,9 @@ import { freePorts } from "@quorate/test-support";
 import { expect, test } from "vitest";
 import { examplesIn, promised, runProgram } from "./page-program.js";
 
-test("the guide to membership and backups prints what it promises", async () => {
+test.each(["operating-a-node.md", "production.md"])("the program in %s prints what it promises", async (page) => {
   const ports = await freePorts(2);
-  const program = examplesIn("docs/guides/operating-a-node.md")
+  const program = examplesIn(`docs/guides/${page}`)
     .join("\n")
     .replaceAll(/:740(\d)/g, (_port, position) => `:${ports[Number(position)]}`);
   expect(await runProgram(program)).toEqual(promised(program));
