@@ -90,6 +90,19 @@ describe("under steady writes", () => {
   });
 });
 
+test.each([
+  [16, [16]],
+  [64, [32, 32]],
+])("%i simultaneous commands are sent in batches of %j, within one round trip", async (count, sizes) => {
+  const { cluster, leader, follower } = await distantCluster(counter);
+  const before = cluster.messages("AppendEntries").length;
+  const calls = range(count).map(() => counter.client(leader).add());
+  await cluster.advance(ROUND_TRIP_MS / 2);
+  const sent = cluster.messages("AppendEntries").slice(before);
+  expect(sent.filter(({ to }) => to === follower.id).map(({ entries }) => entries.length)).toEqual(sizes);
+  expect(await Promise.all(calls)).toEqual(range(count));
+});
+
 test("a batch that takes several turns sees each entry once, although some are applied meanwhile", () => {
   const random = new SeededRandom(1);
   const cluster: VirtualNodes = new VirtualNodes(["a", "b", "c"], {}, (name) => ({

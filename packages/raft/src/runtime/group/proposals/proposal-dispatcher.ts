@@ -23,6 +23,8 @@ const BATCH_BYTES = 1024 * 1024;
  * saves, because each turn wakes every follower.
  */
 const MAX_PER_TURN = 1024;
+/** Running fewer versioned commands than this takes less time than appending another batch. */
+const MIN_HALF_COUNT = 16;
 const URGENT_COUNT = 32;
 /** A forwarded request is presumed lost after this many election timeouts without a response or a sign of life. */
 const LOST_TIMEOUTS = 2;
@@ -214,7 +216,9 @@ export class ProposalDispatcher {
     const { raft, clock, proposals, leadership, newRequestId } = this.#parts;
     const requestId = newRequestId();
     const now = clock.now();
-    const batch = this.#admit(requestId, MAX_PER_TURN, BATCH_BYTES, now);
+    // Callers that share a batch tend to return together. In two halves, one runs while the other is being replicated.
+    const half = Math.max(Math.ceil(proposals.count / 2), MIN_HALF_COUNT) + (proposals.hasUrgentWaiting ? URGENT_COUNT : 0);
+    const batch = this.#admit(requestId, Math.min(half, MAX_PER_TURN), BATCH_BYTES, now);
     proposals.forwarded(requestId, batch, raft.id, leadership(), now);
     return {
       from: raft.id,
