@@ -8,7 +8,9 @@
  */
 import type { Index, Micros } from "../../core/types.js";
 import { crc32c } from "../../runtime/crc32c.js";
+import { submitSessionRequest } from "../../runtime/group/requests.js";
 import { type ClientSession, openClientSession } from "../../runtime/group/sessions/client-session.js";
+import { encodeSessionRequest, type SessionCommand } from "../../runtime/group/sessions/request.js";
 import type { ProposeResult, RaftError, StateMachine } from "../../runtime/index.js";
 import type { CheckedMachine } from "../checks/apply-order-checker.js";
 import type { PlannedSessions } from "../plans/plan.js";
@@ -193,6 +195,7 @@ export class SessionClient<Machine extends StateMachine> {
         asked.inDoubt = true;
         one();
       });
+      this.#retryHastily(node, asked, { session: session.id, sequence: from + offset, lowestWaiting: from });
       session.propose(asked.command, timeoutMs, (error, result) => {
         if (!isWanted()) return;
         if (error?.code === "sessionExpired") expired = true;
@@ -207,6 +210,18 @@ export class SessionClient<Machine extends StateMachine> {
       if (gap === 0) propose(asked, offset);
       else scheduler.schedule(offset * gap, () => propose(asked, offset));
     }
+  }
+
+  /** Resuming a session takes a commit, so an ordinary retry hardly ever reaches a leader that has yet to apply the original. */
+  #retryHastily(node: ReachableNode<Machine>, asked: Asked, numbers: Omit<SessionCommand, "kind" | "command">): void {
+    const { plan, random, timeoutMs } = this.#options;
+    if (plan.hastyPerMille === undefined || !random.chance(plan.hastyPerMille)) return;
+    asked.inDoubt = true;
+    const { clock } = node.host;
+    const request = encodeSessionRequest({ kind: "command", ...numbers, command: asked.command });
+    clock.setTimer(clock.now() + random.below(2 ** random.between(10, 17)), () => {
+      submitSessionRequest(node.host, request, { time: clock.now() + timeoutMs * 1000 }, () => undefined, "");
+    });
   }
 
   #responded(asked: Asked, result: ProposeResult, askedAt: Micros): void {

@@ -133,7 +133,9 @@ export function runOf(seed: number): Run {
       holds: () => reached.pending === 0 && reached.handled.size === reached.fired,
     },
   };
-  return { plan: { ...drawn, options: { ...drawn.options, maxEntryBytes: MAX_ENTRY_BYTES } }, workload, reached, pipelines };
+  const { sessions } = drawn.clients;
+  const clients = { ...drawn.clients, sessions: sessions && { ...sessions, hastyPerMille: 300 } };
+  return { plan: { ...drawn, clients, options: { ...drawn.options, maxEntryBytes: MAX_ENTRY_BYTES } }, workload, reached, pipelines };
 }
 
 /** Does what `handle` does, without promises. `handled` maps each event's ID to its stamp, which together form its key. */
