@@ -92,7 +92,7 @@ describe("under steady writes", () => {
 
 test.each([
   [16, [16]],
-  [64, [32, 32]],
+  [200, [100, 100]],
 ])("%i simultaneous commands are sent in batches of %j, within one round trip", async (count, sizes) => {
   const { cluster, leader, follower } = await distantCluster(counter);
   const before = cluster.messages("AppendEntries").length;

@@ -135,7 +135,12 @@ export function runOf(seed: number): Run {
   };
   const { sessions } = drawn.clients;
   const clients = { ...drawn.clients, sessions: sessions && { ...sessions, hastyPerMille: 300 } };
-  return { plan: { ...drawn, clients, options: { ...drawn.options, maxEntryBytes: MAX_ENTRY_BYTES } }, workload, reached, pipelines };
+  return {
+    plan: { ...drawn, clients, options: { ...drawn.options, maxEntryBytes: MAX_ENTRY_BYTES } },
+    workload,
+    reached,
+    pipelines,
+  };
 }
 
 /** Does what `handle` does, without promises. `handled` maps each event's ID to its stamp, which together form its key. */

@@ -23,8 +23,8 @@ const BATCH_BYTES = 1024 * 1024;
  * saves, because each turn wakes every follower.
  */
 const MAX_PER_TURN = 1024;
-/** Running fewer versioned commands than this takes less time than appending another batch. */
-const MIN_HALF_COUNT = 16;
+/** Each batch costs every member a write and a sync, which outweighs the overlap of smaller halves. */
+const MIN_HALF_COUNT = 64;
 const URGENT_COUNT = 32;
 /** A forwarded request is presumed lost after this many election timeouts without a response or a sign of life. */
 const LOST_TIMEOUTS = 2;
