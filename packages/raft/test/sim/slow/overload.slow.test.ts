@@ -93,6 +93,9 @@ describe.each([false, true])("versioned: %s", (isVersioned) => {
 test("groups that share overloaded processes acknowledge what they commit", () =>
   overload({ groups: ["1", "2", "3", "4", "5"] }));
 
+test("the margin covers the slower batches of a versioned leader with distant followers", () =>
+  overload({ isVersioned: true, roundTripMs: 80, syncMs: 50, factor: 4 }));
+
 test("an overloaded link carries only commands that are acknowledged", () => {
   const { load } = setUp({ mbit: 10, roundTripMs: 60, commandMicros: 0, bytes: 10_000 });
   load.offer(3 * CAPACITY, 12);

@@ -68,6 +68,8 @@ interface Flight {
 interface Round {
   readonly flight: Flight;
   readonly completedAt: Micros;
+  /** Includes the batches that overlapped with this one, because quick and slow batches can alternate. */
+  maxLatency: Micros;
 }
 
 export class AdmissionWindow {
@@ -152,7 +154,7 @@ export class AdmissionWindow {
       Math.min(...rounds.map(({ flight, completedAt }) => (completedAt - flight.since) / Math.max(1, amount(flight))));
     return {
       minLatency: Math.min(...latencies),
-      maxLatency: Math.max(...latencies),
+      maxLatency: Math.max(...rounds.map(({ maxLatency }) => maxLatency)),
       microsPerCommand: cost(({ commands, commandsAhead }) => commands + commandsAhead),
       microsPerByte: cost(({ bytes, bytesAhead }) => bytes + bytesAhead),
     };
@@ -284,10 +286,14 @@ export class AdmissionWindow {
 
   #noteRound(flight: Flight, completedAt: Micros): void {
     const last = this.#rounds.at(-1);
-    if (last === undefined || flight.sentAt >= last.completedAt)
-      this.#rounds = [...this.#rounds.slice(-1), { flight, completedAt }];
+    const latency = completedAt - flight.sentAt;
+    if (last === undefined || flight.sentAt >= last.completedAt) {
+      this.#rounds = [...this.#rounds.slice(-1), { flight, completedAt, maxLatency: latency }];
+      return;
+    }
+    last.maxLatency = Math.max(last.maxLatency, latency);
     // Of the batches that overlap, a later one that has more ahead of it measures the rate better.
-    else if (flight.since === last.flight.since) this.#rounds = this.#rounds.with(-1, { flight, completedAt });
+    if (flight.since === last.flight.since) this.#rounds = this.#rounds.with(-1, { ...last, flight, completedAt });
   }
 
   #measureBytes({ bytes, bytesAhead, sentAt, since }: Flight, now: Micros): void {
