@@ -107,6 +107,22 @@ test("a renewal without a response is retried on another server in time", () => 
   expect(lostAt).toBeNull();
 });
 
+test("a lease survives renewals that each take almost a third of its TTL", () => {
+  for (let ms = 100; ms <= 3 * TTL_MS; ms += 100) {
+    vi.advanceTimersByTime(100);
+    if (server.streams[0]?.renewals.includes(ms - 2900) === true) server.streamNow.listener.message(answer(TTL_MS / 1000));
+  }
+  expect(lostAt).toBeNull();
+});
+
+test("a slow grant does not postpone the first renewal", async () => {
+  await lease.release();
+  server.grantDelayMs = 2000;
+  lease = await new Leases(new Calls(server)).grant({ ttlMs: TTL_MS });
+  vi.advanceTimersByTime(TTL_MS / 3);
+  expect(server.streamNow.renewals).toEqual([TTL_MS / 3]);
+});
+
 test("a keep-alive stream that ends is reopened", () => {
   vi.advanceTimersByTime(3000);
   server.streamNow.listener.ended(new CallError(CallCode.UNAVAILABLE, "etcdserver: no leader"));

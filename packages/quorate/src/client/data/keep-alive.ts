@@ -46,8 +46,9 @@ export class KeepAlive {
     this.#calls = calls;
   }
 
-  add(lease: RenewedLease): void {
-    this.#renewals.set(lease.id, { lease, request: new LeaseRequest(() => now(this.#calls.clock)), timer: this.#later(lease) });
+  add(lease: RenewedLease, validFrom: Moment): void {
+    const request = new LeaseRequest(() => now(this.#calls.clock));
+    this.#renewals.set(lease.id, { lease, request, timer: this.#later(lease, validFrom) });
   }
 
   remove({ id }: RenewedLease): void {
@@ -64,9 +65,13 @@ export class KeepAlive {
     this.#queued = null;
   }
 
-  /** Schedules a renewal after a third of the TTL. That leaves one third to wait for the response, and one third for a retry. */
-  #later(lease: RenewedLease): NodeJS.Timeout {
-    return setTimeout(() => this.#renew(lease), lease.ttlMs / 3).unref();
+  /**
+   * Schedules a renewal after a third of the TTL. That leaves one third to wait for the response, and one third for a retry. The TTL
+   * counts from the previous request, so a slow response must not postpone the renewal.
+   */
+  #later(lease: RenewedLease, validFrom: Moment): NodeJS.Timeout {
+    const elapsedMs = this.#calls.clock.monotonicMs() - validFrom.monotonicMs;
+    return setTimeout(() => this.#renew(lease), Math.max(0, Math.round(lease.ttlMs / 3 - elapsedMs))).unref();
   }
 
   #renew(lease: RenewedLease): void {
@@ -137,8 +142,9 @@ export class KeepAlive {
     this.#pauses = pauses();
     clearTimeout(renewal.timer);
     if (ttl <= 0) return renewal.lease.forget(LEASE_GONE);
-    renewal.lease.renewed(renewal.request.answered(ttl * 1000), ttl * 1000);
-    renewal.timer = this.#later(renewal.lease);
+    const validity = renewal.request.answered(ttl * 1000);
+    renewal.lease.renewed(validity, ttl * 1000);
+    renewal.timer = this.#later(renewal.lease, validity.from);
   }
 
   /** Opens a new stream, preferably to another server, and resends all renewals in flight. */

@@ -51,7 +51,7 @@ export class Leases {
     // A member on a virtual clock keeps the lease for as long as this client exists.
     const { isVirtual } = this.#calls.clock;
     const lease = new Lease(this, id, ttl * 1000, isVirtual ? { ...validity, ms: Number.POSITIVE_INFINITY } : validity);
-    if (!isVirtual) this.keepAlive.add(lease);
+    if (!isVirtual) this.keepAlive.add(lease, validity.from);
     this.open.add(lease);
     if (this.#calls.closing.aborted) lease.lose("closed", "the store was closed");
     return lease;
