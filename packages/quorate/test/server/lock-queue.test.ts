@@ -2,6 +2,7 @@
 
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { TOO_MANY_REQUESTS } from "../../src/api/errors.js";
 import { CandidateQueue, type Won } from "../../src/api/locks/queue.js";
 import { electionRoutes } from "../../src/api/locks/routes.js";
 import { onBehalfOf } from "../../src/api/pipeline/inner-call.js";
@@ -111,6 +112,21 @@ test("cleaning up a canceled call does not affect the next call with the same le
   continueSending();
   await longReads();
   expect(member.candidates).toMatch(/^lock\/2=/);
+});
+
+test("a canceled waiter is withdrawn although an overloaded member sheds the first attempt", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  let shed = (): void => undefined;
+  member.beforeDeletions = new Promise((_resolve, reject) => {
+    shed = () => reject(TOO_MANY_REQUESTS);
+  });
+  await expect(member.lock(2n, AbortSignal.abort())).rejects.toThrow("context canceled");
+  await longReads();
+  shed();
+  member.beforeDeletions = Promise.resolve();
+  expect(member.candidates).toContain("lock/2");
+  await expect.poll(() => member.candidates, { timeout: 4000 }).not.toContain("lock/2");
 });
 
 /** The state of a call once the member has nothing left to do. */

@@ -20,7 +20,7 @@ import {
 } from "../../protocol/index.js";
 import { rangeOf, type Watcher, type WatchHub } from "../../store/index.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
-import { SERVER_STOPPED } from "../errors.js";
+import { SERVER_STOPPED, TOO_MANY_REQUESTS } from "../errors.js";
 import type { InnerCall } from "../pipeline/inner-call.js";
 import { grantLease, liveLeases, renewLease, revokeLease, txn } from "../pipeline/store-calls.js";
 
@@ -165,13 +165,13 @@ async function retryUntilDone(action: () => Promise<unknown>): Promise<void> {
   await retryWhileUnavailable(action).catch(() => undefined);
 }
 
-/** Retries while there is no leader, until the server stops or `signal` is aborted. */
+/** Retries while there is no leader or the member is overloaded, until the server stops or `signal` is aborted. */
 async function retryWhileUnavailable<T>(action: () => Promise<T>, signal?: AbortSignal): Promise<T> {
   for (;;) {
     try {
       return await action();
     } catch (error) {
-      const isTransient = error instanceof GrpcError && error.code === GrpcCode.UNAVAILABLE;
+      const isTransient = error instanceof GrpcError && (error.code === GrpcCode.UNAVAILABLE || error === TOO_MANY_REQUESTS);
       if (!isTransient || error.message === SERVER_STOPPED.message || signal?.aborted === true) throw error;
       await sleep(TRY_AGAIN_MS, undefined, { ref: false });
     }
