@@ -75,7 +75,7 @@ export class VirtualConnection extends EventEmitter {
     server?.connections.add(this.#reset);
     this.#roundTrip(() => {
       this.connecting = false;
-      this.emit("remoteSettings");
+      this.emit("remoteSettings", {});
     });
   }
 
