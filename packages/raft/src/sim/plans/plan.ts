@@ -162,7 +162,7 @@ export interface PlannedSessions {
   readonly burst: number;
   /** The time between two of these commands, so that one can be lost and the next arrive. Default: none. */
   readonly gapMicros?: Micros;
-  /** @internal The probability, per thousand, that a command is retried without waiting for its outcome. Default: 0. */
+  /** The probability, per thousand, that a command is retried without waiting for its outcome. Default: 0. */
   readonly hastyPerMille?: number;
   /**
    * The probability, per thousand, that a client closes its session after a burst, or goes idle for up to twice the session
