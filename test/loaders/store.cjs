@@ -14,6 +14,6 @@ test("locks, leaders, watches and jobs work", async () => {
   const watch = store.watch("a");
   assert.equal((await watch.next()).value.value, "1");
   await watch.return();
-  await new Promise((ran, failed) => store.schedule("job", "* * * * * *", ran).catch(failed));
+  await new Promise((ran, failed) => void store.schedule("job", "* * * * * *", ran).catch(failed));
   await store[Symbol.asyncDispose]();
 }, 60_000);

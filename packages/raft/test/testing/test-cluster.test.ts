@@ -383,7 +383,7 @@ describe("what a test sees", () => {
     await using cluster = await createTestCluster(notes);
     const client = notes.client(cluster.node("a"));
     await client.addAfter(5000);
-    const read = vi.fn(() => client.read((state) => state.length));
+    const read = vi.fn<() => Promise<number>>(() => client.read((state) => state.length));
     await cluster.until(read);
     expect(read.mock.calls.length).toBeLessThan(100);
   });

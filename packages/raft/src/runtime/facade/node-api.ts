@@ -48,16 +48,7 @@ const NO_OPTIONS: ProposeOptions = {};
 
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
-  return nodeApiWith(node, (...request) => submitChange(node, ...request));
-}
-
-/** A host passes its own `changeMembers`, which checks its groups first. */
-export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, changeMembers: SubmitChange): RaftNode<Machine> {
   let closing: Promise<void> | null = null;
-
-  function converted<Options extends object>(call: keyof typeof NODE_CALL_OPTIONS, options: Options): Options {
-    return readOptions(NODE_CALL_OPTIONS[call], options, (message) => node.warning(`${call}: ${message}`));
-  }
 
   function readiness(): NodeReadiness {
     const check = node.readiness;
@@ -82,8 +73,8 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
   }
 
   function openSession(options: OpenSessionOptions = {}): Promise<Session> {
-    const request = { ...converted("openSession", options) };
-    if (request.resume) request.resume = converted("resume", request.resume);
+    const request = { ...converted(node, "openSession", options) };
+    if (request.resume) request.resume = converted(node, "resume", request.resume);
     return promised(options.signal, (settle) =>
       openClientSession(node, request, (error, session) => settle(error, session === null ? null : sessionApi(session))),
     );
@@ -98,7 +89,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     return promised(signal, (settle) =>
       submitQuery(
         node,
-        consistency && typeof consistency === "object" ? converted("consistency", consistency) : consistency,
+        consistency && typeof consistency === "object" ? converted(node, "consistency", consistency) : consistency,
         asNumber(timeoutMs),
         caught(query),
         (error, response) => {
@@ -117,11 +108,35 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
   }
 
   function close(options: CloseOptions = {}): Promise<void> {
-    const { handOver = true } = converted("close", options);
+    const { handOver = true } = converted(node, "close", options);
     closing ??= new Promise((resolve) => node.close(resolve, handOver));
     return closing;
   }
 
+  return {
+    propose,
+    openSession,
+    read,
+    membership: membershipApi(node, (...request) => submitChange(node, ...request)),
+    transferLeadership,
+    stepDown: () => node.stepDown(),
+    backup: (options) =>
+      backup(node, typeof options === "string" ? { takenAt: options } : converted(node, "backup", options ?? {})),
+    status: () => node.status(),
+    metrics: () => metricsOf([node]),
+    readiness,
+    events: (options) => node.events.listen(options),
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  };
+}
+
+function converted<Options extends object>(node: Group, call: keyof typeof NODE_CALL_OPTIONS, options: Options): Options {
+  return readOptions(NODE_CALL_OPTIONS[call], options, (message) => node.warning(`${call}: ${message}`));
+}
+
+/** A host passes its own `changeMembers`, which checks its groups first. */
+export function membershipApi(node: Group, changeMembers: SubmitChange): Membership {
   function change(wanted: WantedChange, options: ChangeOptions = {}): Promise<MembershipResult> {
     const {
       expectedIndex = null,
@@ -130,7 +145,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
       onProgress = null,
       waitFor = "done",
       force = false,
-    } = converted("change", options);
+    } = converted(node, "change", options);
     const asked = { expectedIndex, timeoutMs, onProgress, untilCommitted: waitFor === "committed", force };
     return promised(signal, (settle) => {
       const abandon = changeMembers(wanted, asked, settle);
@@ -138,9 +153,9 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     });
   }
 
-  const membership: Membership = {
+  return {
     add: (members, given = {}) => {
-      const options = converted("change", given);
+      const options = converted(node, "change", given);
       const listed = [members].flat();
       return change({ kind: "members", ...(options.learner === true ? { addLearners: listed } : { add: listed }) }, options);
     },
@@ -151,22 +166,6 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
     readdress: (name, address, options) => change({ kind: "readdress", name, address }, options),
     cancel: (options) => change({ kind: "cancel" }, options),
     wait: (options) => change({ kind: "wait" }, options),
-  };
-
-  return {
-    propose,
-    openSession,
-    read,
-    membership,
-    transferLeadership,
-    stepDown: () => node.stepDown(),
-    backup: (options) => backup(node, typeof options === "string" ? { takenAt: options } : converted("backup", options ?? {})),
-    status: () => node.status(),
-    metrics: () => metricsOf([node]),
-    readiness,
-    events: (options) => node.events.listen(options),
-    close,
-    [Symbol.asyncDispose]: () => close(),
   };
 }
 

@@ -16,7 +16,7 @@ import { stateInBackup } from "../offline/backup.js";
 import type { Disk, Ports } from "../ports.js";
 import { GroupHost, type HostedGroup } from "../process/group-host.js";
 import { runTask, type Task } from "../task.js";
-import { createNodeApi, nodeApiWith, promised } from "./node-api.js";
+import { createNodeApi, membershipApi, promised } from "./node-api.js";
 
 /** Options for `openRaftHost`. Limits and timeouts apply to each group separately. `cluster` must be the same on every host. */
 export interface RaftHostOptions<Machine extends StateMachine = StateMachine> extends Omit<RaftNodeOptions, "stateMachine"> {
@@ -137,7 +137,7 @@ export function createHostApi<Machine extends StateMachine>(
   host: GroupHost<Machine>,
   locate?: (file: string) => { readonly disk: Disk; readonly name: string },
 ): RaftHost<Machine> {
-  const root = nodeApiWith(host.root, host.removal.submit);
+  const root = createNodeApi(host.root);
   const nodes = new WeakMap<Group<Machine>, RaftNode<Machine>>();
   let closing: Promise<void> | null = null;
 
@@ -178,7 +178,7 @@ export function createHostApi<Machine extends StateMachine>(
       const found = host.find(name);
       return found === null ? null : apiOf(found);
     },
-    membership: root.membership,
+    membership: membershipApi(host.root, host.removal.submit),
     status: () => ({ host: root.status(), groups: [...host.groups].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1)) }),
     metrics: () => metricsOf([host.root, ...[...host.groups].map(({ node }) => node)]),
     events: () => root.events(),
