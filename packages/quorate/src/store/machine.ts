@@ -88,6 +88,8 @@ export interface KvMachineOptions {
 }
 
 export class KvMachine implements StateMachine {
+  /** Dropping a store would free nothing: its data is outside the heap, and watches read it until the next one is complete. */
+  readonly keepDuringRestore = true;
   private readonly store: MvccStore;
   private readonly cluster: ClusterState;
   private readonly maxMemoryBytes: number;

@@ -18,10 +18,11 @@ const heapOf = (used: number, live: number, collections = 1, limit = 100): HeapR
 const FULL = heapOf(95, 90);
 
 /** Leaves the follower c so far behind that it needs a snapshot of `chunks` times 64 KiB. */
-function behind(reading: HeapReading | null, chunks = 12) {
+function behind(reading: HeapReading | null, chunks = 12, keepDuringRestore = false) {
   const restores: { readonly isDropped: boolean; readonly isTentative: boolean }[] = [];
   const faults = { failsLast: false, isEndless: false };
   class Padded extends Tally {
+    readonly keepDuringRestore = keepDuringRestore;
     override snapshot(): Iterable<Uint8Array> {
       const chunk = new Uint8Array(faults.isEndless ? 1 : 65_536).fill(this.count);
       return Array.from({ length: faults.isEndless ? 1_000_000 : chunks }, () => chunk);
@@ -162,6 +163,12 @@ test.each([
   const { cluster, read, restores } = behind(reading, chunks);
   cluster.run(2000);
   expect([read().count, restores.findIndex(({ isDropped }) => isDropped)]).toEqual([3, chunks - 1]);
+});
+
+test("a machine with keepDuringRestore is never dropped", () => {
+  const { cluster, read, restores } = behind(FULL, 12, true);
+  cluster.run(2000);
+  expect([read().count, restores.map(({ isDropped }) => isDropped)]).toEqual([3, Array(12).fill(false)]);
 });
 
 test.each([

@@ -74,6 +74,11 @@ export interface StateMachine {
    */
   readonly logBarrier?: number;
   /**
+   * Keeps the old state serving reads while a snapshot is restored, even if the heap is nearly full. Set it if dropping the state
+   * would free little of the heap, for example because the data is in buffers.
+   */
+  readonly keepDuringRestore?: boolean;
+  /**
    * Applies committed commands in order and returns one result for each: a `Uint8Array`, or `undefined` for an empty result. The
    * caller of `propose` on this node receives the array and may modify it, so return a copy of any bytes that the state retains.
    *

@@ -15,7 +15,6 @@ export interface GroupContext<Machine = unknown> {
   readonly number: number;
   readonly founding: Configuration | null;
   readonly mayReturn: boolean;
-  readonly mayDropState: boolean;
   readonly options: NodeOptions;
   readonly clock: Clock;
   readonly hostProcess: ProcessServices;

@@ -108,8 +108,6 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
    * kept for as long as the ID, and nobody is there to empty the directory of a member that was removed while it was down.
    */
   readonly mayReturn: boolean;
-  /** @internal False for a host's list of groups, which is small, and which the host reads without waiting for a restore. */
-  mayDropState = true;
   readonly proposals: Proposals = new Proposals(
     () => this.blocker ?? this.#started?.execution?.blocker ?? this.#started?.driver.dispatcher.congestion ?? null,
   );

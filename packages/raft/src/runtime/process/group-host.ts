@@ -98,7 +98,6 @@ export class GroupHost<Machine extends StateMachine> {
         ),
     });
     this.root = new Group(this.#process, { newMachine: () => new GroupList(() => this.#follow()), placement: this.#placement });
-    this.root.mayDropState = false;
     // The first group owns the log and the transport, so the other groups cannot outlive it.
     this.root.onFailure = (reason) => {
       for (const { node } of this.#groups.values()) node.fail(reason);

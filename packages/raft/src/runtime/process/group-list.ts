@@ -40,6 +40,8 @@ export function decodeOutcome(result: Uint8Array): { readonly outcome: ListOutco
 }
 
 export class GroupList implements StateMachine {
+  /** The list is small, and the host reads it without waiting for a restore. */
+  readonly keepDuringRestore = true;
   readonly #changed: () => void;
   readonly #byName = new Map<string, GroupRecord>();
   /** Groups up to this number are in the list, or were removed. */

@@ -136,7 +136,7 @@ function restore(work: SnapshotWork, received: Received, ended: () => void): voi
   const machine = early?.machine ?? work.orFail(() => (runner.durable === null ? group.newMachine() : runner.machine), what);
   if (machine === null) return;
 
-  const mayDrop = runner.durable === null && group.mayDropState;
+  const mayDrop = runner.durable === null && machine.keepDuringRestore !== true;
   let outcome: "undecided" | "installed" | "overtaken" = "undecided";
   const decide = (): void =>
     driver.feed((core, now) => {

@@ -33,7 +33,7 @@ import { SnapshotWriter } from "./snapshot-writer.js";
 export interface SnapshotParts {
   readonly group: Pick<
     GroupContext<StateMachine>,
-    "clock" | "fail" | "hostProcess" | "mayDropState" | "newMachine" | "options" | "publish" | "warning"
+    "clock" | "fail" | "hostProcess" | "newMachine" | "options" | "publish" | "warning"
   >;
   readonly proposals: Pick<Proposals, "skippedTo">;
   readonly raft: Raft;
