@@ -104,6 +104,21 @@ test("an overloaded link carries only commands that are acknowledged", () => {
   expect(unknown / executed).toBeLessThan(0.05);
 });
 
+test("shedding ends after a stall, although the disks remain slower than before", () => {
+  const { cluster, load } = setUp({ commandMicros: 0, timeoutMs: 1500 });
+  const offer = (syncMs: number, seconds: number): void => {
+    for (const { virtualDisk } of cluster.processes) virtualDisk.faults.extraSyncMicros = syncMs * 1000;
+    load.offer(300, seconds);
+  };
+  offer(300, 3);
+  offer(900, 2);
+  offer(300, 10);
+  const failed = load.failed;
+  expect(failed).toBeGreaterThan(0);
+  offer(300, 3);
+  expect(load.finish()).toBe(failed);
+});
+
 test("a new leader is not flooded with the backlog", () => {
   const { leader, load } = setUp({});
   load.offer(6 * CAPACITY, 15);

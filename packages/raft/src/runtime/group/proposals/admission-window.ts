@@ -281,7 +281,10 @@ export class AdmissionWindow {
     // A member that has only ever seen a queue does not know the round trip.
     const pause = this.#fastest < this.#maxUnloaded ? pauseShare * this.#fastest : 0;
     const forPauses = Math.min(PAUSES_PER_TARGET * pause, missedTimeout / 4, 0.6 * this.#maxTarget);
-    return Math.min(Math.max(TIMEOUT_SHARE * missedTimeout, this.#lateAfter - QUEUE_MICROS / 2), this.#maxTarget) + forPauses;
+    const target = Math.min(Math.max(TIMEOUT_SHARE * missedTimeout, this.#lateAfter - QUEUE_MICROS / 2), this.#maxTarget);
+    // The path may have become slower than `#fastest`. A target below its latency would shrink the limit to a few commands, and
+    // the resulting failures would keep it there.
+    return Math.max(target + forPauses, Math.min(missedTimeout / 2, this.#maxUnloaded));
   }
 
   #noteRound(flight: Flight, completedAt: Micros): void {
