@@ -120,8 +120,10 @@ export function runOf(seed: number): Run {
     },
     invariant(machine) {
       const { fired = 0, canceled = 0, pending } = machine.state.reminders ?? {};
-      Object.assign(reached, { fired, canceled, pending: pending?.size ?? 0 });
-      reached.stateVersion = executorOf(machine)?.status().stateVersion ?? 0;
+      const timers = { fired, canceled, pending: pending?.size ?? 0 };
+      // A removed member may replay its old log after the others have finished.
+      if (changesOf(timers) > changesOf(reached)) Object.assign(reached, timers);
+      reached.stateVersion = Math.max(reached.stateVersion, executorOf(machine)?.status().stateVersion ?? 0);
       return violation(machine);
     },
     program(node) {
@@ -141,6 +143,11 @@ export function runOf(seed: number): Run {
     reached,
     pipelines,
   };
+}
+
+/** How often a timer was set, fired or canceled. This only grows along the log. */
+function changesOf({ fired, canceled, pending }: Record<"fired" | "canceled" | "pending", number>): number {
+  return 2 * (fired + canceled) + pending;
 }
 
 /** Does what `handle` does, without promises. `handled` maps each event's ID to its stamp, which together form its key. */
