@@ -48,6 +48,7 @@ type Context = raft.CommandContext<{ expire(state: unknown, id: string): void },
   Pick<raft.RepairContext, "timers" | "events" | "dropEvent" | "emit">;
 type Machine = raft.DefinedMachine<Map<string, number>> & raft.DefinedMachine<{ holds: Set<string> }> & { value: number };
 declare const node: raft.RaftNode<Machine>, session: raft.Session, command: Uint8Array;
+declare const host: raft.RaftHost<Machine>, otherHosts: { name: string; address: string }[];
 declare const cluster: TestCluster<ReturnType<typeof counter>>;
 declare const seatsV2: typeof seats, admin: ReturnType<typeof seats.admin>, handling: raft.EventHandling;
 declare const timer: raft.PendingTimer, event: raft.PendingEvent, oldest: raft.PendingEvent, lastId: typeof timer.id;

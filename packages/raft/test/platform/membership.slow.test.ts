@@ -18,8 +18,8 @@ class Journal implements StateMachine {
     });
   }
 
-  *snapshot(): Generator<Uint8Array> {
-    yield Buffer.from(JSON.stringify(this.lines));
+  snapshot(): Iterable<Uint8Array> {
+    return [Buffer.from(JSON.stringify(this.lines))];
   }
 
   restore(chunk: Uint8Array, last: boolean): void {
@@ -179,13 +179,11 @@ test("a node that lost its disk is removed and added again under its old name", 
   await write(get("a"), "one");
   await get("c").close();
   await rm(join(folder, "c"), { recursive: true });
+  const events = get("a").events();
   await start("c", { join: true });
+  for await (const event of events) if (event.type === "peerConnected" && event.name === "c") break;
   // It has the name of a member, but is not one.
-  await until("it was dialled", () =>
-    get("a")
-      .status()
-      .peers.some(({ name, connected }) => name === "c" && connected),
-  );
+  expect(get("a").status().peers).toContainEqual(expect.objectContaining({ name: "c", connected: false }));
   expect(get("c").status()).toMatchObject({ state: "joining", commitIndex: 0 });
   await expect(get("a").membership.add({ name: "c", address: addressOf("c") })).rejects.toMatchObject({ code: "alreadyMember" });
   await get("a").membership.remove("c");

@@ -17,8 +17,8 @@ class Counter implements StateMachine {
       return Uint8Array.of(kind);
     });
   }
-  *snapshot(): Iterable<Uint8Array> {
-    yield new TextEncoder().encode(JSON.stringify(this.counts));
+  snapshot(): Iterable<Uint8Array> {
+    return [new TextEncoder().encode(JSON.stringify(this.counts))];
   }
   restore(chunk: Uint8Array): void {
     this.counts = JSON.parse(new TextDecoder().decode(chunk));

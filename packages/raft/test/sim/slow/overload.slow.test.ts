@@ -107,7 +107,7 @@ test("an overloaded link carries only commands that are acknowledged", () => {
 test("shedding ends after a stall, although the disks remain slower than before", () => {
   const { cluster, load } = setUp({ commandMicros: 0, timeoutMs: 1500 });
   const offer = (syncMs: number, seconds: number): void => {
-    for (const { virtualDisk } of cluster.processes) virtualDisk.faults.extraSyncMicros = syncMs * 1000;
+    for (const name of cluster.names) cluster.at(name).virtualDisk.faults.extraSyncMicros = syncMs * 1000;
     load.offer(300, seconds);
   };
   offer(300, 3);
