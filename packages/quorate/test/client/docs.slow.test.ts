@@ -58,7 +58,7 @@ test.each([
     "state-machines.md",
     ["70", "30", "insufficient funds { balance: 30 }", "65", "sending the ticket for A1", "expire", "0", "nothing found"],
   ],
-  ["test-clusters.md", ["1", "[ 'coffee' ]", "true", "[ 1, 2, 3 ]"]],
+  ["test-clusters.md", ["1", "[ 'coffee' ]", "true", "[ 1, 2, 3 ]", "true"]],
   ["state-machine-interface.md", ["reserved", "Ada"]],
 ])(
   "the state machine of docs/guides/%s runs as one program",
