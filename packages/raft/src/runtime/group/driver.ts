@@ -100,6 +100,8 @@ export class Driver implements GroupLogHandler {
 
   /** Called at the end of each turn, for code that waits for a state of the core. */
   afterTurn: (() => void) | null = null;
+  /** The commit index of the last event. The core may be ahead, if it has received a message since the last turn. */
+  publishedCommitIndex: Index = 0;
 
   constructor(parts: DriverParts) {
     this.#parts = parts;
@@ -340,6 +342,7 @@ export class Driver implements GroupLogHandler {
         this.#parts.proposals.leaderLost(this.leadership, this.#clock.now() + this.#parts.electionMicros / 2);
         this.#leaderUpdated = true;
       }
+      if (event.type === "commitAdvanced") this.publishedCommitIndex = event.commitIndex;
       if (event.type === "transferEnded") this.#leaderUpdated = true;
       if (event.type === "snapshotDropped") this.#snapshots?.takeover.dropPartial();
       this.#parts.transfers.happened(event);

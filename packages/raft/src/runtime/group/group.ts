@@ -530,11 +530,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 /**
  * The commit index is otherwise stored only with the next write, so a restart or an offline backup would not know of the last commits.
  * It must cover only entries that are on disk: beyond the durable index, or before a reset of the log is written, the disk may hold
- * other entries, which were never committed.
+ * other entries, which were never committed. It must have been published, or a trace could not explain the next start.
  */
-function storeCommitIndex({ raft, log }: StartedGroup<StateMachine>): void {
+function storeCommitIndex({ raft, driver, log }: StartedGroup<StateMachine>): void {
   if (raft.failed || raft.recovering !== null || !raft.isLogStartDurable) return;
-  log.commitAtClose?.(Math.min(raft.commitIndex, raft.durableIndex));
+  log.commitAtClose?.(Math.min(driver.publishedCommitIndex, raft.durableIndex));
 }
 
 /** The error for stored data whose parts are individually valid, but inconsistent with each other. */
