@@ -29,6 +29,7 @@ class Member {
   beforeDeletions: Promise<void> = Promise.resolve();
   /** Runs between a read-only transaction and its response. */
   afterRead = (): void => undefined;
+  beforeLeases = (): void => undefined;
   readonly routes = new Map<string, Method>([
     ["/etcdserverpb.KV/Txn", { kind: "unary", handle: (request) => this.txn(request) }],
     ["/etcdserverpb.KV/Range", { kind: "unary", handle: async (request) => this.range(request) }],
@@ -57,6 +58,7 @@ class Member {
   }
 
   private leases(): Uint8Array {
+    this.beforeLeases();
     const leases = Array.from(this.store.machine.leases.all(), ({ id }) => ({ ID: id }));
     return encode(LeaseLeasesResponseSchema, { leases });
   }
@@ -78,6 +80,20 @@ class Member {
 async function longReads(): Promise<void> {
   for (let count = 0; count < 20; count += 1) await turn();
 }
+
+test("a waiter behind a detached key checks its own key again after a partition", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  member.store.put({ key: "lock/1" });
+  const waiting = member.lock(2n);
+  await longReads();
+  member.beforeLeases = () => {
+    member.beforeLeases = () => undefined;
+    for (const lease of [1n, 2n]) member.store.revoke(lease);
+    throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
+  };
+  await expect(waiting).rejects.toThrow("session is expired");
+});
 
 test("a partitioned member grants no lock, because the waiter's lease may have expired", async () => {
   const member = new Member();

@@ -111,8 +111,11 @@ export class CandidateQueue {
 
   async #untilTurn({ name, key, revision }: LeaderKey, signal: AbortSignal): Promise<ResponseHeader> {
     for (;;) {
-      const turn = await retryWhileUnavailable(() => this.#searchTurn(name, key, revision), signal);
-      const isBlocked = turn.is === "next" && (await retryWhileUnavailable(() => this.#hasLiveLease(turn.detached), signal));
+      // A retry repeats the search, because this candidate's own lease may expire during an outage.
+      const [turn, isBlocked] = await retryWhileUnavailable(async () => {
+        const found = await this.#searchTurn(name, key, revision);
+        return [found, found.is === "next" && (await this.#hasLiveLease(found.detached))] as const;
+      }, signal);
       if (signal.aborted) throw new GrpcError(GrpcCode.CANCELLED, "context canceled");
       if (turn.is === "over") throw new GrpcError(GrpcCode.UNKNOWN, "mutex: session is expired");
       if (turn.is === "waits") await this.#untilOneChanges([turn.for, key], turn.header.revision + 1, signal);
