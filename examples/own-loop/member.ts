@@ -46,7 +46,7 @@ const raft = new Raft({
 
 let timer: NodeJS.Timeout | undefined;
 let isTurnScheduled = false;
-let unsaved: PersistBatch | null = null;
+const unsaved: PersistBatch[] = [];
 let isSaving = false;
 
 /** Follows every input. Inputs that arrive together share one turn, and therefore one batch on disk. */
@@ -75,18 +75,22 @@ function turn(): void {
 
 /** Batches that arrive during a write are merged into the next one, so that a slow disk does not fall behind. */
 function persist(batch: PersistBatch): void {
-  const replacedFrom = batch.entries[0]?.index ?? Number.POSITIVE_INFINITY;
-  const earlier = unsaved?.entries.filter(({ index }) => index < replacedFrom) ?? [];
-  unsaved = { ...batch, entries: [...earlier, ...batch.entries] };
+  // A batch that resets the log after a snapshot must follow the earlier entries.
+  const previous = batch.logStart === null ? unsaved.pop() : undefined;
+  unsaved.push(previous === undefined ? batch : merge(previous, batch));
   if (!isSaving) void saveAll();
+}
+
+function merge(first: PersistBatch, second: PersistBatch): PersistBatch {
+  const replacedFrom = second.entries[0]?.index ?? Number.POSITIVE_INFINITY;
+  const entries = [...first.entries.filter(({ index }) => index < replacedFrom), ...second.entries];
+  return { ...second, hardStateChanged: first.hardStateChanged || second.hardStateChanged, logStart: first.logStart, entries };
 }
 
 /** After a failure, nothing more is written or acknowledged, and the unhandled rejection stops the process. */
 async function saveAll(): Promise<void> {
   isSaving = true;
-  while (unsaved !== null) {
-    const batch = unsaved;
-    unsaved = null;
+  for (let batch = unsaved.shift(); batch !== undefined; batch = unsaved.shift()) {
     await storage.save(batch);
     // Only now does the core release the votes and acknowledgements that depend on this batch.
     raft.persisted(now(), batch.ticket);
