@@ -96,6 +96,9 @@ test("groups that share overloaded processes acknowledge what they commit", () =
 test("the margin covers the slower batches of a versioned leader with distant followers", () =>
   overload({ isVersioned: true, roundTripMs: 80, syncMs: 50, factor: 4 }));
 
+test("a leader starts shedding although some of its own batches are quick", () =>
+  overload({ isVersioned: true, roundTripMs: 80, syncMs: 0, factor: 10, callers: "sessions" }));
+
 test("an overloaded link carries only commands that are acknowledged", () => {
   const { load } = setUp({ mbit: 10, roundTripMs: 60, commandMicros: 0, bytes: 10_000 });
   load.offer(3 * CAPACITY, 12);

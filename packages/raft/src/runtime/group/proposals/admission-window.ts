@@ -266,8 +266,9 @@ export class AdmissionWindow {
     const mayLeap = duration < this.#maxUnloaded && missedTimeout === UNLIMITED;
     const leap = mayLeap ? Math.min(QUEUE_MICROS / Math.abs(duration - this.#fastest), MAX_COMMAND_GROWTH) : 0;
     const limit = Math.floor(commands * Math.max(target / duration, leap)) + EXTRA_COMMANDS;
-    // While the limit is opening this fast, the rounds measure the limit, and not the cluster.
-    if (mayLeap && limit > 2 * this.#commandLimit) this.#rounds = [];
+    // While the limit is opening this fast, the rounds measure the limit, and not the cluster. Ordinary growth does not count:
+    // on an overloaded leader, every batch that runs ahead of the forwarded commands is fairly quick.
+    if (commands * leap + EXTRA_COMMANDS > 2 * this.#commandLimit) this.#rounds = [];
     // A batch has entries of one type, so it can be small despite a backlog. It then says little about the capacity.
     const isPartial =
       leavesBacklog && duration <= target && commands < this.#commandLimit / 4 && this.#commandLimit !== UNLIMITED;
