@@ -8,6 +8,7 @@
  *   apply 300           applies all placed batches after 300 ms
  *        5000           callers with this timeout are timing out
  *   wait 300            lets time pass
+ *   idle 300            lets time pass, in which the node only waits for disks or links
  *   doubt, lose         the unanswered batches are overdue, or known to be lost
  *   rest                no command is waiting
  *   elect               starts the next term
@@ -27,9 +28,10 @@ class Script {
   run(line: string): string {
     const [command, ...words] = line.split(/\s+/);
     const [first = 0, second] = words.map(Number);
-    if (command === "wait" || command === "apply") this.#now += first * 1000;
+    if (command === "wait" || command === "idle" || command === "apply") this.#now += first * 1000;
     if (command === "send") this.#send(first, (second ?? 0) * 1024, words);
     else if (command === "apply") this.window.applied(this.#index, this.#now, second && second * 1000);
+    else if (command === "idle") this.window.idled(first * 1000);
     else if (command === "doubt") this.window.doubtUnanswered(this.#now);
     else if (command === "lose") this.window.dropUnanswered(this.#now);
     else if (command === "rest") this.window.rest();
@@ -64,7 +66,7 @@ test("after any history, an idle window is like a new one", () => {
   const amount = fc.integer({ min: 1, max: 3000 });
   const line = fc.oneof(
     fc.tuple(fc.constant("send"), amount, amount, fc.constantFrom("", "backlog", "unanswered")),
-    fc.tuple(fc.constantFrom("apply", "wait", "doubt", "lose", "rest", "elect"), amount),
+    fc.tuple(fc.constantFrom("apply", "wait", "idle", "doubt", "lose", "rest", "elect"), amount),
   );
   const property = fc.property(fc.array(line, { minLength: 10 }), (lines) => {
     const script = new Script();

@@ -77,6 +77,13 @@ export const FLOW: readonly Mutant[] = [
       find: "if (proposals.hasWaiting) this.#shed();",
       replace: "",
     },
+    {
+      id: "OV08",
+      title: "slow disks are mistaken for an overload",
+      find: "this.#measureIdleness(now);",
+      replace: "",
+      caughtBy: { file: "sim/slow/overload", test: "slow disks" },
+    },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/client-session.ts", "sim/slow/overload", [
     {

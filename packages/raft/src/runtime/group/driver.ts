@@ -112,6 +112,7 @@ export class Driver implements GroupLogHandler {
     parts.reads.numberFrom(parts.firstRequestId);
     this.#dispatcher = new ProposalDispatcher({
       ...parts,
+      heartbeatMicros: parts.group.options.heartbeatIntervalMs * 1000,
       leadership: () => this.leadership,
       newRequestId: () => this.newRequestId(),
       schedule: () => this.schedule(),

@@ -78,6 +78,34 @@ describe.each([false, true])("versioned: %s", (isVersioned) => {
     expect([calls.done > 15 * CAPACITY, calls.errors]).toEqual([true, []]);
   });
 
+  test.each([
+    { roundTripMs: 2, commandMicros: 0, rate: 300, burst: 3000 },
+    { roundTripMs: 300, commandMicros: 0, rate: 300, burst: 3000 },
+    { roundTripMs: 2, rate: 0.8 * CAPACITY, burst: 50 },
+  ])("slow disks are no overload: %j", ({ rate, burst, ...given }) => {
+    const { cluster, load } = setUp({ ...given, isVersioned });
+    // A leader with such a slow disk would step down.
+    const followers = cluster.roles().slice(1);
+    cluster.setSyncTime(700, followers);
+    load.offer(rate, 5);
+    load.burst(burst);
+    load.offer(rate, 8);
+    cluster.setSyncTime(300, followers);
+    load.offer(rate, 0.5);
+    load.burst(2 * burst);
+    load.offer(rate, 6);
+    expect(load.finish()).toBe(0);
+  });
+
+  test("slow disks do not hide an overload", () => {
+    const { cluster, load } = setUp({ isVersioned });
+    cluster.setSyncTime(400);
+    load.offer(3 * CAPACITY, 15);
+    const { executed, unknown } = load.offer(3 * CAPACITY, 15);
+    expect(executed / 15 / CAPACITY).toBeGreaterThan(0.7);
+    expect(unknown / executed).toBeLessThan(0.05);
+  });
+
   test.each(["a pause", "an election"])("%s is no overload", (cause) => {
     const { cluster, leader, load } = setUp({ isVersioned, roundTripMs: 80, commandMicros: 0 });
     const { clock } = cluster.at(cluster.roles()[1]);
@@ -110,7 +138,7 @@ test("an overloaded link carries only commands that are acknowledged", () => {
 test("shedding ends after a stall, although the disks remain slower than before", () => {
   const { cluster, load } = setUp({ commandMicros: 0, timeoutMs: 1500 });
   const offer = (syncMs: number, seconds: number): void => {
-    for (const name of cluster.names) cluster.at(name).virtualDisk.faults.extraSyncMicros = syncMs * 1000;
+    cluster.setSyncTime(syncMs);
     load.offer(300, seconds);
   };
   offer(300, 3);

@@ -91,7 +91,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
     this.#links = links;
     this.network.setWeather({ ...WEATHER, links });
     for (const name of this.names) this.add(name);
-    for (const { virtualDisk } of this.processes) virtualDisk.faults.extraSyncMicros = syncMs * 1000;
+    this.setSyncTime(syncMs);
     for (const name of this.names) this.start(name);
     this.run(4000);
     for (const group of groups ?? []) (this.at("a").host as GroupHost<StateMachine>).create(group, null, 20_000, () => undefined);
@@ -159,6 +159,10 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
       clock.pause();
       resume();
     };
+  }
+
+  setSyncTime(ms: number, names = this.names): void {
+    for (const name of names) this.at(name).virtualDisk.faults.extraSyncMicros = ms * 1000;
   }
 
   /** Slows down one member's links, while the others still reach each other at full speed. */

@@ -116,6 +116,11 @@ export class Execution {
     return this.#leader;
   }
 
+  /** Whether a batch is in progress. */
+  get isRunning(): boolean {
+    return this.#steps !== null;
+  }
+
   get #executor(): Executor {
     return executorOf(this.#parts.runner.machine) as Executor;
   }

@@ -8,7 +8,7 @@
  *
  * The smallest window in bytes can hold a minute's work in small commands, so the same measurements also limit their number. That
  * limit has no safe minimum, and a delay may have other causes than this node's commands. It therefore exists only while batches are
- * late, and allows a much longer queue.
+ * late, and allows a much longer queue. Time spent idle, waiting for disks or links, does not count: fewer commands would wait as long.
  */
 import { invariant } from "../../../core/invariants.js";
 import type { Index, Micros } from "../../../core/types.js";
@@ -31,6 +31,8 @@ const EXTRA_COMMANDS = 4;
 const MAX_COMMAND_GROWTH = 64;
 /** While calls time out, commands may spend this share of their timeout in flight. */
 const TIMEOUT_SHARE = 0.3;
+/** Slow disks and links can raise that share up to this. */
+const MAX_TIMEOUT_SHARE = 0.6;
 /** A leader that pauses between batches reaches its capacity only with batches that are several times as long as the pause. */
 const PAUSES_PER_TARGET = 5;
 const UNLIMITED = Number.POSITIVE_INFINITY;
@@ -60,6 +62,7 @@ interface Flight {
   readonly sentAt: Micros;
   /** When work on the bytes ahead began. A large batch may have been almost complete when this one was sent. */
   readonly since: Micros;
+  readonly idleBefore: Micros;
   /** Null until the leader has responded. */
   lastIndex: Index | null;
   isInDoubt: boolean;
@@ -85,6 +88,8 @@ export class AdmissionWindow {
   /** The last two batches of a busy period that were not in flight together, so that one stall cannot have delayed both. */
   #rounds: readonly Round[] = [];
   #busySince: Micros = 0;
+  /** The total of the times given to `idled`. */
+  #idle: Micros = 0;
   #size = MIN_BYTES;
   #measuredAt: Micros = 0;
   #unloaded: Micros;
@@ -118,7 +123,7 @@ export class AdmissionWindow {
     if (this.#commandLimit !== UNLIMITED || this.#commands < MIN_QUEUED_COMMANDS) return this.#commandLimit;
     // By the time that a late batch completes, a flood would have added many times as much.
     const [oldest] = this.#flights.values();
-    return now - (oldest?.sentAt ?? now) > this.#lateAfter ? this.#commands : UNLIMITED;
+    return oldest !== undefined && now - oldest.sentAt > this.#lateAfter + this.#excuse(oldest) ? this.#commands : UNLIMITED;
   }
 
   /**
@@ -134,6 +139,22 @@ export class AdmissionWindow {
 
   get #lateAfter(): Micros {
     return Math.min(2 * this.#fastest, this.#maxUnloaded) + QUEUE_MICROS;
+  }
+
+  /** The batches in flight have waited for disks or links, while this node had no command to run. */
+  idled(micros: Micros): void {
+    // Many bytes can be the cause of that wait.
+    if (this.#bytes < MIN_BYTES / 2) this.#idle += micros;
+  }
+
+  /** Capped, so that a long stall still starts a limit. */
+  #idleOf({ idleBefore }: Flight): Micros {
+    return Math.min(this.#idle - idleBefore, 2 * this.#maxTarget);
+  }
+
+  /** A batch's idle time, beyond what `#lateAfter` already allows. */
+  #excuse(flight: Flight): Micros {
+    return Math.max(0, this.#idleOf(flight) - (this.#lateAfter - QUEUE_MICROS));
   }
 
   get #maxTarget(): Micros {
@@ -182,6 +203,7 @@ export class AdmissionWindow {
       bytesAhead: this.#bytes,
       sentAt: now,
       since,
+      idleBefore: this.#idle,
       lastIndex: null,
       isInDoubt: false,
     };
@@ -257,15 +279,19 @@ export class AdmissionWindow {
     const { leavesBacklog } = flight;
     const commands = flight.commandsAhead + flight.commands;
     const duration = Math.max(1, now - flight.since);
-    const target = this.#target(missedTimeout, pauseShare);
-    const isLate = now - flight.sentAt > Math.min(this.#lateAfter, target);
+    const excuse = this.#excuse(flight);
+    const target = this.#target(missedTimeout, pauseShare, excuse);
+    const isLate = now - flight.sentAt > Math.min(this.#lateAfter + excuse, target);
     if (!isLate && !leavesBacklog && missedTimeout === UNLIMITED) return this.#lapse();
     this.#noteRound(flight, now);
     if (this.#commandLimit === UNLIMITED && !(isLate && commands >= MIN_QUEUED_COMMANDS)) return;
     // A batch that took only the round trip shows that the earlier delay was a stall, so the limit must get out of the way quickly.
     const mayLeap = duration < this.#maxUnloaded && missedTimeout === UNLIMITED;
     const leap = mayLeap ? Math.min(QUEUE_MICROS / Math.abs(duration - this.#fastest), MAX_COMMAND_GROWTH) : 0;
-    const limit = Math.floor(commands * Math.max(target / duration, leap)) + EXTRA_COMMANDS;
+    // Until calls fail, assume that more commands would lengthen only the time that was not idle.
+    const work = Math.max(duration - this.#idleOf(flight), QUEUE_MICROS);
+    const headroom = missedTimeout === UNLIMITED ? this.#maxTarget / work : 0;
+    const limit = Math.floor(commands * Math.max(target / duration, headroom, leap)) + EXTRA_COMMANDS;
     // While the limit is opening this fast, the rounds measure the limit, and not the cluster. Ordinary growth does not count:
     // on an overloaded leader, every batch that runs ahead of the forwarded commands is fairly quick.
     if (commands * leap + EXTRA_COMMANDS > 2 * this.#commandLimit) this.#rounds = [];
@@ -278,14 +304,15 @@ export class AdmissionWindow {
   }
 
   /** The latency at which the limit in commands aims. */
-  #target(missedTimeout: Micros, pauseShare: number): Micros {
+  #target(missedTimeout: Micros, pauseShare: number, excuse: Micros): Micros {
     // A member that has only ever seen a queue does not know the round trip.
     const pause = this.#fastest < this.#maxUnloaded ? pauseShare * this.#fastest : 0;
     const forPauses = Math.min(PAUSES_PER_TARGET * pause, missedTimeout / 4, 0.6 * this.#maxTarget);
     const target = Math.min(Math.max(TIMEOUT_SHARE * missedTimeout, this.#lateAfter - QUEUE_MICROS / 2), this.#maxTarget);
     // The path may have become slower than `#fastest`. A target below its latency would shrink the limit to a few commands, and
     // the resulting failures would keep it there.
-    return Math.max(target + forPauses, Math.min(missedTimeout / 2, this.#maxUnloaded));
+    const forSlowPath = Math.min(target + excuse, MAX_TIMEOUT_SHARE * missedTimeout);
+    return Math.max(target + forPauses, forSlowPath, Math.min(missedTimeout / 2, this.#maxUnloaded));
   }
 
   #noteRound(flight: Flight, completedAt: Micros): void {

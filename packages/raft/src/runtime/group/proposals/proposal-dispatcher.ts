@@ -44,6 +44,7 @@ export interface DispatcherParts {
   /** Null unless the state machine is versioned. */
   readonly execution: Execution | null;
   readonly electionMicros: Micros;
+  readonly heartbeatMicros: Micros;
   /** Identifies the leader and its term. */
   readonly leadership: () => string;
   readonly newRequestId: () => number;
@@ -64,6 +65,8 @@ export class ProposalDispatcher {
   linkBusyAt: Micros = 0;
   /** When a forwarded request was last presumed lost. */
   #lostAt: Micros = Number.NEGATIVE_INFINITY;
+  /** The end of the previous turn, if it left this node with nothing to do but wait for entries to be stored. */
+  #idleSince: Micros | null = null;
   #scannedAt: Micros = Number.NEGATIVE_INFINITY;
   #shedAt: Micros = Number.NEGATIVE_INFINITY;
 
@@ -155,6 +158,7 @@ export class ProposalDispatcher {
   endTurn(now: Micros): void {
     const { raft, proposals, execution, schedule } = this.#parts;
     proposals.meters.endTurn(now);
+    this.#measureIdleness(now);
     if (!this.#window.isEmpty) {
       this.#dropLost(now);
       // A versioned leader may wait for one round trip between batches. A follower's latency consists of two.
@@ -165,6 +169,16 @@ export class ProposalDispatcher {
     // Timeouts during an election or a stall are no evidence of overload.
     if (!this.#window.isBusy) proposals.forgetTimeouts();
     if (this.#isThrottled && this.hasAdmissible) schedule();
+  }
+
+  #measureIdleness(now: Micros): void {
+    const { raft, execution, heartbeatMicros } = this.#parts;
+    // Every heartbeat causes a turn, so a longer gap means that a process was busy, perhaps with commands.
+    if (this.#idleSince !== null && now - this.#idleSince <= 2 * heartbeatMicros) this.#window.idled(now - this.#idleSince);
+    this.#idleSince = null;
+    if (this.#window.isEmpty || execution?.isRunning === true) return;
+    const stored = Math.min(raft.commitIndex, raft.durableIndex);
+    if (raft.lastApplied >= stored && raft.lastLogIndex > stored) this.#idleSince = now;
   }
 
   #dropLost(now: Micros): void {
