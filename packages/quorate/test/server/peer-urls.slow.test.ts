@@ -54,7 +54,9 @@ test.skipIf(!hasOpenssl)("with peer TLS, a member joins by its https:// URL and 
   const url = `https://${others[0]}`;
   await open({ name: "b", ...shared, join: true, peerAddress: url, listenPeer: url });
   const added = await quorate("add", url);
-  expect(await quorate("list"), added).toMatch(new RegExp(`leader +https://${own} .*\\n.*voter +${url} `));
+  // A stall on a busy machine can cause an election.
+  const voter = "(leader|voter)";
+  expect(await quorate("list"), added).toMatch(new RegExp(`${voter} +https://${own} .*\\n.*${voter} +${url} `));
   expect(JSON.parse(await quorate("list", "--json"))).toMatchObject({ members: [{}, { address: others[0], peerUrl: url }] });
   expect(await quorate("add", `http://${others[1]}`)).toContain(`requires TLS between peers: write https://${others[1]}`);
 });
