@@ -2,7 +2,7 @@
 import type { SnapshotPieceRead, SnapshotReadRequest } from "../../../core/output.js";
 import type { MemberId } from "../../../core/types.js";
 
-type ChunkRead = (chunk: SnapshotPieceRead | null, isDamaged: boolean) => void;
+type ChunkRead = (chunk: SnapshotPieceRead | null, isDamaged: boolean, error?: Error) => void;
 export type ReadChunk = (request: SnapshotReadRequest, done: ChunkRead) => void;
 
 interface Prefetch {
@@ -23,20 +23,20 @@ export function readingAhead(read: ReadChunk, isReceiving: (follower: MemberId) 
   const readNext = (request: SnapshotReadRequest): void => {
     const prefetch: Prefetch = { request, chunk: null, waiting: null };
     prefetches.set(request.to, prefetch);
-    read(request, (chunk, isDamaged) => {
+    read(request, (chunk, ...failure) => {
       prefetch.chunk = chunk;
       // A failure that nobody is waiting for may be out of date by the time the chunk is requested.
       if (chunk === null && prefetches.get(request.to) === prefetch) prefetches.delete(request.to);
-      prefetch.waiting?.(chunk, isDamaged);
+      prefetch.waiting?.(chunk, ...failure);
     });
   };
 
   return (request, done) => {
     const prefetch = prefetches.get(request.to);
     for (const follower of prefetches.keys()) if (follower === request.to || !isReceiving(follower)) prefetches.delete(follower);
-    const deliver: ChunkRead = (chunk, isDamaged) => {
+    const deliver: ChunkRead = (chunk, ...failure) => {
       if (chunk?.done === false) readNext({ ...request, offset: request.offset + chunk.data.length });
-      done(chunk, isDamaged);
+      done(chunk, ...failure);
     };
     if (prefetch === undefined || !isSameChunk(prefetch.request, request)) read(request, deliver);
     else if (prefetch.chunk === null) prefetch.waiting = deliver;

@@ -370,7 +370,7 @@ export class SnapshotStore {
     position: LogPosition,
     offset: number,
     maxBytes: number,
-    done: (chunk: SnapshotPieceRead | null, isDamaged: boolean) => void,
+    done: (chunk: SnapshotPieceRead | null, isDamaged: boolean, error?: Error) => void,
   ): void {
     const stored = this.#find(position);
     const table = stored?.table ?? null;
@@ -396,8 +396,9 @@ export class SnapshotStore {
           return bytes.subarray(offset - from * CHUNK_BYTES, end - from * CHUNK_BYTES);
         }),
       (error, data) => {
-        const isDeleted = error instanceof DiskError && error.code === "ENOENT" && this.#stored.includes(stored);
-        done(data === null ? null : { data, done: end === content.length, content }, isDamaged || isDeleted);
+        if (data !== null) done({ data, done: end === content.length, content }, false);
+        else if (error instanceof DiskError && error.code === "ENOENT") done(null, this.#stored.includes(stored));
+        else done(null, isDamaged, error ?? undefined);
       },
     );
   }

@@ -65,6 +65,7 @@ export class SnapshotWork {
   readonly #postponed: (() => void)[] = [];
   #writer: SnapshotWriter | null = null;
   #isSyncing = false;
+  #unreadable: Index | null = null;
   #failedAt: Micros | null = null;
   isStopped = false;
 
@@ -149,13 +150,23 @@ export class SnapshotWork {
 
   readChunk(request: SnapshotReadRequest): void {
     const { driver, runner } = this.parts;
-    this.#read(request, (chunk, isDamaged) => {
+    this.#read(request, (chunk, isDamaged, error) => {
       if (this.isStopped) return;
+      if (!isDamaged && error !== undefined) this.#warnUnreadable(request.lastIncludedIndex, error);
       if (isDamaged) this.replace(request.lastIncludedIndex);
       // An on-disk state machine has no file until a follower needs one. It may be ready when the transfer is retried.
       else if (chunk === null && runner.durable !== null && this.#writer === null) this.take();
       driver.feed((core, now) => core.snapshotChunkRead(now, request.to, request.lastIncludedIndex, request.offset, chunk));
     });
+  }
+
+  /** The read is retried with every heartbeat, so this warns once for each snapshot. */
+  #warnUnreadable(index: Index, { message }: Error): void {
+    if (index === this.#unreadable) return;
+    this.#unreadable = index;
+    this.parts.group.warning(
+      `a follower needs the snapshot at ${index}, which cannot be read (${message}); retrying: if the error persists, check the disk, or transfer leadership`,
+    );
   }
 
   stop(): void {
