@@ -81,7 +81,7 @@ async function longReads(): Promise<void> {
   for (let count = 0; count < 20; count += 1) await turn();
 }
 
-test("a waiter behind a detached key checks its own key again after a partition", async () => {
+test.each(["fails", "is delayed"])("a waiter behind a detached key checks its own key again if a lookup %s", async (fault) => {
   const member = new Member();
   await member.lock(1n);
   member.store.put({ key: "lock/1" });
@@ -90,7 +90,7 @@ test("a waiter behind a detached key checks its own key again after a partition"
   member.beforeLeases = () => {
     member.beforeLeases = () => undefined;
     for (const lease of [1n, 2n]) member.store.revoke(lease);
-    throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
+    if (fault === "fails") throw new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: no leader");
   };
   await expect(waiting).rejects.toThrow("session is expired");
 });

@@ -98,7 +98,7 @@ export const SERVER_LOCKS: readonly Mutant[] = [
     {
       id: "SL14",
       title: "a waiter whose lease has ended gets the lock",
-      find: 'if (turn.is === "over") throw new GrpcError(GrpcCode.UNKNOWN, "mutex: session is expired");',
+      find: 'if (turn.is === "over") throw sessionExpired();',
       replace: "",
     },
     {

@@ -66,7 +66,7 @@ export class CandidateQueue {
 
   /**
    * Resolves when this candidate holds the lock. If the promise rejects, including when `signal` is aborted, the candidate is
-   * withdrawn.
+   * withdrawn, unless the write of its key had an unknown outcome: that key may belong to another call, and ends with the lease.
    */
   async win(request: CandidacyRequest, signal: AbortSignal): Promise<Won> {
     if (request.lease !== 0n) return this.#wait(request, signal);
@@ -109,15 +109,15 @@ export class CandidateQueue {
     }
   }
 
-  async #untilTurn({ name, key, revision }: LeaderKey, signal: AbortSignal): Promise<ResponseHeader> {
+  async #untilTurn({ name, key, revision, lease }: LeaderKey, signal: AbortSignal): Promise<ResponseHeader> {
     for (;;) {
       // A retry repeats the search, because this candidate's own lease may expire during an outage.
       const [turn, isBlocked] = await retryWhileUnavailable(async () => {
         const found = await this.#searchTurn(name, key, revision);
-        return [found, found.is === "next" && (await this.#hasLiveLease(found.detached))] as const;
+        return [found, found.is === "next" && (await this.#hasLiveLease(found.detached, lease))] as const;
       }, signal);
       if (signal.aborted) throw new GrpcError(GrpcCode.CANCELLED, "context canceled");
-      if (turn.is === "over") throw new GrpcError(GrpcCode.UNKNOWN, "mutex: session is expired");
+      if (turn.is === "over") throw sessionExpired();
       if (turn.is === "waits") await this.#untilOneChanges([turn.for, key], turn.header.revision + 1, signal);
       else if (isBlocked) await sleep(POLL_MS, undefined, { ref: false, signal }).catch(() => undefined);
       else return turn.header;
@@ -131,9 +131,11 @@ export class CandidateQueue {
     return step.value;
   }
 
-  async #hasLiveLease(keys: readonly DetachedKey[]): Promise<boolean> {
+  async #hasLiveLease(keys: readonly DetachedKey[], ownLease: bigint): Promise<boolean> {
     if (keys.length === 0) return false;
     const live = await liveLeases(this.#call);
+    // The lookup may have waited for an election.
+    if (!live.has(ownLease)) throw sessionExpired();
     return keys.some(({ lease }) => live.has(lease));
   }
 
@@ -161,6 +163,10 @@ export class CandidateQueue {
     signal.removeEventListener("abort", wake);
     for (const watcher of watchers) this.#hub.remove(watcher);
   }
+}
+
+function sessionExpired(): GrpcError {
+  return new GrpcError(GrpcCode.UNKNOWN, "mutex: session is expired");
 }
 
 /** Retries a cleanup in the background. */
