@@ -34,6 +34,8 @@ export interface ProcessServices {
   readonly random: Random;
   readonly slices: TimeSlices;
   readonly heap: HeapWatch;
+  /** The total size of the entries that all groups have written to the log. */
+  loggedBytes: number;
   readonly peers: GroupPeers;
   readonly seeds: readonly PeerAddress[];
   readonly idleHeartbeatMicros: Micros;

@@ -31,7 +31,7 @@ import type { Reads } from "./reads.js";
 import type { SnapshotWork } from "./snapshots/snapshot-work.js";
 
 export interface DriverParts {
-  readonly group: Pick<GroupContext, "blocker" | "fail" | "options" | "publish">;
+  readonly group: Pick<GroupContext, "blocker" | "fail" | "hostProcess" | "options" | "publish">;
   readonly raft: Raft;
   readonly clock: Clock;
   readonly runner: MachineRunner<StateMachine>;
@@ -113,6 +113,7 @@ export class Driver implements GroupLogHandler {
     this.#dispatcher = new ProposalDispatcher({
       ...parts,
       heartbeatMicros: parts.group.options.heartbeatIntervalMs * 1000,
+      loggedBytes: () => parts.group.hostProcess.loggedBytes,
       leadership: () => this.leadership,
       newRequestId: () => this.newRequestId(),
       schedule: () => this.schedule(),
@@ -355,6 +356,8 @@ export class Driver implements GroupLogHandler {
     if (output.messages.length > 0 && (output.persist !== null || output.snapshotWrites.length > 0)) this.#parts.flush();
     if (output.persist !== null) {
       this.#parts.batches.check(output.persist);
+      const { hostProcess } = this.#parts.group;
+      for (const { data } of output.persist.entries) hostProcess.loggedBytes += data.length;
       this.#log?.append(output.persist);
     }
     for (const response of output.changeResponses) this.#parts.changeResponded(response);

@@ -49,6 +49,7 @@ export class ProcessResources implements TransportHandler {
   readonly slices: TimeSlices;
   readonly heap: HeapWatch;
   readonly vetting: Vetting;
+  loggedBytes = 0;
   /** Addresses to try while there is no leader, in addition to those in the log. */
   seeds: readonly PeerAddress[];
   /** Null until it is open. */

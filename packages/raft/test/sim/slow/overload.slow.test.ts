@@ -127,11 +127,21 @@ test("the margin covers the slower batches of a versioned leader with distant fo
 test("a leader starts shedding although some of its own batches are quick", () =>
   overload({ isVersioned: true, roundTripMs: 80, syncMs: 0, factor: 10, callers: "sessions" }));
 
-test("an overloaded link carries only commands that are acknowledged", () => {
-  const { load } = setUp({ mbit: 10, roundTripMs: 60, commandMicros: 0, bytes: 10_000 });
-  load.offer(3 * CAPACITY, 12);
-  const { executed, unknown } = load.offer(3 * CAPACITY, 6);
-  expect(executed / 6 / CAPACITY).toBeGreaterThan(0.7);
+test.each<Case>([{ bytes: 10_000 }, { isVersioned: true, changeBytes: 10_000 }])(
+  "an overloaded link carries only commands that are acknowledged: %j",
+  (given) => {
+    const { load } = setUp({ mbit: 10, roundTripMs: 60, commandMicros: 0, ...given });
+    load.offer(3 * CAPACITY, 12);
+    const { executed, unknown } = load.offer(3 * CAPACITY, 6);
+    expect(executed / 6 / CAPACITY).toBeGreaterThan(0.7);
+    expect(unknown / executed).toBeLessThan(0.05);
+  },
+);
+
+test("groups that saturate a link together do not mistake that for a slow link", () => {
+  const { load } = setUp({ groups: "0123456789".split(""), mbit: 2, roundTripMs: 20, commandMicros: 0, bytes: 2000 });
+  load.offer(3 * CAPACITY, 10);
+  const { executed, unknown } = load.offer(3 * CAPACITY, 5);
   expect(unknown / executed).toBeLessThan(0.05);
 });
 

@@ -35,6 +35,8 @@ export interface Setting {
   readonly groups?: readonly string[];
   /** The processor time of one command. Default: none. */
   readonly commandMicros?: number;
+  /** The minimum size of the change that a versioned command makes. */
+  readonly changeBytes?: number;
   readonly stateBytes?: number;
   readonly options?: Partial<RaftNodeOptions>;
 }
@@ -52,7 +54,7 @@ interface SlowProcess extends VirtualProcess {
   host: NodeHost<StateMachine> | GroupHost<StateMachine>;
 }
 
-function versionedMachine(work: () => void) {
+function versionedMachine(work: () => void, changeBytes = 0) {
   return defineMachine({
     version: 1,
     initial: { count: 0, text: "" },
@@ -60,7 +62,7 @@ function versionedMachine(work: () => void) {
       put(state, text: string) {
         work();
         state.count += 1;
-        state.text = `${state.count}${text}`;
+        state.text = `${state.count}${text}`.padEnd(changeBytes);
       },
     },
   });
@@ -130,7 +132,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
       id: name,
       cluster: this.processes.map((each) => ({ name: each.name, address: each.address })),
       directory: name,
-      stateMachine: isVersioned ? versionedMachine(work) : sink,
+      stateMachine: isVersioned ? versionedMachine(work, this.#setting.changeBytes) : sink,
     };
     ports.transport.send = (peer, channel, payload) => {
       this.bytesTo.set(peer, (this.bytesTo.get(peer) ?? 0) + payload.length);

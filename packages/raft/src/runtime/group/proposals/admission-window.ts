@@ -35,6 +35,8 @@ const TIMEOUT_SHARE = 0.3;
 const MAX_TIMEOUT_SHARE = 0.6;
 /** A leader that pauses between batches reaches its capacity only with batches that are several times as long as the pause. */
 const PAUSES_PER_TARGET = 5;
+/** A link of 2 Mbit/s. */
+const SLOW_MICROS_PER_BYTE = 4;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 
 export interface SentBatch {
@@ -88,7 +90,7 @@ export class AdmissionWindow {
   /** The last two batches of a busy period that were not in flight together, so that one stall cannot have delayed both. */
   #rounds: readonly Round[] = [];
   #busySince: Micros = 0;
-  /** The total of the times given to `idled`. */
+  /** The running total of `idled` and `logged`. Only its differences matter. */
   #idle: Micros = 0;
   #size = MIN_BYTES;
   #measuredAt: Micros = 0;
@@ -147,9 +149,17 @@ export class AdmissionWindow {
     if (this.#bytes < MIN_BYTES / 2) this.#idle += micros;
   }
 
+  /**
+   * This process has logged entries, which may have kept a link busy, so they count against the idle time. They include those of
+   * other members and groups, and a versioned machine's changes, which can be much larger than its commands.
+   */
+  logged(bytes: number): void {
+    this.#idle -= bytes * SLOW_MICROS_PER_BYTE;
+  }
+
   /** Capped, so that a long stall still starts a limit. */
   #idleOf({ idleBefore }: Flight): Micros {
-    return Math.min(this.#idle - idleBefore, 2 * this.#maxTarget);
+    return Math.min(Math.max(0, this.#idle - idleBefore), 2 * this.#maxTarget);
   }
 
   /** A batch's idle time, beyond what `#lateAfter` already allows. */

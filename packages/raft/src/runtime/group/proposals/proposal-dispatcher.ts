@@ -45,6 +45,8 @@ export interface DispatcherParts {
   readonly execution: Execution | null;
   readonly electionMicros: Micros;
   readonly heartbeatMicros: Micros;
+  /** Of all groups in this process, since it started. */
+  readonly loggedBytes: () => number;
   /** Identifies the leader and its term. */
   readonly leadership: () => string;
   readonly newRequestId: () => number;
@@ -67,6 +69,7 @@ export class ProposalDispatcher {
   #lostAt: Micros = Number.NEGATIVE_INFINITY;
   /** The end of the previous turn, if it left this node with nothing to do but wait for entries to be stored. */
   #idleSince: Micros | null = null;
+  #loggedBytes = 0;
   #scannedAt: Micros = Number.NEGATIVE_INFINITY;
   #shedAt: Micros = Number.NEGATIVE_INFINITY;
 
@@ -172,7 +175,10 @@ export class ProposalDispatcher {
   }
 
   #measureIdleness(now: Micros): void {
-    const { raft, execution, heartbeatMicros } = this.#parts;
+    const { raft, execution, heartbeatMicros, loggedBytes } = this.#parts;
+    const logged = loggedBytes();
+    if (logged > this.#loggedBytes) this.#window.logged(logged - this.#loggedBytes);
+    this.#loggedBytes = logged;
     // Every heartbeat causes a turn, so a longer gap means that a process was busy, perhaps with commands.
     if (this.#idleSince !== null && now - this.#idleSince <= 2 * heartbeatMicros) this.#window.idled(now - this.#idleSince);
     this.#idleSince = null;
