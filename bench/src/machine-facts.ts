@@ -1,5 +1,6 @@
 /** What a reader needs to know of the machine to make sense of the numbers. */
 import { execFileSync } from "node:child_process";
+import { createRequire } from "node:module";
 import { cpus, loadavg, release, totalmem, type } from "node:os";
 
 export interface MachineFacts {
@@ -35,9 +36,12 @@ export function machineFacts(fileSystem: string, otherEtcd: string | null = null
   };
 }
 
+/** The workspace has the version of the packages. */
+export const RELEASE = `Quorate ${(createRequire(import.meta.url)("../package.json") as { version: string }).version}`;
+
 /** The line below a table. */
 export function describeRun({ startedAt, cores, cpu, fileSystem, node }: MachineFacts): string {
-  return `${startedAt.slice(0, 10)}; ${cores} × ${cpu}, ${fileSystem}, Node.js ${node}`;
+  return `${RELEASE}, ${startedAt.slice(0, 10)}; ${cores} × ${cpu}, ${fileSystem}, Node.js ${node}`;
 }
 
 function versionOf(program: string): string | null {

@@ -1,5 +1,6 @@
 /** What test/partitions/run.mjs measured, as tables for docs/reference/benchmarks.md. */
 import { cpus } from "node:os";
+import { RELEASE } from "./machine-facts.js";
 import { updateDocument } from "./output.js";
 
 interface Cut {
@@ -25,7 +26,7 @@ export function reportCuts(lines: readonly string[], updatesDocument: boolean): 
     "",
     ...table(cuts, "Longest interval without an acknowledged write, in seconds", ({ pauseMs }) => pauseMs),
     "",
-    `${new Date().toISOString().slice(0, 10)}; ${machine}`,
+    `${RELEASE}, ${new Date().toISOString().slice(0, 10)}; ${machine}`,
     "",
   ].join("\n");
   if (updatesDocument) updateDocument(report, "cuts");
