@@ -8,6 +8,8 @@ import { Calls, type Setting, SlowCluster } from "./slow-cluster.js";
 
 const SEEDS = Number(process.env["SLOW_SEEDS"] ?? 4);
 const FIRST_SEED = Number(process.env["SLOW_FIRST_SEED"] ?? 1);
+/** A light caller competes with many heavy ones under a limit in commands (240), and with a full pipeline (564). */
+const HARD_SEEDS = [240, 564];
 /** A lock with the default TTL of 10 s survives if its renewals take less than this. */
 const RENEWAL_MS = 3300;
 const LOAD_MS = 7000;
@@ -124,7 +126,7 @@ test.each(Object.entries(SCENARIOS))("at the edge of the range: %s", (_name, run
   run(1, (...values) => values.at(-1) as (typeof values)[number]);
 });
 
-for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
+for (const seed of new Set([...Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index), ...HARD_SEEDS])) {
   const [name, run] = Object.entries(SCENARIOS)[seed % 4] ?? [];
   test(`seed ${seed}: ${name}`, () => {
     const random = new SeededRandom(seed, 1);

@@ -238,7 +238,9 @@ export class ProposalDispatcher {
     const now = clock.now();
     // Callers that share a batch tend to return together. In two halves, one runs while the other is being replicated.
     const half = Math.max(Math.ceil(proposals.count / 2), MIN_HALF_COUNT) + (proposals.hasUrgentWaiting ? URGENT_COUNT : 0);
-    const batch = this.#admit(requestId, Math.min(half, MAX_PER_TURN), BATCH_BYTES, now);
+    // A large batch on top of others would overfill the pipeline, and light callers would wait for it to drain.
+    const maxBytes = raft.lastApplied < raft.lastLogIndex ? this.#window.batchBytes : BATCH_BYTES;
+    const batch = this.#admit(requestId, Math.min(half, MAX_PER_TURN), maxBytes, now);
     proposals.forwarded(requestId, batch, raft.id, leadership(), now);
     return {
       from: raft.id,

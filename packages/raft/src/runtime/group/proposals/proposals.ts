@@ -41,6 +41,8 @@ const MIN_LIGHT_COMMANDS = 8;
 /** A few very patient callers must not dominate the mean timeout. */
 const MAX_TYPICAL_TIMEOUT = 10_000_000;
 const TIMING_OUT_MICROS = 10_000_000;
+
+const bitLength = (bytes: number): number => 32 - Math.clz32(bytes);
 const URGENT_CALLERS = [URGENT_CALLER, KEEP_ALIVE_CALLER];
 const NOTHING: Held = { count: 0, bytes: 0 };
 const EMPTY = new Uint8Array(0);
@@ -63,6 +65,8 @@ export class Proposals {
   #appliedTerm: Term = 0;
   #count = 0;
   #bytes = 0;
+  /** The number of named callers, by the bit length of their pending bytes. */
+  readonly #callersBySize = Array<number>(33).fill(0);
   #namedCount = 0;
   #namedBytes = 0;
   #timeoutSum: Micros = 0;
@@ -153,11 +157,19 @@ export class Proposals {
     const held = this.#callers.get(caller);
     if (held === undefined) {
       this.#callers.set(caller, { count: 1, bytes: command.length });
+      this.#countCaller(command.length, 1);
       return;
     }
+    this.#countCaller(held.bytes, -1);
     held.count += by;
     held.bytes += by * command.length;
     if (held.count === 0) this.#callers.delete(caller);
+    else this.#countCaller(held.bytes, 1);
+  }
+
+  #countCaller(bytes: number, by: 1 | -1): void {
+    const size = bitLength(bytes);
+    this.#callersBySize[size] = (this.#callersBySize[size] ?? 0) + by;
   }
 
   /**
@@ -181,15 +193,26 @@ export class Proposals {
     return this.#waiting.take(maxCount, maxBytes);
   }
 
+  get #lightBytes(): number {
+    return Math.min(LIGHT_BYTES, TOTAL_LIGHT_BYTES / (this.#callers.size + 1));
+  }
+
+  /** The named callers that may have few enough bytes to be light. */
+  get #smallCallers(): number {
+    let count = 0;
+    for (let size = bitLength(this.#lightBytes); size >= 0; size -= 1) count += this.#callersBySize[size] ?? 0;
+    return count;
+  }
+
+  /** Only small callers share the allowance, so that many heavy callers cannot close the bypass. */
   #lightCount(commandLimit: number): number {
-    return Math.max(commandLimit / 4, MIN_LIGHT_COMMANDS) / (this.#callers.size + 1);
+    return Math.max(commandLimit / 4, MIN_LIGHT_COMMANDS) / (this.#smallCallers + 1);
   }
 
   #isLight(caller: string, commandLimit: number): boolean {
     const bytes = caller === "" ? this.#bytes - this.#namedBytes : this.heldBy(caller).bytes;
     if (isUrgent(caller)) return bytes <= TOTAL_LIGHT_BYTES;
-    if (this.#countOf(caller) > this.#lightCount(commandLimit)) return false;
-    return bytes <= Math.min(LIGHT_BYTES, TOTAL_LIGHT_BYTES / (this.#callers.size + 1));
+    return bytes <= this.#lightBytes && this.#countOf(caller) <= this.#lightCount(commandLimit);
   }
 
   /** @deprecated Use `hasLightWithin`. */
@@ -200,7 +223,8 @@ export class Proposals {
   /** Whether a light caller is waiting, given the window's limit in commands. */
   hasLightWithin(commandLimit: number): boolean {
     // This runs in every turn, so it must not visit thousands of callers of which none can be light.
-    if (this.#lightCount(commandLimit) < 1) return this.hasUrgentWaiting;
+    if (this.#smallCallers === 0 || this.#lightCount(commandLimit) < 1)
+      return this.hasUrgentWaiting || (this.#waiting.has("") && this.#isLight("", commandLimit));
     return this.#waiting.hasCaller((caller) => this.#isLight(caller, commandLimit));
   }
 
