@@ -103,7 +103,8 @@ export class AdmissionWindow {
   /** An overload outlasts an election, so the window of the previous term can pass on its limit in commands. */
   constructor(electionMicros: Micros, previous?: AdmissionWindow) {
     // An election can take several terms, whose windows measure nothing.
-    if (previous !== undefined && (previous.isBusy || previous.completedAt === Number.NEGATIVE_INFINITY)) {
+    const wasInherited = previous?.completedAt === Number.NEGATIVE_INFINITY && previous.#commandLimit !== UNLIMITED;
+    if (previous?.isBusy === true || wasInherited) {
       this.#commandLimit = previous.#commandLimit;
       this.#fastest = previous.#fastest;
     }

@@ -65,7 +65,7 @@ export class Proposals {
   #appliedTerm: Term = 0;
   #count = 0;
   #bytes = 0;
-  /** The number of named callers, by the bit length of their pending bytes. */
+  /** The number of named callers that are not urgent, by the bit length of their pending bytes. */
   readonly #callersBySize = Array<number>(33).fill(0);
   #namedCount = 0;
   #namedBytes = 0;
@@ -157,17 +157,18 @@ export class Proposals {
     const held = this.#callers.get(caller);
     if (held === undefined) {
       this.#callers.set(caller, { count: 1, bytes: command.length });
-      this.#countCaller(command.length, 1);
+      this.#countCaller(caller, command.length, 1);
       return;
     }
-    this.#countCaller(held.bytes, -1);
+    this.#countCaller(caller, held.bytes, -1);
     held.count += by;
     held.bytes += by * command.length;
     if (held.count === 0) this.#callers.delete(caller);
-    else this.#countCaller(held.bytes, 1);
+    else this.#countCaller(caller, held.bytes, 1);
   }
 
-  #countCaller(bytes: number, by: 1 | -1): void {
+  #countCaller(caller: string, bytes: number, by: 1 | -1): void {
+    if (isUrgent(caller)) return;
     const size = bitLength(bytes);
     this.#callersBySize[size] = (this.#callersBySize[size] ?? 0) + by;
   }
