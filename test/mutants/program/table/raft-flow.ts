@@ -91,6 +91,7 @@ export const FLOW: readonly Mutant[] = [
       title: "refused commands suppress a session's keep-alive",
       find: "if (reply !== null) this.#used = true;",
       replace: "this.#used = true;",
+      caughtBy: { file: "sim/slow/overload", test: "keep-alives get through" },
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "sim/slow/seeds", [

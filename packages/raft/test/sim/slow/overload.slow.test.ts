@@ -192,6 +192,12 @@ test("urgent commands and keep-alives get through while maxPendingProposals refu
     cluster.run(20);
   }
   expect([[...refusals], urgent.errors, urgent.done > 10]).toEqual([["overloaded"], [], true]);
+  // A session expires only when a later session request is applied.
+  flood.finish();
+  refusals.clear();
+  propose();
+  cluster.run(500);
+  expect([...refusals]).toEqual([undefined]);
   expect(leader.status().sessions).toMatchObject({ open: 1, expired: 0 });
 });
 
