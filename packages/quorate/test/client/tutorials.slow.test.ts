@@ -32,7 +32,12 @@ class Terminal {
   /** Signals the whole process group, as a terminal does. */
   async stop(signal: NodeJS.Signals): Promise<void> {
     const child = this.#child;
-    if (child?.running) process.kill(-child.pid, signal);
+    try {
+      if (child?.running) process.kill(-child.pid, signal);
+    } catch (error) {
+      // A command can end by itself just before the signal.
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
     await child?.ended;
     this.#child = null;
   }
