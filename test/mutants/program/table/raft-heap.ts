@@ -6,7 +6,7 @@ export const HEAP: readonly Mutant[] = [
     {
       id: "HP01",
       title: "a dropped state is read and applied to",
-      find: "return this.#work !== null || this.isDropped;",
+      find: "return this.#work !== null || this.droppedAt !== null;",
       replace: "return this.#work !== null;",
     },
   ]),

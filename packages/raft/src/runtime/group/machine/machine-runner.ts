@@ -147,7 +147,7 @@ export class MachineRunner<Machine extends StateMachine> {
 
   /** True while a batch is partly applied or the state is dropped. The machine must not be read or snapshotted meanwhile. */
   get isBusy(): boolean {
-    return this.#work !== null || this.isDropped;
+    return this.#work !== null || this.droppedAt !== null;
   }
 
   /** Applies a batch. Returns false if the machine applies it in steps, in which case `applyNext` continues it. */

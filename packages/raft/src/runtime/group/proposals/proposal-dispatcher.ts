@@ -63,6 +63,8 @@ export class ProposalDispatcher {
   #windowTerm: Term = 0;
   /** True if the last dispatch left commands waiting for the window. */
   #isThrottled = false;
+  /** True while this node has no command to send, run or measure, as in most turns of a follower. */
+  #isResting = false;
   /** The latest sign of life from the leader. */
   linkBusyAt: Micros = 0;
   /** When a forwarded request was last presumed lost. */
@@ -122,7 +124,15 @@ export class ProposalDispatcher {
   }
 
   dispatch(): void {
-    const { raft, proposals, execution, schedule, electionMicros } = this.#parts;
+    const { raft, proposals, execution, schedule, electionMicros, loggedBytes } = this.#parts;
+    if (this.#isResting) {
+      if (proposals.count === 0) return;
+      this.#isResting = false;
+      // What happened during the rest says nothing about the next batch.
+      this.#loggedBytes = loggedBytes();
+      this.#idleSince = null;
+      proposals.forgetTimeouts();
+    }
     const { currentTerm } = raft;
     if (this.#windowTerm !== currentTerm) this.#window = new AdmissionWindow(electionMicros, this.#window);
     this.#windowTerm = currentTerm;
@@ -159,6 +169,7 @@ export class ProposalDispatcher {
 
   /** Frees the part of the window that has been applied or lost. */
   endTurn(now: Micros): void {
+    if (this.#isResting) return;
     const { raft, proposals, execution, schedule } = this.#parts;
     proposals.meters.endTurn(now);
     this.#measureIdleness(now);
@@ -172,6 +183,7 @@ export class ProposalDispatcher {
     // Timeouts during an election or a stall are no evidence of overload.
     if (!this.#window.isBusy) proposals.forgetTimeouts();
     if (this.#isThrottled && this.hasAdmissible) schedule();
+    this.#isResting = execution === null && !this.#isThrottled && proposals.count === 0 && this.#window.isEmpty;
   }
 
   #measureIdleness(now: Micros): void {
