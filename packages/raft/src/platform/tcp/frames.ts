@@ -27,6 +27,6 @@ export function joinFrames(payloads: readonly Uint8Array[]): Uint8Array[] {
       at += payload.length;
     }
   }
-  if (at > start) chunks.push(joined.subarray(start));
+  if (at > start) chunks.push(start === 0 ? joined : joined.subarray(start));
   return chunks;
 }

@@ -81,7 +81,9 @@ export class FrameDecoder {
       const wanted = isHeader ? FRAME_HEADER_BYTES : this.#headerView.getUint32(0, true);
       const end = Math.min(chunk.length, at + wanted - this.#length);
       const target = this.#payload === null ? this.#header : this.#withCapacity(this.#payload, this.#length + end - at, wanted);
-      target.set(chunk.subarray(at, end), this.#length);
+      // A header is so short that creating a view would cost more than copying it byte by byte.
+      if (isHeader) for (let from = at; from < end; from += 1) target[this.#length + from - at] = chunk[from] as number;
+      else target.set(chunk.subarray(at, end), this.#length);
       this.#length += end - at;
       at = end;
       if (this.#length < wanted) break;
