@@ -54,9 +54,12 @@ export class SpareSegment {
     this.#pace = new Pace(clock, PAUSE_FACTOR, () => this.#bytesBehind >= URGENT_SLICE_BYTES);
   }
 
-  /** True if an obsolete segment is waiting to be recycled. */
-  get canReuse(): boolean {
-    return this.#spare === null && this.#hasUsed;
+  /**
+   * True if the spare is missing, and the current segment is more than half full. A recycled segment can be prepared at any time,
+   * because it takes no extra space.
+   */
+  get isDue(): boolean {
+    return this.#spare === null && (this.#usedRatio > 1 / 2 || this.#hasUsed);
   }
 
   /**

@@ -354,8 +354,7 @@ export class WriteAheadLog {
     const active = this.#active;
     if (active === null) return;
     this.#spare.keepUp(active.position / active.size, this.#batchBytes);
-    // A recycled segment can be prepared at any time, because it takes no extra space.
-    if (active.position > active.size / 2 || this.#spare.canReuse) this.#prepare();
+    if (this.#spare.isDue) this.#prepare();
   }
 
   #fail(error: DiskError): void {
