@@ -17,11 +17,15 @@ const MAX_HEAP_BYTES = 64;
 
 // Works byte by byte, because creating a DataView would cost more than processing a small message.
 
-function put32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value;
-  bytes[at + 1] = value >>> 8;
-  bytes[at + 2] = value >>> 16;
-  bytes[at + 3] = value >>> 24;
+function put64(bytes: Uint8Array, at: number, low: number, high: number): void {
+  bytes[at] = low;
+  bytes[at + 1] = low >>> 8;
+  bytes[at + 2] = low >>> 16;
+  bytes[at + 3] = low >>> 24;
+  bytes[at + 4] = high;
+  bytes[at + 5] = high >>> 8;
+  bytes[at + 6] = high >>> 16;
+  bytes[at + 7] = high >>> 24;
 }
 
 /** The caller has checked that the bytes are there. */
@@ -69,20 +73,22 @@ export class ByteWriter {
 
   u32(value: number): void {
     const at = this.#grow(4);
-    put32(this.#bytes, at, value);
+    const bytes = this.#bytes;
+    bytes[at] = value;
+    bytes[at + 1] = value >>> 8;
+    bytes[at + 2] = value >>> 16;
+    bytes[at + 3] = value >>> 24;
   }
 
   /** A safe integer, not negative. */
   u64(value: number): void {
     const at = this.#grow(8);
-    put32(this.#bytes, at, value);
-    put32(this.#bytes, at + 4, value < HIGH ? 0 : Math.floor(value / HIGH));
+    put64(this.#bytes, at, value, value < HIGH ? 0 : Math.floor(value / HIGH));
   }
 
   big64(value: bigint): void {
     const at = this.#grow(8);
-    put32(this.#bytes, at, Number(value & 0xffffffffn));
-    put32(this.#bytes, at + 4, Number((value >> 32n) & 0xffffffffn));
+    put64(this.#bytes, at, Number(value & 0xffffffffn), Number((value >> 32n) & 0xffffffffn));
   }
 
   raw(bytes: Uint8Array): void {

@@ -96,8 +96,8 @@ export const NODE: readonly Mutant[] = [
     {
       id: "ND17",
       title: "an index of 2^32 or more loses its upper 32 bits when it is encoded",
-      find: "put32(this.#bytes, at + 4, value < HIGH ? 0 : Math.floor(value / HIGH));",
-      replace: "put32(this.#bytes, at + 4, 0);",
+      find: "put64(this.#bytes, at, value, value < HIGH ? 0 : Math.floor(value / HIGH));",
+      replace: "put64(this.#bytes, at, value, 0);",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/driver.ts", "runtime/closing", [
