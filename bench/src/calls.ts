@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- calls`: the JavaScript function calls that one put costs on three servers. A lightly loaded server runs mostly
- * unoptimized code, so this count determines its CPU time. Unlike a time, it varies by only a few percent between machines.
+ * unoptimized code, so this count determines its CPU time. Unlike a timing, it varies by only a few percent between machines.
  */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -55,8 +55,8 @@ export class SpareSegment {
   }
 
   /**
-   * True if the spare is missing, and the current segment is more than half full. A recycled segment can be prepared at any time,
-   * because it takes no extra space.
+   * True if there is no spare, and either the current segment is more than half full or an obsolete one is waiting to be
+   * recycled. Recycling can start at any time, because it takes no extra space.
    */
   get isDue(): boolean {
     return this.#spare === null && (this.#usedRatio > 1 / 2 || this.#hasUsed);

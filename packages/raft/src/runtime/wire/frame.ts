@@ -81,7 +81,7 @@ export class FrameDecoder {
       const wanted = isHeader ? FRAME_HEADER_BYTES : this.#headerView.getUint32(0, true);
       const end = Math.min(chunk.length, at + wanted - this.#length);
       const target = this.#payload === null ? this.#header : this.#withCapacity(this.#payload, this.#length + end - at, wanted);
-      // A header is so short that creating a view would cost more than copying it byte by byte.
+      // A header is so short that copying it byte by byte costs less than creating a view.
       if (isHeader) for (let from = at; from < end; from += 1) target[this.#length + from - at] = chunk[from] as number;
       else target.set(chunk.subarray(at, end), this.#length);
       this.#length += end - at;
