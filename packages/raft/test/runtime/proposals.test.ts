@@ -1,6 +1,7 @@
 /** The outcomes of proposals. A node reports a definite outcome only if it can know it. */
 import { expect, test } from "vitest";
-import { createProposal, type Proposal } from "../../src/runtime/group/proposals/proposal.js";
+import { URGENT_CALLER } from "../../src/runtime/api/node-call-options.js";
+import { createProposal, KEEP_ALIVE_CALLER, type Proposal } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 
 /** A proposal, and the outcomes that its caller received. */
@@ -168,4 +169,17 @@ test("the deprecated bytesAwaiting counts what was forwarded to one member since
   const { proposals } = three();
   const counts = [proposals.bytesAwaiting("a", 0), proposals.bytesAwaiting("a", 1), proposals.bytesAwaiting("b", 0)];
   expect(counts).toEqual([proposal().proposal.command.length, 0, 0]);
+});
+
+test.each([
+  ["an urgent command", true, URGENT_CALLER],
+  ["a keep-alive", true, KEEP_ALIVE_CALLER],
+  ["another caller's command", false, "other"],
+])("with %s in flight, a caller that uses its whole allowance is light: %s", (_, isLight, caller) => {
+  const proposals = new Proposals();
+  proposals.add({ ...proposal().proposal, caller });
+  proposals.placed(proposals.takeWaiting(1, 1000), 7, 2);
+  // A quarter of the limit is shared between this caller and the unnamed one.
+  for (let count = 0; count < 10; count += 1) proposals.add({ ...proposal().proposal, caller: "small" });
+  expect(proposals.hasLightWithin(80)).toBe(isLight);
 });
