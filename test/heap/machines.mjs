@@ -34,16 +34,24 @@ class HandWritten {
   }
 }
 
+/** Blocks the thread with data that lives just long enough to reach the old generation. */
+function churn() {
+  const held = [];
+  for (let round = 0, end = performance.now() + 2000; performance.now() < end; round += 1)
+    held[round % 8] = Array.from({ length: 1024 }, () => Array.from({ length: 122 }, () => round));
+}
+
 /**
  * @param {Kind} kind
  * @returns {{ stateMachine: () => import("@quorate/raft").StateMachine & { state: Records }, command: (mib: 0 | 1) => Uint8Array }}
  */
-export function machineOf(kind, version = 1) {
+export function machineOf(kind, version = 1, blocks = false) {
   if (kind === "hand-written") return { stateMachine: () => new HandWritten(), command: (mib) => Uint8Array.of(mib) };
   const common = { initial: /** @type {Records} */ (new Map()), commands: { add } };
   /** @param {Records} records */
   const addFees = (records) => {
     for (const record of records.values()) Object.assign(record, { fee: 0, currency: "USD" });
+    if (blocks) churn();
   };
   const migrations = version === 1 ? {} : { 2: addFees };
   const stateMachine =

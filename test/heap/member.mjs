@@ -21,7 +21,7 @@ function runApplication() {
 
 async function observe() {
   const application = runApplication();
-  const { stateMachine, command } = machineOf(job.kind, job.work === "migrate" ? 2 : 1);
+  const { stateMachine, command } = machineOf(job.kind, job.work === "migrate" ? 2 : 1, job.blocks);
   const node = await openRaftNode({ ...job.options, stateMachine });
   const seen = new Set();
   /** @param {(status: import("@quorate/raft").NodeStatus) => boolean} isDone @param {() => Promise<unknown>} step */

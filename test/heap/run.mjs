@@ -18,6 +18,7 @@ import { machineOf } from "./machines.mjs";
  * @property {number} stateMib
  * @property {number} [applicationMib]
  * @property {boolean} [makesGarbage]
+ * @property {boolean} [blocks] whether the migration blocks the thread for seconds, so that collections are reported late
  * @property {boolean} [inWorker]
  * @property {string} [must] what the member must observe
  * @property {string[]} [never] what it must not observe. Only these scenarios run where there is no reading of the heap
@@ -43,6 +44,7 @@ const SCENARIOS = {
   "migrate-beside-application": { work: "migrate", kind: "versioned", stateMib: 30, applicationMib: 30, must: "abandoned" },
   "migrate-that-fits": { work: "migrate", kind: "versioned", stateMib: 33, never: ["abandoned"] },
   "migrate-with-garbage": { work: "migrate", kind: "versioned", stateMib: 20, makesGarbage: true, never: ["abandoned"] },
+  "migrate-that-blocks": { work: "migrate", kind: "versioned", stateMib: 25, blocks: true, never: ["abandoned"] },
   "migrate-in-large-application": { work: "migrate", kind: "versioned", stateMib: 1, applicationMib: 66, never: ["abandoned"] },
   "migrate-in-worker": { work: "migrate", kind: "versioned", stateMib: 20, inWorker: true, never: GUARDS },
   grow: { work: "grow", kind: "versioned", stateMib: 50, must: "warned" },

@@ -278,9 +278,9 @@ export interface HeapReading {
   readonly limit: number;
   /** The current usage, including garbage. */
   readonly used: number;
-  /** The usage after the last major collection, or 0 if none has been seen. */
+  /** The usage after the last major collection that could be measured, or 0 if there has been none. */
   readonly live: number;
-  /** Grows with every major collection. */
+  /** Grows whenever `live` is measured anew. */
   readonly collections: number;
 }
 

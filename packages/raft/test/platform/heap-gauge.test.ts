@@ -1,7 +1,27 @@
-/** The totals are those that Node.js 20, 24 and 26 report. */
-import { expect, test } from "vitest";
-import { oldGenerationLimit } from "../../src/platform/process/heap-gauge.js";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import v8 from "node:v8";
+import vm from "node:vm";
+import { expect, onTestFinished, test } from "vitest";
+import { createHeapGauge, oldGenerationLimit } from "../../src/platform/process/heap-gauge.js";
 
+test("a major collection is measured, unless the thread has been blocked since", async () => {
+  v8.setFlagsFromString("--expose-gc");
+  const collect = vm.runInNewContext("gc");
+  const gauge = createHeapGauge();
+  onTestFinished(() => gauge.close());
+  const afterCollection = async (blockMs: number) => {
+    collect();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blockMs);
+    await nextTurn();
+    return gauge.read();
+  };
+  gauge.read();
+  expect(await afterCollection(100)).toMatchObject({ live: 0, collections: 0 });
+  // A busy machine can delay any one notification.
+  await expect.poll(async () => (await afterCollection(0))?.live, { timeout: 4000 }).toBeGreaterThan(2 ** 20);
+});
+
+// The totals are those that Node.js 20, 24 and 26 report.
 test.each([
   [304, "--max-old-space-size=256", undefined, 256],
   [448, "--max-old-space-size=300 --max_old_space_size=256", undefined, 256],

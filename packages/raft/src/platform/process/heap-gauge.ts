@@ -1,15 +1,36 @@
-/** Reads this thread's JavaScript heap. It only observes V8: it sets no flag, and forces no collection. */
+/**
+ * Reads this thread's JavaScript heap. It only observes V8: it sets no flag, and forces no collection.
+ *
+ * `v8.GCProfiler` would report exact figures, but only when it stops, and a stopped profiler keeps recording outside the heap until
+ * it is itself collected. The gauge therefore reads the old generation when it is notified of a major collection.
+ */
 import { totalmem } from "node:os";
+import {
+  constants,
+  type NodeGCPerformanceDetail,
+  type PerformanceEntry,
+  PerformanceObserver,
+  performance,
+} from "node:perf_hooks";
 import v8 from "node:v8";
 import { resourceLimits } from "node:worker_threads";
+import { isAmple } from "../../runtime/api/heap-policy.js";
 import type { HeapGauge } from "../../runtime/ports.js";
 
 const MIB = 2 ** 20;
 /** The largest young generation that Node.js chooses by itself, and its largest share of a heap whose size no flag sets. */
 const MAX_YOUNG_MIB = 192;
 const MAX_YOUNG_SHARE = 0.09;
-/** Recording adds to the cost of every collection, so it starts only this far below a third of the limit. */
-const RECORDING_MARGIN = 256 * MIB;
+/**
+ * Notifications wait for the event loop, and the old generation gathers new garbage meanwhile. A collection that is reported later
+ * than this cannot be measured, and is ignored.
+ */
+const MAX_DELAY_MS = 50;
+/**
+ * Every minor collection is reported too, which costs time and makes V8 enlarge the young generation. The gauge therefore observes
+ * only for this long after it has started, which is when a state is loaded, and after it has found the heap not to be ample.
+ */
+const OBSERVE_MS = 5000;
 
 export function createHeapGauge(): HeapGauge {
   // Both imitate node:v8, but their figures do not say when the process will run out of memory.
@@ -20,29 +41,48 @@ export function createHeapGauge(): HeapGauge {
     youngMib: resourceLimits.maxYoungGenerationSizeMb,
     memoryMib: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY) / MIB,
   });
-  let profiler: v8.GCProfiler | null = null;
+  let observer: PerformanceObserver | null = null;
+  let observesUntil: number | null = null;
   let live = 0;
   let collections = 0;
-  const replaceProfiler = (next: v8.GCProfiler | null): void => {
-    const previous = profiler;
-    // A profiler reports only when it stops. Its successor starts first, so that no collection falls between them.
-    next?.start();
-    profiler = next;
-    for (const { gcType, afterGC } of previous?.stop().statistics ?? []) {
-      if (gcType !== "MarkSweepCompact") continue;
-      live = afterGC.heapStatistics.usedHeapSize;
-      collections += 1;
-    }
+  const measure = (entries: readonly PerformanceEntry[]): void => {
+    const major = entries.findLast(isMajor);
+    if (major === undefined) return;
+    const bytes = oldGenerationBytes();
+    const isPrompt = performance.now() - (major.startTime + major.duration) <= MAX_DELAY_MS;
+    // Even a late figure is an upper bound.
+    live = isPrompt ? bytes : Math.min(live, bytes);
+    if (isPrompt) collections += 1;
+  };
+  const setObserving = (isObserving: boolean): void => {
+    if (isObserving === (observer !== null)) return;
+    observer?.disconnect();
+    observer = isObserving ? new PerformanceObserver((list) => measure(list.getEntries())) : null;
+    observer?.observe({ entryTypes: ["gc"] });
   };
   return {
     read() {
+      measure(observer?.takeRecords() ?? []);
       const used = v8.getHeapStatistics().used_heap_size;
-      replaceProfiler(used + RECORDING_MARGIN > limit / 3 ? new v8.GCProfiler() : null);
       live = Math.min(live, used);
-      return { limit, used, live, collections };
+      const reading = { limit, used, live, collections };
+      const now = performance.now();
+      if (observesUntil === null || !isAmple(reading)) observesUntil = now + OBSERVE_MS;
+      setObserving(now < observesUntil);
+      return reading;
     },
-    close: () => replaceProfiler(null),
+    close: () => setObserving(false),
   };
+}
+
+function isMajor({ detail }: PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail }): boolean {
+  return detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
+}
+
+/** A major collection moves every survivor out of the young generation, whose spaces are named `new_…`. */
+function oldGenerationBytes(): number {
+  const spaces = v8.getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith("new_"));
+  return spaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0);
 }
 
 export interface HeapSettings {
