@@ -55,6 +55,10 @@ export function encodeFailure(message: string): Uint8Array {
   return joined(FAILURE, encoder.encode(message.slice(0, MAX_FAILURE_LENGTH)));
 }
 
+export function isFailure(result: Uint8Array): boolean {
+  return result[0] === FAILURE;
+}
+
 export type RefusalCode = "notLeader" | "overloaded" | "outdated";
 
 export function encodeRefusal(code: RefusalCode, message: string): Uint8Array {

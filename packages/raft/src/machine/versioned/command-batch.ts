@@ -138,6 +138,11 @@ export class CommandBatch {
     return this.#resultOnly(command, encodeRefusal(code, message));
   }
 
+  /** Returns an entry that fails the command without running it. Unlike other entries, it also works on an uninitialized state. */
+  fail(command: Uint8Array, message: string): Uint8Array {
+    return this.#resultOnly(command, encodeFailure(message));
+  }
+
   /** Runs a timer's command, in the entry that removes the timer. Returns null, or the failure, if the timer did not fire. */
   fire({ id, message }: Item): Uint8Array | Failure | null {
     this.#pipeline.catchUp();

@@ -113,6 +113,9 @@ export class Leader implements MachineLeader {
     const execute = (command: Uint8Array, origin?: string): Uint8Array => batch.execute(command, origin);
     if (this.#rewrite !== null || this.#mayChangeVersion())
       return { own: this.#changeVersion(batch), commands: "hold", execute, ...common };
+    const failure = this.#applied.isPristine ? this.#versionFailure : null;
+    // A logged command would make the new state a classic one, and stop every member if it uses timers or events.
+    if (failure !== null) return { own: [], commands: "execute", execute: (command) => batch.fail(command, failure), ...common };
     if (header.version === 0) return { own: [], commands: "log", execute, ...common };
     // Any other entry makes the members discard the parts of an abandoned migration, and stop reporting it.
     if (this.#applied.isPartlyMigrated)
@@ -155,22 +158,24 @@ export class Leader implements MachineLeader {
         yield entry;
       }
     } catch (error) {
-      this.#fail(
-        version,
-        error instanceof HeapShortage ? error.message : `${describeFailure(error)}. Deploy a fixed migration, or roll back`,
-      );
+      const remedy = isPristine ? "Fix initial or the codec, and restart the members" : "Deploy a fixed migration, or roll back";
+      this.#fail(version, error instanceof HeapShortage ? error.message : `${describeFailure(error)}. ${remedy}`);
     }
   }
 
   #fail(version: number, reason: string): void {
     this.#rewrite = null;
-    this.#versionFailure = `the migration to version ${version} failed and changed nothing: ${reason}`;
+    this.#versionFailure = this.#applied.isPristine
+      ? `the initial state could not be stored, so no command can run: ${reason}`
+      : `the migration to version ${version} failed and changed nothing: ${reason}`;
     this.#context.migrations?.failed();
     this.#context.warn(this.#versionFailure);
   }
 
   *#rewriteWithinHeap(batch: CommandBatch, version: number): Rewrite {
-    const budget = new MigrationBudget(this.#applied.definition.codec, () => this.#context.readHeap?.() ?? null);
+    const { definition, isPristine } = this.#applied;
+    // An abandoned migration lets commands resume on the old state. A new cluster has none, so giving up would gain nothing.
+    const budget = new MigrationBudget(definition.codec, () => (isPristine ? null : (this.#context.readHeap?.() ?? null)));
     for (const step of this.#rewriteState(batch, version, budget)) {
       yield step;
       budget.check();

@@ -2,6 +2,7 @@
  * The replicated state machine of a versioned definition. It applies the changes that a leader has logged, and runs no user code, so
  * it cannot diverge. Until an unversioned state has been converted, it runs commands as its base class does.
  */
+import { decoding } from "../../core/bytes.js";
 import { EXECUTOR, type Executor, type LeaderContext, type MachineLeader } from "../../runtime/api/executor.js";
 import type { CommittedEntry } from "../../runtime/api/state-machine.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
@@ -9,7 +10,7 @@ import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
 import { Machine } from "../classic/machine.js";
 import { isPartEntry, isVersionedSnapshot } from "../classic/versioned-markers.js";
-import { encodeRefusal, splitCommand } from "../values/messages.js";
+import { encodeRefusal, isFailure, splitCommand } from "../values/messages.js";
 import { StateTree } from "../values/state-tree.js";
 import { checkShape, InvalidValue, isPromise } from "../values/values.js";
 import type { Applied } from "./applied.js";
@@ -105,7 +106,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
 
   #applyUnversioned(entry: CommittedEntry): Uint8Array | undefined {
     const name = splitCommand(entry.data)?.name;
-    if (name === undefined) return super.applyEntry(entry);
+    if (name === undefined) return (this.isPristine ? failureIn(entry.data) : null) ?? super.applyEntry(entry);
     this.isPristine = false;
     this.#incoming = null;
     let usesContext = false;
@@ -221,6 +222,15 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
   lead(context: LeaderContext): MachineLeader {
     return new Leader(this, context);
   }
+}
+
+/**
+ * The failure with which a leader has replaced a command, because it could not store the initial state. An unversioned log may hold
+ * arbitrary bytes, so these are only taken as a failure, which is also what they cause on a member that does not understand them.
+ */
+function failureIn(data: Uint8Array): Uint8Array | null {
+  const decoded = decoding(() => decodeEffects(data)?.result);
+  return decoded.ok && decoded.value !== undefined && isFailure(decoded.value) ? decoded.value.slice() : null;
 }
 
 /** Runs sliced work without pauses. */
