@@ -41,48 +41,58 @@ export class Histogram {
   }
 }
 
-/** Lists each metric once, with the series of all sources. A metric without any series is left out. */
+/**
+ * Lists each metric once, with the series of all sources. A metric without any series is left out. A host has a hundred thousand
+ * series, and blocks its process meanwhile, so the labels of a source are formatted only once.
+ */
 export function exposition<Source>(
   metrics: readonly Metric<Source>[],
   sources: readonly (readonly [Labels, Source])[],
   prefix = "quorate_raft_",
 ): string {
+  const labeled = sources.map(([labels, source]) => ({ shared: withLabels("", labels), source }));
   let text = "";
   for (const [suffix, help, read, type = suffix.endsWith("_total") ? "counter" : "gauge"] of metrics) {
     const name = prefix + suffix;
-    const series = sources.flatMap(([shared, source]): Series => {
+    const lines: string[] = [];
+    const add = (labels: string, value: Series[number][1]): void => {
+      const kind = value instanceof Histogram ? "histogram" : typeof value === "object" ? "summary" : type;
+      if (lines.length === 0) lines.push(`# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`);
+      if (value instanceof Histogram) lines.push(histogramText(name, labels, value));
+      else lines.push(typeof value === "object" ? summaryText(name, labels, value) : line(name, labels, Number(value)));
+    };
+    for (const { shared, source } of labeled) {
       const found = read(source);
-      if (typeof found !== "object" || found instanceof Histogram) return [[shared, found]];
-      return found.map(([labels, value]) => [{ ...shared, ...labels }, value]);
-    });
-    if (series.length === 0) continue;
-    const first = series[0]?.[1];
-    const kind = first instanceof Histogram ? "histogram" : typeof first === "object" ? "summary" : type;
-    text += `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`;
-    for (const [labels, value] of series) {
-      if (value instanceof Histogram) text += histogramText(name, labels, value);
-      else text += typeof value === "object" ? summaryText(name, labels, value) : line(name, labels, Number(value));
+      if (typeof found !== "object" || found instanceof Histogram) add(shared, found);
+      else for (const [labels, value] of found) add(withLabels(shared, labels), value);
     }
+    text += lines.join("");
   }
   return text;
 }
 
-function histogramText(name: string, labels: Labels, { bounds, counts, sum }: Histogram): string {
+function histogramText(name: string, labels: string, { bounds, counts, sum }: Histogram): string {
+  const start = `${name}_bucket{${labels}${labels === "" ? "" : ","}le="`;
   let total = 0;
   const buckets = counts.map((count, bucket) => {
     total += count;
-    return line(`${name}_bucket`, { ...labels, le: String(bounds[bucket] ?? "+Inf") }, total);
+    return `${start}${bounds[bucket] ?? "+Inf"}"} ${total}\n`;
   });
   return buckets.join("") + summaryText(name, labels, { sum, count: total });
 }
 
-function summaryText(name: string, labels: Labels, { sum, count }: Summary): string {
+function summaryText(name: string, labels: string, { sum, count }: Summary): string {
   return line(`${name}_sum`, labels, sum) + line(`${name}_count`, labels, count);
 }
 
-function line(name: string, labels: Labels, value: number): string {
-  const pairs = Object.entries(labels).map(
-    ([label, text]) => `${label}="${text.replaceAll(/[\\"]/g, "\\$&").replaceAll("\n", "\\n")}"`,
-  );
-  return `${name}${pairs.length === 0 ? "" : `{${pairs.join(",")}}`} ${value}\n`;
+function line(name: string, labels: string, value: number): string {
+  return labels === "" ? `${name} ${value}\n` : `${name}{${labels}} ${value}\n`;
+}
+
+/** Appends labels to those that are already formatted. */
+function withLabels(formatted: string, labels: Labels): string {
+  const pairs = formatted === "" ? [] : [formatted];
+  for (const [label, text] of Object.entries(labels))
+    pairs.push(`${label}="${text.replaceAll(/[\\"\n]/g, (char) => (char === "\n" ? "\\n" : `\\${char}`))}"`);
+  return pairs.join(",");
 }
