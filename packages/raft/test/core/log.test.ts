@@ -1,4 +1,6 @@
 /** Compares the log with a plain list of entries. Applied entries are stored in a packed form, which must not be observable. */
+import v8 from "node:v8";
+import vm from "node:vm";
 import { expect, test } from "vitest";
 import { RaftLog } from "../../src/core/replication/log.js";
 import { type Entry, type EntryType, NO_POSITION } from "../../src/core/types.js";
@@ -90,4 +92,21 @@ test("applied entries are never truncated", () => {
   log.truncateFrom(601);
   expect([log.lastIndex, log.lastTerm]).toEqual([600, 1]);
   expect(log.isUpToDate(599, 1)).toBe(false);
+});
+
+test("compacted entries leave memory, although later ones were packed with them", async () => {
+  v8.setFlagsFromString("--expose-gc");
+  const log = new RaftLog(NO_POSITION, []);
+  const buffers = Array.from({ length: 400 }, (_, position) => {
+    const data = new Uint8Array(1000);
+    log.append([{ index: position + 1, term: 1, type: "command", data }], 1);
+    return new WeakRef(data.buffer);
+  });
+  log.completed(1);
+  log.pack(399);
+  log.compactTo(390);
+  // A weak reference keeps its target until the end of the turn.
+  await new Promise(setImmediate);
+  vm.runInNewContext("gc")();
+  expect(buffers.filter((buffer) => buffer.deref() !== undefined)).toHaveLength(log.lastIndex - 390);
 });

@@ -34,7 +34,9 @@ function behind(reading: HeapReading | null, chunks = 12, keepDuringRestore = fa
       if (last) super.restore(chunk);
     }
   }
-  const cluster = new VirtualNodes(["a", "b", "c"], { trailingEntries: 0, stateMachine: () => new Padded() });
+  const cluster = new VirtualNodes(["a", "b", "c"], { trailingEntries: 0, stateMachine: () => new Padded() }, (name) => ({
+    priority: name === "c" ? 2 : 1,
+  }));
   const c = cluster.node("c");
   const running = (name = "c") => cluster.node(name).host.running ?? expect.unreachable();
   const write = (): void => {
@@ -107,6 +109,18 @@ test("without a state, a follower votes, but campaigns neither on a timeout nor 
   expect(c.events.filter(({ type }) => type === "roleChanged")).toEqual([]);
   resume();
   cluster.until("c campaigns", () => running().raft.role === "preCandidate");
+});
+
+test("a leader chooses a successor that has a state, and the preferred one again once it is restored", () => {
+  const { cluster, running, write, stall } = behind(FULL);
+  const resume = stall();
+  write();
+  cluster.run(200);
+  const successor = () => cluster.result<string>((done) => submitTransfer(cluster.node(cluster.lead()).host, null, 5000, done));
+  expect(running("a").raft.progress.get(running().raft.id)?.matchIndex).toBe(running("a").raft.lastLogIndex);
+  expect(successor()).toBe("b");
+  resume();
+  expect(successor()).toBe("c");
 });
 
 test("a snapshot in progress releases the old state, and its caller gets the new one", () => {
@@ -226,4 +240,16 @@ test.each<[string, (count: number) => HeapReading, number]>([
   const { machine, warnings } = restarted(2, () => read(++count)).node.host.status();
   expect([machine?.stateVersion, machine?.migratingTo]).toEqual([stateVersion, undefined]);
   expect(warnings.some((text) => /migration to version 2 failed.+--max-old-space-size/.test(text))).toBe(stateVersion === 1);
+});
+
+test("a new cluster stores its initial state however full the heap is", () => {
+  const initial = Array.from({ length: 512 }, () => ({ text: "x".repeat(4096) }));
+  const definition = defineMachine({ version: 1, strict: true, initial, commands: { noop() {} } });
+  const cluster = new VirtualNodes(["a"], { segmentBytes: 2 ** 23 }, () => ({ stateMachine: definition as never }));
+  const node = cluster.node("a");
+  cluster.kill("a");
+  node.heap = { read: () => heapOf(2.5, 0, 0, 4), close: () => undefined };
+  cluster.start("a");
+  cluster.run(3000);
+  expect(node.host.status()).toMatchObject({ machine: { stateVersion: 1 }, warnings: [] });
 });

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import { SeededRandom } from "../../src/sim/ports/random.js";
-import { VirtualNodes } from "./virtual-nodes.js";
+import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 const MEBIBYTE = 1024 * 1024;
 const DEFAULT_SEGMENTS = { segmentBytes: 64 * MEBIBYTE };
@@ -78,6 +78,32 @@ test("the log is still trimmed after a migration has failed", () => {
   commit(world, world.lead(), 5000);
   expect(world.node("a").host.executor?.status().stateVersion).toBe(1);
   expect(snapshotsTaken(world, "a")).toBeGreaterThan(0);
+});
+
+test("a state that has shrunk frees its snapshots on request, even if one is being written", () => {
+  let stateBytes = 8 * MEBIBYTE;
+  class Padded extends Tally {
+    override snapshot(): Iterable<Uint8Array> {
+      return [new Uint8Array(stateBytes).fill(this.count)];
+    }
+  }
+  const world = new VirtualNodes(["a"], { ...DEFAULT_SEGMENTS, stateMachine: () => new Padded() });
+  commit(world, world.lead(), 1);
+  const { snapshots } = world.node("a").host.running ?? expect.unreachable();
+  snapshots.take();
+  snapshots.trimming.request(stateBytes / 2 + 1000);
+  world.run(5000);
+  expect(snapshotsTaken(world, "a")).toBe(1);
+  commit(world, "a", 1);
+  snapshots.take();
+  stateBytes = 1;
+  commit(world, "a", 1);
+  snapshots.trimming.request(stateBytes);
+  world.run(5000);
+  expect(bytesOnDisk(world, "a")).toBeLessThan(5 * MEBIBYTE);
+  expect(world.node("a").virtualDisk.paths.filter((path) => path.endsWith(".snapshot"))).toHaveLength(2);
+  world.kill("a");
+  expect(countAfterRestart(world, "a")).toBe(3);
 });
 
 describe("the log of a small state", () => {

@@ -1,4 +1,5 @@
 /** etcdserverpb.Maintenance. As in etcd, the responses of Defragment and MoveLeader have no header. */
+import { reclaimSpace } from "@quorate/raft/internal";
 import { Maintenance, MoveLeaderRequestSchema } from "../../protocol/gen/maintenance_pb.js";
 import type { CallContext } from "../../transport/context.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
@@ -18,9 +19,11 @@ export function maintenanceRoutes(backendNow: () => Backend, snapshotFormat: Sna
   return implement(Maintenance, {
     alarm: (request, context) => alarm(backendNow(), request, context),
     status: (request) => status(backendNow(), request),
-    // Compacted memory is freed automatically, so this only waits until that is done.
+    // Compacted memory is freed automatically. Scheduled jobs call this with short timeouts, so it does not wait for the disk.
     async defragment() {
-      await freeCompacted(backendNow().node);
+      const { node } = backendNow();
+      await freeCompacted(node);
+      reclaimSpace(node, await node.read((machine) => machine.sizeInUseInBytes, { consistency: "stale" }));
       return {};
     },
     hash: (_request, context) => hash(backendNow(), context),

@@ -5,6 +5,7 @@
 import type { Entry, EntryType, Index, Term } from "../types.js";
 
 const CHUNK_ENTRIES = 512;
+const NO_BUFFER = new ArrayBuffer(0);
 const TYPES: readonly EntryType[] = ["noop", "command", "configuration", "session"];
 
 interface Chunk {
@@ -88,5 +89,8 @@ export class PackedEntries {
     const chunks = this.#length === 0 ? this.#chunks.length : Math.floor(this.#removed / CHUNK_ENTRIES);
     this.#chunks.splice(0, chunks);
     this.#removed = this.#length === 0 ? 0 : this.#removed % CHUNK_ENTRIES;
+    // The first chunk would otherwise keep the data of up to 511 removed entries alive.
+    const [first] = this.#chunks;
+    first?.buffers.fill(NO_BUFFER, 0, first.bufferOf[this.#removed]);
   }
 }

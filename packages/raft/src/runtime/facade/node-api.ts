@@ -45,6 +45,7 @@ import type { BackupSource } from "../group/snapshots/online-backup.js";
 import { metricsOf } from "../group/status/metrics.js";
 
 const NO_OPTIONS: ProposeOptions = {};
+const GROUPS = new WeakMap<object, Pick<Group, "running">>();
 
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
@@ -113,7 +114,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     return closing;
   }
 
-  return {
+  const api: RaftNode<Machine> = {
     propose,
     openSession,
     read,
@@ -129,6 +130,16 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     close,
     [Symbol.asyncDispose]: () => close(),
   };
+  GROUPS.set(api, node);
+  return api;
+}
+
+/**
+ * @internal Tells a node that its state has about `stateBytes`. If that is below half of its newest snapshot, it frees the space in
+ * the background.
+ */
+export function reclaimSpace(node: RaftNode<StateMachine>, stateBytes: number): void {
+  GROUPS.get(node)?.running?.snapshots.trimming.request(stateBytes);
 }
 
 function converted<Options extends object>(node: Group, call: keyof typeof NODE_CALL_OPTIONS, options: Options): Options {

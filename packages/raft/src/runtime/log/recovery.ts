@@ -123,6 +123,8 @@ export class LogReplay {
       }
       this.#noteHardState(group, bounds.hardState);
       if (bounds.start.index > replayed.start.index) replayed.start = bounds.start;
+      // One quiet group can keep many segments alive, whose other entries must not all be in memory at once.
+      dropReleased(replayed);
     }
     this.#lost = false;
     // A header names every group there is: one that it leaves out was removed.
@@ -306,13 +308,17 @@ export function giveUpLog(group: ReplayedGroup): boolean {
   return hadMore;
 }
 
+function dropReleased(replayed: ReplayedGroup): void {
+  const { start } = replayed;
+  if (replayed.first > start.index) return;
+  replayed.entries.splice(0, start.index - replayed.first + 1);
+  replayed.first = start.index + 1;
+}
+
 /** Checks that no entry after the start is missing. Otherwise marks the log as broken, and describes what is missing. */
 function finishGroup(replayed: ReplayedGroup): string | null {
   const { start } = replayed;
-  if (replayed.first <= start.index) {
-    replayed.entries.splice(0, start.index - replayed.first + 1);
-    replayed.first = start.index + 1;
-  }
+  dropReleased(replayed);
   if (replayed.last.index < start.index) {
     replayed.entries = [];
     replayed.first = start.index + 1;

@@ -5,17 +5,32 @@
  */
 import { InvariantViolation, invariant } from "../../../core/invariants.js";
 import type { Index, LogPosition, Micros } from "../../../core/types.js";
+import type { LogHolder } from "./log-budget.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotWork } from "./snapshot-work.js";
-import { patientCompactionPoint } from "./trailing.js";
+import {
+  compactionPoint,
+  ENTRY_OVERHEAD_BYTES,
+  logFootprint,
+  neededByConnected,
+  patientCompactionPoint,
+  startOfLast,
+} from "./trailing.js";
 
 /** A follower that has been silent for this many election timeouts must restart its transfer when it returns. */
 const MAX_AWAY_TIMEOUTS = 10;
+/** A group that reduces its log for the host's budget keeps this share of it, for a follower that lags under the next leader. */
+const KEPT_SHARE = 1 / 4;
+/** The wait after a reduction has failed, for example on a full disk. */
+const RETRY_MICROS: Micros = 10_000_000;
 
-export class LogFreeing {
+export class LogFreeing implements LogHolder {
   readonly #work: SnapshotWork;
   /** Aborts the copy in progress. */
   #securing: (() => void) | null = null;
+  /** The runs of entries that have left memory, but that a restart would load again. Oldest first. */
+  #unreleased: readonly { readonly last: Index; readonly bytes: number }[] = [];
+  #mayReduceAt: Micros = 0;
 
   constructor(work: SnapshotWork) {
     this.#work = work;
@@ -30,7 +45,20 @@ export class LogFreeing {
   /** Compacts the log in memory, given that the state is durable up to `index`. */
   compactTo(now: Micros, index: Index): void {
     const { group, raft } = this.#work.parts;
-    raft.compact(now, patientCompactionPoint(raft, index, group.options, now, this.#work.observe().snapshotBytes));
+    this.#forget(now, patientCompactionPoint(raft, index, group.options, now, this.#snapshotBytes));
+  }
+
+  #forget(now: Micros, index: Index): void {
+    const { raft } = this.#work.parts;
+    const before = logFootprint(raft);
+    const last = raft.compact(now, index).index;
+    const bytes = before - logFootprint(raft);
+    if (bytes > 0) this.#unreleased = [...this.#unreleased, { last, bytes }];
+  }
+
+  get #snapshotBytes(): number {
+    const { raft, files } = this.#work.parts;
+    return files.bytesOf(positionOf(raft.snapshot));
   }
 
   /**
@@ -43,7 +71,9 @@ export class LogFreeing {
     const covered = raft.snapshot.lastIncludedIndex;
     this.#work.orFail(() => {
       invariant(position.index <= covered, "released <= snapshot", `${position.index} > ${covered}`);
-      if (raft.isLogStartDurable) log.release(position);
+      if (!raft.isLogStartDurable) return;
+      log.release(position);
+      this.#unreleased = this.#unreleased.filter(({ last }) => last > position.index);
     });
   }
 
@@ -87,6 +117,66 @@ export class LogFreeing {
     if (raft.lastApplied > raft.snapshot.lastIncludedIndex) work.take(copy);
     else copy(null);
     return true;
+  }
+
+  /**
+   * What counts against the host's budget. A log as large as the snapshot is free, both in memory and between the two snapshots on
+   * disk, because it is cheaper to keep than the snapshot is to send or to copy. The size of an on-disk state is unknown, so all its
+   * trailing entries are free.
+   */
+  get excessBytes(): number {
+    const { raft, runner } = this.#work.parts;
+    if (runner.durable !== null) return runner.bytesSinceSnapshot + runner.entriesSinceSnapshot * ENTRY_OVERHEAD_BYTES;
+    const free = this.#snapshotBytes;
+    return Math.max(0, logFootprint(raft) - free) + Math.max(0, this.#unreleasedBytes - free);
+  }
+
+  get #unreleasedBytes(): number {
+    return this.#unreleased.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** Gives up the oldest entries for the host's budget, after taking a snapshot if the last one does not cover them. */
+  reduce(done: () => void): boolean {
+    const work = this.#work;
+    const { group, raft, runner } = work.parts;
+    const { writing, isSyncing, isSending, isMigrating, snapshotIndex, applied } = work.observe();
+    if (writing !== null || isSyncing || isSending || isMigrating || runner.isBusy || runner.isRestoring) return false;
+    if (this.#securing !== null || group.clock.now() < this.#mayReduceAt) return false;
+    // A snapshot is followed by the usual compaction, which must not overtake a follower either.
+    const maySnapshot = (): boolean =>
+      applied > snapshotIndex && this.#neededIndex >= compactionPoint(raft, applied, group.options);
+    if (runner.durable !== null) return maySnapshot() && work.sync(done);
+    const end = (hasFailed: boolean): void => {
+      if (hasFailed) this.#mayReduceAt = group.clock.now() + RETRY_MICROS;
+      done();
+    };
+    const point = this.#reducedStart;
+    if (point > snapshotIndex && maySnapshot()) work.take((error) => (error === null ? this.#dropOldest(end) : end(true)));
+    else if (Math.min(point, snapshotIndex) > raft.logStart.index || this.#unreleasedBytes > this.#snapshotBytes)
+      this.#dropOldest(end);
+    else return false;
+    return true;
+  }
+
+  get #neededIndex(): Index {
+    const { group, raft, peers } = this.#work.parts;
+    return neededByConnected(raft, group.options, group.clock.now(), (id) => peers.reaches(id));
+  }
+
+  /** Where the log starts after a reduction. */
+  get #reducedStart(): Index {
+    const { raft } = this.#work.parts;
+    const [start, needed] = [raft.logStart.index, this.#neededIndex];
+    if (needed <= start) return start;
+    const keptBytes = Math.max(this.#snapshotBytes, KEPT_SHARE * logFootprint(raft));
+    return Math.min(needed, startOfLast(raft, raft.lastApplied, keptBytes, start));
+  }
+
+  #dropOldest(done: (hasFailed: boolean) => void): void {
+    const { raft, driver } = this.#work.parts;
+    driver.feed((_core, now) => this.#forget(now, this.#reducedStart));
+    if (this.#unreleasedBytes <= this.#snapshotBytes || this.#securing !== null) return done(false);
+    this.#secure(raft.logStart.index, (older) => (older === null ? done(true) : this.#compact(() => done(false))));
   }
 
   stop(): void {

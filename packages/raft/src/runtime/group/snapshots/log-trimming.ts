@@ -5,12 +5,14 @@
  *
  * Trimming must not cost throughput. A busy node does not trim, a node under moderate load does so at a limited rate, and an idle
  * node catches up.
+ *
+ * A node cannot tell that a state has shrunk without writing it. A state machine's owner that knows can request a trim.
  */
 import type { Micros } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
-import { NUMERIC_OPTIONS } from "../../api/options.js";
 import type { TimerHandle } from "../../ports.js";
 import type { SnapshotWork } from "./snapshot-work.js";
+import { asksForLongLog } from "./trailing.js";
 
 const MEBIBYTE = 1024 * 1024;
 /** The log on disk may exceed the snapshot by this much. */
@@ -27,9 +29,6 @@ const CALM_MICROS = 1_500_000;
 /** Unless it is idle, a node trims at most 4 MB of state per second, which takes a few percent of a core. */
 const BYTES_PER_MICRO = 4;
 
-/** Raising one of these options asks for a long log. */
-const RETENTION = ["snapshotLogEntries", "snapshotLogBytes", "trailingEntries", "maxTrailingBytes"] as const;
-
 export class LogTrimming {
   readonly #work: SnapshotWork;
   readonly #isEnabled: boolean;
@@ -39,11 +38,12 @@ export class LogTrimming {
   #busyAt: Micros = Number.NEGATIVE_INFINITY;
   /** The applied index when the last attempt began. */
   #trimmedIndex = -1;
+  #requestTimer: TimerHandle | null = null;
 
   constructor(work: SnapshotWork) {
     const { options, clock } = work.parts.group;
     this.#work = work;
-    this.#isEnabled = work.parts.runner.durable === null && RETENTION.every((name) => options[name] <= NUMERIC_OPTIONS[name][0]);
+    this.#isEnabled = work.parts.runner.durable === null && !asksForLongLog(options);
     this.#trimmedAt = clock.now();
     this.review();
   }
@@ -65,6 +65,19 @@ export class LogTrimming {
       const mayBeMigrating = isMigrating || (entries === 0 && this.#expectsMigration());
       if (!isAffordable || mayBeMigrating || !this.#begin()) this.review();
     });
+  }
+
+  /** Trims if the state, which has about `stateBytes`, is below half of the newest snapshot. It waits for work that is in the way. */
+  request(stateBytes: number): void {
+    const work = this.#work;
+    const { clock } = work.parts.group;
+    if (this.#requestTimer !== null) clock.clearTimer(this.#requestTimer);
+    this.#requestTimer = null;
+    if (work.isStopped) return;
+    // A snapshot in progress may have captured the state before it shrank.
+    const isBusy = this.#isTrimming || work.isWriting();
+    if (!isBusy && (2 * stateBytes >= work.observe().snapshotBytes || this.#begin())) return;
+    this.#requestTimer = clock.setTimer(clock.now() + WATCH_MICROS, () => this.request(stateBytes));
   }
 
   /** A cluster looks idle while its leader computes a migration. A snapshot would prolong that outage, and be outdated after it. */
@@ -94,7 +107,8 @@ export class LogTrimming {
   }
 
   stop(): void {
-    if (this.#timer !== null) this.#work.parts.group.clock.clearTimer(this.#timer);
+    for (const timer of [this.#timer, this.#requestTimer]) if (timer !== null) this.#work.parts.group.clock.clearTimer(timer);
     this.#timer = null;
+    this.#requestTimer = null;
   }
 }

@@ -127,7 +127,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
 
 /** Restores a verified, durable snapshot. Calls `ended` unless the node stops. */
 function restore(work: SnapshotWork, received: Received, ended: () => void): void {
-  const { group, driver, runner, files, proposals } = work.parts;
+  const { group, driver, runner, files, proposals, suspendCampaigns } = work.parts;
   const { heap } = group.hostProcess;
   const { metadata } = received;
   const position = positionOf(metadata);
@@ -155,7 +155,7 @@ function restore(work: SnapshotWork, received: Received, ended: () => void): voi
     if (outcome !== "undecided" || !mayDrop || !mustDrop(bytes)) return;
     decide();
     if (!runner.isDropped) throw new Error("the snapshot is no longer needed");
-    driver.feed((core, now) => core.suspendCampaigns(now, true));
+    suspendCampaigns(true);
   };
 
   const swapIn = (failure: Error | null, restored: Restored | null): void => {
@@ -166,7 +166,7 @@ function restore(work: SnapshotWork, received: Received, ended: () => void): voi
     const { sessions, lastChunk } = restored;
     work.orFail(() => {
       if (outcome === "undecided") decide();
-      else driver.feed((core, now) => core.suspendCampaigns(now, false));
+      else suspendCampaigns(false);
       // A state machine may publish its state with the last chunk, so one that is about to be discarded must not get it.
       if (outcome !== "installed") return;
       if (runner.durable === null) {

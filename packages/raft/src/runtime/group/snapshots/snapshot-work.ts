@@ -43,7 +43,8 @@ export interface SnapshotParts {
   readonly host: MachineRunner<StateMachine>;
   readonly files: SnapshotStore;
   readonly log: GroupLog;
-  readonly peers: Pick<GroupPeers, "free">;
+  readonly peers: Pick<GroupPeers, "free" | "reaches">;
+  readonly suspendCampaigns: (isSuspended: boolean) => void;
 }
 
 export interface Takeover {
@@ -58,7 +59,7 @@ export class SnapshotWork {
   readonly parts: SnapshotParts;
   readonly pace: Pace;
   readonly freeing: LogFreeing;
-  readonly trimming: { review(): void; stop(): void };
+  readonly trimming: { review(): void; request(stateBytes: number): void; stop(): void };
   readonly takeover: Takeover;
   readonly #read: ReadChunk;
   /** Work that waits for the state machine to finish a partly applied batch, or to be restored. */
@@ -83,6 +84,7 @@ export class SnapshotWork {
     // The log on disk may begin before the barrier of the restored state.
     const seen = this.observe();
     if (mustCompactToBarrier(seen)) raft.compact(group.clock.now(), seen.barrier);
+    group.hostProcess.logBudget?.update(this.freeing);
   }
 
   observe(): Observation {
@@ -122,8 +124,9 @@ export class SnapshotWork {
     this.#writer?.reviewTurn();
     const action = decide(group.options, seen);
     if (action === "take") this.take();
-    else if (action === "sync") this.#sync();
+    else if (action === "sync") this.sync();
     else if (action === "hurry") this.pace.hurry();
+    if (!this.isStopped) group.hostProcess.logBudget?.update(this.freeing);
   }
 
   /** Reports the position of a snapshot that covers every applied entry, taking a new one if necessary. */
@@ -171,6 +174,7 @@ export class SnapshotWork {
 
   stop(): void {
     this.isStopped = true;
+    this.parts.group.hostProcess.logBudget?.remove(this.freeing);
     this.trimming.stop();
     this.#writer?.hurry();
     this.resume();
@@ -245,11 +249,14 @@ export class SnapshotWork {
     for (const each of writer?.waiting ?? []) each(error);
   }
 
-  /** Syncs an on-disk state machine, so that everything applied so far survives without the log. That serves as its snapshot. */
-  #sync(): void {
+  /**
+   * Syncs an on-disk state machine, so that everything applied so far survives without the log. That serves as its snapshot.
+   * Returns false if it cannot start.
+   */
+  sync(done?: () => void): boolean {
     const { group, raft, driver, runner } = this.parts;
     const metadata = this.#appliedMetadata();
-    if (metadata === null) return;
+    if (metadata === null) return false;
     runner.resetCounters();
     this.#isSyncing = true;
     runner.durable?.sync((error) => {
@@ -263,7 +270,9 @@ export class SnapshotWork {
       });
       group.publish({ type: "snapshotTaken", lastIncludedIndex, bytes: 0 });
       this.freeing.release(raft.logStart);
+      done?.();
     });
+    return true;
   }
 
   /** The metadata for a snapshot of the current state, or null if there can be none. */

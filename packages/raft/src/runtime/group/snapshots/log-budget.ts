@@ -1,0 +1,79 @@
+/**
+ * One budget for the logs of all groups of a host. The usual limits apply to each group, so a thousand small groups could hold a
+ * thousand times the log of one.
+ *
+ * Each group reports its *excess*: the log that it holds beyond what its snapshot justifies (log-freeing.ts). While the sum exceeds
+ * `snapshotLogBytes + maxTrailingBytes`, the largest holders reduce their logs. A group below an equal share is never asked, so one
+ * that cannot reduce its log, because a follower needs it, does not make the others take a snapshot after every entry.
+ *
+ * The budget never delays a write, so a host that writes faster than it can take snapshots exceeds it for that time.
+ */
+import type { Micros } from "../../../core/types.js";
+import type { NodeOptions } from "../../api/options.js";
+import type { Clock, TimerHandle } from "../../ports.js";
+
+const REVIEW_MICROS: Micros = 50_000;
+/** Each reduction holds descriptors, and its syncs compete with those of the log. */
+const MAX_REDUCING = 16;
+
+export interface LogHolder {
+  readonly excessBytes: number;
+  /** Starts to reduce the excess. Returns false, and does not call `done`, if that is not possible now. */
+  reduce(done: () => void): boolean;
+}
+
+export class LogBudget {
+  readonly #clock: Clock;
+  readonly #limit: number;
+  /** The excess that each holder last reported. */
+  readonly #holders = new Map<LogHolder, number>();
+  #total = 0;
+  readonly #reducing = new Set<LogHolder>();
+  #timer: TimerHandle | null = null;
+
+  constructor(clock: Clock, { snapshotLogBytes, maxTrailingBytes }: NodeOptions) {
+    this.#clock = clock;
+    this.#limit = snapshotLogBytes + maxTrailingBytes;
+  }
+
+  /** Called when a group starts, and whenever its log has grown. */
+  update(holder: LogHolder): void {
+    this.#count(holder);
+    this.#schedule();
+  }
+
+  remove(holder: LogHolder): void {
+    this.#total -= this.#holders.get(holder) ?? 0;
+    this.#holders.delete(holder);
+    this.#reducing.delete(holder);
+    if (this.#total > this.#limit || this.#timer === null) return;
+    this.#clock.clearTimer(this.#timer);
+    this.#timer = null;
+  }
+
+  #count(holder: LogHolder): void {
+    const { excessBytes } = holder;
+    this.#total += excessBytes - (this.#holders.get(holder) ?? 0);
+    this.#holders.set(holder, excessBytes);
+  }
+
+  #schedule(): void {
+    if (this.#total > this.#limit) this.#timer ??= this.#clock.setTimer(this.#clock.now() + REVIEW_MICROS, () => this.#review());
+  }
+
+  #review(): void {
+    this.#timer = null;
+    for (const holder of this.#holders.keys()) this.#count(holder);
+    this.#schedule();
+    let surplus = this.#total - this.#limit;
+    for (const holder of this.#reducing) surplus -= this.#holders.get(holder) ?? 0;
+    const share = this.#limit / this.#holders.size;
+    const large = [...this.#holders].filter(([holder, excess]) => excess > share && !this.#reducing.has(holder));
+    for (const [holder, excess] of large.sort(([, a], [, b]) => b - a)) {
+      if (surplus <= 0 || this.#reducing.size >= MAX_REDUCING) return;
+      this.#reducing.add(holder);
+      if (holder.reduce(() => this.#reducing.delete(holder))) surplus -= excess;
+      else this.#reducing.delete(holder);
+    }
+  }
+}
