@@ -25,7 +25,7 @@ jobs:
           - { name: Slow tests 4, steps: --only TESTS=slow, shard: 4/4 }
           - { name: Compatibility, steps: --only contract --only upgrade }
           - { name: Faults, steps: --only simulate --only partitions }
-          - { name: Packages, steps: --only package --only tarballs --only portability --only heap }
+          - { name: Packages, steps: --only package --only tarballs --only portability --only heap --only guest }
     runs-on: ubuntu-latest
     timeout-minutes: 30
     # .ci/run installs Debian packages as root, and the partition tests create network namespaces.

@@ -48,6 +48,8 @@ export const CI_STAGES = [
     ],
     [...COMPATIBILITY, suite("partitions --short")],
   ],
+  // This step compares CPU times and pauses, so nothing runs beside it.
+  [[suite("guest --sample")]],
   [TESTS],
 ];
 export const CI = CI_STAGES.flat(2);
@@ -74,7 +76,8 @@ export const RELEASE = [
   ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
 
   onNode(OLDEST_NODE, suite("install --from git --npm 10")),
-  ...["install --from git --npm 12.2.3", "frameworks", "loaders", "portability", "heap"].map(suite),
+  ...["install --from git --npm 12.2.3", "frameworks", "loaders", "portability", "heap", "guest"].map(suite),
+  ...[OLDEST_NODE, "26"].map((version) => onNode(version, suite("guest --sample"))),
   "npm test --silent",
   ...OTHER_NODES.slice(1).map((version) => onNode(version, "npm test --silent")),
   ...OTHER_NODES.flatMap((version) => ["platform", "etcdctl"].map((name) => onNode(version, suite(name)))),

@@ -252,6 +252,11 @@ export const SUITES = {
     program: "test/heap/run.mjs",
     synopsis: "[--only node,node20,node24,node26,bun,deno] [--scenarios install,migrate,grow,…]",
   },
+  guest: {
+    about: "an application's memory, descriptors, timers, CPU time and event loop stay flat beside a member, for ten minutes",
+    program: "test/guest/run.mjs",
+    synopsis: "[--sample] [--kinds node,host,replica,store] [--loads idle,light] [--heaps 256,512,default] [--seconds 600]",
+  },
   portability: {
     about: "an application runs with pnpm, as esbuild bundles, on Bun and Deno, and on an emulation of Windows",
     program: "test/portability/run.mjs",

@@ -17,7 +17,7 @@ test("commands fail with the reason on every member, and work after a restart wi
     initial: { name: "catalog", sold: 0 },
     commands: {
       sell(state) {
-        this.emit("sold", null);
+        this.after(60_000, "sell");
         state.sold += 1;
         return state.sold;
       },

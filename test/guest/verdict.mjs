@@ -1,0 +1,65 @@
+// Judges a run by comparing it with its own past, and with the same application alone.
+/** @typedef {import("./application.mjs").Measurements} Measurements */
+/** @typedef {Measurements["samples"]} Samples */
+
+/** Bounds on what a member adds. docs/guides/memory.md sizes a container from the resident memory. */
+const MAX_ADDED = { residentMib: 100, descriptors: 40, cpuPercent: 20, blockMs: 150 };
+/** A host's log budget, and as much again for the buffers that wait for a major collection. */
+const FULL_LOG_MIB = 256;
+/** The growth that is noise: a segment or a snapshot in progress, calls in flight, compiled code and the allocator. */
+const MAX_GROWTH = { residentMib: 25, heapMib: 5, buffersMib: 10, descriptors: 2, timers: 4, listeners: 2, cpuPercent: 3 };
+/** Compiled code and caches stay after `close`. */
+const MAX_LEFT = { heapMib: 10, buffersMib: 4, descriptors: 0, timers: 0, listeners: 0 };
+
+/** @param {Samples} samples */
+function summarize(samples) {
+  /** @param {keyof Samples[number]} name @param {number} share */
+  const quantile = (name, share) =>
+    samples.map((each) => each[name]).sort((a, b) => a - b)[Math.floor(share * (samples.length - 1))] ?? 0;
+  const span = (/** @type {"at" | "cpuMs"} */ name) => quantile(name, 1) - quantile(name, 0);
+  return {
+    residentMib: quantile("residentMib", 1),
+    descriptors: quantile("descriptors", 0.5),
+    timers: quantile("timers", 0.5),
+    listeners: quantile("listeners", 0.5),
+    cpuPercent: (100 * span("cpuMs")) / span("at"),
+    blockMs: quantile("blockMs", 1),
+  };
+}
+
+/**
+ * @template {string} Name
+ * @param {string} what @param {Record<Name, number>} limits @param {Record<NoInfer<Name>, number>} from @param {Record<NoInfer<Name>, number>} to
+ */
+function exceeded(what, limits, from, to) {
+  return /** @type {Name[]} */ (Object.keys(limits))
+    .filter((name) => !(to[name] - from[name] <= limits[name]))
+    .map(
+      (name) => `${name} ${what}: from ${from[name].toFixed(1)} to ${to[name].toFixed(1)}, and ${limits[name]} more are allowed`,
+    );
+}
+
+/** Returns the figures for the table, and the failed checks. @param {Measurements} run @param {Measurements} alone @param {boolean} hasFullLog */
+export function judge({ before, early, samples, late, closed, problems }, alone, hasFullLog) {
+  const [whole, base] = [summarize(samples), summarize(alone.samples)];
+  const half = Math.floor(samples.length / 2);
+  const first = { ...summarize(samples.slice(0, half)), ...early };
+  const second = { ...summarize(samples.slice(half)), ...late };
+  const maxAdded = { ...MAX_ADDED, residentMib: MAX_ADDED.residentMib + (hasFullLog ? FULL_LOG_MIB : 0) };
+  const failures = [
+    ...new Set(problems),
+    ...exceeded("exceeds the application alone", maxAdded, base, whole),
+    ...exceeded("keeps growing", MAX_GROWTH, first, second),
+    ...exceeded("is not given back", MAX_LEFT, before, closed),
+  ];
+  /** @param {keyof typeof whole} name @param {string} unit */
+  const added = (name, unit, digits = 0) => `+${(whole[name] - base[name]).toFixed(digits)} ${unit}`.replace("+-", "-");
+  const figures = [
+    added("residentMib", "MiB"),
+    added("descriptors", "descriptors"),
+    added("timers", "timers"),
+    added("cpuPercent", "% CPU", 1),
+    `longest block ${whole.blockMs.toFixed(0)} ms (alone ${base.blockMs.toFixed(0)})`,
+  ];
+  return { figures: figures.join(", "), failures };
+}
