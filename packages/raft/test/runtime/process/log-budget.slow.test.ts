@@ -64,7 +64,7 @@ test("a host within the budget takes no early snapshot", () => {
   expect(count("snapshotTaken")).toBe(0);
 });
 
-test.each([1, 2, 3])("a restart after a power loss loads about the budget, and loses nothing (seed %d)", (seed) => {
+test.each([1, 2, 3])("a restart after a power loss loads about twice the budget at most, and loses nothing (seed %d)", (seed) => {
   const { world, write } = hosts(["a"]);
   // Each group falls silent with a long log between its two snapshots.
   for (const group of GROUPS) write(40 + seed, [group]);
@@ -77,7 +77,7 @@ test.each([1, 2, 3])("a restart after a power loss loads about the budget, and l
       if (node.running !== null && !loaded.has(record.name)) loaded.set(record.name, node.running.raft.logBytes);
     return loaded.size === GROUPS.length;
   });
-  expect([...loaded.values()].reduce((sum, bytes) => sum + bytes)).toBeLessThan(1.5 * BUDGET);
+  expect([...loaded.values()].reduce((sum, bytes) => sum + bytes)).toBeLessThan(2.5 * BUDGET);
   world.run(3000);
   expect(GROUPS.map((group) => world.read("a", group))).toEqual(before);
 });

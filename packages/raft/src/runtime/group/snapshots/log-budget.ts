@@ -2,7 +2,7 @@
  * One budget for the logs of all groups of a host. The usual limits apply to each group, so a thousand small groups could hold a
  * thousand times the log of one.
  *
- * Each group reports its *excess*: the log that it holds beyond what its snapshot justifies (log-freeing.ts). While the sum exceeds
+ * Each group reports its *excess*: the log that it holds beyond what its snapshot justifies (log-share.ts). While the sum exceeds
  * `snapshotLogBytes + maxTrailingBytes`, the largest holders reduce their logs. A group below an equal share is never asked, so one
  * that cannot reduce its log, because a follower needs it, does not make the others take a snapshot after every entry.
  *
@@ -11,18 +11,35 @@
 import type { Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";
 import type { Clock, TimerHandle } from "../../ports.js";
+import { asksForLongLog } from "./trailing.js";
 
 const REVIEW_MICROS: Micros = 50_000;
 /** Each reduction holds descriptors, and its syncs compete with those of the log. */
 const MAX_REDUCING = 16;
 
 export interface LogHolder {
-  readonly excessBytes: number;
+  /** In bytes. */
+  excess(): number;
   /** Starts to reduce the excess. Returns false, and does not call `done`, if that is not possible now. */
   reduce(done: () => void): boolean;
 }
 
-export class LogBudget {
+/**
+ * The log on disk extends back to a group's older snapshot, and a restart loads all of it. The part that has left memory therefore
+ * has a budget of the same size. Busy groups release it with their next snapshot, so mainly those that fall silent are asked to.
+ */
+export interface LogBudgets {
+  readonly inMemory: LogBudget;
+  readonly onlyOnDisk: LogBudget;
+}
+
+export function createLogBudgets(clock: Clock, options: NodeOptions): LogBudgets | null {
+  if (asksForLongLog(options)) return null;
+  const limit = options.snapshotLogBytes + options.maxTrailingBytes;
+  return { inMemory: new LogBudget(clock, limit), onlyOnDisk: new LogBudget(clock, limit) };
+}
+
+class LogBudget {
   readonly #clock: Clock;
   readonly #limit: number;
   /** The excess that each holder last reported. */
@@ -31,12 +48,11 @@ export class LogBudget {
   readonly #reducing = new Set<LogHolder>();
   #timer: TimerHandle | null = null;
 
-  constructor(clock: Clock, { snapshotLogBytes, maxTrailingBytes }: NodeOptions) {
+  constructor(clock: Clock, limit: number) {
     this.#clock = clock;
-    this.#limit = snapshotLogBytes + maxTrailingBytes;
+    this.#limit = limit;
   }
 
-  /** Called when a group starts, and whenever its log has grown. */
   update(holder: LogHolder): void {
     this.#count(holder);
     this.#schedule();
@@ -52,7 +68,7 @@ export class LogBudget {
   }
 
   #count(holder: LogHolder): void {
-    const { excessBytes } = holder;
+    const excessBytes = holder.excess();
     this.#total += excessBytes - (this.#holders.get(holder) ?? 0);
     this.#holders.set(holder, excessBytes);
   }

@@ -5,32 +5,19 @@
  */
 import { InvariantViolation, invariant } from "../../../core/invariants.js";
 import type { Index, LogPosition, Micros } from "../../../core/types.js";
-import type { LogHolder } from "./log-budget.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotWork } from "./snapshot-work.js";
-import {
-  compactionPoint,
-  ENTRY_OVERHEAD_BYTES,
-  logFootprint,
-  neededByConnected,
-  patientCompactionPoint,
-  startOfLast,
-} from "./trailing.js";
+import { logFootprint, patientCompactionPoint } from "./trailing.js";
 
 /** A follower that has been silent for this many election timeouts must restart its transfer when it returns. */
 const MAX_AWAY_TIMEOUTS = 10;
-/** A group that reduces its log for the host's budget keeps this share of it, for a follower that lags under the next leader. */
-const KEPT_SHARE = 1 / 4;
-/** The wait after a reduction has failed, for example on a full disk. */
-const RETRY_MICROS: Micros = 10_000_000;
 
-export class LogFreeing implements LogHolder {
+export class LogFreeing {
   readonly #work: SnapshotWork;
   /** Aborts the copy in progress. */
   #securing: (() => void) | null = null;
-  /** The runs of entries that have left memory, but that a restart would load again. Oldest first. */
+  /** The runs of entries that have been compacted, but not released. Oldest first. */
   #unreleased: readonly { readonly last: Index; readonly bytes: number }[] = [];
-  #mayReduceAt: Micros = 0;
 
   constructor(work: SnapshotWork) {
     this.#work = work;
@@ -45,20 +32,17 @@ export class LogFreeing implements LogHolder {
   /** Compacts the log in memory, given that the state is durable up to `index`. */
   compactTo(now: Micros, index: Index): void {
     const { group, raft } = this.#work.parts;
-    this.#forget(now, patientCompactionPoint(raft, index, group.options, now, this.#snapshotBytes));
+    this.forget(now, patientCompactionPoint(raft, index, group.options, now, this.#work.observe().snapshotBytes));
   }
 
-  #forget(now: Micros, index: Index): void {
+  /** Compacts the log in memory up to `index`, or up to the snapshot if that is lower. */
+  forget(now: Micros, index: Index): void {
     const { raft } = this.#work.parts;
     const before = logFootprint(raft);
     const last = raft.compact(now, index).index;
     const bytes = before - logFootprint(raft);
     if (bytes > 0) this.#unreleased = [...this.#unreleased, { last, bytes }];
-  }
-
-  get #snapshotBytes(): number {
-    const { raft, files } = this.#work.parts;
-    return files.bytesOf(positionOf(raft.snapshot));
+    this.#work.share?.report();
   }
 
   /**
@@ -119,64 +103,18 @@ export class LogFreeing implements LogHolder {
     return true;
   }
 
-  /**
-   * What counts against the host's budget. A log as large as the snapshot is free, both in memory and between the two snapshots on
-   * disk, because it is cheaper to keep than the snapshot is to send or to copy. The size of an on-disk state is unknown, so all its
-   * trailing entries are free.
-   */
-  get excessBytes(): number {
-    const { raft, runner } = this.#work.parts;
-    if (runner.durable !== null) return runner.bytesSinceSnapshot + runner.entriesSinceSnapshot * ENTRY_OVERHEAD_BYTES;
-    const free = this.#snapshotBytes;
-    return Math.max(0, logFootprint(raft) - free) + Math.max(0, this.#unreleasedBytes - free);
-  }
-
-  get #unreleasedBytes(): number {
+  /** The size of the entries that have left memory, but that a restart would load again. */
+  get unreleasedBytes(): number {
     return this.#unreleased.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  /** Gives up the oldest entries for the host's budget, after taking a snapshot if the last one does not cover them. */
-  reduce(done: () => void): boolean {
-    const work = this.#work;
-    const { group, raft, runner } = work.parts;
-    const { writing, isSyncing, isSending, isMigrating, snapshotIndex, applied } = work.observe();
-    if (writing !== null || isSyncing || isSending || isMigrating || runner.isBusy || runner.isRestoring) return false;
-    if (this.#securing !== null || group.clock.now() < this.#mayReduceAt) return false;
-    // A snapshot is followed by the usual compaction, which must not overtake a follower either.
-    const maySnapshot = (): boolean =>
-      applied > snapshotIndex && this.#neededIndex >= compactionPoint(raft, applied, group.options);
-    if (runner.durable !== null) return maySnapshot() && work.sync(done);
-    const end = (hasFailed: boolean): void => {
-      if (hasFailed) this.#mayReduceAt = group.clock.now() + RETRY_MICROS;
-      done();
-    };
-    const point = this.#reducedStart;
-    if (point > snapshotIndex && maySnapshot()) work.take((error) => (error === null ? this.#dropOldest(end) : end(true)));
-    else if (Math.min(point, snapshotIndex) > raft.logStart.index || this.#unreleasedBytes > this.#snapshotBytes)
-      this.#dropOldest(end);
-    else return false;
+  /** Releases those entries, for which it may copy the newest snapshot. Returns false, and does not call `done`, during a copy. */
+  releaseCompacted(done: (hasFailed: boolean) => void): boolean {
+    if (this.#securing !== null) return false;
+    this.#secure(this.#work.parts.raft.logStart.index, (older) =>
+      older === null ? done(true) : this.#compact(() => done(false)),
+    );
     return true;
-  }
-
-  get #neededIndex(): Index {
-    const { group, raft, peers } = this.#work.parts;
-    return neededByConnected(raft, group.options, group.clock.now(), (id) => peers.reaches(id));
-  }
-
-  /** Where the log starts after a reduction. */
-  get #reducedStart(): Index {
-    const { raft } = this.#work.parts;
-    const [start, needed] = [raft.logStart.index, this.#neededIndex];
-    if (needed <= start) return start;
-    const keptBytes = Math.max(this.#snapshotBytes, KEPT_SHARE * logFootprint(raft));
-    return Math.min(needed, startOfLast(raft, raft.lastApplied, keptBytes, start));
-  }
-
-  #dropOldest(done: (hasFailed: boolean) => void): void {
-    const { raft, driver } = this.#work.parts;
-    driver.feed((_core, now) => this.#forget(now, this.#reducedStart));
-    if (this.#unreleasedBytes <= this.#snapshotBytes || this.#securing !== null) return done(false);
-    this.#secure(raft.logStart.index, (older) => (older === null ? done(true) : this.#compact(() => done(false))));
   }
 
   stop(): void {

@@ -22,6 +22,7 @@ import type { MachineRunner } from "../machine/machine-runner.js";
 import { causeOf } from "../machine/user-code.js";
 import type { Proposals } from "../proposals/proposals.js";
 import { LogFreeing } from "./log-freeing.js";
+import { LogShare } from "./log-share.js";
 import { LogTrimming } from "./log-trimming.js";
 import { type ReadChunk, readingAhead } from "./read-ahead.js";
 import { positionOf } from "./snapshot-file.js";
@@ -59,6 +60,7 @@ export class SnapshotWork {
   readonly parts: SnapshotParts;
   readonly pace: Pace;
   readonly freeing: LogFreeing;
+  readonly share: LogShare | null;
   readonly trimming: { review(): void; request(stateBytes: number): void; stop(): void };
   readonly takeover: Takeover;
   readonly #read: ReadChunk;
@@ -75,6 +77,8 @@ export class SnapshotWork {
     this.parts = parts;
     this.pace = new Pace(group.clock, 3, () => !isThrottled(group.options, this.observe()));
     this.freeing = new LogFreeing(this);
+    const { logBudgets } = group.hostProcess;
+    this.share = logBudgets === null ? null : new LogShare(this, logBudgets);
     this.trimming = new LogTrimming(this);
     this.takeover = createTakeover(this);
     this.#read = readingAhead(
@@ -84,7 +88,7 @@ export class SnapshotWork {
     // The log on disk may begin before the barrier of the restored state.
     const seen = this.observe();
     if (mustCompactToBarrier(seen)) raft.compact(group.clock.now(), seen.barrier);
-    group.hostProcess.logBudget?.update(this.freeing);
+    this.share?.report();
   }
 
   observe(): Observation {
@@ -126,7 +130,7 @@ export class SnapshotWork {
     if (action === "take") this.take();
     else if (action === "sync") this.sync();
     else if (action === "hurry") this.pace.hurry();
-    if (!this.isStopped) group.hostProcess.logBudget?.update(this.freeing);
+    this.share?.report();
   }
 
   /** Reports the position of a snapshot that covers every applied entry, taking a new one if necessary. */
@@ -174,7 +178,7 @@ export class SnapshotWork {
 
   stop(): void {
     this.isStopped = true;
-    this.parts.group.hostProcess.logBudget?.remove(this.freeing);
+    this.share?.stop();
     this.trimming.stop();
     this.#writer?.hurry();
     this.resume();

@@ -1,0 +1,108 @@
+/**
+ * One group's share of its host's log budget (log-budget.ts): how much of its log counts, and how it gives that up.
+ *
+ * A log as large as the snapshot does not count, and is never given up. It is cheaper to keep than the snapshot is to write, to copy,
+ * or to send to a follower that has restarted. The size of an on-disk state is unknown, so it keeps all its trailing entries.
+ */
+import type { Index, Micros } from "../../../core/types.js";
+import type { LogBudgets, LogHolder } from "./log-budget.js";
+import { positionOf } from "./snapshot-file.js";
+import type { SnapshotWork } from "./snapshot-work.js";
+import { compactionPoint, ENTRY_OVERHEAD_BYTES, logFootprint, neededByConnected, startOfLast } from "./trailing.js";
+
+/** The part of its log that a group keeps in any case, for a follower that lags under the next leader. */
+const KEPT_SHARE = 1 / 4;
+/** The wait after a file could not be written, for example on a full disk. */
+const RETRY_MICROS: Micros = 10_000_000;
+
+export class LogShare {
+  readonly #work: SnapshotWork;
+  readonly #budgets: LogBudgets;
+  readonly #inMemory: LogHolder = { excess: () => this.#excessInMemory, reduce: (done) => this.#reduceInMemory(done) };
+  readonly #onDisk: LogHolder = {
+    excess: () => Math.max(0, this.#work.freeing.unreleasedBytes - this.#snapshotBytes),
+    reduce: (done) => this.#mayStart && this.#work.freeing.releaseCompacted(this.#ending(done)),
+  };
+  #retryAt: Micros = 0;
+
+  constructor(work: SnapshotWork, budgets: LogBudgets) {
+    this.#work = work;
+    this.#budgets = budgets;
+  }
+
+  /** Called when the group starts, and whenever its log has grown or has been compacted. */
+  report(): void {
+    if (this.#work.isStopped) return;
+    this.#budgets.inMemory.update(this.#inMemory);
+    this.#budgets.onlyOnDisk.update(this.#onDisk);
+  }
+
+  stop(): void {
+    this.#budgets.inMemory.remove(this.#inMemory);
+    this.#budgets.onlyOnDisk.remove(this.#onDisk);
+  }
+
+  get #snapshotBytes(): number {
+    const { raft, files } = this.#work.parts;
+    return files.bytesOf(positionOf(raft.snapshot));
+  }
+
+  get #excessInMemory(): number {
+    const { raft, runner } = this.#work.parts;
+    if (runner.durable !== null) return runner.bytesSinceSnapshot + runner.entriesSinceSnapshot * ENTRY_OVERHEAD_BYTES;
+    return Math.max(0, logFootprint(raft) - this.#snapshotBytes);
+  }
+
+  get #mayStart(): boolean {
+    const { group, runner } = this.#work.parts;
+    const { writing, isSyncing, isSending, isMigrating } = this.#work.observe();
+    const isBusy = writing !== null || isSyncing || isSending || isMigrating || runner.isBusy || runner.isRestoring;
+    return !isBusy && group.clock.now() >= this.#retryAt;
+  }
+
+  #ending(done: () => void): (hasFailed: boolean) => void {
+    return (hasFailed) => {
+      if (hasFailed) this.#retryAt = this.#work.parts.group.clock.now() + RETRY_MICROS;
+      done();
+    };
+  }
+
+  /** Gives up the oldest entries, after taking a snapshot if the last one does not cover them. */
+  #reduceInMemory(done: () => void): boolean {
+    const work = this.#work;
+    const { group, raft, runner } = work.parts;
+    if (!this.#mayStart) return false;
+    const covered = raft.snapshot.lastIncludedIndex;
+    // A snapshot is followed by the usual compaction, which must not overtake a follower either.
+    const maySnapshot = (): boolean => this.#neededIndex >= compactionPoint(raft, raft.lastApplied, group.options);
+    if (runner.durable !== null) return raft.lastApplied > covered && maySnapshot() && work.sync(done);
+    const start = raft.logStart.index;
+    const keptBytes = KEPT_SHARE * logFootprint(raft);
+    if (this.#compact(keptBytes) > covered && maySnapshot()) {
+      work.take((error) => {
+        if (error === null) this.#compact(keptBytes);
+        this.#ending(done)(error !== null);
+      });
+      return true;
+    }
+    if (raft.logStart.index === start) return false;
+    done();
+    return true;
+  }
+
+  /** Compacts as far as the snapshot allows, and returns the index up to which the entries are dispensable. */
+  #compact(keptBytes: number): Index {
+    const { raft, driver } = this.#work.parts;
+    const [start, needed] = [raft.logStart.index, this.#neededIndex];
+    if (needed <= start) return start;
+    const index = Math.min(needed, startOfLast(raft, raft.lastApplied, Math.max(keptBytes, this.#snapshotBytes), start));
+    if (Math.min(index, raft.snapshot.lastIncludedIndex) > start)
+      driver.feed((_core, now) => this.#work.freeing.forget(now, index));
+    return index;
+  }
+
+  get #neededIndex(): Index {
+    const { group, raft, peers } = this.#work.parts;
+    return neededByConnected(raft, group.options, group.clock.now(), (id) => peers.reaches(id));
+  }
+}
