@@ -3,8 +3,11 @@ import { expect, test } from "vitest";
 import { NO_CONFIGURATION } from "../../src/core/membership/configuration.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";
 import { BodyWriter } from "../../src/runtime/group/snapshots/snapshot-body.js";
+import { scanDirectory } from "../../src/runtime/offline/scan-directory.js";
 import type { DiskFile, DiskResult } from "../../src/runtime/ports.js";
-import { BytesDisk } from "./log/bytes-disk.js";
+import { runSync } from "../../src/sim/crash-points/run-sync.js";
+import { BytesDisk, HeldDisk } from "./log/bytes-disk.js";
+import { entry as entryAt } from "./log/log-bench.js";
 import { NodeBench, POISON } from "./node-bench.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
@@ -213,4 +216,30 @@ test("a node whose machine fails flushes its pending messages, and then sends no
   bench.tell("b", { ...append, prevLogIndex: last + 2, prevLogTerm: 5, entries: [], leaderCommit: last + 2 } as never);
   bench.clock.run();
   expect([bench.host.state, calls]).toEqual(["failed", ["flush, running", "close, failed"]]);
+});
+
+test.each(["entries", "a snapshot"])("closing does not mark old entries as committed while %s should replace them", (what) => {
+  const disk = new HeldDisk();
+  const bench = new NodeBench(disk, ["a", "b", "c"]);
+  bench.found();
+  const append = { type: "AppendEntries", term: 1, prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 0, leases: false } as const;
+  bench.hears("b", { ...append, entries: [entryAt(1, 1), entryAt(2, 1), entryAt(3, 1)] });
+  // The next write stays in flight, so the one after it never reaches the disk.
+  disk.holds = (path) => path.startsWith("log/");
+  bench.hears("b", { ...append, prevLogIndex: 3, prevLogTerm: 1, entries: [entryAt(4, 1)] });
+  if (what === "entries") {
+    bench.hears("c", { ...append, term: 2, entries: [entryAt(1, 2), entryAt(2, 2)], leaderCommit: 2 });
+  } else {
+    const writer = new BodyWriter();
+    const configuration = bench.host.running?.raft.configuration ?? NO_CONFIGURATION;
+    const position = { lastIncludedIndex: 2, lastIncludedTerm: 2 };
+    const data = Buffer.concat([writer.metadata({ ...position, configuration, configurationIndex: 0 }), writer.end()]);
+    bench.hears("c", { type: "InstallSnapshot", term: 2, ...position, content: null, offset: 0, data, done: true });
+  }
+  expect(bench.host.status().commitIndex).toBe(2);
+  bench.host.close(() => undefined);
+  disk.letGo();
+  bench.clock.run();
+  const { entries, hardState } = runSync(() => scanDirectory(disk));
+  expect([entries.map(({ term }) => term), hardState.commitIndex]).toEqual([[1, 1, 1, 1], 0]);
 });

@@ -123,6 +123,28 @@ export class BytesDisk implements Disk {
   }
 }
 
+/** A disk that blocks the syncs of one file until the test releases them. */
+export class HeldDisk extends BytesDisk {
+  holds: (path: string) => boolean = () => false;
+  readonly held: (() => void)[] = [];
+
+  override open(...[path, mode, done]: Parameters<Disk["open"]>): void {
+    super.open(path, mode, (error, file) => {
+      if (file === null) return done(error, file);
+      const sync = (call: Parameters<typeof file.sync>[0]): void => {
+        if (this.holds(path)) this.held.push(() => file.sync(call));
+        else file.sync(call);
+      };
+      done(null, { ...file, sync });
+    });
+  }
+
+  letGo(): void {
+    this.holds = () => false;
+    for (const sync of this.held.splice(0)) sync();
+  }
+}
+
 /** Damages one byte. */
 export function flip(bytes: Uint8Array, at: number, mask = 1): void {
   bytes[at] = (bytes[at] ?? 0) ^ mask;
