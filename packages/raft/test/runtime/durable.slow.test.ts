@@ -87,6 +87,7 @@ describe("a durable state machine", () => {
     const { firstLogIndex, lastApplied } = first.host.status();
     expect(firstLogIndex).toBeGreaterThan(15);
     expect(snapshotFiles(log)).toEqual([]);
+    expect(log.files.has("snapshots/on-disk")).toBe(true);
     const machine = new DurableList(disk);
     // Killed: nothing was closed.
     const second = start(log.copy(), machine);

@@ -67,6 +67,18 @@ describe("a lease read", () => {
     expect(asked.answer).toBe(1);
   });
 
+  test.each([true, false])(
+    "of a replica whose configuration has leases is served at once only with the option (%s)",
+    (leases) => {
+      const nodes = cluster(true);
+      const leader = nodes.leader ?? "";
+      written(nodes, leader);
+      // A replica adopts the cluster ID and the configuration of a restored directory, whatever its own options are.
+      Object.assign(nodes.node(leader).host.options, { leases, discovered: {} });
+      expect(leaseRead(nodes, leader).answer).toBe(leases ? 1 : null);
+    },
+  );
+
   test("is repeated with ReadIndex if the process was paused during the read", () => {
     const nodes = cluster(true);
     const leader = nodes.leader ?? "";

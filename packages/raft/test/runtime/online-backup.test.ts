@@ -103,3 +103,58 @@ test("a snapshot that a backup finds corrupt is rewritten, so the next backup su
   expect(backup()).toContain("take the backup again");
   expect(backup()).toBe(`whole, up to ${bench.host.status().lastApplied}`);
 });
+
+/** Opens a backup, and reads all of it once it is open. */
+function backUp(bench: NodeBench, isLocal: boolean): { lastIndex?: number; error?: string } {
+  const outcome = {};
+  const reader = new BackupReader();
+  const read = (error: Error | null, source: BackupSource | null): void => {
+    if (source === null) return void Object.assign(outcome, { error: error?.message });
+    source.next((failure, bytes) => {
+      if (bytes === null && failure === null) return void Object.assign(outcome, { lastIndex: reader.finish().last.index });
+      if (bytes !== null) reader.push(bytes);
+      read(failure, failure === null ? source : null);
+    });
+  };
+  bench.host.openBackup("", read, isLocal);
+  bench.clock.run();
+  return outcome;
+}
+
+test("only a local backup includes an entry that is not known to be committed", () => {
+  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+  bench.found();
+  bench.lead();
+  const { currentTerm: term, lastLogIndex: matchIndex } = bench.host.status();
+  bench.hears("b", {
+    type: "AppendEntriesResponse",
+    term,
+    success: true,
+    prevLogIndex: 0,
+    hintIndex: 0,
+    hintTerm: 0,
+    matchIndex,
+  });
+  bench.propose(1);
+  const ordinary = backUp(bench, false);
+  const round = bench.said("Heartbeat").at(-1);
+  const readRound = round?.type === "Heartbeat" ? round.readRound : 0;
+  bench.hears("b", { type: "HeartbeatResponse", term, readRound, grantsLease: false });
+  expect([ordinary, backUp(bench, true)]).toEqual([{ lastIndex: matchIndex }, { lastIndex: matchIndex + 1 }]);
+});
+
+test("a member that has no entries yet refuses a local backup", () => {
+  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+  bench.found();
+  expect(backUp(bench, true).error).toContain("has no data yet");
+});
+
+test("a member that has applied nothing takes a local backup of its log, unless it has failed", () => {
+  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+  bench.found();
+  const entries = [{ index: 1, term: 1, type: "command", data: Uint8Array.of(1) }] as const;
+  bench.hears("b", { type: "AppendEntries", term: 1, prevLogIndex: 0, prevLogTerm: 0, entries, leaderCommit: 0, leases: false });
+  expect(backUp(bench, true)).toEqual({ lastIndex: 1 });
+  bench.host.fail("its state has diverged");
+  expect(backUp(bench, true).error).toContain("its state has diverged");
+});

@@ -6,7 +6,9 @@ import {
   openSnapshots,
   type SnapshotReceiving,
 } from "../../../src/runtime/group/snapshots/snapshot-store.js";
+import { DiskError } from "../../../src/runtime/ports.js";
 import { runTask } from "../../../src/runtime/task.js";
+import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { BytesDisk } from "./bytes-disk.js";
 import { OWNER } from "./log-bench.js";
@@ -366,4 +368,43 @@ test("a snapshot that comes into use while an older one is being removed is kept
   store.hold({ index: 2, term: 1 });
   for (let next = removals.shift(); next !== undefined; next = removals.shift()) next();
   expect([...disk.files.keys()].sort()).toEqual([2, 3, 4].map((index) => pathOf(disk, index)));
+});
+
+describe("after the snapshot folder was deleted, the next snapshot", () => {
+  function writeWithoutFolder(disk: BytesDisk): Error | null {
+    const { store } = openedAt(disk);
+    disk.operations.length = 0;
+    disk.before = ({ kind }) =>
+      kind === "open" && !disk.operations.some((each) => each.kind === "makeDirectory") ? "ENOENT" : null;
+    const errors: (Error | null)[] = [];
+    const writing = store.begin(metadata(1));
+    writing.add(Uint8Array.of(1), (error) => (error === null ? writing.finish((last) => errors.push(last)) : errors.push(error)));
+    expect(errors).toHaveLength(1);
+    return errors[0] ?? null;
+  }
+
+  test("recreates it durably, because the log is then trimmed", () => {
+    const disk = new BytesDisk();
+    expect(writeWithoutFolder(disk)).toBeNull();
+    expect(disk.operations.slice(1, 3)).toEqual([
+      { kind: "makeDirectory", path: "snapshots" },
+      { kind: "syncDirectory", path: "" },
+    ]);
+  });
+
+  test("fails if the whole data directory is gone", () => {
+    const lost = new DiskError("OTHER", "lock", "/disk", "the data directory was deleted");
+    const disk = Object.assign(new BytesDisk(), { checkLock: () => lost });
+    expect([writeWithoutFolder(disk), disk.files.size]).toEqual([lost, 0]);
+  });
+});
+
+test("the marker of an on-disk state machine follows the kind of the latest start", () => {
+  const disk = new BytesDisk();
+  const markers = [true, true, false].map((isOnDisk) => {
+    const { store } = openedAt(disk);
+    runSync(() => store.recordKind(isOnDisk));
+    return disk.files.has("snapshots/on-disk");
+  });
+  expect(markers).toEqual([true, true, false]);
 });

@@ -447,3 +447,26 @@ test("a directory with several groups is rejected, because all but the first wou
   expect(() => runSync(() => backUpDirectory(disk, backup, "file", { takenAt: "", uncommitted: false }))).toThrow(refusal);
   expect([...backup.files.keys()]).toEqual([]);
 });
+
+test("a cluster that is restored or recovered with leases has them in its configuration and in its ID", () => {
+  const [restored, recovered, shelf] = [new BytesDisk(), new BytesDisk(), new BytesDisk()];
+  const request = { ...NEW, leases: true, electionTimeoutMs: 700 };
+  const disk = pastOf(5, 5).disk.copy();
+  runSync(() => backUpDirectory(disk, shelf, "file", { takenAt: "", uncommitted: false }));
+  runSync(() => restoreBackup(shelf, "file", restored, portsOf(1), request));
+  runSync(() => recoverDirectory(disk, recovered, portsOf(1), request));
+  for (const target of [restored, recovered]) {
+    const { owner, configurations } = runSync(() => scanDirectory(target));
+    expect([owner?.clusterId, configurations.at(-1)?.configuration.leases]).toEqual([clusterIdOf(["d"], "", 700), true]);
+    expect(() => runSync(() => lookForRecovery(target, request))).toThrow("token");
+  }
+});
+
+test.each([false, true])("a trimmed log without a snapshot is damage unless the state machine is on disk (%s)", (isOnDisk) => {
+  const disk = new BytesDisk();
+  openLogOf(disk).append(state(1), [entry(10, 1)], { position: { index: 9, term: 1 }, keepSuffix: false });
+  if (isOnDisk) disk.files.set("snapshots/on-disk", new Uint8Array(0));
+  const { findings } = runSync(() => scanDirectory(disk));
+  expect(worstOf(findings.filter(({ place }) => place === "snapshots"))).toBe(isOnDisk ? "note" : "damage");
+  expect(() => runSync(() => lookForRecovery(disk, NEW))).toThrow(isOnDisk ? "only your program can read" : "entries are lost");
+});

@@ -132,3 +132,19 @@ describe("the scan reports what is lost, and continues after it", () => {
     expect([indexes(scanned), scanned.endIsLost]).toEqual(["1:1? 2:1 3:1? 4:2? 5:2", false]);
   });
 });
+
+test("a group that has no readable record may have lost its first entries in an unreadable batch", () => {
+  const disk = new BytesDisk();
+  const opened = open(disk);
+  const bytes = disk.bytesOf(segmentPath(1));
+  opened.append(state(1), [entry(1, 1)]);
+  const before = bytes.slice();
+  const other = opened.log.forGroup(7, { onDurable: () => undefined, onError: () => undefined });
+  other.append({ ticket: 1, hardState: state(1), hardStateChanged: true, logStart: null, entries: [entry(1, 1)] });
+  const changed = (byte: number, at: number): boolean => byte !== before[at];
+  const [first, last] = [bytes.findIndex(changed), bytes.findLastIndex(changed)];
+  opened.append(state(1), [entry(2, 1)]);
+  expect(scan(disk).logOf(7).endIsLost).toBe(false);
+  bytes.fill(0, first, last + 1);
+  expect(scan(disk).logOf(7).endIsLost).toBe(true);
+});

@@ -1,7 +1,9 @@
 /** Removing a host must not cost a group its quorum, and hosts must report their groups' real health. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { unknownOutcome } from "../../../src/runtime/group/outcomes.js";
 import { metricsOf } from "../../../src/runtime/group/status/metrics.js";
 import { judgeRemoval } from "../../../src/runtime/process/host-removal.js";
+import { MAX_REPORTS } from "../../../src/runtime/wire/payload.js";
 import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
 
 const report = (voters: string, rest = {}) => [
@@ -100,3 +102,76 @@ test.each([{ remove: ["c"], add: { name: "d", address: "d:1" } }, { remove: "c",
     expect(codes).toEqual(["invalidArgument"]);
   },
 );
+
+const STRANDED = { reason: "groupsStranded", value: ["g"] };
+
+/** Only b and c know that c has become a voter of the group g. */
+function addGrownGroup(world: RecoveryWorld): void {
+  world.fill("b", "g", 1, ["b"]);
+  world.changeGroup("b", "g", { add: "c" });
+}
+
+test("a removal that is aborted during the check is not executed", () => {
+  const world = new RecoveryWorld("abc");
+  world.fill("a", "g", 1);
+  const outcomes: unknown[] = [];
+  const { removal, root } = world.at("a").host;
+  const abandon = removal.submit({ kind: "members", remove: ["c"] }, CHANGE, (error) => outcomes.push(error?.outcome));
+  abandon?.(unknownOutcome("aborted", "the signal was aborted"));
+  world.run(5000);
+  expect([outcomes, root.status().voters]).toEqual([["not-executed"], ["a", "b", "c"]]);
+});
+
+test("a voter whose group has failed does not count toward the quorum", () => {
+  const world = new RecoveryWorld("abc");
+  world.fill("a", "g", 1);
+  world.node("b", "g").fail("its database is read-only");
+  expect(() => world.removeHost("c")).toThrow(expect.objectContaining(STRANDED));
+});
+
+test("the check waits for the groups that do not fit in a host's first response", () => {
+  const world = new RecoveryWorld("abc");
+  let created = 0;
+  for (const number of upTo(MAX_REPORTS)) world.at("a").host.create(`other ${number}`, null, 20_000, () => (created += 1));
+  world.until("the groups exist", () => created === MAX_REPORTS);
+  addGrownGroup(world);
+  expect(() => world.removeHost("c")).toThrow(expect.objectContaining(STRANDED));
+});
+
+test("the check asks again if no connection was open at first", () => {
+  const world = new RecoveryWorld("abc");
+  addGrownGroup(world);
+  const { removal, root } = world.at("a").host;
+  const remove = (): unknown =>
+    world.result((done) => {
+      const connectionTo = vi.spyOn(root.hostProcess.peers, "connectionTo").mockReturnValue(null);
+      removal.submit({ kind: "members", remove: ["c"] }, CHANGE, done);
+      connectionTo.mockRestore();
+    });
+  expect(remove).toThrow(expect.objectContaining(STRANDED));
+});
+
+test("the check ignores late responses to an earlier one", () => {
+  const world = new RecoveryWorld("abc");
+  addGrownGroup(world);
+  const { removal, root } = world.at("a").host;
+  const { raft, driver } = root.running ?? expect.unreachable();
+  const late = { kind: "groupsResponse", requestId: driver.newRequestId(), remaining: 0, reports: [] } as const;
+  const remove = (): unknown =>
+    world.result((done) => {
+      removal.submit({ kind: "members", remove: ["c"] }, CHANGE, done);
+      for (const id of raft.configuration.voters) removal.received(id, late);
+    });
+  expect(remove).toThrow(expect.objectContaining(STRANDED));
+});
+
+test("a removed host advises keeping the data of a group that it could not open", () => {
+  let isBroken = false;
+  const world = new RecoveryWorld("abc", (group) => (isBroken ? expect.fail("the database is locked") : group));
+  world.fill("c", "g", 1, ["c"]);
+  isBroken = true;
+  world.restart("c");
+  world.run(5000);
+  world.removeHost("c", true);
+  expect(world.at("c").host.root.failure).toContain("keep its data directory");
+});

@@ -27,7 +27,7 @@ export class RecoveryWorld extends VirtualHosts {
   readonly #databases: Map<string, StateMachineDisk>;
 
   /** `pathOf` gives the path of a group's database. Without it, the state is in memory. */
-  constructor(names: string, pathOf: ((group: string, id: number) => string) | null = null) {
+  constructor(names: string, pathOf: ((group: string, id: number) => string) | null = null, leases = false) {
     const databases = new Map<string, StateMachineDisk>();
     const open = (path: string): Ledger => {
       const disk = databases.get(path) ?? new StateMachineDisk();
@@ -35,7 +35,7 @@ export class RecoveryWorld extends VirtualHosts {
       return ledgerOn(disk);
     };
     super(names.split(""), {
-      options: { snapshotLogEntries: 5, trailingEntries: 0 },
+      options: { snapshotLogEntries: 5, trailingEntries: 0, leases },
       each: (host) => (pathOf === null ? {} : { stateMachine: (group, id) => open(`${host}/${pathOf(group, id)}`) }),
     });
     this.#databases = databases;

@@ -3,10 +3,23 @@
 import { describe, expect, test } from "vitest";
 import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js";
 import { encodeConfiguration } from "../../../src/core/membership/configuration-codec.js";
+import type { Group } from "../../../src/runtime/group/group.js";
+import { type ClientSession, openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
+import { relayCommand } from "../../../src/runtime/group/sessions/relay.js";
+import { memberId } from "../../../src/runtime/member-id.js";
+import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { snapshotFolderOf } from "../../../src/runtime/process/group-files.js";
+import { awaitsRestore } from "../../../src/runtime/process/restore-group.js";
 import { runTask } from "../../../src/runtime/task.js";
 import { RecoveryWorld, upTo } from "./recovery-world.js";
+import { commandOf, type Ledger } from "./virtual-hosts.js";
+
+/** Kills a host, and returns what an offline backup of its directory would contain. */
+function offlineState(world: RecoveryWorld, name: string, group?: string) {
+  world.kill(name);
+  return world.finish(stateInDirectory(world.at(name).virtualDisk.mount(), { uncommitted: true, group })).state;
+}
 
 describe.each([
   ["in memory", null],
@@ -62,6 +75,8 @@ describe.each([
         if (status !== undefined && !isComplete) {
           expect(status.warnings.join()).toContain("repeat host.restoreGroup");
           expect(() => world.finish(world.localBackup("a", "g"))).toThrow("is not a member");
+          expect(() => offlineState(world, "a", "g")).toThrow("does not have the data of this group");
+          world.restart("a");
         }
         if (isComplete || !wasCut) expect(() => world.restore("a", "g", second)).toThrow("a restore never overwrites data");
         else world.restore("a", "g", second);
@@ -169,11 +184,102 @@ test("a member that has lost its snapshots is reported by group, and refuses a l
   const disk = world.at("a").virtualDisk;
   for (const path of disk.paths.filter((each) => each.startsWith(snapshotFolderOf(world.node("a", "g").number))))
     disk.damage(path, (bytes) => bytes.fill(255, bytes.length - 20));
-  const { groups } = world.finish(scanDirectory(disk.mount()));
+  const { groups, findings } = world.finish(scanDirectory(disk.mount()));
   expect(groups).toMatchObject([
     { name: "g", verdict: "damage" },
     { name: "busy", verdict: "note" },
   ]);
+  expect(findings).toContainEqual(expect.objectContaining({ degree: "damage", place: expect.stringMatching(/^group "g", /) }));
   world.restart("a");
   expect(() => world.finish(world.localBackup("a", "g"))).toThrow("waiting for a repair");
+});
+
+describe("a restore", () => {
+  function start(leases = false) {
+    const world = new RecoveryWorld("a", null, leases);
+    world.fill("a", "g", 2);
+    return { world, backup: world.finish(world.localBackup("a", "g")) };
+  }
+
+  test("does not overwrite a restored group whose whole log is in a snapshot", () => {
+    const { world, backup } = start();
+    world.restore("a", "copy", backup);
+    world.write("a", "copy", 3);
+    world.finish(world.localBackup("a", "copy"));
+    expect(() => world.restore("a", "copy", backup)).toThrow(expect.objectContaining({ reason: "groupExists" }));
+    expect(world.values("a", "copy")).toEqual(upTo(3));
+  });
+
+  test.each([
+    ["is untouched", {}, true],
+    ["awaits repair", { recovering: {} }, false],
+    ["has seen a term", { currentTerm: 1 }, false],
+    ["has an entry", { lastLogIndex: 1, configuration: { voters: [memberId("", 7n)] } }, false],
+  ])("counts as unfinished only if the group is untouched: it %s", (_title, differences, expected) => {
+    const snapshot = { lastIncludedIndex: 0, lastIncludedTerm: 0 };
+    const raft = { recovering: null, lastLogIndex: 0, currentTerm: 0, snapshot, ...differences };
+    const group = { isUp: true, founding: { voters: [memberId("", 7n)] }, storage: { incarnation: 7n }, running: { raft } };
+    expect(awaitsRestore(group as unknown as Group)).toBe(expected);
+  });
+
+  test("is refused while another one of the same name is in progress", () => {
+    const { world, backup } = start();
+    const errors: unknown[] = [];
+    runTask(
+      () => world.at("a").host.restore("copy", backup),
+      (error) => errors.push(error),
+    );
+    expect(() => world.restore("a", "copy", backup)).toThrow("is already being restored");
+    world.until("the first restore ends", () => errors.length > 0);
+    expect([errors, world.values("a", "copy")]).toEqual([[null], upTo(2)]);
+  });
+
+  test("fails if the file is replaced by another backup after it was verified", () => {
+    const { world, backup } = start();
+    world.write("a", "g", 3);
+    const { body } = world.finish(world.localBackup("a", "g")).snapshot ?? expect.unreachable();
+    const snapshot = { position: backup.last, body };
+    expect(() => world.restore("a", "copy", { ...backup, snapshot })).toThrow("the backup was replaced");
+  });
+
+  test("keeps the sessions, so that a retry is not executed again", () => {
+    const { world } = start();
+    const { id } = world.result<ClientSession<Ledger>>((done) => openClientSession(world.node("a", "g"), {}, done));
+    const position = { id, sequence: 1, lowestWaiting: 1 };
+    const send = (group: string) =>
+      world.result((done) => relayCommand(world.node("a", group), position, commandOf(3), 5000, "", done));
+    send("g");
+    world.restore("a", "copy", world.finish(world.localBackup("a", "g")));
+    send("copy");
+    expect(world.values("a", "copy")).toEqual(upTo(3));
+  });
+
+  test.each([true, false])("gives the group the host's option leases: %s", (leases) => {
+    const { world, backup } = start(leases);
+    world.restore("a", "copy", backup);
+    expect(world.node("a", "copy").running?.raft.configuration.leases).toBe(leases);
+  });
+});
+
+describe("an offline backup", () => {
+  test.each([
+    ["g", "does not have the data of this group"],
+    [undefined, "belongs to a host"],
+  ])("of the group %s is refused on a host whose log has no entry of any group", (group, refusal) => {
+    const world = new RecoveryWorld("abc");
+    world.fill("b", "g", 1, ["b"]);
+    world.run(1000);
+    expect(() => offlineState(world, "a", group)).toThrow(refusal);
+  });
+
+  test("takes the newest group of a name, while the files of a removed one remain", () => {
+    const world = new RecoveryWorld("a");
+    world.fill("a", "g", 1);
+    world.at("a").virtualDisk.before = (kind, path) => (kind === "rename" && /(2\.group|\.removed)$/.test(path) ? "EIO" : null);
+    world.result((done) => world.at("a").host.remove("g", undefined, done));
+    world.fill("a", "g", 3);
+    const { lastLogIndex } = world.node("a", "g").status();
+    expect(world.at("a").virtualDisk.paths.filter((path) => path.endsWith(".group"))).toHaveLength(2);
+    expect(offlineState(world, "a", "g").last.index).toBe(lastLogIndex);
+  });
 });
