@@ -101,6 +101,15 @@ test("reads, lease grants and bodies overtake a blocked upload, but writes and r
   expect(arrived).toEqual([grant, "/read", "/blocked", revoke, "/put"]);
 });
 
+test("a write ends after a blocked upload, even with a large read between them", async () => {
+  const { send, arrived, streams, blocked } = await behindBlockedUpload();
+  const [read, write] = [send("/read", 100_000, { ...WRITE, isWrite: false }), send("/put", 10)];
+  await read;
+  streams.get("/blocked")?.resume();
+  await Promise.all([blocked, write]);
+  expect(arrived).toEqual(["/read", "/blocked", "/put"]);
+});
+
 test("uploads run at most 16 MiB ahead of a blocked one", async () => {
   const { send, streams, missingBytes, blocked } = await behindBlockedUpload();
   const writes = [blocked, send("/ahead", 16 * 1024 * 1024), send("/beyond", 100_000)];

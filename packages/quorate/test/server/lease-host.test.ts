@@ -66,6 +66,18 @@ test("a renewal is proposed without waiting for any read", async () => {
   await expect.poll(() => propose.mock.calls.length, { timeout: 10_000 }).toBe(1);
 });
 
+test("no renewal is proposed while a member lacks support for leases, and none was ever granted", async () => {
+  const store = new TestStore();
+  const propose = vi.fn<(command: Uint8Array) => unknown>(async (command) => ({ result: store.command(command) }));
+  const host = new LeaseHost(fakeNode(store, { propose }), { isAvailable: async () => false } as unknown as FeatureGate);
+  host.start();
+  onTestFinished(() => host.stop());
+  // The host has polled the store by the time of the second renewal.
+  for (let round = 0; round < 2; round += 1)
+    expect(await new Promise((resolve) => host.renewals.renew(1n, resolve))).toMatchObject({ ttl: 0 });
+  expect(propose).not.toHaveBeenCalled();
+});
+
 test("a lease that is renewed while a long command blocks reads gets its full TTL", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval", "performance"] });
   const store = new TestStore();

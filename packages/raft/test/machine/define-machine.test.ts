@@ -75,6 +75,11 @@ test("an iterator or a function that a query returns cannot read a later state",
   expect(leaked.count).toThrow("state was used after");
 });
 
+test.each(["é", "日本", "🙂"])("the short text %s survives as an argument and as a result", async (text) => {
+  const { client } = localClient(defineMachine({ initial: {}, commands: { echo: (_state, given: string) => given } }));
+  expect(await client.echo(text)).toBe(text);
+});
+
 test("a key that a caller chooses cannot reach a built-in object", async () => {
   type Table = Record<string, Record<string, number>>;
   const groups: Table = {};

@@ -137,6 +137,17 @@ test("handlers do not wait for acknowledgements, which share entries, and settle
   expect(leader.status()).toMatchObject({ lastLogIndex: lastLogIndex + 5, machine: { events: 0 } });
 });
 
+test("an event that is handled after an acknowledgement was proposed gets one of its own", async () => {
+  const { cluster, leader } = await distantCluster(post);
+  const handling = post.handle(leader, { mail: () => undefined });
+  for (let round = 0; round < 2; round += 1) {
+    await post.client(leader).send("mail", 1);
+    await cluster.advance(5 * ROUND_TRIP_MS);
+    expect(leader.status().machine?.events).toBe(0);
+  }
+  await handling.close();
+});
+
 test.each([
   [1, 1],
   [16, 528],

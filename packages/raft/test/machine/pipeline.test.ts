@@ -157,6 +157,75 @@ describe("a pipeline", () => {
     expect(results.map((result) => add.decode(result as Uint8Array))).toEqual(range(30).flatMap((id) => [id, true]));
   });
 
+  test("shows each command a long array as the earlier ones have shifted, rearranged and written it", () => {
+    type Row = { id: number };
+    const edits = {
+      shift: (rows: Row[], id: number) => rows.push({ id }) && rows.shift(),
+      write: (rows: Row[], id: number) => (rows[id % 5] = { id }),
+      writeAndShift(rows: Row[], id: number) {
+        rows[0] = { id };
+        rows.shift();
+      },
+      update: (rows: Row[], id: number) => ((rows[id % 5] as Row).id = id),
+      insert: (rows: Row[], id: number) => rows.splice(2, 0, { id }),
+      reverse: (rows: Row[]) => rows.reverse(),
+    };
+    const edit = (state: { rows: Row[] }, name: keyof typeof edits, id: number): string => {
+      edits[name](state.rows, id);
+      return [...state.rows.slice(0, 6), ...state.rows.slice(-6)].map((row) => row.id).join();
+    };
+    const initial = { rows: range(300, -300).map((id) => ({ id })) };
+    const table = defineMachine({ version: 1, initial, commands: { edit } });
+    const names = ["shift", "shift", ...Object.keys(edits)] as (keyof typeof edits)[];
+    for (const seed of range(4)) {
+      const random = new SeededRandom(seed);
+      const steps = range(60).map((id) => [random.pick(names) ?? "shift", id] as const);
+      const calls = steps.map((step) => table.prepare("edit", ...step));
+      const running = new LocalLeader(table, undefined, { members }).settle();
+      const results = running.pipelined(
+        calls.map(({ command }) => command),
+        random,
+      );
+      const model = structuredClone(initial);
+      expect(calls.map((call, at) => call.decode(results[at] as Uint8Array))).toEqual(steps.map((step) => edit(model, ...step)));
+      expect(running.machine.read((state) => state)).toEqual(model);
+    }
+  });
+
+  test("lets one command set several timers, and cancel each of them once", async () => {
+    const alarms = defineMachine({
+      version: 1,
+      initial: {},
+      commands: {
+        ring() {},
+        set(): unknown[] {
+          const [first, second] = [this.after(60_000, "ring"), this.after(60_000, "ring")];
+          return [first, second, this.cancelTimer(first), this.cancelTimer(first), this.cancelTimer(second + 1)];
+        },
+      },
+    });
+    const { client, executor } = new LocalLeader(alarms);
+    expect([await client.set(), executor.status().timers]).toEqual([[1, 2, true, false, false], 1]);
+  });
+
+  test("counts a timer as ended while its own command runs", async () => {
+    const now = vi.spyOn(Date, "now").mockReturnValue(0);
+    const clock = defineMachine({
+      version: 1,
+      initial: { timer: 0, canceled: [] as boolean[] },
+      commands: {
+        tick(state): void {
+          state.canceled.push(this.cancelTimer(state.timer));
+          state.timer = this.after(10, "tick");
+        },
+      },
+    });
+    const running = new LocalLeader(clock);
+    await running.client.tick();
+    now.mockReturnValue(10);
+    expect(running.settle().machine.state.canceled).toEqual([false, false]);
+  });
+
   test("drains for a migration, and nothing runs ahead of that, even if a member leaves", () => {
     const next = counterOf(2);
     const code = { version: 2, allowed: 1 };
@@ -224,4 +293,18 @@ test("the session forecast replays unapplied requests at the times of their stam
   expect(forecast(90, 190)).toEqual([false, true]);
   expect(forecast(90, 191)).toEqual([false, false]);
   expect(forecast(101, 102)).toEqual([false, false]);
+});
+
+test("a reelected leader runs a session's command whose first entry was lost with its previous term", async () => {
+  const { cluster, leader, follower } = await distantCluster(counter);
+  const { id } = await leader.openSession();
+  const call = (sequence: number) => leader.propose(add.command, { session: { id, sequence, lowestWaiting: 1 }, timeoutMs: 500 });
+  cluster.partition([leader]);
+  const lost = await Promise.allSettled(range(10).map(call));
+  expect(lost.filter(({ status }) => status === "fulfilled")).toEqual([]);
+  await cluster.advance(5000);
+  cluster.heal();
+  await cluster.settle();
+  await follower.transferLeadership({ to: leader.id });
+  expect(add.decode((await call(10)).result)).toBe(1);
 });

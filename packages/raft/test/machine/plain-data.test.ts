@@ -103,6 +103,49 @@ describe("a command", () => {
     await expect(client.next()).rejects.toThrow("state.counter was used after the call that received it had ended");
   });
 
+  test("cannot leave a gap at the end of an array by also writing an existing element", async () => {
+    const machine = defineMachine({
+      version: 1,
+      initial: { list: [1, 2] },
+      commands: {
+        stretch({ list }) {
+          list[0] = 5;
+          list[3] = 5;
+        },
+      },
+    });
+    await expect(new LocalLeader(machine).client.stretch()).rejects.toThrow("state.list is a sparse array");
+  });
+
+  test("does not log a write to an element that it then shifts out", async () => {
+    const machine = defineMachine({
+      version: 1,
+      initial: { list: Array.from({ length: 300 }, (_, index) => index) },
+      commands: {
+        take({ list }) {
+          list[0] = 12_345;
+          list.shift();
+        },
+      },
+    });
+    const { client, log } = new LocalLeader(machine, undefined, withMembers(CURRENT));
+    await client.take();
+    expect(await client.read(({ list }) => list[0])).toBe(1);
+    expect(Buffer.from(log.at(-1) ?? []).toString()).not.toContain("12345");
+  });
+
+  test("cannot delete from the state of an earlier command", async () => {
+    const kept: Map<string, number>[] = [];
+    const machine = defineMachine({
+      version: 1,
+      initial: { seats: new Map([["A1", 1]]) },
+      commands: { keep: (state) => kept.push(state.seats), free: () => kept[0]?.delete("A1") },
+    });
+    const { client } = new LocalLeader(machine);
+    await client.keep();
+    await expect(client.free()).rejects.toThrow("state.seats was used after");
+  });
+
   test("causes a warning only if it leaves one object in two places", async () => {
     type User = { tags: string[] };
     const initial: { queue: User[]; current: User; last?: User } = { queue: [{ tags: [] }, { tags: [] }], current: { tags: [] } };

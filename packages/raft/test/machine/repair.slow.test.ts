@@ -83,6 +83,30 @@ describe("admin", () => {
     expect(seen.events).toHaveLength(2);
   });
 
+  test("a repair does not see a timer that an earlier command in its batch has canceled", async () => {
+    const alarms = defineMachine({
+      version: 1,
+      initial: {},
+      commands: {
+        set(): number {
+          return this.after(60_000, "set");
+        },
+        cancel(): boolean {
+          return this.cancelTimer(1);
+        },
+      },
+    });
+    const leader = new LocalLeader(alarms);
+    await leader.client.set();
+    const { node } = localNode(leader);
+    const cancel = alarms.prepare("cancel").command;
+    node.propose = async (data) => ({ result: leader.run([cancel, data])[1] as Uint8Array, index: 1, term: 1 });
+    const seen = await alarms.admin(node).repair(function () {
+      return [...this.timers()];
+    });
+    expect(seen).toEqual([]);
+  });
+
   test("a follower lists, but refuses a repair and says what to do", async () => {
     const { admin, status } = withSales(1);
     Object.assign(status, { role: "follower", leader: { name: "b" } });

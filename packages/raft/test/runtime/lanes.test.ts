@@ -1,8 +1,10 @@
 /** Fair queuing of pending commands: a caller that floods a node delays only itself, and no caller starves. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { URGENT_CALLER } from "../../src/runtime/api/node-call-options.js";
 import { Lanes } from "../../src/runtime/group/proposals/lanes.js";
 import { createProposal, type Proposal } from "../../src/runtime/group/proposals/proposal.js";
+import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";
@@ -110,6 +112,12 @@ describe("per-caller queues", () => {
       { numRuns: 300, seed: 3 },
     );
   });
+});
+
+test("a batch that starts with an urgent command takes no light caller's entry of another type", () => {
+  const proposals = new Proposals();
+  for (const each of [proposal("session 1", 1, "session"), proposal(URGENT_CALLER), proposal("a")]) proposals.add(each);
+  expect(proposals.takeLight(10, 1000).map(({ caller }) => caller)).toEqual([URGENT_CALLER, "a"]);
 });
 
 describe("a caller's share of the pending limit", () => {

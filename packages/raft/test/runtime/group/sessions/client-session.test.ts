@@ -144,6 +144,29 @@ describe("a command in a session", () => {
     expect(follower.told).toEqual([expect.stringMatching(/^7: \w+, unknown$/)]);
   });
 
+  test("keeps its unknown outcome if a later attempt is shed", () => {
+    const follower = new Follower();
+    const { proposals, clock } = follower.bench.host;
+    follower.proposes(follower.opens(), 7);
+    follower.appends(follower.handedOn(), { answers: false });
+    // Without a leader, the next attempt stays in the queue.
+    follower.bench.clock.advance(3000);
+    proposals.shed([...proposals.waiting], clock.now());
+    expect([follower.bench.values, follower.told]).toEqual([[7], ["7: timeout, unknown"]]);
+  });
+
+  test("is not forwarded in one request with a plain command", () => {
+    const follower = new Follower();
+    const session = follower.opens();
+    follower.bench.propose(6, follower.told);
+    follower.proposes(session, 7);
+    follower.serves();
+    expect([follower.bench.values, follower.told]).toEqual([
+      [6, 7],
+      ["done 3", "7: 2 at 4"],
+    ]);
+  });
+
   test("fails at once with overloaded if no earlier attempt is in doubt", () => {
     const follower = new Follower();
     const session = follower.opens();
