@@ -30,17 +30,21 @@ import { MACHINE } from "./raft-machine.js";
 import { MEMBERS } from "./raft-members.js";
 import { NODE } from "./raft-node.js";
 import { OFFLINE } from "./raft-offline.js";
+import { OUTCOMES } from "./raft-outcomes.js";
 import { READS } from "./raft-reads.js";
+import { RECOVERY } from "./raft-recovery.js";
 import { REPAIR } from "./raft-repair.js";
 import { REPLICATION } from "./raft-replication.js";
 import { SECRET } from "./raft-secret.js";
 import { SESSIONS } from "./raft-sessions.js";
+import { SHARED_LOG } from "./raft-shared-log.js";
 import { SNAPSHOT } from "./raft-snapshot.js";
 import { VERSIONED } from "./raft-versioned.js";
 import { SERVER_AUTH } from "./server-auth.js";
 import { SERVER_LEASES } from "./server-leases.js";
 import { SERVER_LOCKS } from "./server-locks.js";
 import { SERVER_WATCHES } from "./server-watches.js";
+import { STORE_OVERLOAD } from "./store-overload.js";
 
 export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_DRAIN,
@@ -73,15 +77,19 @@ export const MUTANTS: readonly Mutant[] = [
   ...MEMBERS,
   ...NODE,
   ...OFFLINE,
+  ...OUTCOMES,
   ...READS,
+  ...RECOVERY,
   ...REPAIR,
   ...REPLICATION,
   ...SECRET,
   ...SESSIONS,
+  ...SHARED_LOG,
   ...SNAPSHOT,
   ...VERSIONED,
   ...SERVER_AUTH,
   ...SERVER_LEASES,
   ...SERVER_LOCKS,
   ...SERVER_WATCHES,
+  ...STORE_OVERLOAD,
 ];

@@ -1,0 +1,489 @@
+/** Local and offline backups, restored groups, the removal of hosts, and restores in a full heap. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const RECOVERY: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/online-backup.ts", "runtime/online-backup", [
+    {
+      id: "BK01",
+      title: "a host outside a group takes a local backup of it",
+      find: "raft?.reachable.some(({ id }) => id === raft.id) !== true",
+      replace: "raft === undefined",
+      caughtBy: { file: "runtime/process/restore-group", test: "a host without a restored group's data does not mistake it" },
+    },
+    {
+      id: "BK02",
+      title: "a member without data takes a local backup",
+      find: "raft.lastLogIndex === 0 ?",
+      replace: "raft.lastLogIndex < 0 ?",
+    },
+    {
+      id: "BK03",
+      title: "a local backup's end omits its entries",
+      find: "tail.at(-1) ?? position",
+      replace: "position",
+      caughtBy: { file: "runtime/process/restore-group", test: "a survivor's backup has all" },
+    },
+    {
+      id: "BK04",
+      title: "an ordinary backup includes uncommitted entries",
+      find: "isLocal ? entriesAfter(raft, snapshot.index) : []",
+      replace: "entriesAfter(raft, snapshot.index)",
+    },
+    {
+      id: "BK05",
+      title: "a stopped member takes a local backup",
+      find: "if (stopped !== null) return stopped;",
+      replace: "",
+    },
+    {
+      id: "BK06",
+      title: "a local backup omits the first entry after its snapshot",
+      find: "entriesAfter(raft, snapshot.index)",
+      replace: "entriesAfter(raft, Math.min(raft.lastLogIndex, snapshot.index + 1))",
+      caughtBy: { file: "runtime/process/restore-group", test: "a survivor's backup has all" },
+    },
+    {
+      id: "BK07",
+      title: "a survivor that has applied nothing cannot take a local backup",
+      find: "if (isLocal && !hasState)",
+      replace: "if (isLocal && raft.lastApplied < 0)",
+    },
+  ]),
+  ...bugsIn(
+    "packages/raft/src/runtime/process/restore-group.ts",
+    { file: "runtime/process/restore-group", test: "after a power loss, a restored group is complete, or has no" },
+    [
+      {
+        id: "BK08",
+        title: "a repeated restore removes a group whose restore has finished",
+        find: "recovering === null && isUntouched && (lastLogIndex === 0 || hasStandIn(configuration))",
+        replace: "recovering === null",
+      },
+      {
+        id: "BK09",
+        title: "a restored group that has lost its log passes for unfinished",
+        find: "recovering === null && isUntouched && ",
+        replace: "",
+        caughtBy: { file: "runtime/process/restore-group", test: "counts as unfinished only if the group is untouched: it" },
+      },
+      {
+        id: "BK10",
+        title: "a compacted group passes for an unfinished restore",
+        find: " && (lastLogIndex === 0 || hasStandIn(configuration))",
+        replace: "",
+        caughtBy: { file: "runtime/process/restore-group", test: "does not overwrite a restored group whose whole log" },
+      },
+      {
+        id: "BK11",
+        title: "a partly restored group can elect its host",
+        find: "state.snapshot, standInFor(host))",
+        replace: "state.snapshot, soleVoter(host, false))",
+      },
+      {
+        id: "BK12",
+        title: "a restored group loses the option leases",
+        find: "soleVoter(host, options.leases)",
+        replace: "soleVoter(host, false)",
+        caughtBy: { file: "runtime/process/restore-group", test: "gives the group the host's option leases:" },
+      },
+      {
+        id: "BK13",
+        title: "a backup that was replaced during the restore is accepted",
+        find: "reader.finish().lastIncludedIndex !== position.index",
+        replace: "reader.finish().lastIncludedIndex < 0",
+        caughtBy: { file: "runtime/process/restore-group", test: "fails if the file is replaced by another backup after it was" },
+      },
+      {
+        id: "BK14",
+        title: "a restore drops the backup's sessions",
+        find: "for (const { bytes, part } of reader.push(input)) yield*",
+        replace: 'for (const { bytes, part } of reader.push(input)) if (part === "machine") yield*',
+        caughtBy: { file: "runtime/process/restore-group", test: "keeps the sessions, so that a retry is not executed again" },
+      },
+      {
+        id: "BK15",
+        title: "a restore writes to a group that was closed or removed meanwhile",
+        find: "if (!node.isUp) throw interrupted;",
+        replace: "",
+        caughtBy: { file: "runtime/process/restore-group", test: "closing the host at any step ends a restore" },
+      },
+      {
+        id: "BK16",
+        title: "a restore omits the backup's entries from the disk",
+        find: "keepSuffix: false }, entries });",
+        replace: "keepSuffix: false }, entries: entries.slice(0, -1) });",
+      },
+    ],
+  ),
+  ...bugsIn(
+    "packages/raft/src/runtime/process/group-host.ts",
+    { file: "runtime/process/restore-group", test: "is refused while another one of the same name is in progress" },
+    [
+      {
+        id: "BK17",
+        title: "two restores of one name run at the same time",
+        find: "if (this.#restoring.has(name))",
+        replace: "if (this.#restoring.size < 0)",
+      },
+      {
+        id: "BK18",
+        title: "a restore overwrites an existing group",
+        find: "if (!awaitsRestore(hosted.node))",
+        replace: "if (!hosted.node.isUp)",
+        caughtBy: { file: "runtime/process/restore-group", test: "a host without a restored group's data does not mistake it" },
+      },
+      {
+        id: "BK19",
+        title: "a repeated restore keeps a part of the previous backup",
+        find: "if (!awaitsRestore(hosted.node))",
+        replace: "if (awaitsRestore(hosted.node)) return hosted;\nif (hosted.node.isUp)",
+        caughtBy: { file: "runtime/process/restore-group", test: "after a power loss, a restored group is complete, or has no" },
+      },
+      {
+        id: "BK20",
+        title: "a restored group is reopened with its empty log",
+        find: "directory.setRecovered(group, yield* fillGroup(empty.node, own, state));",
+        replace: "yield* fillGroup(empty.node, own, state);",
+        caughtBy: { file: "runtime/process/restore-group", test: "a survivor's backup has all" },
+      },
+    ],
+  ),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-store.ts", "runtime/log/snapshot-store", [
+    {
+      id: "BK21",
+      title: "the marker of an on-disk state machine outlives a change to an in-memory one",
+      find: "isOnDisk === this.#wasOnDisk ||",
+      replace: "!isOnDisk || this.#wasOnDisk ||",
+    },
+    {
+      id: "BK22",
+      title: "a deleted snapshot is never replaced",
+      find: "done(null, this.#stored.includes(stored))",
+      replace: "done(null, false)",
+      caughtBy: { file: "runtime/process/healing", test: "from its snapshot file" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-draft.ts", "runtime/log/snapshot-store", [
+    {
+      id: "BK23",
+      title: "a snapshot recreates a data directory that was deleted",
+      find: "if (lost !== null) throw lost;",
+      replace: "",
+    },
+    {
+      id: "BK24",
+      title: "a recreated snapshot folder is not durable",
+      find: 'while (folders.pop() !== undefined) yield* perform((done) => disk.syncDirectory(folders.join("/"), done));',
+      replace: "",
+    },
+  ]),
+  ...bugsIn(
+    "packages/raft/src/runtime/offline/scan-directory.ts",
+    { file: "runtime/offline/recover", test: "a trimmed log without a snapshot is damage unless the state" },
+    [
+      {
+        id: "BK25",
+        title: "a missing snapshot is no damage, as if every state machine were on disk",
+        find: "reached < start.index && !onDisk",
+        replace: "reached < start.index && onDisk",
+      },
+      {
+        id: "BK26",
+        title: "a backup by name takes a removed group instead of its successor",
+        find: "[...names.keys()].findLast(",
+        replace: "[...names.keys()].find(",
+        caughtBy: { file: "runtime/process/restore-group", test: "takes the newest group of a name, while the files" },
+      },
+      {
+        id: "BK27",
+        title: "damage in a host's group is missing from the directory's findings",
+        find: "for (const finding of own) findings.push(",
+        replace: "for (const finding of own.slice(own.length)) findings.push(",
+        caughtBy: { file: "runtime/process/restore-group", test: "a member that has lost its snapshots is reported by group" },
+      },
+    ],
+  ),
+  ...bugsIn(
+    "packages/raft/src/runtime/offline/scan-log.ts",
+    { file: "runtime/offline/scan-log", test: "a group that has no readable record may have lost its first" },
+    [
+      {
+        id: "BK28",
+        title: "a group whose first entries were in unreadable records passes for intact",
+        find: "if (isAfterGap && !logs.has(number)) log.gap();",
+        replace: "",
+      },
+      {
+        id: "BK29",
+        title: "an offline backup of a group lacks the data of its entries",
+        find: "number === group && keeps",
+        replace: "number === 0 && keeps",
+        caughtBy: { file: "runtime/process/restore-group", test: "takes the newest group of a name, while the files" },
+      },
+    ],
+  ),
+  ...bugsIn(
+    "packages/raft/src/runtime/offline/source-state.ts",
+    { file: "runtime/process/restore-group", test: "is refused on a host" },
+    [
+      {
+        id: "BK30",
+        title: "a host's directory is recovered without the groups that have no entries yet",
+        find: "otherGroups.length + groups.length > 0",
+        replace: "otherGroups.length > 0",
+      },
+      {
+        id: "BK31",
+        title: "a host without a group's data backs it up",
+        find: "endOf(found) > 0 && ",
+        replace: "",
+      },
+      {
+        id: "BK32",
+        title: "a partly restored group is backed up",
+        find: "(latest === undefined || !hasStandIn(latest))",
+        replace: "latest !== null",
+        caughtBy: { file: "runtime/process/restore-group", test: "after a power loss, a restored group is complete, or has no" },
+      },
+      {
+        id: "BK33",
+        title: "a restored cluster with leases gets the ID of one without",
+        find: "clusterIdOf([name], token, leaseMs)",
+        replace: "clusterIdOf([name], token)",
+        caughtBy: { file: "runtime/offline/recover", test: "recovered with leases" },
+      },
+    ],
+  ),
+  ...bugsIn(
+    "packages/raft/src/runtime/offline/fresh-directory.ts",
+    { file: "runtime/offline/recover", test: "recovered with leases" },
+    [
+      {
+        id: "BK34",
+        title: "a restored cluster's configuration lacks the option leases",
+        find: "leases: leases === true",
+        replace: "leases: false",
+      },
+    ],
+  ),
+  ...bugsIn("packages/raft/src/runtime/group/requests.ts", "runtime/lease", [
+    {
+      id: "BK35",
+      title: "a replica without the option leases reads by lease",
+      find: " && (node.options.leases || node.options.discovered === undefined)",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/host-removal.ts", "runtime/process/host-removal", [
+    {
+      id: "BK36",
+      title: "a host's removal counts voters whose group has failed",
+      find: "if (!report.isRunning) stopped",
+      replace: "if (report.group < 0) stopped",
+    },
+    {
+      id: "BK37",
+      title: "a host's removal trusts the longest log instead of the latest",
+      find: "report.lastTerm - known.lastTerm || ",
+      replace: "",
+    },
+    {
+      id: "BK38",
+      title: "a host's removal counts a host that was removed during the check",
+      find: "judgeRemoval(remaining, leaving)",
+      replace: "judgeRemoval(survey, leaving)",
+    },
+    {
+      id: "BK39",
+      title: "a host's removal that was reported as aborted still happens",
+      find: "if (!isAborted) abandon =",
+      replace: "abandon =",
+    },
+    {
+      id: "BK40",
+      title: "a host's removal checks only the first page of another host's groups",
+      find: "if (response.remaining > 0) return;",
+      replace: "",
+    },
+    {
+      id: "BK41",
+      title: "a host's removal accepts the response to an earlier check",
+      find: " || response.requestId !== requestId",
+      replace: "",
+    },
+    {
+      id: "BK42",
+      title: "a failed group is reported as running",
+      find: "isRunning: !hasStopped",
+      replace: "isRunning: true",
+    },
+    {
+      id: "BK43",
+      title: "a host's removal checks only the local groups",
+      find: 'else if (peers.send(connection, encodeNote(0, { kind: "groupsRequest", requestId }))) awaited.set(id, []);',
+      replace: "else survey.set(id, []);",
+    },
+    {
+      id: "BK44",
+      title: "a host's removal is judged before the connections are open",
+      find: "if (isComplete() || clock.now() >= deadline) return finish();",
+      replace: "if (awaited.size === 0 || clock.now() >= deadline) return finish();",
+    },
+    {
+      id: "BK45",
+      title: "a host's removal trusts the shortest log of a term",
+      find: "report.lastIndex - known.lastIndex",
+      replace: "known.lastIndex - report.lastIndex",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/group-placement.ts", "runtime/process/host-removal", [
+    {
+      id: "BK46",
+      title: "a removed host advises deleting a group that it could not open",
+      find: "=== running.raft.id) ?? true",
+      replace: "=== running.raft.id) ?? false",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/process/host-removal", [
+    {
+      id: "BK47",
+      title: "a removed host advises deleting the only copy of a group",
+      find: "this.#placement?.reasonToKeepData ?? ",
+      replace: "",
+    },
+    {
+      id: "BK48",
+      title: "an on-disk state machine leaves no marker",
+      find: "recordKind(loaded.machine.durable !== undefined)",
+      replace: "recordKind(false)",
+      caughtBy: { file: "runtime/durable", test: "restarts without reapplying entries, and without a snapshot" },
+    },
+    {
+      id: "BK49",
+      title: "a failed node still names itself as the leader",
+      find: " || (this.hasStopped && leaderId === this.#started?.raft.id)",
+      replace: "",
+      caughtBy: { file: "runtime/process/healing", test: "a failed group no longer leads, does not keep the log from" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-takeover.ts", "runtime/heap", [
+    {
+      id: "BK50",
+      title: "a snapshot that the log has overtaken fails the node",
+      find: 'if (outcome === "overtaken") return ended();',
+      replace: "",
+    },
+    {
+      id: "BK51",
+      title: "a machine with keepDuringRestore is dropped",
+      find: " && machine.keepDuringRestore !== true",
+      replace: "",
+    },
+    {
+      id: "BK52",
+      title: "a state is dropped for a snapshot that the log has overtaken",
+      find: 'if (outcome === "overtaken") return;',
+      replace: "",
+      caughtBy: { file: "runtime/node" },
+    },
+    {
+      id: "BK53",
+      title: "a follower campaigns after it has dropped its state",
+      find: "driver.feed((core, now) => core.suspendCampaigns(now, true));",
+      replace: "",
+    },
+    {
+      id: "BK54",
+      title: "commands that an installed snapshot skips are never settled",
+      find: "proposals.skippedTo(position.index);",
+      replace: "",
+      caughtBy: { file: "runtime/node" },
+    },
+    {
+      id: "BK55",
+      title: "a state machine gets the last chunk of a snapshot that the log has overtaken",
+      find: 'if (outcome !== "installed") return;',
+      replace: 'if (outcome !== "installed") return void (runner.durable === null && lastChunk());',
+      caughtBy: { file: "runtime/node" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/raft.ts", "runtime/heap", [
+    {
+      id: "BK56",
+      title: "a candidate whose state is dropped can still win",
+      find: 'if (isSuspended && state.role !== "follower")',
+      replace: 'if (isSuspended && state.role === "leader")',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/restore.ts", "runtime/heap", [
+    {
+      id: "BK57",
+      title: "an early restore skips the chunks that it cannot afford",
+      find: "!this.#isAffordable()) this.discard();",
+      replace: "!this.#isAffordable()) return;",
+    },
+  ]),
+  ...bugsIn(
+    "packages/raft/src/runtime/group/snapshots/snapshot-writer.ts",
+    { file: "runtime/process/healing", test: "a snapshot that cannot be written is released" },
+    [
+      {
+        id: "BK58",
+        title: "an abandoned snapshot keeps the state machine's read transaction open",
+        find: "chunks?.return?.();",
+        replace: "",
+      },
+    ],
+  ),
+  ...bugsIn(
+    "packages/raft/src/runtime/process/group-list.ts",
+    { file: "runtime/process/shared-log", test: "an unrepairable group does not prevent the other groups from" },
+    [
+      {
+        id: "BK59",
+        title: "a host deletes a group that its list has not reached yet",
+        find: "group <= this.knownThrough && this.find(name)",
+        replace: "this.find(name)",
+      },
+    ],
+  ),
+  ...bugsIn(
+    "packages/raft/src/runtime/offline/backup.ts",
+    { file: "runtime/process/restore-group", test: "is refused on a host" },
+    [
+      {
+        id: "BK60",
+        title: "an offline backup ignores the name of the group",
+        find: "() => true, options.group)",
+        replace: "() => true)",
+      },
+      {
+        id: "BK61",
+        title: "a restored directory ignores the option leases",
+        find: "leases: cluster.leases === true",
+        replace: "leases: false",
+        caughtBy: { file: "runtime/offline/recover", test: "a cluster that is restored or recovered with leases has them" },
+      },
+    ],
+  ),
+  ...bugsIn(
+    "packages/raft/src/runtime/offline/recover.ts",
+    { file: "runtime/offline/recover", test: "a cluster that is restored or recovered with leases has them" },
+    [
+      {
+        id: "BK62",
+        title: "a recovery with leases may reuse the ID of the old cluster",
+        find: "hexadecimal(idOfNewCluster(request))",
+        replace: "hexadecimal(idOfNewCluster({ ...request, leases: false }))",
+      },
+    ],
+  ),
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-work.ts", "runtime/heap", [
+    {
+      id: "BK63",
+      title: "a backup fails because the state was dropped during its snapshot",
+      find: "error instanceof StateDropped ?",
+      replace: "error === undefined ?",
+    },
+  ]),
+];

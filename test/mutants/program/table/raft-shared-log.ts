@@ -1,0 +1,165 @@
+/** Carrying a stopped group's entries forward, and storing the commit index at close. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+export const SHARED_LOG: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/log/read-back.ts", "runtime/log/log-groups", [
+    {
+      id: "WB01",
+      title: "the first record of an index wins when entries are read back",
+      find: "if (item !== undefined) found.get(group)?.set",
+      replace: "if (item !== undefined && found.get(group)?.has(item.index) === false) found.get(group)?.set",
+    },
+    {
+      id: "WB02",
+      title: "entries are read back past a damaged batch",
+      find: 'if (reading.kind !== "batch") throw',
+      replace: 'if (reading.kind === "damaged") continue;\nif (reading.kind !== "batch") throw',
+    },
+    {
+      id: "WB03",
+      title: "a placeholder for a lost entry is carried forward as an entry",
+      find: 'items.every((item) => item !== undefined && item.type !== "lost") ? items : null',
+      replace: "items.every((item) => item !== undefined) ? (items as Entry[]) : null",
+    },
+    {
+      id: "WB04",
+      title: "damage at the end of a full segment passes for a torn write",
+      find: "readWhole(disk, path), next.header)",
+      replace: "readWhole(disk, path), null)",
+    },
+    {
+      id: "WB05",
+      title: "a group is carried forward with the entries of other groups",
+      find: "found.get(group)?.set(item.index, item);",
+      replace: "for (const items of found.values()) items.set(item.index, item);",
+    },
+    {
+      id: "WB06",
+      title: "a group is carried forward without its lost entries",
+      find: 'items.every((item) => item !== undefined && item.type !== "lost") ? items : null',
+      replace: 'items.filter((item): item is Entry => item !== undefined && item.type !== "lost")',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/log-groups", [
+    {
+      id: "WB07",
+      title: "old entries are carried forward over those of a group that has run meanwhile",
+      find: "state?.hardState !== hardState",
+      replace: "state === null",
+    },
+    {
+      id: "WB08",
+      title: "a group with entries in the active segment is read back from the full segments alone",
+      find: " || this.#active?.highest.has(group) === true",
+      replace: "",
+    },
+    {
+      id: "WB09",
+      title: "old entries are carried forward over a stopped group's queued write",
+      find: ".some((waiting) => waiting.group === group) ? null : state",
+      replace: ".some((waiting) => waiting.group < 0) ? null : state",
+    },
+    {
+      id: "WB10",
+      title: "unreadable entries are carried forward as an empty log",
+      find: "read?.get(group) ?? null;",
+      replace: "read?.get(group) ?? (groups.size > 0 ? [] : null);",
+      caughtBy: { file: "runtime/process/healing", test: "unreadable entries of a failed group cause a warning" },
+    },
+    {
+      id: "WB11",
+      title: "the log closes while entries are being read back",
+      find: "this.#full.isBusy || this.#isCarrying",
+      replace: "this.#full.isBusy",
+    },
+    {
+      id: "WB12",
+      title: "a reopened group inherits the tickets of its previous run",
+      find: "state.reported = 0;",
+      replace: "",
+    },
+    {
+      id: "WB13",
+      title: "the final commit index is written after a batch that a full disk refused",
+      find: "this.#failed = true;\n}\nthis.#closed = done;",
+      replace: "}\nthis.#closed = done;",
+    },
+    {
+      id: "WB14",
+      title: "the final commit index is written to a log that has failed",
+      find: "if (this.#failed || this.#active === null) return [];",
+      replace: "if (this.#active === null) return [];",
+    },
+    {
+      id: "WB15",
+      title: "the final commit index is written to a log that awaits repair",
+      find: " && hardState.recovering !== true",
+      replace: "",
+    },
+    {
+      id: "WB16",
+      title: "the final commit index is written after the directory's lock was lost",
+      find: " && this.#disk.checkLock?.() == null",
+      replace: "",
+    },
+    {
+      id: "WB17",
+      title: "the final commit index is stored without the vote",
+      find: "{ ...hardState, commitIndex }",
+      replace: "{ ...hardState, votedFor: null, commitIndex }",
+    },
+    {
+      id: "WB18",
+      title: "entries are carried forward without the group's vote",
+      find: "{ hardState, logStart: { position: start,",
+      replace: "{ hardState: { ...hardState, votedFor: null }, logStart: { position: start,",
+    },
+    {
+      id: "WB19",
+      title: "only the oldest segment is read back",
+      find: "this.#full.all.filter(",
+      replace: "this.#full.all.slice(0, 1).filter(",
+      caughtBy: { file: "runtime/process/healing", test: "a failed group no longer leads, does not keep the log from" },
+    },
+    {
+      id: "WB20",
+      title: "a stale final commit index lowers the stored one",
+      find: "commitIndex > hardState.commitIndex &&",
+      replace: "commitIndex !== hardState.commitIndex &&",
+    },
+    {
+      id: "WB21",
+      title: "a write that finds the disk full while the log closes is followed by another",
+      find: "if (this.#closed !== null) return this.#fail(error);",
+      replace: "if (this.#closed !== null) {\nthis.#busy = false;\nreturn this.#settleClosing();\n}",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/closing", [
+    {
+      id: "WB22",
+      title: "the final commit index covers entries that are not on disk",
+      find: "Math.min(driver.publishedCommitIndex, raft.durableIndex)",
+      replace: "driver.publishedCommitIndex",
+    },
+    {
+      id: "WB23",
+      title: "the final commit index covers a log that a snapshot has replaced",
+      find: " || !raft.isLogStartDurable",
+      replace: "",
+    },
+    {
+      id: "WB24",
+      title: "the final commit index is one that no event has published",
+      find: "Math.min(driver.publishedCommitIndex,",
+      replace: "Math.min(raft.commitIndex,",
+      caughtBy: { file: "sim/versioned/seeds", test: "a member that closes between a message and its turn restarts" },
+    },
+    {
+      id: "WB25",
+      title: "a clean close does not store the commit index",
+      find: 'if (code !== "failed" && started !== null) storeCommitIndex(started);',
+      replace: "",
+      caughtBy: { file: "runtime/process/restore-group", test: "a clean close stores the commit index, and a power loss" },
+    },
+  ]),
+];
