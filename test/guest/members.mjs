@@ -15,6 +15,8 @@ import { openStore } from "quorate";
 
 const GROUPS = 20;
 const PATIENCE = { timeoutMs: 60_000 };
+/** Every new cluster of replicas warns that it is empty. */
+const QUIET = { info() {}, warn() {}, error: console.error };
 const SECRET = "0123456789abcdef".repeat(4);
 
 const documents = defineMachine({
@@ -41,7 +43,14 @@ function staticOptions({ addresses, place, directory }) {
 
 /** @param {Place} place */
 function discoveryOptions({ addresses, place, directory }) {
-  return { directory, discover: addresses, expect: addresses.length, peerAddress: addresses[place], secret: SECRET };
+  return {
+    directory,
+    discover: addresses,
+    expect: addresses.length,
+    peerAddress: addresses[place],
+    secret: SECRET,
+    logger: QUIET,
+  };
 }
 
 /** @param {Node[]} nodes @param {number} bytes @returns {Pick<Member, "write" | "read">} */
@@ -86,7 +95,7 @@ export const KINDS = {
   store: {
     fill: 12_000,
     async open(place) {
-      const store = await openStore(discoveryOptions(place));
+      const store = await openStore({ ...discoveryOptions(place), metrics: true });
       return {
         write: (number, signal) => store.put(`documents/${number % 100}`, `${number}`.padEnd(100), { ...PATIENCE, signal }),
         read: (signal) => store.get("documents/0", { ...PATIENCE, signal }),

@@ -84,7 +84,7 @@ async function start(kind, load, heap) {
     ended.then(end, end);
     // The next request waits for the response, so a pause of the machine does not look like a burst of work.
     for (let at = performance.now(); !isOver; at = Math.max(at + REQUEST_INTERVAL_MS, performance.now())) {
-      await sleep(at - performance.now());
+      await sleep(Math.max(0, at - performance.now()));
       const [response] = await once(get({ host: "127.0.0.1", port, agent }), "response");
       await once(response.resume(), "end");
     }

@@ -26,6 +26,7 @@ import { GROUPS } from "./raft-groups.js";
 import { HEAP } from "./raft-heap.js";
 import { LEADERSHIP } from "./raft-leadership.js";
 import { LOG } from "./raft-log.js";
+import { LOG_BUDGET } from "./raft-log-budget.js";
 import { MACHINE } from "./raft-machine.js";
 import { MEMBERS } from "./raft-members.js";
 import { NODE } from "./raft-node.js";
@@ -73,6 +74,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...HEAP,
   ...LEADERSHIP,
   ...LOG,
+  ...LOG_BUDGET,
   ...MACHINE,
   ...MEMBERS,
   ...NODE,

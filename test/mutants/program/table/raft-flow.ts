@@ -190,8 +190,8 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "FL31",
       title: "the log is compacted while a follower receives a snapshot",
-      find: "if (allowance < 0) break;",
-      replace: "if (allowance !== 0) break;",
+      find: "if (left < 0) break;",
+      replace: "if (left !== 0) break;",
     },
   ]),
 ];

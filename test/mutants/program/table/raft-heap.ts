@@ -28,8 +28,8 @@ export const HEAP: readonly Mutant[] = [
     {
       id: "HP04",
       title: "a follower never campaigns again after it has dropped its state",
-      find: "core.suspendCampaigns(now, false)",
-      replace: "core.suspendCampaigns(now, true)",
+      find: "suspendCampaigns(false)",
+      replace: "suspendCampaigns(true)",
     },
     {
       id: "HP05",
@@ -66,6 +66,37 @@ export const HEAP: readonly Mutant[] = [
       title: "a migration does not count the copy that it has yet to decode",
       find: "reading.live + this.#remaining()",
       replace: "reading.live + 0 * this.#remaining()",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/platform/process/heap-gauge.ts", "platform/heap-gauge", [
+    {
+      id: "HP20",
+      title: "a collection that is reported late is measured with the garbage made since",
+      find: "<= MAX_DELAY_MS",
+      replace: "<= MAX_DELAY_MS * 1000",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/peers/peer-notes.ts", "runtime/heap", [
+    {
+      id: "HP21",
+      title: "a leader chooses a successor that has no state",
+      find: "this.#isSuspended ? 0 : group.options.priority",
+      replace: "group.options.priority",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "machine/initial-state", [
+    {
+      id: "HP22",
+      title: "a command is logged although the initial state is not stored",
+      find: "this.#applied.isPristine ? this.#versionFailure : null",
+      replace: "null as string | null",
+    },
+    {
+      id: "HP23",
+      title: "the heap budget abandons an initial state",
+      find: "(isPristine ? null :",
+      replace: "(isPristine && version < 0 ? null :",
+      caughtBy: { file: "runtime/heap" },
     },
   ]),
 ];

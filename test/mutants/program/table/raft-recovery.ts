@@ -389,7 +389,7 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK53",
       title: "a follower campaigns after it has dropped its state",
-      find: "driver.feed((core, now) => core.suspendCampaigns(now, true));",
+      find: "suspendCampaigns(true);",
       replace: "",
     },
     {

@@ -132,8 +132,8 @@ export const SNAPSHOT: readonly Mutant[] = [
     {
       id: "SN49",
       title: "the log on disk is compacted up to a received snapshot before its conflicting entries are removed",
-      find: "if (raft.isLogStartDurable) log.release(position);",
-      replace: "log.release(position);",
+      find: "if (!raft.isLogStartDurable) return;",
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/core/replication/log-append.ts", "core/changes", [

@@ -18,7 +18,10 @@ import { GroupHost, type HostedGroup } from "../process/group-host.js";
 import { runTask, type Task } from "../task.js";
 import { createNodeApi, membershipApi, promised } from "./node-api.js";
 
-/** Options for `openRaftHost`. Limits and timeouts apply to each group separately. `cluster` must be the same on every host. */
+/**
+ * Options for `openRaftHost`. Limits and timeouts apply to each group separately, but the groups also share one budget for their
+ * logs. `cluster` must be the same on every host.
+ */
 export interface RaftHostOptions<Machine extends StateMachine = StateMachine> extends Omit<RaftNodeOptions, "stateMachine"> {
   /**
    * Creates an empty state machine for a group. A group's name can be reused after the group is removed, but its `id` never is,
