@@ -52,6 +52,7 @@ async function report(message) {
 const chosen = kind === null ? undefined : (await import("./members.mjs")).KINDS[kind];
 const before = { ...(await retained()), ...sample() };
 member = (await chosen?.open(place)) ?? null;
+await member?.read(signal);
 let written = 0;
 const fill = async () => {
   while (written < (chosen?.fill ?? 0)) await member?.write(written++, new AbortController().signal);

@@ -16,7 +16,7 @@ import { openStore } from "quorate";
 const GROUPS = 20;
 const PATIENCE = { timeoutMs: 60_000 };
 /** Every new cluster of replicas warns that it is empty. */
-const QUIET = { info() {}, warn() {}, error: console.error };
+const QUIET = { debug() {}, info() {}, warn() {}, error: console.error };
 const SECRET = "0123456789abcdef".repeat(4);
 
 const documents = defineMachine({

@@ -1,6 +1,8 @@
 // What the application measures about its own process. Importing this file starts counting timers.
 import { getEventListeners } from "node:events";
 import { readdirSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import timersModule from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 const MIB = 2 ** 20;
@@ -13,7 +15,7 @@ const clear = (timer) => {
   timers.delete(timer);
   original.clearTimeout(timer);
 };
-Object.assign(globalThis, {
+const counting = {
   /** @param {(...args: unknown[]) => void} body @param {number} ms @param {unknown[]} args */
   setTimeout(body, ms, ...args) {
     const timer = original.setTimeout(() => {
@@ -31,7 +33,9 @@ Object.assign(globalThis, {
   },
   clearTimeout: clear,
   clearInterval: clear,
-});
+};
+for (const target of [globalThis, timersModule]) Object.assign(target, counting);
+syncBuiltinESMExports();
 
 /** The application passes this signal to every call, as it would its shutdown signal. */
 export const { signal } = new AbortController();
