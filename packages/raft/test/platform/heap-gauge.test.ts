@@ -1,17 +1,19 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import v8 from "node:v8";
 import vm from "node:vm";
 import { expect, onTestFinished, test } from "vitest";
 import { createHeapGauge, oldGenerationLimit } from "../../src/platform/process/heap-gauge.js";
 
+v8.setFlagsFromString("--expose-gc");
+const collect = vm.runInNewContext("gc");
+
 test("a major collection is measured, unless the thread has been blocked since", async () => {
-  v8.setFlagsFromString("--expose-gc");
-  const collect = vm.runInNewContext("gc");
   const gauge = createHeapGauge();
   onTestFinished(() => gauge.close());
   const afterCollection = async (blockMs: number) => {
     collect();
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blockMs);
+    gauge.read();
     await nextTurn();
     return gauge.read();
   };
@@ -19,6 +21,21 @@ test("a major collection is measured, unless the thread has been blocked since",
   expect(await afterCollection(100)).toMatchObject({ live: 0, collections: 0 });
   // A busy machine can delay any one notification.
   await expect.poll(async () => (await afterCollection(0))?.live, { timeout: 4000 }).toBeGreaterThan(2 ** 20);
+});
+
+test("a major collection is measured although the event loop sleeps before it reports it", async () => {
+  const gauge = createHeapGauge();
+  onTestFinished(() => gauge.close());
+  let measured = 0;
+  for (let round = 0; round < 10 && measured < 3; round += 1) {
+    await sleep(20);
+    const before = gauge.read()?.collections;
+    collect();
+    await sleep(150);
+    await nextTurn();
+    if (gauge.read()?.collections !== before) measured += 1;
+  }
+  expect(measured).toBe(3);
 });
 
 // The totals are those that Node.js 20, 24 and 26 report.

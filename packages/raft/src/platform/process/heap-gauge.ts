@@ -22,8 +22,8 @@ const MIB = 2 ** 20;
 const MAX_YOUNG_MIB = 192;
 const MAX_YOUNG_SHARE = 0.09;
 /**
- * Notifications wait for the event loop, and the old generation gathers new garbage meanwhile. A collection that is reported later
- * than this cannot be measured, and is ignored.
+ * Notifications wait for the event loop, and the old generation gathers new garbage meanwhile. A collection is ignored if the thread
+ * may have been busy for longer than this since it ended.
  */
 const MAX_DELAY_MS = 50;
 /**
@@ -45,11 +45,14 @@ export function createHeapGauge(): HeapGauge {
   let observesUntil: number | null = null;
   let live = 0;
   let collections = 0;
+  let loop = loopTimes();
   const measure = (entries: readonly PerformanceEntry[]): void => {
+    const before = loop;
+    loop = loopTimes();
     const major = entries.findLast(isMajor);
     if (major === undefined) return;
     const bytes = oldGenerationBytes();
-    const isPrompt = performance.now() - (major.startTime + major.duration) <= MAX_DELAY_MS;
+    const isPrompt = busyMsSince(major, before, loop) <= MAX_DELAY_MS;
     // Even a late figure is an upper bound.
     live = isPrompt ? bytes : Math.min(live, bytes);
     if (isPrompt) collections += 1;
@@ -73,6 +76,25 @@ export function createHeapGauge(): HeapGauge {
     },
     close: () => setObserving(false),
   };
+}
+
+interface LoopTimes {
+  readonly at: number;
+  /** The total time that the event loop has spent waiting. */
+  readonly idle: number;
+}
+
+function loopTimes(): LoopTimes {
+  return { at: performance.now(), idle: performance.eventLoopUtilization().idle };
+}
+
+/**
+ * An upper bound on the time that the thread has worked since a collection. A notification does not wake the event loop, so in a
+ * quiet process it is usually late, but no garbage has been made meanwhile.
+ */
+function busyMsSince({ startTime, duration }: PerformanceEntry, before: LoopTimes, now: LoopTimes): number {
+  const idleSince = now.idle - before.idle - Math.max(0, startTime - before.at);
+  return now.at - (startTime + duration) - Math.max(0, idleSince);
 }
 
 function isMajor({ detail }: PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail }): boolean {
