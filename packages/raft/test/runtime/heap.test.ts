@@ -1,5 +1,5 @@
 /** What a node does when its heap is nearly full. The readings are scripted; `npm run suite -- heap` uses real ones. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { watch } from "../../src/machine/api/watch.js";
 import { readTimedOut } from "../../src/runtime/group/outcomes.js";
@@ -125,6 +125,17 @@ test("a leader chooses a successor that has a state, and the preferred one again
   expect(successor()).toBe("b");
   resume();
   expect(successor()).toBe("c");
+});
+
+test("a changed priority is announced only on the connection that carries the acknowledgements", () => {
+  const { cluster, running } = behind(null);
+  cluster.run(2000);
+  const { peers } = cluster.node("c").host.hostProcess;
+  const { connected } = peers;
+  vi.spyOn(peers, "connected", "get").mockReturnValue([...connected.map((each) => ({ ...each, name: "spare" })), ...connected]);
+  const send = vi.spyOn(peers, "send");
+  running().snapshots.parts.suspendCampaigns(true);
+  expect(send.mock.calls.map(([name]) => name).sort()).toEqual(["a", "b"]);
 });
 
 test("a snapshot in progress releases the old state, and its caller gets the new one", () => {

@@ -83,6 +83,12 @@ export const HEAP: readonly Mutant[] = [
       find: "this.#isSuspended ? 0 : group.options.priority",
       replace: "group.options.priority",
     },
+    {
+      id: "HP24",
+      title: "a repeated log position can be overtaken by acknowledgements, and look like a rollback",
+      find: 'if (name === peers.connectionTo(member, "main"))',
+      replace: 'if (peers.connectionTo(member, "main") !== null)',
+    },
   ]),
   ...bugsIn("packages/raft/src/machine/versioned/leader.ts", "machine/initial-state", [
     {
