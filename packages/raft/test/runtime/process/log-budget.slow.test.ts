@@ -1,5 +1,5 @@
 /** The groups of a host share one budget for their logs, which must not cost a follower a transfer that matters. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { submitTransfer } from "../../../src/runtime/group/requests.js";
 import type { RaftHostOptions } from "../../../src/runtime/index.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
@@ -45,6 +45,14 @@ class Large extends Ledger {
   override restore(chunk: Uint8Array): void {
     if (chunk.some((byte) => byte !== 0)) super.restore(chunk);
   }
+}
+
+class OnDisk extends Ledger {
+  readonly durable = storageOn(
+    new StateMachineDisk(),
+    { chunks: () => [], fill() {}, beginRestore() {} },
+    { later: (_delay, body) => body(), syncMicros: 0 },
+  );
 }
 
 test("every host stays within the budget, and no follower needs a snapshot", () => {
@@ -119,18 +127,23 @@ test("a connected follower keeps the entries that it lacks, and the leader frees
 });
 
 test("an on-disk group syncs early, and keeps its trailing entries", () => {
-  class OnDisk extends Ledger {
-    readonly durable = storageOn(
-      new StateMachineDisk(),
-      { chunks: () => [], fill() {}, beginRestore() {} },
-      { later: (_delay, body) => body(), syncMicros: 0 },
-    );
-  }
   const { write, logBytes } = hosts(["a"], { stateMachine: () => new OnDisk(), trailingEntries: 5 });
   write(20);
   const trailingBytes = GROUPS.length * 5 * COMMAND_BYTES;
   expect(logBytes("a")).toBeGreaterThan(trailingBytes);
   expect(logBytes("a")).toBeLessThan(BUDGET + trailingBytes);
+});
+
+test("an on-disk group releases the entries that it has compacted while its log was being rewritten", () => {
+  const { world, write } = hosts(["a"], { stateMachine: () => new OnDisk(), trailingEntries: 0 });
+  const groups = GROUPS.map((group) => world.node("a", group).running ?? expect.unreachable());
+  const unreleasedBytes = (): number => groups.reduce((sum, { snapshots }) => sum + snapshots.freeing.unreleasedBytes, 0);
+  const rewrites = groups.map(({ raft }) => vi.spyOn(raft, "isLogStartDurable", "get").mockReturnValue(false));
+  write(20);
+  expect(unreleasedBytes()).toBeGreaterThan(BUDGET);
+  for (const rewrite of rewrites) rewrite.mockRestore();
+  world.run(1000);
+  expect(unreleasedBytes()).toBeLessThanOrEqual(BUDGET);
 });
 
 test("a host that cannot write snapshots retries rarely, and returns to its budget", () => {

@@ -110,10 +110,15 @@ export class LogFreeing {
 
   /** Releases those entries, for which it may copy the newest snapshot. Returns false, and does not call `done`, during a copy. */
   releaseCompacted(done: (hasFailed: boolean) => void): boolean {
+    const { raft, runner } = this.#work.parts;
     if (this.#securing !== null) return false;
-    this.#secure(this.#work.parts.raft.logStart.index, (older) =>
-      older === null ? done(true) : this.#compact(() => done(false)),
-    );
+    if (runner.durable === null) {
+      this.#secure(raft.logStart.index, (older) => (older === null ? done(true) : this.#compact(() => done(false))));
+    } else {
+      // An on-disk state machine's storage covers all compacted entries, and it may have no file at all.
+      this.release(raft.logStart);
+      done(false);
+    }
     return true;
   }
 
