@@ -79,6 +79,8 @@ export class RandomHosts {
         trailingEntries: this.#below(10),
         leases: this.#below(3) === 0,
         idleHeartbeatMs: this.#below(4) === 0 ? 0 : 10_000,
+        // The default log budget is never reached, but a few commands exceed this one.
+        ...(seed % 3 === 0 && { snapshotLogBytes: 4096, maxTrailingBytes: 1024 }),
       },
       happened: (host, { group }, event) => {
         if (event.type === "quiescent") this.counters.rests += 1;
