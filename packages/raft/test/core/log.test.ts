@@ -107,6 +107,6 @@ test("compacted entries leave memory, although later ones were packed with them"
   log.compactTo(390);
   // A weak reference keeps its target until the end of the turn.
   await new Promise(setImmediate);
-  vm.runInNewContext("gc")();
+  (vm.runInNewContext("gc") as () => void)();
   expect(buffers.filter((buffer) => buffer.deref() !== undefined)).toHaveLength(log.lastIndex - 390);
 });

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { createHeapGauge, oldGenerationLimit } from "../../src/platform/process/heap-gauge.js";
 
 v8.setFlagsFromString("--expose-gc");
-const collect = vm.runInNewContext("gc");
+const collect = vm.runInNewContext("gc") as () => void;
 
 test("a major collection is measured, unless the thread has been blocked since", async () => {
   const gauge = createHeapGauge();

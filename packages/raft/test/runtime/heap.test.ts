@@ -306,7 +306,7 @@ test("a new cluster stores its initial state however full the heap is", () => {
   const cluster = new VirtualNodes(["a"], { segmentBytes: 2 ** 23 }, () => ({ stateMachine: definition as never }));
   const node = cluster.node("a");
   cluster.kill("a");
-  node.heap = { read: () => heapOf(2.5, 0, 0, 4), close: () => undefined };
+  node.heap = { read: () => heapOf(1.5, 0, 0, 2), close: () => undefined };
   cluster.start("a");
   cluster.run(3000);
   expect(node.host.status()).toMatchObject({ machine: { stateVersion: 1 }, warnings: [] });
