@@ -15,6 +15,7 @@ process.on("warning", ({ name, message }) => name === "MaxListenersExceededWarni
 /** @type {import("./members.mjs").Member | null} */
 let member = null;
 let requests = 0;
+const health = { passed: 0, failed: 0 };
 const rows = Array.from({ length: 20_000 }, (_, id) => ({ id, name: `customer ${id}`, total: id * 1.5 }));
 
 /** Makes about 10 MB of short-lived garbage. */
@@ -29,7 +30,7 @@ function render() {
 
 async function serve() {
   requests += 1;
-  if (requests % 10 === 0) await member?.health();
+  if (requests % 10 === 0) health[member?.isHealthy() === false ? "failed" : "passed"] += 1;
   if (requests % 100 === 0) await member?.metrics();
   if (isLoaded) await Promise.all([member?.write(requests, signal), member?.read(signal)]);
   return String(render());
@@ -75,7 +76,7 @@ await member?.close();
 member = null;
 const closed = { ...(await retained()), ...sample() };
 server.close();
-const measurements = { before, early, samples, late, closed, requests, problems };
+const measurements = { before, early, samples, late, closed, health, problems };
 /** @typedef {typeof measurements} Measurements */
 // The process must now exit by itself.
 process.send?.(measurements, () => process.disconnect());

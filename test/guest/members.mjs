@@ -6,7 +6,7 @@ import { openStore } from "quorate";
  * @typedef {object} Member
  * @property {(number: number, signal: AbortSignal) => Promise<unknown>} write overwrites one of a hundred keys
  * @property {(signal: AbortSignal) => Promise<unknown>} read
- * @property {() => unknown} health
+ * @property {() => boolean} isHealthy
  * @property {() => unknown} metrics
  * @property {() => Promise<unknown>} close
  * @typedef {{ addresses: string[], place: number, directory: string }} Place
@@ -72,7 +72,12 @@ export const KINDS = {
     fill: 12_000,
     async open(place) {
       const node = await openRaftNode(staticOptions(place));
-      return { ...callsOn([node], 100), health: () => node.status(), metrics: () => node.metrics(), close: () => node.close() };
+      return {
+        ...callsOn([node], 100),
+        isHealthy: () => node.status().leader !== null,
+        metrics: () => node.metrics(),
+        close: () => node.close(),
+      };
     },
   },
   host: {
@@ -81,7 +86,12 @@ export const KINDS = {
       const host = await openRaftHost(staticOptions(place));
       const names = Array.from({ length: GROUPS }, (_, number) => `tenant-${number}`);
       const nodes = await Promise.all(names.map((name) => host.createGroup(name, PATIENCE)));
-      return { ...callsOn(nodes, 16_000), health: () => host.status(), metrics: () => host.metrics(), close: () => host.close() };
+      return {
+        ...callsOn(nodes, 16_000),
+        isHealthy: () => nodes.every((node) => node.status().leader !== null),
+        metrics: () => host.metrics(),
+        close: () => host.close(),
+      };
     },
   },
   replica: {
@@ -89,7 +99,12 @@ export const KINDS = {
     async open(place) {
       const replica = await openReplica({ ...discoveryOptions(place), stateMachine: documents });
       const calls = callsOn([await replica.ready], 100);
-      return { ...calls, health: () => replica.status(), metrics: () => replica.metrics(), close: () => replica.close() };
+      return {
+        ...calls,
+        isHealthy: () => replica.status().ready,
+        metrics: () => replica.metrics(),
+        close: () => replica.close(),
+      };
     },
   },
   store: {
@@ -99,7 +114,7 @@ export const KINDS = {
       return {
         write: (number, signal) => store.put(`documents/${number % 100}`, `${number}`.padEnd(100), { ...PATIENCE, signal }),
         read: (signal) => store.get("documents/0", { ...PATIENCE, signal }),
-        health: () => store.readiness(),
+        isHealthy: () => store.readiness().ready,
         metrics: () => store.metrics(),
         close: () => store.close(),
       };

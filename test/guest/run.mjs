@@ -62,17 +62,18 @@ async function start(kind, load, heap) {
       phase,
       sleep(ms, null, { ref: false }).then(() => Promise.reject(new Error(`${name}: no ${what} in ${ms} ms`))),
     ]);
-  /** @param {number} [ms] */
+  /** @param {number} [ms] @returns {Promise<unknown>} */
   const nextReport = async (ms) => {
     const crashed = exited.then((status) =>
       Promise.reject(new Error(`${name}: the application exited with ${status.join(" ")}`)),
     );
-    return (await within(Promise.race([once(child, "message"), crashed]), "report", ms))[0];
+    return await within(Promise.race([new Promise((resolve) => child.once("message", resolve)), crashed]), "report", ms);
   };
-  const opening = kind === null ? [] : [1, 2].map((place) => KINDS[kind]?.open(placeOf(place)));
-  const [{ port }, ...peers] = await Promise.all([nextReport(), ...opening]);
+  const chosenKind = KINDS[kind ?? ""];
+  const opening = chosenKind === undefined ? [] : [1, 2].map((place) => chosenKind.open(placeOf(place)));
+  const [ready, peers] = await Promise.all([nextReport(), Promise.all(opening)]);
+  const { port } = /** @type {{ port: number }} */ (ready);
 
-  /** @returns {Promise<import("./application.mjs").Measurements>} */
   async function measure() {
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     const ended = nextReport(seconds * 1000 + PHASE_MS);
@@ -85,15 +86,16 @@ async function start(kind, load, heap) {
     // The next request waits for the response, so a pause of the machine does not look like a burst of work.
     for (let at = performance.now(); !isOver; at = Math.max(at + REQUEST_INTERVAL_MS, performance.now())) {
       await sleep(Math.max(0, at - performance.now()));
-      const [response] = await once(get({ host: "127.0.0.1", port, agent }), "response");
-      await once(response.resume(), "end");
+      await new Promise((resolve, reject) => {
+        get({ host: "127.0.0.1", port, agent }, (response) => response.resume().once("end", resolve)).once("error", reject);
+      });
     }
     await ended;
     child.send("close");
-    const measurements = await nextReport();
+    const measurements = /** @type {import("./application.mjs").Measurements} */ (await nextReport());
     await within(exited, "exit after close", 30_000);
     agent.destroy();
-    await Promise.all(peers.map((peer) => peer?.close()));
+    await Promise.all(peers.map((peer) => peer.close()));
     rmSync(folder, { recursive: true });
     return measurements;
   }

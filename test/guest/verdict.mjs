@@ -40,7 +40,7 @@ function exceeded(what, limits, from, to) {
 }
 
 /** Returns the figures for the table, and the failed checks. @param {Measurements} run @param {Measurements} alone @param {boolean} hasFullLog */
-export function judge({ before, early, samples, late, closed, problems }, alone, hasFullLog) {
+export function judge({ before, early, samples, late, closed, health, problems }, alone, hasFullLog) {
   const [whole, base] = [summarize(samples), summarize(alone.samples)];
   const half = Math.floor(samples.length / 2);
   const first = { ...summarize(samples.slice(0, half)), ...early };
@@ -48,6 +48,8 @@ export function judge({ before, early, samples, late, closed, problems }, alone,
   const maxAdded = { ...MAX_ADDED, residentMib: MAX_ADDED.residentMib + (hasFullLog ? FULL_LOG_MIB : 0) };
   const failures = [
     ...new Set(problems),
+    // A busy machine may cause an election.
+    ...(health.passed > 10 * health.failed ? [] : [`${health.failed} health checks failed, and ${health.passed} passed`]),
     ...exceeded("exceeds the application alone", maxAdded, base, whole),
     ...exceeded("keeps growing", MAX_GROWTH, first, second),
     ...exceeded("is not given back", MAX_LEFT, before, closed),
