@@ -194,6 +194,12 @@ test.each([
   expect([read().count, restores.findIndex(({ isDropped }) => isDropped)]).toEqual([3, chunks - 1]);
 });
 
+test("the old state goes early if the snapshot cannot fit, although the heap does not grow yet", () => {
+  const { cluster, read, restores } = behind(heapOf(7.5, 7.5, 1, 10));
+  cluster.run(2000);
+  expect([read().count, restores.findIndex(({ isDropped }) => isDropped)]).toEqual([3, 7]);
+});
+
 test("a machine with keepDuringRestore is never dropped", () => {
   const { cluster, read, restores } = behind(FULL, 12, true);
   cluster.run(2000);

@@ -28,9 +28,21 @@ export function isNearlyFull({ live, limit }: HeapReading, wasNearlyFull: boolea
   return live >= (wasNearlyFull ? WARN_UNTIL : WARN_FROM) * limit;
 }
 
-/** Whether a restore needs the old state's memory. Of its `bytes` so far, `unmeasured` came after the last major collection. */
-export function mustDropState({ used, live, limit }: HeapReading, bytes: number, unmeasured: number): boolean {
-  return bytes * MAX_EXPANSION > NEGLIGIBLE * limit && Math.min(used, live + unmeasured * MAX_EXPANSION) > TIGHT * limit;
+export interface RestoreProgress {
+  /** The live data when the restore began. */
+  readonly liveBefore: number;
+  /** The snapshot's bytes so far, and how many of them came after the last major collection. */
+  readonly bytes: number;
+  readonly unmeasured: number;
+}
+
+/**
+ * Whether a restore needs the old state's memory. A machine that decodes everything at the end shows no growth, so the snapshot's size
+ * counts too. Dropping the state only then would be too late, because a collection that is already running still keeps it.
+ */
+export function mustDropState({ used, live, limit }: HeapReading, { liveBefore, bytes, unmeasured }: RestoreProgress): boolean {
+  const needed = Math.max(liveBefore + bytes, Math.min(used, live + unmeasured * MAX_EXPANSION));
+  return bytes * MAX_EXPANSION > NEGLIGIBLE * limit && needed > TIGHT * limit;
 }
 
 /** What is known of the heap that a migration will take, in bytes. */

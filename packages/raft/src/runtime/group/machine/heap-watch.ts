@@ -43,13 +43,14 @@ export class HeapWatch {
   /** Returns a function that takes the length of a restore's next chunk, and says whether the old state must go first. */
   followRestore(): (chunkBytes: number) => boolean {
     let [bytes, unmeasured, collections] = [0, 0, 0];
+    const liveBefore = this.read()?.live ?? 0;
     return (chunkBytes) => {
       const reading = this.read();
       if (reading === null) return false;
       bytes += chunkBytes;
       unmeasured = chunkBytes + (reading.collections === collections ? unmeasured : 0);
       collections = reading.collections;
-      return mustDropState(reading, bytes, unmeasured);
+      return mustDropState(reading, { liveBefore, bytes, unmeasured });
     };
   }
 
