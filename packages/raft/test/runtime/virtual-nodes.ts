@@ -37,6 +37,8 @@ export type Settled = { readonly error: RaftError | null; readonly result: Propo
 
 export class VirtualNodes extends VirtualWorld<VirtualNode> {
   readonly nodes: readonly VirtualNode[] = this.processes;
+  /** Overrides the derived cluster ID in later starts. */
+  clusterId: string | undefined;
   readonly #options: Partial<RaftNodeOptions<Tally>>;
   readonly #each: (name: string) => Partial<RaftNodeOptions<Tally>>;
 
@@ -67,7 +69,8 @@ export class VirtualNodes extends VirtualWorld<VirtualNode> {
       ...this.#options,
       ...this.#each(name),
     };
-    node.host = new NodeHost<Tally>(checkNodeOptions(options), this.boot(node), options.stateMachine);
+    const checked = { ...checkNodeOptions(options), clusterId: this.clusterId };
+    node.host = new NodeHost<Tally>(checked, this.boot(node), options.stateMachine);
     node.host.onEvent = (event) => node.events.push(event);
     node.host.open(() => undefined);
   }

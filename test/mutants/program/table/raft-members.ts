@@ -111,6 +111,20 @@ export const MEMBERS: readonly Mutant[] = [
       find: "storage.joined || ",
       replace: "",
     },
+    {
+      id: "MB60",
+      title: "an initial member that is started with join forgets the initial configuration",
+      find: "storage.joined || (!isInitial",
+      replace: "storage.joined || this.options.join || (!isInitial",
+      caughtBy: { file: "runtime/join" },
+    },
+    {
+      id: "MB61",
+      title: "a member that is started with join and a partial list of members takes that list for the initial configuration",
+      find: "hasSameNames(cluster, [{ name: id }, ...storage.founders])",
+      replace: "hasSameNames(cluster, cluster) && cluster.length > 0",
+      caughtBy: { file: "runtime/join" },
+    },
   ]),
   ...bugsIn("packages/raft/src/runtime/process/data-directory.ts", "runtime/strangers", [
     {

@@ -121,8 +121,14 @@ export const SERVER_OPTIONS = {
     target: "node",
     help: "the address at which peers reach this node, if the node is not in --cluster or has moved",
   }),
-  /** If true, the member waits to be added to an existing cluster. Defaults to true if `name` is not listed in `cluster`. */
-  join: option(boolean, { target: "node", help: "join an existing cluster: wait to be added with quorate member add" }),
+  /**
+   * If true, a member with an empty directory waits to be added to an existing cluster. It does not affect a member that has data.
+   * Defaults to true if `name` is not listed in `cluster`.
+   */
+  join: option(boolean, {
+    target: "node",
+    help: "never bootstrap a cluster: with an empty directory, wait to be added with quorate member add",
+  }),
   /** Part of the cluster ID, so that two clusters with the same member names never talk to each other. Default "". */
   clusterToken: option(text("text"), {
     target: "node",

@@ -64,8 +64,9 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    */
   readonly address?: string;
   /**
-   * If true, the node does not bootstrap a cluster, and waits to be added with `membership.add`. Defaults to true if `id` is not
-   * listed in `cluster`. Set it explicitly when an initial member that lost its disk and was removed rejoins under its old name.
+   * If true, a node with an empty directory does not bootstrap a cluster, and waits to be added with `membership.add`. It does
+   * not affect a member that has data, so you can leave it on after the first start. Defaults to true if `id` is not listed in
+   * `cluster`. The only entry in `cluster` needs it once there are other voters, or it bootstraps again if it loses its disk.
    */
   readonly join?: boolean;
   /**

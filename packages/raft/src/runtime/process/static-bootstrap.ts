@@ -95,6 +95,11 @@ function textOf(records: readonly FounderRecord[]): string {
   return JSON.stringify(records.map(({ name, incarnation }) => memberId(name, incarnation)));
 }
 
+/** Whether two lists of distinct members have the same names. */
+export function hasSameNames(one: readonly { readonly name: string }[], other: readonly { readonly name: string }[]): boolean {
+  return one.length === other.length && one.every(({ name }) => other.some((each) => each.name === name));
+}
+
 /** Configuration 0: all initial members vote. Null while one of them is not recorded. */
 export function bootstrapConfiguration(
   initialMembers: readonly Founder[],
