@@ -28,6 +28,8 @@ export interface OpenExtras {
   readonly wrapPorts?: (ports: Ports) => Ports;
   /** @internal Declares that `wrapPorts` never uses a buffer after passing it on, so that large buffers can be freed early. */
   readonly keepsNoBuffers?: boolean;
+  /** @internal Receives the warnings about options that put data at risk, if there is no logger. Defaults to a process warning. */
+  readonly onHazard?: (message: string) => void;
   /**
    * For `openRaftNode`: the cluster ID from `inspectDirectory` or `askClusterId`, if the initial members or the token are no longer
    * known. `cluster` then only needs to list some current members for a node that joins.
@@ -62,7 +64,7 @@ export async function openRaftNode<Machine extends StateMachine>(
       () => portsOf(own, extras),
       (error, node) => {
         if (error !== null || node === null) return refused(error ?? new Error("the node could not be opened"));
-        logNode(node, writerOf(options.logger));
+        logNode(node, writerOf(options.logger), extras.onHazard);
         opened(createNodeApi(node));
       },
       extras.clusterId,

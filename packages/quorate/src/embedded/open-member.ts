@@ -24,6 +24,8 @@ export async function openMember(options: MemberOptions, log: Log): Promise<Quor
       hasLocalSocket: true,
       metrics: options.metrics ?? clientPort,
       warn: log.warn,
+      // A logger gets hazards with the other events.
+      onHazard: log.logger === null ? log.warn : () => undefined,
       discoveryLog: discoveryLogOf(log),
     };
     const isAlone = options.cluster === undefined && options.discover === undefined;
@@ -92,7 +94,7 @@ function explainClusterMismatch(error: StoreError, options: MemberOptions): Stor
   const members = typeof cluster === "string" ? parseCluster(cluster) : cluster;
   const address = members.find((member) => member.name === name)?.address ?? "10.0.0.1:2380";
   return refuse(
-    `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}" in every process; in the new ones, also pass join: true, name and peerAddress, and then add them with store.node.membership.add`,
+    `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}" and join: true in every process; in the new ones, also pass name and peerAddress, and then add them with store.node.membership.add`,
   );
 }
 

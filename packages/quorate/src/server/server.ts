@@ -299,7 +299,7 @@ async function openMember(setup: Setup, { services, leaders, metrics, consoles, 
   const log = extras.discoveryLog ?? ((level, message) => void (level !== "info" && warn(message)));
   try {
     return await (discover === undefined
-      ? openStaticMember(common, { ...extras, wrapPorts, keepsNoBuffers })
+      ? openStaticMember(common, { onHazard: warn, ...extras, wrapPorts, keepsNoBuffers })
       : openDiscoveredMember({ ...common, discover }, { wrapPorts, keepsNoBuffers, log }));
   } catch (error) {
     guard.stop();

@@ -50,6 +50,8 @@ function isCut(peer: string, ask: (at: number) => boolean): boolean {
 async function serve(): Promise<void> {
   const server = await openServer(options, {
     metrics: false,
+    // The test cluster chooses the options, so the test could not follow a warning about them.
+    onHazard: () => undefined,
     wrapPorts: (ports) =>
       testPorts(ports, {
         isCutTo: (peer) => isCut(peer, (at) => control.isCut(ownIndex, at)),

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CertificateFolder, freePorts, hasOpenssl, until } from "@quorate/test-support";
 import { connect, openStore, type StoreError, type StoreOptions, text } from "quorate";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { collectWarnings } from "./warnings.js";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-open-"));
@@ -52,13 +52,13 @@ test("other processes can join a store that started alone", async () => {
   const initialMembers = `a=127.0.0.1:${first},b=127.0.0.1:${second}`;
   await expect(openStore({ ...SINGLE_MEMBER_TIMEOUTS, directory, cluster: initialMembers })).rejects.toMatchObject({
     code: "dataDirectory",
-    message: expect.stringContaining(
-      `pass cluster: "a=127.0.0.1:${first}" in every process; in the new ones, also pass join: true`,
-    ),
+    message: expect.stringContaining(`pass cluster: "a=127.0.0.1:${first}" and join: true in every process`),
   });
 
   const cluster = `a=127.0.0.1:${first}`;
   const peerAddress = `127.0.0.1:${second}`;
+  const warnings = vi.spyOn(process, "emitWarning").mockReturnValue();
+  onTestFinished(() => warnings.mockRestore());
   const a = await openStore({ ...SINGLE_MEMBER_TIMEOUTS, directory, cluster });
   const joining = openStore({
     ...SINGLE_MEMBER_TIMEOUTS,
@@ -72,6 +72,8 @@ test("other processes can join a store that started alone", async () => {
   const b = await joining;
   expect(await b.get("greeting")).toBe("hello");
   expect(await b.put("greeting", "hello both")).toBeGreaterThan(token);
+  // Even a program without a logger hears that the first process lacks join.
+  expect(warnings.mock.calls.filter(([message]) => String(message).includes("join: true"))).toHaveLength(1);
   await Promise.all([a.close(), b.close()]);
 
   await expect(openStore({ directory })).rejects.toMatchObject({

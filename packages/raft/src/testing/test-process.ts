@@ -29,7 +29,7 @@ export class TestProcess {
   #resolveEnded = (): void => undefined;
 
   constructor(run: Run, options: RaftNodeOptions, disk: VirtualDisk) {
-    const checked = checkNodeOptions(options);
+    const checked = { ...checkNodeOptions(options), keepsDisk: true };
     const { time, call } = run;
     const clock = Object.assign(new VirtualClock(time.scheduler), {
       stopwatch: TEST_STOPWATCH,

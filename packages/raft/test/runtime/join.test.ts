@@ -1,4 +1,4 @@
-/** `join` only forbids bootstrapping an empty directory, so it can stay on. */
+/** `join` only forbids bootstrapping an empty directory, so it can stay on. A member that needs it says so. */
 import { expect, test } from "vitest";
 import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
 import { submitChange } from "../../src/runtime/group/requests.js";
@@ -76,4 +76,39 @@ test("a sole initial member with join does not bootstrap after it has lost its d
   cluster.change({ add: members("a") }, "b");
   cluster.write();
   expect(cluster.status("a").voters).toEqual(["a", "b", "c"]);
+});
+
+test("a sole initial member warns while there are other voters and it lacks join, also after a restart or a replacement", () => {
+  const cluster = new Cluster("abc", "a");
+  const expectWarning = (count: number): void => {
+    const { warnings, obstacles } = cluster.status("a");
+    expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^a is the only initial member.* join: true/)));
+    expect(obstacles).toEqual([]);
+    expect(cluster.node("a").events.filter(({ type }) => type === "warning")).toHaveLength(count);
+  };
+  cluster.change({ addLearners: members("b") });
+  expectWarning(0);
+  cluster.change({ promote: ["b"], add: members("c") });
+  expectWarning(1);
+  expect([cluster.status("b").warnings, cluster.status("c").warnings]).toEqual([[], []]);
+  cluster.restart("a", {});
+  expectWarning(1);
+  cluster.restart("a", { join: true });
+  expectWarning(0);
+
+  cluster.kill("a");
+  cluster.node("a").virtualDisk.wipe();
+  cluster.change({ remove: ["a"] }, "b");
+  cluster.restart("a", { join: true });
+  cluster.change({ add: members("a") }, "b");
+  cluster.restart("a", {});
+  expectWarning(1);
+  cluster.change({ remove: ["b", "c"] });
+  expect(cluster.status("a").warnings).toEqual([]);
+});
+
+test("one of several initial members does not warn", () => {
+  const cluster = new Cluster("abc", "ab");
+  cluster.change({ add: members("c") });
+  expect(cluster.status("a").warnings).toEqual([]);
 });

@@ -126,6 +126,21 @@ export const MEMBERS: readonly Mutant[] = [
       caughtBy: { file: "runtime/join" },
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/status/hazards.ts", "runtime/join", [
+    {
+      id: "MB62",
+      title: "a sole initial member that would bootstrap again after the loss of its disk does not warn",
+      find: "options.cluster.length !== 1",
+      replace: "options.cluster.length !== 0",
+    },
+    {
+      id: "MB63",
+      title: "a snapshot is restored into the live state without a warning",
+      find: "user.running.runner.machine !== machine",
+      replace: "user === this.#group",
+      caughtBy: { file: "runtime/machine-factory" },
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/process/data-directory.ts", "runtime/strangers", [
     {
       id: "MB44",

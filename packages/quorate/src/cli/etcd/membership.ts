@@ -43,9 +43,15 @@ type StartRecord = z.infer<typeof recordSchema>;
 
 export async function findMembership(given: GivenFlags, settings: EtcdSettings): Promise<Membership> {
   const { directory } = settings.options;
-  if (hasIdentity(directory)) return restarted(given, settings, await inspectDirectory(directory));
-  const { own, members } = initialCluster(given, settings.name, settings.peer);
   const isJoining = given.text("initial-cluster-state") === "existing";
+  if (hasIdentity(directory)) {
+    const found = await inspectDirectory(directory);
+    const membership = await restarted(given, settings, found);
+    // The flag keeps a sole initial member from bootstrapping again after the loss of its disk, so its node need not warn of that.
+    const isSole = membership.cluster.length === 1 && found.hardState.currentTerm > 0;
+    return { ...membership, join: membership.join || (isSole && isJoining) };
+  }
+  const { own, members } = initialCluster(given, settings.name, settings.peer);
   const others = members.filter((member) => member !== own);
   const clusterId = isJoining ? await askPeers(others, settings) : derivedId(given, members);
   return { name: own.name, peerAddress: own.address, listedAddress: own.address, cluster: members, join: isJoining, clusterId };

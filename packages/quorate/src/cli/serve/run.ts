@@ -27,7 +27,11 @@ export interface RunningServer {
 /** `warn` gets warnings that are not events of the node. */
 export type OpenServer = (
   settings: ServeSettings,
-  extras: { readonly warn: (message: string) => void; readonly discoveryLog: ReplicaExtras["log"] },
+  extras: {
+    readonly warn: (message: string) => void;
+    readonly discoveryLog: ReplicaExtras["log"];
+    readonly onHazard: () => void;
+  },
 ) => Promise<RunningServer>;
 
 /** What `serve` needs from its own process. */
@@ -80,6 +84,8 @@ export async function serve(
   const server = await open(settings, {
     warn: (text) => report({ level: "warning", text }),
     discoveryLog: (level, text) => report({ level: level === "warn" ? "warning" : level, text }),
+    // Hazards are events too, which are logged below.
+    onHazard: () => undefined,
   });
   print({ level: "info", text: greeting(settings) });
   if (settings.console !== undefined)

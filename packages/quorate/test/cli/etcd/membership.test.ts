@@ -141,3 +141,15 @@ test("a directory of a cluster with leader leases is refused", async () => {
   await server.close();
   await expect(membershipOf({ name: "a", "data-dir": directory })).rejects.toThrow("quorate serve --leases");
 });
+
+test("a sole initial member has join once its cluster state is existing, and then refuses an empty directory", async () => {
+  const directory = processes.folder();
+  await (await open({ name: "a", cluster: [{ name: "a", address: a }], directory })).close();
+  const values = { name: "a", "initial-cluster": `a=http://${a}`, "initial-advertise-peer-urls": `http://${a}` };
+  const existing = { ...values, "initial-cluster-state": "existing" };
+  expect((await membershipOf({ ...values, "data-dir": directory })).membership.join).toBe(false);
+  const { name, cluster, join, clusterId } = (await membershipOf({ ...existing, "data-dir": directory })).membership;
+  expect(join).toBe(true);
+  expect((await open({ name, cluster, join, directory }, clusterId)).node.status().voters).toEqual(["a"]);
+  await expect(membershipOf(existing)).rejects.toThrow("lists no other member");
+});

@@ -57,10 +57,23 @@ function warnOfDivergence(event: NodeEvent, group?: string): void {
   if (event.type === "diverged") warn(`${group === undefined ? "" : `in group ${group}, `}${describeDivergence(event)}`);
 }
 
-/** Logs the events of an open node until it stops. */
-export function logNode(node: Group, write: WriteLog | null): EventLog | null {
+/** Returns a function that reports a node's hazards, each only once, even if all groups of a host have it. */
+function hazardReporter(report: (message: string) => void): (node: Group | undefined) => void {
+  const reported = new Set<string>();
+  return (node) => {
+    for (const message of node?.hazards.warnings ?? []) {
+      if (!reported.has(message)) report(message);
+      reported.add(message);
+    }
+  };
+}
+
+/** Logs the events of an open node until it stops. Without a logger, `onHazard` gets the warnings that put data at risk. */
+export function logNode(node: Group, write: WriteLog | null, onHazard = warn): EventLog | null {
   if (write === null) {
-    node.onEvent = warnOfDivergence;
+    const reportHazards = hazardReporter(onHazard);
+    reportHazards(node);
+    node.onEvent = (event) => (event.type === "warning" ? reportHazards(node) : warnOfDivergence(event));
     return null;
   }
   const log = new EventLog(write, node.status());
@@ -72,7 +85,14 @@ export function logNode(node: Group, write: WriteLog | null): EventLog | null {
 /** Logs the events of an open host and of its groups. */
 export function logHost(host: GroupHost<StateMachine>, write: WriteLog | null): void {
   const log = logNode(host.root, write);
+  if (log === null) {
+    const reportHazards = hazardReporter(warn);
+    for (const { node } of host.groups) reportHazards(node);
+    host.onGroupEvent = ({ name }, event) =>
+      event.type === "warning" ? reportHazards(host.find(name)?.node) : warnOfDivergence(event, name);
+    return;
+  }
   for (const { record, node } of host.groups)
-    for (const message of node.status().warnings) log?.log({ type: "warning", message }, record.name);
-  host.onGroupEvent = ({ name }, event) => (log === null ? warnOfDivergence(event, name) : log.log(event, name));
+    for (const message of node.status().warnings) log.log({ type: "warning", message }, record.name);
+  host.onGroupEvent = ({ name }, event) => log.log(event, name);
 }

@@ -383,8 +383,8 @@ export interface NodeStatus {
    */
   readonly recovering: string | null;
   /**
-   * Messages for the operator: all `obstacles` and `divergences`, and any problems found at startup, such as a discarded torn
-   * write or a damaged snapshot.
+   * Messages for the operator: all `obstacles` and `divergences`, options that put data at risk, and any problems found at
+   * startup, such as a discarded torn write or a damaged snapshot.
    */
   readonly warnings: readonly string[];
   /**

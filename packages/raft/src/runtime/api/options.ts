@@ -53,6 +53,8 @@ export interface NodeOptions extends NumberOptions {
   readonly discovered?: DiscoveredCluster;
   /** Replaces the cluster ID that is derived from `cluster` and `clusterToken`. 32 hexadecimal digits. */
   readonly clusterId?: string | undefined;
+  /** Set in a test cluster, whose nodes cannot lose their disks. */
+  readonly keepsDisk?: boolean;
 }
 
 /** The identity that discovery gives a node. */

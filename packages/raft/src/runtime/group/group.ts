@@ -33,6 +33,7 @@ import { Proposals } from "./proposals/proposals.js";
 import { Reads } from "./reads.js";
 import { type BackupSource, openBackup } from "./snapshots/online-backup.js";
 import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
+import { Hazards } from "./status/hazards.js";
 import { EventCounts } from "./status/metrics.js";
 import { Readiness } from "./status/readiness.js";
 import { recoveringIn, statusOf } from "./status/status.js";
@@ -52,6 +53,8 @@ const REACHES_OTHERS: ReadonlySet<NodeEvent["type"]> = new Set([
 ]);
 /** Events that may complete a membership change, or make its next step due. */
 const CONCERNS_MEMBERS: ReadonlySet<NodeEvent["type"]> = new Set([...REACHES_OTHERS, "leaderChanged", "catchUpRound"]);
+/** Events after which a hazard may have to be reported or withdrawn. */
+const CONCERNS_HAZARDS: ReadonlySet<NodeEvent["type"]> = new Set(["leaderChanged", "configurationChanged", "snapshotRestored"]);
 
 /** The process that hosts a group. Only the group itself may ask it to begin or end the group. */
 export interface GroupProcess extends ProcessServices {
@@ -118,6 +121,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly transfers = new Transfers();
   readonly events = new EventStream();
   readonly counts = new EventCounts();
+  /** @internal */
+  readonly hazards: Hazards = new Hazards(this);
   /** Callbacks that run once, when the node closes or fails. */
   readonly whenStopped = new Set<() => void>();
   /** @internal */
@@ -157,7 +162,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.founding = founding;
     this.#placement = placement ?? null;
     this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
-    this.newMachine = () => checkEntryLimit(createMachine(newMachine), hostProcess.options.maxEntryBytes);
+    this.newMachine = () => {
+      const machine = checkEntryLimit(createMachine(newMachine), hostProcess.options.maxEntryBytes);
+      this.hazards.noteMachine(machine);
+      return machine;
+    };
     this.newRaft = newRaft ?? ((start) => new Raft(start));
     this.loader = new StateLoader(this);
   }
@@ -389,6 +398,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     if (event.type === "commitAdvanced") started?.membership.committed();
     if (event.type === "configurationCommitted") started?.removal.note();
     if (event.type === "configurationCommitted") this.#placement?.membersChanged();
+    if (CONCERNS_HAZARDS.has(event.type)) this.hazards.update();
   }
 
   /**

@@ -13,7 +13,7 @@ export const upTo = (count: number): number[] => Array.from({ length: count }, (
 
 export const CHANGE = { expectedIndex: null, timeoutMs: 20_000, onProgress: null, untilCommitted: false };
 
-function ledgerOn(disk: StateMachineDisk): Ledger {
+export function ledgerOn(disk: StateMachineDisk): Ledger {
   const ledger = new Ledger();
   const state = {
     chunks: () => ledger.snapshot(),

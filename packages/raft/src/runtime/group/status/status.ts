@@ -18,6 +18,7 @@ import { SessionTable } from "../sessions/table.js";
 export interface StatusSource extends RequestTarget, Pick<GroupContext, "hostProcess" | "number" | "storage"> {
   readonly obstacles: readonly string[];
   readonly hostWarnings: readonly string[];
+  readonly hazards: { readonly warnings: readonly string[] };
   readonly hasStopped: boolean;
 }
 
@@ -66,6 +67,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     warnings: [
       ...(storage?.warnings ?? []),
       ...(wrong === null ? [] : [wrong]),
+      ...group.hazards.warnings,
       ...divergences.map(describeDivergence),
       ...machineWarnings,
       ...(group.running?.driver.dispatcher.warnings ?? []),

@@ -1,0 +1,70 @@
+/**
+ * Warns of mistakes in a program's options that cause no error, but can later lose writes or corrupt the state. Earlier releases
+ * accepted these options, and some programs are correct with them, so they are not refused.
+ */
+import type { StateMachine } from "../../api/state-machine.js";
+import { GROUP } from "../../log/group-log.js";
+import type { GroupContext } from "../context.js";
+import type { StartedGroup } from "../start-group.js";
+
+const INSTANCE_IN_USE =
+  "the function stateMachine returned an instance that is already in use. Snapshots are restored into the instance that it returns, and groups and nodes must not share one, so reads can return wrong data. Create a new instance in every call, as in () => new Counter(), and access the state through node.read";
+
+function joinMissing(name: string): string {
+  return `${name} is the only initial member of a cluster that has other voters. If it restarts with an empty data directory, it will bootstrap a second cluster, whose acknowledged writes are lost. From its next start on, pass join: true (--join for quorate serve, --initial-cluster-state existing for quorate etcd), which does not affect its data`;
+}
+
+interface Subject extends Pick<GroupContext, "leader" | "number" | "options" | "warning"> {
+  readonly running: Pick<StartedGroup<StateMachine>, "raft" | "runner"> | null;
+  readonly hasStopped: boolean;
+}
+
+/** The group that last got each in-memory state machine from its factory. */
+const users = new WeakMap<StateMachine, Subject>();
+
+export class Hazards {
+  /** The warnings that have been published, and still apply. */
+  warnings: readonly string[] = [];
+  readonly #group: Subject;
+  #hasReusedInstance = false;
+
+  constructor(group: Subject) {
+    this.#group = group;
+  }
+
+  /**
+   * Notes a result of the factory. The factory is never called just to test it, because a program may keep its latest result.
+   * An on-disk state machine is exempt: the node restores snapshots into the same instance anyway, and its storage names its owner.
+   */
+  noteMachine(machine: StateMachine): void {
+    if (machine.durable != null) return;
+    const user = users.get(machine);
+    users.set(machine, this.#group);
+    // A group that has not started yet is still loading its state into the instance.
+    if (user === undefined || user.hasStopped || (user.running !== null && user.running.runner.machine !== machine)) return;
+    this.#hasReusedInstance = true;
+    this.update();
+  }
+
+  /** Call this when the leader or the configuration has changed. */
+  update(): void {
+    // Without a leader, a warning would be reported as the reason why there is none.
+    if (this.#group.leader() === null) return;
+    const before = this.warnings;
+    this.warnings = [
+      ...(this.#wouldBootstrapAgain ? [joinMissing(this.#group.options.id)] : []),
+      ...(this.#hasReusedInstance ? [INSTANCE_IN_USE] : []),
+    ];
+    for (const warning of this.warnings) if (!before.includes(warning)) this.#group.warning(warning);
+  }
+
+  /**
+   * One of several initial members is recognized by the others when it returns without its disk (static-bootstrap.ts). A sole
+   * one asks nobody, and cannot tell that start from its first, so the warning must come before the loss.
+   */
+  get #wouldBootstrapAgain(): boolean {
+    const { number, options, running } = this.#group;
+    if (number !== GROUP || options.join || options.cluster.length !== 1 || options.keepsDisk === true) return false;
+    return running?.raft.configuration.voters.some((id) => id !== running.raft.id) === true;
+  }
+}
