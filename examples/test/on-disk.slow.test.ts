@@ -1,4 +1,5 @@
 /** Runs the on-disk example with real processes and files, and kills a process with SIGKILL while it is writing. */
+import { randomUUID } from "node:crypto";
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -97,10 +98,11 @@ test.skipIf(!hasSqlite)("a member that was down for long receives the others' st
   const [file, directory] = [join(data, "last backup"), join(data, "restored")];
   expect(await ask(back, `backup ${file}`)).toMatch(/^the backup is complete/);
   const member = { name: "a", address: `127.0.0.1:${port}` };
-  await restoreDirectory(file, directory, { ...member, token: "new" });
+  const token = randomUUID();
+  await restoreDirectory(file, directory, { ...member, token });
   const { Tally } = await import("../on-disk/sqlite-machine.js");
   const stateMachine = () => new Tally(join(directory, "tally.sqlite"));
-  await using node = await openRaftNode({ id: "a", cluster: [member], clusterToken: "new", directory, stateMachine });
+  await using node = await openRaftNode({ id: "a", cluster: [member], join: true, clusterToken: token, directory, stateMachine });
   expect(await node.read((tally) => [tally.count("tea"), tally.count("coffee")])).toEqual([76, 75]);
 });
 

@@ -154,10 +154,10 @@ export function checkBackup(file: string, options: ProgressOptions = {}): Promis
 
 /**
  * Restores a backup into a new data directory, as the only member of a new cluster. If `rewrite` is given, it modifies the state
- * first.
+ * first. Use a new token for every restore, and start all members with it as `clusterToken`, and with `join: true`.
  *
  * ```ts
- * await restoreDirectory("monday.backup", "data/a", { name: "a", address: "10.0.0.1:7400", token: "restored" });
+ * await restoreDirectory("monday.backup", "data/a", { name: "a", address: "10.0.0.1:7400", token: config.clusterToken });
  * ```
  */
 export function restoreDirectory<Machine extends StateMachine>(

@@ -76,10 +76,11 @@ describe.each([
       expect({ code, errors }).toEqual({ code: 0, errors: "" });
       expect(out).not.toContain("quorate serve");
       expect(out).toContain(
-        `openRaftNode({ id: "a", directory: ${JSON.stringify(target)}, cluster: [{ name: "a", address: "${address}" }], clusterToken: "new", stateMachine })`,
+        `openRaftNode({ id: "a", directory: ${JSON.stringify(target)}, cluster: [{ name: "a", address: "${address}" }], join: true, clusterToken: "new", stateMachine })`,
       );
       const cluster = [{ name: "a", address }];
-      const node = await openRaftNode<StateMachine>({ id: "a", directory: target, cluster, clusterToken: "new", stateMachine });
+      const printed = { id: "a", directory: target, cluster, join: true, clusterToken: "new", stateMachine };
+      const node = await openRaftNode<StateMachine>(printed);
       const state = await node.read((machine) => ("state" in machine ? machine.state : null));
       await node.close();
       expect(state).toEqual(stateMachine === seats ? { booked: 5 } : null);

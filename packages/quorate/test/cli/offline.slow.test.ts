@@ -82,7 +82,7 @@ async function everything(port: number): Promise<ReadonlyMap<string, string>> {
 
 /** The arguments after `quorate serve` in a command's output. */
 function startWords(out: string): readonly string[] {
-  const line = out.split("\n").find((each) => each.startsWith("  quorate serve --name") && !each.includes("--join")) ?? "";
+  const line = out.split("\n").find((each) => each.startsWith("  quorate serve --name")) ?? "";
   return line.trim().split(" ").slice(2);
 }
 

@@ -11,6 +11,8 @@ const text = JSON.stringify;
 export const ON_DISK_STEP =
   "if the state machine is on disk, move its old storage aside before each member starts; the node rebuilds it";
 
+const KEEP_JOIN = "keep join on every member: without it, this member would bootstrap a second cluster if it lost its disk";
+
 function leaseOptions({ leases, electionTimeoutMs }: LeaseOptions): string {
   if (leases !== true) return "";
   return `, leases: true${electionTimeoutMs === undefined ? "" : `, electionTimeoutMs: ${electionTimeoutMs}`}`;
@@ -37,18 +39,19 @@ function singleSteps({ name, token, ...rest }: NewCluster, directory: string): r
 }
 
 function staticSteps({ name, address, token, ...rest }: NewCluster, directory: string): readonly string[] {
-  const flags = `--cluster ${name}=${address} --cluster-token ${token}${leaseFlags(rest)}`;
-  const options = `cluster: ${text(`${name}=${address}`)}, clusterToken: ${text(token)}${leaseOptions(rest)}`;
+  const flags = `--cluster ${name}=${address} --join --cluster-token ${token}${leaseFlags(rest)}`;
+  const options = `cluster: ${text(`${name}=${address}`)}, join: true, clusterToken: ${text(token)}${leaseOptions(rest)}`;
   return [
     "start it with:",
     `  quorate serve --name ${name} ${flags} --data ${directory}`,
     "then add members, each with an empty directory and its own name and addresses:",
-    `  quorate serve --name NAME --join --peer-address HOST:PORT ${flags} --data DIRECTORY`,
+    `  quorate serve --name NAME --peer-address HOST:PORT ${flags} --data DIRECTORY`,
     "  quorate member add HOST:PORT",
     "or, if the store is embedded in an application:",
     `  openStore({ directory: ${text(directory)}, name: ${text(name)}, ${options} })`,
-    `  openStore({ directory: DIRECTORY, name: NAME, join: true, peerAddress: ADDRESS, ${options} })`,
+    `  openStore({ directory: DIRECTORY, name: NAME, peerAddress: ADDRESS, ${options} })`,
     `  quorate member add ADDRESS --data ${directory}`,
+    KEEP_JOIN,
   ];
 }
 
@@ -63,13 +66,14 @@ function discoverySteps(directory: string): readonly string[] {
 
 /** The options with which a program opens the new member. */
 function customSteps({ name, address, token, ...rest }: NewCluster, directory: string): readonly string[] {
-  const shared = `cluster: [{ name: ${text(name)}, address: ${text(address)} }], clusterToken: ${text(token)}${leaseOptions(rest)}, stateMachine`;
+  const shared = `cluster: [{ name: ${text(name)}, address: ${text(address)} }], join: true, clusterToken: ${text(token)}${leaseOptions(rest)}, stateMachine`;
   return [
     "the data belongs to a custom state machine; open it in your program with:",
     `  openRaftNode({ id: ${text(name)}, directory: ${text(directory)}, ${shared} })`,
     "then add members, each with an empty directory and its own name and address:",
     `  openRaftNode({ id: NAME, address: ADDRESS, directory: DIRECTORY, ${shared} })`,
     "  node.membership.add({ address: ADDRESS })",
+    KEEP_JOIN,
     "with openReplica, start one replica on this directory, and then the others with empty directories",
     ON_DISK_STEP,
   ];
