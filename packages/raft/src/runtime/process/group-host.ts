@@ -27,7 +27,7 @@ import { decodeOutcome, encodeCreate, encodeRemove, GroupList, type ListOutcome 
 import { GroupPlacement } from "./group-placement.js";
 import { HostRemoval } from "./host-removal.js";
 import { ProcessResources } from "./process-resources.js";
-import { awaitsRestore, fillGroup, hasStandIn, standInFor } from "./restore-group.js";
+import { awaitsRestore, fillGroup, hasStandIn, restoreFailure, standInFor } from "./restore-group.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
 /** Loading a restored state takes as long as its size requires. */
@@ -345,19 +345,23 @@ export class GroupHost<Machine extends StateMachine> {
     if (this.#restoring.has(name))
       throw refused("invalidArgument", `the group "${name}" is already being restored: await that call`);
     this.#restoring.add(name);
+    let empty: HostedGroup<Machine> | undefined;
     try {
       yield* call((done) => submitRead(this.root, "linearizable", undefined, done));
       const raft = this.root.running?.raft;
       const own = raft?.configuration.members.find(({ id }) => id === raft.id);
       const { directory } = this.#process;
       if (own === undefined || directory === null) throw refused("unknownMember", "this host is not a member: add it first");
-      const empty = yield* this.#createEmpty(name, standInFor(own));
+      const created = yield* this.#createEmpty(name, standInFor(own));
+      empty = created;
       const { group } = empty.record;
       directory.setRecovered(group, yield* fillGroup(empty.node, own, state));
-      yield* perform((done) => this.#changes.run(() => this.#reopen(directory, empty), done));
+      yield* perform((done) => this.#changes.run(() => this.#reopen(directory, created), done));
       const restored = yield* this.#opened(group, LOAD_TIMEOUT_MS);
       yield* call((done) => submitRead(restored.node, "linearizable", LOAD_TIMEOUT_MS, done));
       return restored;
+    } catch (thrown) {
+      throw restoreFailure(name, thrown, this.#closed || empty?.state === "ending");
     } finally {
       this.#restoring.delete(name);
       this.#follow();

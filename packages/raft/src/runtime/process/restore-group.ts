@@ -8,6 +8,7 @@
 import { type Configuration, type MemberRecord, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import { encodeConfiguration } from "../../core/membership/configuration-codec.js";
 import { EMPTY_BYTES, type Entry, NO_POSITION } from "../../core/types.js";
+import { RaftError } from "../api/errors.js";
 import type { Group } from "../group/group.js";
 import { unknownOutcome } from "../group/outcomes.js";
 import type { SavedState } from "../group/snapshots/backup-file.js";
@@ -15,7 +16,8 @@ import { BodyReader } from "../group/snapshots/snapshot-body.js";
 import type { SnapshotStore } from "../group/snapshots/snapshot-store.js";
 import type { RecoveredGroup } from "../log/group-log.js";
 import { memberId, memberName } from "../member-id.js";
-import { perform, type Task } from "../task.js";
+import { Refusal } from "../offline/refusal.js";
+import { asError, perform, type Task } from "../task.js";
 
 /** The stand-in's ID has the restoring host's incarnation, and an empty name, which no host can have. */
 export function standInFor(host: MemberRecord): Configuration {
@@ -38,10 +40,22 @@ export function awaitsRestore({ founding, storage, running, isUp }: Group): bool
   return recovering === null && isUntouched && (lastLogIndex === 0 || hasStandIn(configuration));
 }
 
+function interruption(name: string | null, cause?: unknown): RaftError {
+  return unknownOutcome("closed", `the group "${name}" was closed or removed while it was being restored`, null, cause);
+}
+
+/** The error of a restore that has begun. `isInterrupted` means that its group was removed, or its host was closed. */
+export function restoreFailure(name: string, thrown: unknown, isInterrupted: boolean): Error {
+  if (thrown instanceof RaftError || thrown instanceof Refusal) return thrown;
+  if (isInterrupted) return interruption(name, thrown);
+  const message = `the group "${name}" could not be restored: ${asError(thrown).message}. Fix that, and repeat restoreGroup on this host`;
+  return unknownOutcome("failed", message, null, thrown);
+}
+
 /** Writes the backup to the storage of an empty node. The group must then be reopened with the log that this returns. */
 export function* fillGroup(node: Group, host: MemberRecord, state: SavedState): Task<RecoveredGroup> {
   const { storage, options, whenStopped } = node;
-  const interrupted = unknownOutcome("closed", `the group "${node.name}" was closed or removed while it was being restored`);
+  const interrupted = interruption(node.name);
   if (storage === null || !node.isUp) throw interrupted;
   if (state.snapshot !== null) yield* writeSnapshot(storage.files, state.snapshot, standInFor(host));
   if (!node.isUp) throw interrupted;

@@ -1,17 +1,20 @@
 /** Local backups and restored groups, with a power loss at every disk operation. */
 
+import { present } from "@quorate/test-support";
 import { describe, expect, test } from "vitest";
 import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js";
 import { encodeConfiguration } from "../../../src/core/membership/configuration-codec.js";
+import { RaftError } from "../../../src/runtime/api/errors.js";
 import type { Group } from "../../../src/runtime/group/group.js";
 import { type ClientSession, openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import { relayCommand } from "../../../src/runtime/group/sessions/relay.js";
+import type { SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
 import { memberId } from "../../../src/runtime/member-id.js";
 import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { snapshotFolderOf } from "../../../src/runtime/process/group-files.js";
 import { awaitsRestore } from "../../../src/runtime/process/restore-group.js";
-import { runTask } from "../../../src/runtime/task.js";
+import { call, perform, runTask, type Task } from "../../../src/runtime/task.js";
 import { RecoveryWorld, upTo } from "./recovery-world.js";
 import { commandOf, type Ledger } from "./virtual-hosts.js";
 
@@ -86,7 +89,7 @@ describe.each([
     expect([...seen].sort()).toEqual(["absent", "complete", "empty", "partial"]);
   });
 
-  test("closing the host at any step ends a restore", () => {
+  test.each(["close", "remove"])("a %s at any step ends a restore with a RaftError", (interruption) => {
     const backup = backupOf(12);
     for (let step = 0, isLast = false; !isLast; step += 1) {
       const world = new RecoveryWorld("a", pathOf);
@@ -99,10 +102,38 @@ describe.each([
       );
       world.until("the next step", () => outcomes.length > 0 || disk.operations >= limit);
       isLast = outcomes.length > 0;
-      world.result((done) => host.close(() => done(null, true)));
-      world.run(100);
+      if (interruption === "close") world.result((done) => host.close(() => done(null, true)));
+      else host.remove("g", undefined, () => undefined);
+      world.run(interruption === "close" ? 100 : 3000);
       expect(outcomes).toHaveLength(1);
+      if (outcomes[0] !== null) expect(outcomes[0]).toBeInstanceOf(RaftError);
     }
+  });
+
+  test("a restore whose snapshot is still being read when the group is removed fails as closed, and can be repeated", () => {
+    const backup = backupOf(12);
+    const world = new RecoveryWorld("a", pathOf);
+    world.fill("a", "other", 1);
+    const after = (before: () => Task<unknown>): SavedState => {
+      const snapshot = present(backup.snapshot ?? undefined, "a snapshot");
+      const body: typeof snapshot.body = function* (each) {
+        yield* before();
+        yield* snapshot.body(each);
+      };
+      return { ...backup, snapshot: { ...snapshot, body } };
+    };
+    const { host, clock } = world.at("a");
+    const removed = after(function* () {
+      yield* call((done) => host.remove("g", undefined, done));
+      yield* perform((done) => clock.setTimer(clock.now() + 100_000, () => done(null)));
+    });
+    expect(() => world.restore("a", "g", removed)).toThrow(expect.objectContaining({ code: "closed", outcome: "unknown" }));
+    const unreadable = after(() => perform((done) => done(new Error("EIO"))));
+    expect(() => world.restore("a", "g", unreadable)).toThrow(
+      expect.objectContaining({ code: "failed", cause: new Error("EIO") }),
+    );
+    world.restore("a", "g", backup);
+    expect(world.values("a", "g")).toEqual(upTo(12));
   });
 
   test("a clean close stores the commit index, and a power loss during it loses nothing", () => {
