@@ -168,6 +168,12 @@ export const GROUPS: readonly Mutant[] = [
       find: "survey.has(id) && ",
       replace: "",
     },
+    {
+      id: "DR30",
+      title: "a host is removed while another voter restarts, and a group loses its quorum for good",
+      find: " || losesQuorum(expected)",
+      replace: "",
+    },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/read-back.ts", "runtime/process/healing", [
     {

@@ -72,7 +72,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   /**
    * Creates a group from a backup file, with a new `id` and with this host as its only voter, and resolves once the group serves. If
    * the call is interrupted, the group stays without a leader until you repeat the call on the same host. Rejects with the reason
-   * `groupExists` if the name is in use, and with a `Refusal` if the file is not an intact backup.
+   * `groupExists` if the name is in use, and with a `Refusal` if the file is not an intact backup. If `removeGroup` or `close`
+   * interrupts it, it rejects with a `RaftError`.
    *
    * ```ts
    * const orders = await host.restoreGroup("orders", "orders.backup");
@@ -89,8 +90,9 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   group(name: string): RaftNode<Machine> | null;
   /**
    * Changes the set of hosts. A new host gets a node for every group, but votes in an existing group only after it is added
-   * through that group's own `membership`. Unless it has `force`, a removal that would cost a group its quorum fails with
-   * `votersNotReady` and the reason `groupsStranded`. That check adds up to one election timeout to `timeoutMs`.
+   * through that group's own `membership`. Unless it has `force`, a removal that would cost a group its quorum, now or after
+   * the hosts that are down have returned, fails with `votersNotReady` and the reason `groupsStranded`. That check passes a
+   * departing host that does not respond, and adds up to one election timeout to `timeoutMs`.
    */
   readonly membership: Membership;
   status(): RaftHostStatus;

@@ -24,11 +24,17 @@ import { groupsText, type LocalGroups } from "./group-placement.js";
 /** The reports of each host that is known to be running. Null for a host whose release cannot report. */
 export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
 
-/**
- * `stranded` groups have a quorum now, but their remaining voters would not. `abandoned` groups have no voter that remains, so nobody
- * is left waiting for them.
- */
-export function judgeRemoval(survey: Survey, leaving: readonly MemberId[]): { stranded: number[]; abandoned: number[] } {
+/** The groups that a removal affects. */
+export interface RemovalVerdict {
+  /** Groups that would lose the quorum that they have now, or the one that they can regain when the hosts that are down return. */
+  readonly stranded: number[];
+  /** Groups that could regain a quorum only if a silent host returned that is being removed. That host may be dead. */
+  readonly writtenOff: number[];
+  /** Groups that have no voter that remains, so nobody is left waiting for them. */
+  readonly abandoned: number[];
+}
+
+export function judgeRemoval(survey: Survey, hosts: readonly MemberId[], leaving: readonly MemberId[]): RemovalVerdict {
   const latest = new Map<number, GroupReport>();
   const stopped = new Set<string>();
   for (const [host, reports] of survey)
@@ -37,17 +43,20 @@ export function judgeRemoval(survey: Survey, leaving: readonly MemberId[]): { st
       if ((report.lastTerm - known.lastTerm || report.lastIndex - known.lastIndex) >= 0) latest.set(report.group, report);
       if (!report.isRunning) stopped.add(`${report.group} ${host}`);
     }
-  const stranded: number[] = [];
-  const abandoned: number[] = [];
+  const verdict: RemovalVerdict = { stranded: [], writtenOff: [], abandoned: [] };
+  const silentLeaving = leaving.filter((id) => !survey.has(id));
   for (const { group, voters, votersOutgoing } of latest.values()) {
-    const hasQuorum = (without: readonly MemberId[]): boolean =>
-      quorumValue({ ...NO_CONFIGURATION, voters, votersOutgoing }, (id) =>
-        Number(survey.has(id) && !stopped.has(`${group} ${id}`) && !without.includes(id)),
-      ) === 1;
-    if ([...voters, ...votersOutgoing].every((id) => leaving.includes(id))) abandoned.push(group);
-    else if (hasQuorum([]) && !hasQuorum(leaving)) stranded.push(group);
+    const isQuorum = (ids: readonly MemberId[]): boolean =>
+      quorumValue({ ...NO_CONFIGURATION, voters, votersOutgoing }, (id) => Number(ids.includes(id))) === 1;
+    const losesQuorum = (ids: readonly MemberId[]): boolean =>
+      isQuorum(ids) && !isQuorum(ids.filter((id) => !leaving.includes(id)));
+    const running = hosts.filter((id) => survey.has(id) && !stopped.has(`${group} ${id}`));
+    const expected = hosts.filter((id) => !silentLeaving.includes(id));
+    if ([...voters, ...votersOutgoing].every((id) => leaving.includes(id))) verdict.abandoned.push(group);
+    else if (losesQuorum(running) || losesQuorum(expected)) verdict.stranded.push(group);
+    else if (losesQuorum(hosts)) verdict.writtenOff.push(group);
   }
-  return { stranded, abandoned };
+  return verdict;
 }
 
 export class HostRemoval {
@@ -94,15 +103,19 @@ export class HostRemoval {
     if (!root.isUp) return;
     // Another change may have removed a host after it responded.
     const remaining = new Map([...survey].filter(([id]) => currentHosts().includes(id)));
-    const { stranded, abandoned } = judgeRemoval(remaining, leaving);
+    const { stranded, writtenOff, abandoned } = judgeRemoval(remaining, currentHosts(), leaving);
     const known = new Map([...this.#host.groups].map(({ node }) => [node.number, node.name]));
     const namesOf = (groups: readonly number[]): string[] => groups.map((group) => known.get(group) ?? `#${group}`);
     const removing = `removing ${leaving.map(memberName).join(", ")}`;
     if (stranded.length > 0)
       throw new RaftError(
         "votersNotReady",
-        `${removing} would leave ${groupsText(namesOf(stranded))} without a quorum: first replace the departing and the missing voters through host.group(name).membership, or pass force: true to accept the loss`,
+        `${removing} would leave ${groupsText(namesOf(stranded))} without a quorum: first restart the hosts that are down, and replace the departing and the missing voters through host.group(name).membership, or pass force: true to accept the loss`,
         { outcome: "not-executed", retry: "never", reason: "groupsStranded", value: namesOf(stranded) },
+      );
+    if (writtenOff.length > 0)
+      root.warning(
+        `${removing} leaves ${groupsText(namesOf(writtenOff))} without a quorum for good, even if all other hosts return: restore from a surviving copy (docs/guides/disaster.md)`,
       );
     if (abandoned.length > 0)
       root.warning(

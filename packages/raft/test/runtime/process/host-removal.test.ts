@@ -15,13 +15,18 @@ test.each([
   ["a voter is gone", { a: report("abc"), b: [] }, "stranded"],
   ["a voter has failed", { a: report("abc"), b: [], c: report("abc", { isRunning: false }) }, "stranded"],
   ["a voter runs an older release", { a: report("abc"), b: [], c: null }, null],
-  ["the quorum is already lost", { a: report("abc") }, null],
+  ["the quorum is lost, but can return without it", { a: report("abc") }, null],
+  ["the quorum is lost, and cannot return without it", { b: report("bcx") }, "stranded"],
+  ["it has failed in a group that needs it", { b: report("bc", { isRunning: false }), c: [] }, "stranded"],
+  ["it is silent, and the quorum cannot return without it", { a: report("abx") }, "writtenOff"],
+  ["the quorum is lost for good", { b: report("bxy") }, null],
+  ["it is no voter of a group that has lost its quorum", { a: report("acx"), b: [] }, null],
   ["the old half needs it", { a: report("ac", { votersOutgoing: ["a", "b"] }), b: [], c: [] }, "stranded"],
   ["a later term has replaced it", { a: report("a", { lastTerm: 2, lastIndex: 4 }), b: report("ab") }, null],
   ["it is the only voter", { a: [], b: report("b") }, "abandoned"],
-])("removing b when %s", (_title, survey, verdict) => {
-  const expected = { stranded: [], abandoned: [], ...(verdict !== null && { [verdict]: [1] }) };
-  expect(judgeRemoval(new Map(Object.entries(survey)), ["b"])).toEqual(expected);
+])("removing b from the hosts a, b and c when %s", (_title, survey, verdict) => {
+  const expected = { stranded: [], writtenOff: [], abandoned: [], ...(verdict !== null && { [verdict]: [1] }) };
+  expect(judgeRemoval(new Map(Object.entries(survey)), ["a", "b", "c"], ["b"])).toEqual(expected);
 });
 
 test("the second removal is refused until the group has been changed, even through a host outside the group", () => {
@@ -37,6 +42,33 @@ test("the second removal is refused until the group has been changed, even throu
   expect(world.at("c").host.root.failure).toContain("its data directory can be deleted");
   expect(world.at("b").host.root.status().warnings).toEqual([]);
   expect(world.values("a", "g")).toEqual(upTo(2));
+});
+
+test("a host that responds is not removed along with a silent one that the group could do without", () => {
+  const survey = new Map([["b", report("abc")]]);
+  expect(judgeRemoval(survey, ["a", "b", "c"], ["b", "c"]).stranded).toEqual([1]);
+});
+
+test("a removal is refused while another voter restarts, if the group could never regain its quorum", () => {
+  const world = new RecoveryWorld("abcde");
+  world.fill("d", "g", 2, ["c", "d", "e"]);
+  world.removeHost("c");
+  world.kill("e");
+  world.run(3000);
+  expect(() => world.removeHost("d")).toThrow(expect.objectContaining({ reason: "groupsStranded", value: ["g"] }));
+  world.restart("e");
+  world.changeGroup("e", "g", { add: "ab", remove: "cd" });
+  world.removeHost("d");
+  expect(world.values("e", "g")).toEqual(upTo(2));
+});
+
+test("a dead host can be retired although a group needs it, with a warning", () => {
+  const world = new RecoveryWorld("abcde");
+  world.fill("d", "g", 2, ["d", "e"]);
+  world.kill("d");
+  world.run(3000);
+  world.removeHost("d");
+  expect(world.warnings("a")).toContain('leaves group "g" without a quorum for good');
 });
 
 test("force overrides the refusal", () => {
