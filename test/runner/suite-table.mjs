@@ -45,8 +45,12 @@ export const SUITES = {
     env: { RECOVERY_SEEDS: "1000" },
   },
   drills: {
-    about: "nodes, replicas and hosts, in memory and on disk, are backed up, restored, recovered, replaced and verified",
-    files: [`${RAFT}/proof/drills.slow.test.ts`, `${RAFT}/runtime/process/restore-group.slow.test.ts`],
+    about: "every kind of member is backed up, restored and recovered, and then restarted and replaced while clients write",
+    files: [
+      `${RAFT}/proof/drills.slow.test.ts`,
+      `${QUORATE}/proof/drills.slow.test.ts`,
+      `${RAFT}/runtime/process/restore-group.slow.test.ts`,
+    ],
   },
   reference: {
     about: "a model written from the paper must accept every step of simulated clusters",

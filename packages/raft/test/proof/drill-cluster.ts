@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as current from "@quorate/raft";
-import { freePorts, GENEROUS_MS, present, until } from "@quorate/test-support";
+import { freePorts, GENEROUS_MS, pause, present, until } from "@quorate/test-support";
 
 export type Library = typeof current;
 export type Kind = "node" | "replica" | "host";
@@ -24,12 +24,15 @@ function numbers(path: string | null) {
   return {
     values: () => [...new Set(state.values)].sort((a, b) => a - b),
     apply: (entries: readonly current.CommittedEntry[]) =>
-      entries.map(({ data }) => Uint8Array.of(state.values.push(data[0] ?? 0))),
-    snapshot: () => [Uint8Array.from(state.values)],
-    restore: (chunk: Uint8Array) => void Object.assign(state, { values: [...chunk] }),
+      entries.map(({ data }) => Uint8Array.of(state.values.push(Number(Buffer.from(data).toString())))),
+    snapshot: () => [Buffer.from(JSON.stringify(state.values))],
+    restore: (chunk: Uint8Array) => void Object.assign(state, { values: JSON.parse(Buffer.from(chunk).toString()) }),
     ...(path !== null && { durable }),
   };
 }
+
+/** Padded, so that a few commands fill a segment of the log. */
+const commandOf = (value: number): Uint8Array => Buffer.from(String(value).padEnd(4000));
 
 type Machine = ReturnType<typeof numbers>;
 
@@ -66,6 +69,8 @@ export class DrillCluster {
   #addresses = new Map<string, string>();
   #initial = ["a", "b", "c"];
   #token = "first";
+  /** The option `join` of every member. */
+  #joins = false;
 
   constructor(kind: Kind, isOnDisk: boolean, folder: string) {
     this.#kind = kind;
@@ -96,7 +101,7 @@ export class DrillCluster {
     for (const group of this.groups) await retrying(async () => this.member("a").host?.createGroup(group));
   }
 
-  async open(name: string, library = current, joins = false): Promise<void> {
+  async open(name: string, library = current, joins = this.#joins): Promise<void> {
     const directory = this.directory(name);
     const stateMachine = (_group = "", id = 0) => numbers(this.#isOnDisk ? join(directory, `database-${id}`) : null);
     const common = { ...OPTIONS, directory, address: this.#record(name).address, stateMachine };
@@ -134,7 +139,7 @@ export class DrillCluster {
   async write(name: string, values: readonly number[]): Promise<void> {
     for (const group of this.groups) {
       const node = await this.member(name).node(group);
-      for (const value of values) await retrying(() => node.propose(new Uint8Array(4000).fill(value)));
+      for (const value of values) await retrying(() => node.propose(commandOf(value)));
     }
   }
 
@@ -142,18 +147,20 @@ export class DrillCluster {
   async read(name: string, group: string): Promise<number[]> {
     const node = await this.member(name).node(group);
     const votes = (): boolean => {
-      const { voters, id, configuration } = node.status();
-      return voters.length === 3 && voters.includes(id) && configuration.committed;
+      const { voters, members, incarnation, configuration } = node.status();
+      const isVoter = members.some((member) => member.voter && member.incarnation === incarnation);
+      return voters.length === 3 && isVoter && configuration.committed && !configuration.joint;
     };
     await until(votes, () => `${name} to vote: ${JSON.stringify(node.status())}`);
     return retrying(() => node.read((machine) => machine.values(), { consistency: "lease" }));
   }
 
   /** Changes the hosts first, and then each group. Replicas make their own changes. */
-  async #change(change: (membership: current.Membership) => Promise<unknown>): Promise<void> {
+  async #change(through: string, change: (membership: current.Membership) => Promise<unknown>): Promise<void> {
     if (this.#kind === "replica") return;
-    const a = this.member("a");
-    for (const { membership } of [...(a.host ? [a.host] : []), ...(await Promise.all(this.groups.map((each) => a.node(each))))])
+    const member = this.member(through);
+    const nodes = await Promise.all(this.groups.map((group) => member.node(group)));
+    for (const { membership } of [...(member.host ? [member.host] : []), ...nodes])
       await retrying(() => change(membership)).catch((error: current.RaftError) => {
         // An attempt with an unknown outcome has made the change.
         if (error.code !== "alreadyMember" && error.code !== "unknownMember") throw error;
@@ -161,15 +168,45 @@ export class DrillCluster {
       });
   }
 
-  async #add(...names: string[]): Promise<void> {
-    for (const name of names) await this.open(name, current, true);
-    await this.#change((membership) => membership.add(names.map((name) => this.#record(name))));
+  /** The member loses its disk, and is restarted at once, as by a supervisor. Only then does the operator replace it. */
+  async replace(name: string, joins = this.#joins): Promise<void> {
+    await this.destroy(name);
+    await this.open(name, current, joins);
+    const through = name === "a" ? "b" : "a";
+    await this.#change(through, (membership) => membership.remove(name));
+    await this.#change(through, (membership) => membership.add(this.#record(name)));
   }
 
-  async replace(name: string): Promise<void> {
-    await this.destroy(name);
-    await this.#change((membership) => membership.remove(name));
-    await this.#add(name);
+  get isRebuilt(): boolean {
+    return this.#token !== "first";
+  }
+
+  /** Writes new values through every member, whatever its state, until `stop`. `acknowledged` has them by group. */
+  keepWriting(): { readonly acknowledged: ReadonlyMap<string, number[]>; stop(): Promise<unknown> } {
+    const acknowledged = new Map(this.groups.map((group) => [group, [] as number[]]));
+    let [next, isOver] = [1000, false];
+    const write = async (name: string, group: string): Promise<void> => {
+      for (; !isOver; await pause(50)) {
+        const [member, value] = [this.member(name), next++];
+        // A replica that waits to be admitted has no node yet, and neither has an empty host.
+        const node =
+          member.host === undefined
+            ? await Promise.race([member.node(group), pause(50)]).catch(() => null)
+            : member.host.group(group);
+        await node?.propose(commandOf(value), { timeoutMs: 1000 }).then(
+          () => acknowledged.get(group)?.push(value),
+          () => undefined,
+        );
+      }
+    };
+    const done = Promise.all([...this.#members.keys()].flatMap((name) => this.groups.map((group) => write(name, group))));
+    return {
+      acknowledged,
+      stop: () => {
+        isOver = true;
+        return done;
+      },
+    };
   }
 
   /** Starts a new cluster from the backup files, or from the directory that `fill` creates. */
@@ -181,8 +218,11 @@ export class DrillCluster {
     const cluster = { ...this.#record("a"), token: this.#token, ...LEASES };
     if (this.#kind !== "host")
       await (fill?.(this.directory("a"), cluster) ?? current.restoreDirectory(this.file("only"), this.directory("a"), cluster));
-    await this.open("a");
+    this.#joins = true;
+    // A new cluster of hosts starts with an empty directory, so it has to bootstrap once.
+    await this.open("a", current, this.#kind !== "host");
     for (const group of this.groups) await this.member("a").host?.restoreGroup(group, this.file(group));
-    await this.#add("b", "c");
+    for (const name of ["b", "c"]) await this.open(name);
+    await this.#change("a", (membership) => membership.add([this.#record("b"), this.#record("c")]));
   }
 }

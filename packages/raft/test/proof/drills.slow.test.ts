@@ -1,6 +1,6 @@
 /**
- * Every kind of node goes through every recovery procedure, after its log was compacted. In the upgrade suite, the older release
- * writes the directories and the backups.
+ * Every kind of node goes through every recovery procedure, after its log was compacted, and then through the day after. In the
+ * upgrade suite, the older release writes the directories and the backups.
  */
 import { pathToFileURL } from "node:url";
 import * as raft from "@quorate/raft";
@@ -82,13 +82,45 @@ const DRILLS: Record<string, (cluster: DrillCluster, kind: Kind, isOnDisk: boole
     await Promise.all(NAMES.map((name) => cluster.open(name)));
     for (const name of ["c", "b"]) {
       await expectEverywhere(cluster, WRITTEN);
-      await cluster.replace(name);
+      await cluster.replace(name, true);
     }
   },
 };
 
 async function expectEverywhere(cluster: DrillCluster, values: readonly number[]): Promise<void> {
   for (const group of cluster.groups) for (const name of NAMES) expect(await cluster.read(name, group)).toEqual(values);
+}
+
+/** Restarts every member, and then wipes and replaces each, with unchanged options and while clients write. */
+async function theDayAfter(cluster: DrillCluster, before: readonly number[]): Promise<void> {
+  const { acknowledged, stop } = cluster.keepWriting();
+  const expectNothingLost = async (): Promise<void> => {
+    for (const [group, values] of acknowledged) {
+      const count = values.length;
+      await until(
+        () => values.length > count,
+        () => `a write to ${group}`,
+      );
+      for (const name of NAMES) {
+        const expected = [...before, ...values];
+        const found = new Set(await cluster.read(name, group));
+        expect(expected.filter((value) => !found.has(value))).toEqual([]);
+      }
+    }
+  };
+  try {
+    for (const name of NAMES) {
+      await cluster.stop([name]);
+      await cluster.open(name);
+      await expectNothingLost();
+    }
+    for (const name of NAMES) {
+      await cluster.replace(name);
+      await expectNothingLost();
+    }
+  } finally {
+    await stop();
+  }
 }
 
 describe.each([
@@ -126,6 +158,7 @@ describe.each([
         return nodes.some((node) => (node.status().leaseMs ?? 0) > 0);
       };
       await until(hasLease, () => "a leader lease");
+      if (cluster.isRebuilt) await theDayAfter(cluster, [...WRITTEN, 200]);
     } finally {
       await cluster.stop();
     }
