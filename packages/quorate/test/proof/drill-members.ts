@@ -3,6 +3,7 @@ import { runInThisContext } from "node:vm";
 import { defineMachine, openRaftNode, type RaftNode } from "@quorate/raft";
 import { CLI, freePorts, type Processes } from "@quorate/test-support";
 import { connect, openStore, type Store } from "quorate";
+import type { Reported } from "./member-process.js";
 
 export interface DrillMember {
   put(key: string): Promise<unknown>;
@@ -46,9 +47,12 @@ const keySet = defineMachine({
   commands: { put: (state, key: string) => state.add(key).size },
 });
 
+type PrintedOptions = Readonly<Record<"id" | "cluster" | "directory", string>>;
+
 /** Evaluates the argument of a printed call. */
-function optionsIn(line: string): { readonly id: string; readonly cluster: string; readonly directory: string } {
-  return runInThisContext(`(stateMachine) => ${line.slice(line.indexOf("("))}`)(keySet);
+function optionsIn(line: string): PrintedOptions {
+  const source = `(stateMachine) => ${line.slice(line.indexOf("("))}`;
+  return (runInThisContext(source) as (stateMachine: unknown) => PrintedOptions)(keySet);
 }
 
 function fillCall(line: string, name: string, address: string, directory: string): string {
@@ -89,7 +93,7 @@ const server: MemberKind = {
       ...dataOf(store),
       add: (address) => quorate(processes, "member", "add", address, "--endpoints", endpoint),
       remove: (name) => quorate(processes, "member", "remove", name, "--endpoints", endpoint),
-      state: () => JSON.parse(status).state,
+      state: () => (JSON.parse(status) as Reported).state,
       close() {
         child.kill("SIGKILL");
         return Promise.all([child.ended, store.close()]);

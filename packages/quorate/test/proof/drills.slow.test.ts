@@ -64,17 +64,17 @@ class Drill {
     await this.member(name).put(key);
     this.acknowledged.push(key);
   }
+}
 
-  async expectNothingLost(): Promise<void> {
-    for (const name of NAMES) {
-      await eventually(() => this.write(name));
-      const expected = [...this.acknowledged];
-      let found = new Set<string>();
-      await eventually(async () => {
-        found = new Set(await this.member(name).keys());
-      });
-      expect(expected.filter((key) => !found.has(key))).toEqual([]);
-    }
+async function expectNothingLost(drill: Drill): Promise<void> {
+  for (const name of NAMES) {
+    await eventually(() => drill.write(name));
+    const expected = [...drill.acknowledged];
+    let found = new Set<string>();
+    await eventually(async () => {
+      found = new Set(await drill.member(name).keys());
+    });
+    expect(expected.filter((key) => !found.has(key))).toEqual([]);
   }
 }
 
@@ -91,7 +91,7 @@ async function theDayAfter(drill: Drill, lineOf: (name: string) => string): Prom
   for (const name of NAMES) {
     await drill.stop(name);
     await drill.start(name, lineOf(name));
-    await drill.expectNothingLost();
+    await expectNothingLost(drill);
   }
   for (const name of NAMES) {
     await drill.stop(name);
@@ -102,7 +102,7 @@ async function theDayAfter(drill: Drill, lineOf: (name: string) => string): Prom
     const other = drill.member(name === "a" ? "b" : "a");
     await eventually(() => other.remove(name), /is not a member/);
     await eventually(() => other.add(drill.address(name)), /already/);
-    await drill.expectNothingLost();
+    await expectNothingLost(drill);
   }
 }
 
@@ -127,7 +127,7 @@ describe.each(Object.entries(KINDS))("a cluster of %ss", (_name, kind) => {
         for (; !isOver; await pause(20)) await drill.write(name).catch(() => undefined);
       });
       for (const name of ["b", "c"]) await eventually(() => drill.member("a").add(drill.address(name)), /already/);
-      await drill.expectNothingLost();
+      await expectNothingLost(drill);
       await theDayAfter(drill, lineOf);
     } finally {
       isOver = true;

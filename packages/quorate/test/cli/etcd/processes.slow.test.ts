@@ -83,6 +83,8 @@ describe("quorate etcd", () => {
       await expect(get({ port: first.metricsPort }, "k")).rejects.toThrow();
 
       expect(await Promise.all(children.map(stop))).toEqual([0, 0, 0]);
+      const warnings = children.map(({ errors }) => errors.split("\n").filter((line) => line.includes("only initial member")));
+      expect(warnings).toEqual([[expect.stringMatching(/^\{"level":"warn".*--initial-cluster-state existing/)], [], []]);
       await Promise.all(members.map(({ args }) => ready(startEtcd(processes, [...args, ...security]))));
       for (const { port } of members) expect(await get({ port, tls }, "k")).toBe("v");
     },

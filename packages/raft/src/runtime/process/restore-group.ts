@@ -16,7 +16,6 @@ import { BodyReader } from "../group/snapshots/snapshot-body.js";
 import type { SnapshotStore } from "../group/snapshots/snapshot-store.js";
 import type { RecoveredGroup } from "../log/group-log.js";
 import { memberId, memberName } from "../member-id.js";
-import { Refusal } from "../offline/refusal.js";
 import { asError, perform, type Task } from "../task.js";
 
 /** The stand-in's ID has the restoring host's incarnation, and an empty name, which no host can have. */
@@ -45,8 +44,8 @@ function interruption(name: string | null, cause?: unknown): RaftError {
 }
 
 /** The error of a restore that has begun. `isInterrupted` means that its group was removed, or its host was closed. */
-export function restoreFailure(name: string, thrown: unknown, isInterrupted: boolean): Error {
-  if (thrown instanceof RaftError || thrown instanceof Refusal) return thrown;
+export function restoreFailure(name: string, thrown: unknown, isInterrupted: boolean): RaftError {
+  if (thrown instanceof RaftError) return thrown;
   if (isInterrupted) return interruption(name, thrown);
   const message = `the group "${name}" could not be restored: ${asError(thrown).message}. Fix that, and repeat restoreGroup on this host`;
   return unknownOutcome("failed", message, null, thrown);
