@@ -523,6 +523,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     };
     const started = this.#started;
     this.hasStopped = true;
+    this.hazards.stop();
     started?.driver.stop();
     if (code !== "failed" && started !== null) storeCommitIndex(started);
     started?.snapshots.stop();

@@ -16,20 +16,30 @@ function joinMissing(name: string): string {
 
 interface Subject extends Pick<GroupContext, "leader" | "number" | "options" | "warning"> {
   readonly running: Pick<StartedGroup<StateMachine>, "raft" | "runner"> | null;
-  readonly hasStopped: boolean;
+}
+
+/** Null once the group has stopped. Otherwise an instance that the program keeps would keep the group and its log in memory. */
+interface User {
+  group: Subject | null;
 }
 
 /** The group that last got each in-memory state machine from its factory. */
-const users = new WeakMap<StateMachine, Subject>();
+const users = new WeakMap<StateMachine, User>();
 
 export class Hazards {
   /** The warnings that have been published, and still apply. */
   warnings: readonly string[] = [];
   readonly #group: Subject;
+  readonly #user: User;
   #hasReusedInstance = false;
 
   constructor(group: Subject) {
     this.#group = group;
+    this.#user = { group };
+  }
+
+  stop(): void {
+    this.#user.group = null;
   }
 
   /**
@@ -38,10 +48,10 @@ export class Hazards {
    */
   noteMachine(machine: StateMachine): void {
     if (machine.durable != null) return;
-    const user = users.get(machine);
-    users.set(machine, this.#group);
+    const user = users.get(machine)?.group;
+    users.set(machine, this.#user);
     // A group that has not started yet is still loading its state into the instance.
-    if (user === undefined || user.hasStopped || (user.running !== null && user.running.runner.machine !== machine)) return;
+    if (user == null || (user.running !== null && user.running.runner.machine !== machine)) return;
     this.#hasReusedInstance = true;
     this.update();
   }
