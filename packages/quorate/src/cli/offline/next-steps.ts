@@ -11,7 +11,8 @@ const text = JSON.stringify;
 export const ON_DISK_STEP =
   "if the state machine is on disk, move its old storage aside before each member starts; the node rebuilds it";
 
-const KEEP_JOIN = "keep join on every member: without it, this member would bootstrap a second cluster if it lost its disk";
+const KEEP_JOIN =
+  "keep the join option for every later start: without it, this member would bootstrap a second cluster if it lost its disk";
 
 function leaseOptions({ leases, electionTimeoutMs }: LeaseOptions): string {
   if (leases !== true) return "";

@@ -66,7 +66,8 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
   /**
    * If true, a node with an empty directory does not bootstrap a cluster, and waits to be added with `membership.add`. It does
    * not affect a member that has data, so you can leave it on after the first start. Defaults to true if `id` is not listed in
-   * `cluster`. The only entry in `cluster` needs it once there are other voters, or it bootstraps again if it loses its disk.
+   * `cluster`. If `cluster` lists only this node, set it before you add voters. Otherwise the node bootstraps a second cluster
+   * if it loses its disk.
    */
   readonly join?: boolean;
   /**

@@ -91,8 +91,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   /**
    * Changes the set of hosts. A new host gets a node for every group, but votes in an existing group only after it is added
    * through that group's own `membership`. Unless it has `force`, a removal that would cost a group its quorum, now or after
-   * the hosts that are down have returned, fails with `votersNotReady` and the reason `groupsStranded`. That check passes a
-   * departing host that does not respond, and adds up to one election timeout to `timeoutMs`.
+   * the hosts that are down have returned, fails with `votersNotReady` and the reason `groupsStranded`. If the departing host
+   * does not respond, it is removed with a warning. The check adds up to one election timeout to `timeoutMs`.
    */
   readonly membership: Membership;
   status(): RaftHostStatus;

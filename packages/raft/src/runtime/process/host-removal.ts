@@ -28,7 +28,7 @@ export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
 export interface RemovalVerdict {
   /** Groups that would lose the quorum that they have now, or the one that they can regain when the hosts that are down return. */
   readonly stranded: number[];
-  /** Groups that could regain a quorum only if a silent host returned that is being removed. That host may be dead. */
+  /** Groups whose quorum depends on a departing host that does not respond. That host may be dead, so its removal is allowed. */
   readonly writtenOff: number[];
   /** Groups that have no voter that remains, so nobody is left waiting for them. */
   readonly abandoned: number[];
@@ -115,7 +115,7 @@ export class HostRemoval {
       );
     if (writtenOff.length > 0)
       root.warning(
-        `${removing} leaves ${groupsText(namesOf(writtenOff))} without a quorum for good, even if all other hosts return: restore from a surviving copy (docs/guides/disaster.md)`,
+        `${removing} leaves ${groupsText(namesOf(writtenOff))} permanently without a quorum, even if all other hosts return: restore from a surviving copy (docs/guides/disaster.md)`,
       );
     if (abandoned.length > 0)
       root.warning(

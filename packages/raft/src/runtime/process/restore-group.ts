@@ -47,7 +47,7 @@ function interruption(name: string | null, cause?: unknown): RaftError {
 export function restoreFailure(name: string, thrown: unknown, isInterrupted: boolean): RaftError {
   if (thrown instanceof RaftError) return thrown;
   if (isInterrupted) return interruption(name, thrown);
-  const message = `the group "${name}" could not be restored: ${asError(thrown).message}. Fix that, and repeat restoreGroup on this host`;
+  const message = `the group "${name}" could not be restored: ${asError(thrown).message}. Fix the cause, and call restoreGroup again on this host`;
   return unknownOutcome("failed", message, null, thrown);
 }
 

@@ -68,7 +68,7 @@ test("a dead host can be retired although a group needs it, with a warning", () 
   world.kill("d");
   world.run(3000);
   world.removeHost("d");
-  expect(world.warnings("a")).toContain('leaves group "g" without a quorum for good');
+  expect(world.warnings("a")).toContain('leaves group "g" permanently without a quorum');
 });
 
 test("force overrides the refusal", () => {

@@ -8,10 +8,10 @@ import type { GroupContext } from "../context.js";
 import type { StartedGroup } from "../start-group.js";
 
 const INSTANCE_IN_USE =
-  "the function stateMachine returned an instance that is already in use. Snapshots are restored into the instance that it returns, and groups and nodes must not share one, so reads can return wrong data. Create a new instance in every call, as in () => new Counter(), and access the state through node.read";
+  "the function stateMachine returned an instance that is already in use. Reads can return wrong data if a snapshot is restored into that instance, or if several groups or nodes apply commands to it. Return a new instance from every call, as in () => new Counter(), and access the state through node.read";
 
 function joinMissing(name: string): string {
-  return `${name} is the only initial member of a cluster that has other voters. If it restarts with an empty data directory, it will bootstrap a second cluster, whose acknowledged writes are lost. From its next start on, pass join: true (--join for quorate serve, --initial-cluster-state existing for quorate etcd), which does not affect its data`;
+  return `${name} is the only initial member of a cluster that has other voters. If it restarts with an empty data directory, it will bootstrap a second cluster, and the writes that it acknowledges will be lost. To prevent this, always start it with join: true (--join for quorate serve, --initial-cluster-state existing for quorate etcd). The option does not affect its existing data`;
 }
 
 interface Subject extends Pick<GroupContext, "leader" | "number" | "options" | "warning"> {
@@ -69,8 +69,8 @@ export class Hazards {
   }
 
   /**
-   * One of several initial members is recognized by the others when it returns without its disk (static-bootstrap.ts). A sole
-   * one asks nobody, and cannot tell that start from its first, so the warning must come before the loss.
+   * If there are several initial members, the others recognize a member that returns without its disk (static-bootstrap.ts). A
+   * sole initial member cannot distinguish that restart from its first start, so the warning must come before the loss.
    */
   get #wouldBootstrapAgain(): boolean {
     const { number, options, running } = this.#group;
