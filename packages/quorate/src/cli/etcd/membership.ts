@@ -66,7 +66,7 @@ function derivedId(given: GivenFlags, members: readonly Member[]): string {
 async function askPeers(peers: readonly Member[], { options: { peerTls, peerAutoTls } }: EtcdSettings): Promise<string> {
   if (peers.length === 0)
     throw misconfigured(
-      "--initial-cluster-state is existing, but --initial-cluster lists no other member: use the value that etcdctl member add printed",
+      "--initial-cluster-state is existing, but --initial-cluster lists no other member: use the value that etcdctl member add printed. If this member has lost its data, first remove it from the cluster and add it again, because the state new would bootstrap a second cluster",
     );
   const security = peerAutoTls === true ? { secret: PEER_AUTO_TLS_KEY } : peerTls === undefined ? {} : { tls: peerTls };
   const results = await Promise.allSettled(peers.map(({ address }) => askClusterId(address, security)));

@@ -151,5 +151,5 @@ test("a sole initial member has join once its cluster state is existing, and the
   const { name, cluster, join, clusterId } = (await membershipOf({ ...existing, "data-dir": directory })).membership;
   expect(join).toBe(true);
   expect((await open({ name, cluster, join, directory }, clusterId)).node.status().voters).toEqual(["a"]);
-  await expect(membershipOf(existing)).rejects.toThrow("lists no other member");
+  await expect(membershipOf(existing)).rejects.toThrow(/lists no other member.* has lost its data, first remove it/);
 });
