@@ -10,6 +10,8 @@ import { MEMBER_STARTING } from "./errors.js";
 import { healthRoutes } from "./health.js";
 import { kvRoutes } from "./kv.js";
 import { leaseRoutes } from "./leases/routes.js";
+import { Contenders } from "./locks/contenders.js";
+import { MemberSession } from "./locks/member-session.js";
 import { electionRoutes, lockRoutes } from "./locks/routes.js";
 import { maintenanceRoutes } from "./maintenance/routes.js";
 import type { SnapshotFormat } from "./maintenance/snapshot.js";
@@ -66,14 +68,16 @@ export function createServices(options: ServicesOptions): Services {
   ]);
   const watches = new WatchService(backendNow, authority, watch);
   const unsupported = new UnsupportedApi(warn);
+  const session = new MemberSession((settings) => backendNow().node.openSession(settings));
+  const queues = { hub: watches.hub, session, contenders: new Contenders() };
   pipeline.register([
     ...kvRoutes(backendNow, pipeline.methods),
     ...watches.routes(),
     ...leaseRoutes(backendNow, Math.ceil((MIN_LEASE_TIMEOUTS * electionTimeoutMs) / 1000)),
     ...clusterRoutes(backendNow, warn),
     ...maintenanceRoutes(backendNow, snapshotFormat),
-    ...lockRoutes(pipeline.methods, watches.hub),
-    ...electionRoutes(pipeline.methods, watches.hub),
+    ...lockRoutes(pipeline.methods, queues),
+    ...electionRoutes(pipeline.methods, queues),
     ...sessionRoutes(backendNow, pipeline.methods),
     ...healthRoutes(backendNow),
     ...authRoutes(backendNow, authority, passwords),

@@ -3,16 +3,19 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { TOO_MANY_REQUESTS } from "../../src/api/errors.js";
-import { CandidateQueue, type Won } from "../../src/api/locks/queue.js";
+import { Contenders } from "../../src/api/locks/contenders.js";
+import { MemberSession } from "../../src/api/locks/member-session.js";
+import { CandidateQueue, type QueueHost, type Won } from "../../src/api/locks/queue.js";
 import { electionRoutes } from "../../src/api/locks/routes.js";
 import { onBehalfOf } from "../../src/api/pipeline/inner-call.js";
 import { Election } from "../../src/protocol/gen/election_pb.js";
 import { LeaseLeasesResponseSchema } from "../../src/protocol/gen/lease_pb.js";
 import { decodeRangeRequest, decodeTxnRequest, isReadOnly, isSerializable } from "../../src/protocol/index.js";
 import { encode } from "../../src/protocol/rpc.js";
+import { SESSION_ENDED } from "../../src/protocol/status-texts.js";
 import { decodeResult, encodeCommand, encodeResponseWithHeader, WatchHub } from "../../src/store/index.js";
 import { inOneGo } from "../../src/store/steps.js";
-import { IN_PROCESS } from "../../src/transport/context.js";
+import { type CallInSession, IN_PROCESS } from "../../src/transport/context.js";
 import type { Method } from "../../src/transport/grpc/router.js";
 import { GrpcCode, GrpcError } from "../../src/transport/grpc/status.js";
 import { encodeRangeResponse } from "../protocol/encoders.js";
@@ -20,6 +23,8 @@ import { bytes, OPEN, readRange, TestStore } from "../store/harness.js";
 
 const ORIGIN = { clusterId: 1n, memberId: 2n, raftTerm: 3 };
 const CONTEXT = { path: "", caller: IN_PROCESS, metadata: {}, timeoutMs: null };
+
+const TIMED_OUT = new GrpcError(GrpcCode.UNAVAILABLE, "etcdserver: request timed out");
 
 class Member {
   readonly hub = new WatchHub(() => void turn().then(() => this.hub.step()));
@@ -30,12 +35,18 @@ class Member {
   /** Runs between a read-only transaction and its response. */
   afterRead = (): void => undefined;
   beforeLeases = (): void => undefined;
+  /** What happens to the next writes of candidates. They fail with an unknown outcome. */
+  readonly faults: ("executed" | "lost")[] = [];
+  /** The recorded results of each session, by sequence number. */
+  readonly sessions = new Map<number, Map<number, Uint8Array>>();
+  private lastSession = 0;
   readonly routes = new Map<string, Method>([
-    ["/etcdserverpb.KV/Txn", { kind: "unary", handle: (request) => this.txn(request) }],
+    ["/etcdserverpb.KV/Txn", { kind: "unary", handle: (request, { session }) => this.txnOnce(request, session) }],
     ["/etcdserverpb.KV/Range", { kind: "unary", handle: async (request) => this.range(request) }],
     ["/etcdserverpb.Lease/LeaseLeases", { kind: "unary", handle: async () => this.leases() }],
   ]);
-  readonly queue = new CandidateQueue(onBehalfOf(CONTEXT, this.routes), this.hub);
+  readonly host = this.newHost();
+  readonly queue = new CandidateQueue(onBehalfOf(CONTEXT, this.routes), this.host);
 
   constructor() {
     for (const lease of [1n, 2n, 3n]) this.store.grant(lease);
@@ -47,6 +58,32 @@ class Member {
 
   lock(lease: bigint, signal = new AbortController().signal): Promise<Won> {
     return this.queue.win({ name: bytes("lock"), lease, value: bytes("") }, signal);
+  }
+
+  /** Calls through a member that has the same store, but knows nothing of the other calls. */
+  lockElsewhere(lease: bigint, signal = new AbortController().signal): Promise<Won> {
+    const queue = new CandidateQueue(onBehalfOf(CONTEXT, this.routes), this.newHost());
+    return queue.win({ name: bytes("lock"), lease, value: bytes("") }, signal);
+  }
+
+  private newHost(): QueueHost {
+    const session = new MemberSession(async () => {
+      this.sessions.set(++this.lastSession, new Map());
+      return { id: this.lastSession, maxRequests: 4 };
+    });
+    return { hub: this.hub, session, contenders: new Contenders() };
+  }
+
+  private async txnOnce(command: Uint8Array, session: CallInSession | undefined): Promise<Uint8Array> {
+    if (session === undefined) return await this.txn(command);
+    const results = this.sessions.get(session.id);
+    if (results === undefined) throw new GrpcError(GrpcCode.ABORTED, SESSION_ENDED);
+    const fault = decodeTxnRequest(command).success.length > 0 ? this.faults.shift() : undefined;
+    if (fault === "lost") throw TIMED_OUT;
+    const result = results.get(session.sequence) ?? (await this.txn(command));
+    results.set(session.sequence, result);
+    if (fault === "executed") throw TIMED_OUT;
+    return result;
   }
 
   private range(message: Uint8Array): Uint8Array {
@@ -183,6 +220,137 @@ test("a canceled call does not release the lock of an earlier call with the same
   expect(member.candidates).toMatch(/^lock\/1=/);
 });
 
+/** Delays all cleanups until the returned function is called. */
+function holdDeletions(member: Member): () => Promise<void> {
+  let resume = (): void => undefined;
+  member.beforeDeletions = new Promise((resolve) => {
+    resume = resolve;
+  });
+  return () => {
+    resume();
+    return longReads();
+  };
+}
+
+/** Starts a call, and returns a function that cancels it. */
+async function started(call: (signal: AbortSignal) => Promise<Won>): Promise<() => Promise<void>> {
+  const stop = new AbortController();
+  const result = call(stop.signal);
+  expect(await stateOf(result)).toBe("waits");
+  return async () => {
+    stop.abort();
+    await expect(result).rejects.toThrow("context canceled");
+    await longReads();
+  };
+}
+
+test.each(["lock", "lockElsewhere"] as const)("a retry that takes over a waiting key also cleans it up (%s)", async (retry) => {
+  const member = new Member();
+  await member.lock(1n);
+  const resume = holdDeletions(member);
+  await (await started((signal) => member.lock(2n, signal)))();
+  const cancel = await started((signal) => member[retry](2n, signal));
+  const taken = member.candidates;
+  await resume();
+  expect(member.candidates).toBe(taken);
+  await cancel();
+  expect(member.candidates).not.toContain("lock/2");
+});
+
+test("calls that have all failed on one member leave no key, even if its turn has come", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  const resume = holdDeletions(member);
+  for (let attempt = 0; attempt < 3; attempt += 1) await (await started((signal) => member.lock(2n, signal)))();
+  member.store.revoke(1n);
+  await resume();
+  expect(member.candidates).not.toContain("lock/");
+});
+
+test("a delayed cleanup does not release the lock that an earlier call has been granted since", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  const first = member.lock(2n);
+  await longReads();
+  const cancel = await started((signal) => member.lockElsewhere(2n, signal));
+  // The cleanup has found the predecessor, and has yet to delete the key.
+  let resume = longReads;
+  member.afterRead = () => {
+    member.afterRead = () => undefined;
+    resume = holdDeletions(member);
+  };
+  await cancel();
+  member.store.revoke(1n);
+  await first;
+  await resume();
+  expect(member.candidates).toMatch(/^lock\/2=/);
+});
+
+test.each(["lock", "lockElsewhere"] as const)("a call keeps waiting if a later one with its lease fails (%s)", async (later) => {
+  const member = new Member();
+  await member.lock(1n);
+  const first = member.lock(2n);
+  await longReads();
+  await (await started((signal) => member[later](2n, signal)))();
+  expect(await stateOf(first)).toBe("waits");
+  member.store.revoke(1n);
+  expect(await stateOf(first)).toBe("holds");
+  expect(member.candidates).toMatch(/^lock\/2=/);
+});
+
+test("a call does not queue again after its retry has held and released the lock", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  const forgotten = member.lock(2n);
+  await longReads();
+  member.store.put({ key: "lock/2", lease: 2n });
+  await longReads();
+  member.store.revoke(1n);
+  member.store.delete({ key: "lock/2" });
+  expect(await stateOf(forgotten)).toBe("mutex: session is expired");
+});
+
+test("a waiter whose key is deleted does not queue again", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  const evicted = member.lock(2n);
+  await longReads();
+  member.store.delete({ key: "lock/2" });
+  expect(await stateOf(evicted)).toBe("mutex: session is expired");
+});
+
+test.each([1, 3])("%i writes with an unknown outcome leave no key", async (count) => {
+  const member = new Member();
+  member.faults.push(...Array<"executed">(count).fill("executed"));
+  await Promise.all(Array.from({ length: count }, () => expect(member.lock(1n)).rejects.toThrow("timed out")));
+  await longReads();
+  expect(member.candidates).not.toContain("lock/");
+});
+
+test.each([
+  ["executed", "before"],
+  ["executed", "after"],
+  ["lost", "before"],
+  ["lost", "after"],
+] as const)("a write that was %s does not release the lock that its lease got %s it", async (fault, when) => {
+  const member = new Member();
+  if (when === "before") await member.lockElsewhere(1n);
+  const resume = holdDeletions(member);
+  member.faults.push(fault);
+  await expect(member.lock(1n)).rejects.toThrow("timed out");
+  if (when === "after") await member.lockElsewhere(1n);
+  await resume();
+  expect(member.candidates).toMatch(/^lock\/1=/);
+});
+
+test("calls succeed after the member's session has ended, and beyond its window", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  member.sessions.clear();
+  await Promise.all(Array.from({ length: 10 }, () => member.lock(1n)));
+  expect(member.sessions.size).toBeGreaterThan(0);
+});
+
 test("a release between a waiter's read and its watch is not missed", async () => {
   const member = new Member();
   await member.lock(1n);
@@ -202,7 +370,7 @@ test("a former leader can neither proclaim nor resign for a later term with the 
 
 /** The response of Election.Leader, as text. */
 async function leaderOf(member: Member): Promise<string> {
-  const call = onBehalfOf(CONTEXT, new Map(electionRoutes(member.routes, member.hub).map((each) => [each.path, each])));
+  const call = onBehalfOf(CONTEXT, new Map(electionRoutes(member.routes, member.host).map((each) => [each.path, each])));
   const reply = await call(Election.method.leader, encode(Election.method.leader.input, { name: bytes("lock") }));
   return Buffer.concat([reply].flat()).toString("latin1");
 }

@@ -110,14 +110,38 @@ export const SERVER_LOCKS: readonly Mutant[] = [
     {
       id: "SL16",
       title: "a canceled call releases the lock of another call with the same lease",
-      find: "if (isNew) void retryUntilDone(() => txn(this.#call, withdrawalOfUntouched(",
-      replace: "void retryUntilDone(() => txn(this.#call, withdrawal(",
+      find: "wasCreatedAt(key, token), hasVersion(key, writes))",
+      replace: "wasCreatedAt(key, token))",
     },
     {
       id: "SL17",
       title: "a canceled call stays in the queue",
-      find: "if (isNew) void",
-      replace: "if (!isNew) void",
+      find: "failed = written;",
+      replace: "",
+    },
+    {
+      id: "SL40",
+      title: "a cleanup deletes a key whose turn has come since its search",
+      find: ", ...wasCreatedBefore(turn.for, token))",
+      replace: ")",
+    },
+    {
+      id: "SL41",
+      title: "a cleanup deletes a key that a later call has taken over",
+      find: "isAtRevision(key, lastRevision), ",
+      replace: "",
+    },
+    {
+      id: "SL42",
+      title: "a write with an unknown outcome stays in the queue",
+      find: "onUnknown(settled);",
+      replace: "",
+    },
+    {
+      id: "SL43",
+      title: "a call queues again after its retry has released the lock",
+      find: "(await txn(this.#call, question)).response.succeeded && ",
+      replace: "",
     },
     {
       id: "SL18",

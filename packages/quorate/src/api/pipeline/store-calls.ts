@@ -19,11 +19,12 @@ import {
   type TxnResponse,
 } from "../../protocol/index.js";
 import { decode, encode } from "../../protocol/rpc.js";
+import type { CallInSession } from "../../transport/context.js";
 import type { Reply } from "../../transport/grpc/frame.js";
 import type { InnerCall } from "./inner-call.js";
 
-export async function txn(call: InnerCall, request: TxnRequest): Promise<Decoded<TxnResponse>> {
-  return decodeTxnResponse(joined(await call(KV.method.txn, encodeTxnRequest(request))));
+export async function txn(call: InnerCall, request: TxnRequest, session?: CallInSession): Promise<Decoded<TxnResponse>> {
+  return decodeTxnResponse(joined(await call(KV.method.txn, encodeTxnRequest(request), session)));
 }
 
 export async function range(call: InnerCall, request: RangeRequest): Promise<Decoded<RangeResponse>> {

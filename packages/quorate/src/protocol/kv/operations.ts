@@ -78,6 +78,14 @@ export function wasCreatedAt(key: Uint8Array, revision: number): Compare {
   return compare(CompareTarget.CREATE, key, revision);
 }
 
+/** The key exists, and was created before this revision. */
+export function wasCreatedBefore(key: Uint8Array, revision: number): Compare[] {
+  return [
+    { ...wasCreatedAt(key, 0), result: CompareResult.GREATER },
+    { ...wasCreatedAt(key, revision), result: CompareResult.LESS },
+  ];
+}
+
 export function hasVersion(key: Uint8Array, version: number): Compare {
   return compare(CompareTarget.VERSION, key, version);
 }

@@ -65,25 +65,13 @@ export function candidatesOf(name: Uint8Array): { readonly key: Uint8Array; read
   return { key: extended(name, SLASH), rangeEnd: extended(name, SLASH + 1) };
 }
 
-/** The transaction that creates a candidate's key. It is idempotent, because the key is derived from the lease. */
-export function candidacy(key: Uint8Array, value: Uint8Array, lease: bigint): TxnRequest {
-  return txnRequest({ compare: [wasCreatedAt(key, 0)], success: [putOp({ key, value, lease })], failure: [rangeOp({ key })] });
-}
-
 /**
- * Like `candidacy`, for a call that may start while an earlier call with the same lease is being canceled. It overwrites an
- * existing key, so that the earlier call's `withdrawalOfUntouched` does not delete it.
+ * Writes and reads the key of a candidate whose lease other calls may share. It overwrites an existing key, so that the key's version
+ * counts the calls that rely on it, and no earlier call's cleanup deletes it. The response omits the value, so that a session can
+ * record it.
  */
-export function candidacyAnew(key: Uint8Array, value: Uint8Array, lease: bigint): TxnRequest {
-  const request = candidacy(key, value, lease);
-  return { ...request, failure: [putOp({ key, value, lease }), ...request.failure] };
-}
-
-/** Interprets the response to `candidacy`. `isNew` is true if the key did not exist before. */
-export function candidacyOf({ header, response }: Decoded<TxnResponse>): { readonly token: number; readonly isNew: boolean } {
-  const last = response.responses.at(-1);
-  const before = last?.kind === "range" ? last.response.kvs[0] : undefined;
-  return { token: before?.createRevision ?? header.revision, isNew: before === undefined };
+export function candidacy(key: Uint8Array, value: Uint8Array, lease: bigint): TxnRequest {
+  return txnRequest({ success: [putOp({ key, value, lease }), rangeOp({ key, keysOnly: true })] });
 }
 
 /** Reads the newest key that is older than the candidate's. It avoids `keys_only`, because etcd 3.7 then omits the lease. */
