@@ -21,6 +21,7 @@ afterEach(async () => {
 interface Played {
   readonly memberId: bigint;
   readonly leader: bigint;
+  readonly clusterId?: bigint;
   readonly errors?: readonly string[];
   readonly isLearner?: boolean;
 }
@@ -30,7 +31,7 @@ const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 function statusResponse(played: Played): Uint8Array {
   const writer = new WireWriter();
   const header = writer.beginMessage(1);
-  writer.int64ExactField(1, 99n);
+  writer.int64ExactField(1, played.clusterId ?? 99n);
   writer.int64ExactField(2, played.memberId);
   writer.endMessage(header);
   writer.bytesField(2, utf8("3.4.30"));
@@ -123,6 +124,17 @@ describe("quorate status", () => {
         { endpoint: "127.0.0.1:1", reachable: false, error: expect.stringContaining("connection refused") },
       ],
     });
+  });
+
+  it.each([2n, 0n])("fails if the endpoints belong to two clusters, where the second has the leader %i", async (leader) => {
+    const a = await grpcServer({ "Maintenance/Status": () => statusResponse({ memberId: 1n, leader: 1n, clusterId: 0xan }) });
+    const b = await grpcServer({ "Maintenance/Status": () => statusResponse({ memberId: 2n, leader, clusterId: 0xbn }) });
+    const error = `the endpoints belong to 2 different clusters (cluster a at ${a}; cluster b at ${b}): stop the members of the wrong cluster, or remove their endpoints`;
+    const { code, lines } = await ask([a, b]);
+    expect([code, lines.at(-1)]).toEqual([1, `error: ${error}`]);
+    const json = await ask([a, b], 30_000, true);
+    expect(json.code).toBe(1);
+    expect(JSON.parse(json.lines[0] ?? "")).toMatchObject({ endpoints: [{ clusterId: "a" }, { clusterId: "b" }], error });
   });
 
   it("shows Quorate's release, which etcd's clients do not see", async () => {

@@ -47,17 +47,27 @@ export interface MockServer {
   readonly sessions: ServerHttp2Session[];
   requests: number;
   handle: Handler;
+  /** Serves the client's question for the cluster ID, which does not count as a request. By default, the server has no ID. */
+  status: Handler;
 }
 
 export async function mockServer(handle: Handler, host = "127.0.0.1", wantedPort = 0): Promise<MockServer> {
   const server = createHttp2Server();
   const { port } = await listen(server, host, wantedPort);
-  const mock: MockServer = { port, address: `${host}:${port}`, sessions: [], requests: 0, handle };
+  const mock: MockServer = {
+    port,
+    address: `${host}:${port}`,
+    sessions: [],
+    requests: 0,
+    handle,
+    status: refuse(12, "unknown method"),
+  };
   server.on("session", (session) => mock.sessions.push(session.on("error", () => undefined)));
   server.on("stream", (stream, headers) => {
     stream.on("error", () => undefined).resume();
     // Like etcd, the server has no sessions.
     if (headers[":path"]?.startsWith("/quoratepb.") === true) return refuse(12, "unknown service")(stream, headers);
+    if (headers[":path"] === "/etcdserverpb.Maintenance/Status") return mock.status(stream, headers);
     mock.requests += 1;
     mock.handle(stream, headers);
   });

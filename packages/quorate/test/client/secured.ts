@@ -17,6 +17,8 @@ const { method } = Auth;
 
 export interface ClusterShape {
   readonly size?: number;
+  /** Members are named after it, and the cluster ID is derived from their names. */
+  readonly prefix?: string;
   readonly tokens?: "simple" | "jwt";
   readonly tokenTtlSeconds?: number;
   /** Only for Quorate. */
@@ -113,15 +115,15 @@ export class SecuredCluster {
 
   /** The cluster has no users yet. It is closed when the test ends. */
   static async start(launch: Launcher, shape: ClusterShape = {}): Promise<SecuredCluster> {
-    const { size = 1 } = shape;
+    const { size = 1, prefix = "m" } = shape;
     const processes = new Processes();
     const folder = processes.folder();
     const jwtKeyFile = join(folder, "jwt.key");
     writeFileSync(jwtKeyFile, "0123456789abcdef".repeat(4));
     const addresses = (await freePorts(2 * size)).map((port) => `127.0.0.1:${port}`);
-    const peers = Object.fromEntries(addresses.slice(size).map((address, index) => [`m${index}`, address]));
+    const peers = Object.fromEntries(addresses.slice(size).map((address, index) => [`${prefix}${index}`, address]));
     const plans = addresses.slice(0, size).map((endpoint, index) => {
-      const name = `m${index}`;
+      const name = `${prefix}${index}`;
       return { ...shape, name, directory: join(folder, name), endpoint, peers, jwtKeyFile };
     });
     const cluster = new SecuredCluster(processes, launch, plans);

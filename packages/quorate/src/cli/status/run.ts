@@ -6,7 +6,7 @@ import { describeCallFailure } from "../calls/call-failure.js";
 import { openMember } from "../calls/channels.js";
 import type { Connection } from "../calls/connection.js";
 import type { ExitCode } from "../failure.js";
-import { isUnreachable, renderStatus, type StatusResponse, statusJson } from "./view.js";
+import { describeClusters, isUnreachable, renderStatus, type StatusResponse, statusJson } from "./view.js";
 
 export interface StatusSettings extends Connection {
   /** The limit for each endpoint. */
@@ -18,7 +18,7 @@ export async function status(settings: StatusSettings, print: (line: string) => 
   const { endpoints, json } = settings;
   const responses = await Promise.all(endpoints.map((endpoint) => ask(endpoint, settings)));
   for (const line of json ? [statusJson(responses)] : renderStatus(responses)) print(line);
-  return responses.some(isUnreachable) ? 1 : 0;
+  return responses.some(isUnreachable) || describeClusters(responses) !== null ? 1 : 0;
 }
 
 async function ask(endpoint: string, settings: StatusSettings): Promise<StatusResponse> {
@@ -34,6 +34,7 @@ async function ask(endpoint: string, settings: StatusSettings): Promise<StatusRe
       endpoint,
       name: listed?.members.find(({ ID }) => ID === memberId)?.name ?? null,
       memberId,
+      clusterId: reported.header?.clusterId ?? 0n,
       version: reported.version,
       quorateVersion: reported.quorateVersion || null,
       dbSizeBytes: Number(reported.dbSize),

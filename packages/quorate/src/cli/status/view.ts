@@ -6,6 +6,8 @@ export interface EndpointStatus {
   /** Null if the member is not in the member list. */
   readonly name: string | null;
   readonly memberId: bigint;
+  /** 0 if the server reports none. */
+  readonly clusterId: bigint;
   /** The version of etcd's API. */
   readonly version: string;
   /** Null for etcd, and for Quorate 0.6.0 and older. */
@@ -33,12 +35,25 @@ export function isUnreachable(response: StatusResponse): response is Unreachable
   return "why" in response;
 }
 
+/** Says what is wrong if the endpoints belong to several clusters, and returns null otherwise. */
+export function describeClusters(responses: readonly StatusResponse[]): string | null {
+  const clusters = new Map<bigint, string[]>();
+  for (const response of responses)
+    if (!isUnreachable(response) && response.clusterId !== 0n)
+      clusters.set(response.clusterId, [...(clusters.get(response.clusterId) ?? []), response.endpoint]);
+  if (clusters.size < 2) return null;
+  const each = Array.from(clusters, ([id, endpoints]) => `cluster ${id.toString(16)} at ${endpoints.join(", ")}`);
+  return `the endpoints belong to ${clusters.size} different clusters (${each.join("; ")}): stop the members of the wrong cluster, or remove their endpoints`;
+}
+
 export function renderStatus(responses: readonly StatusResponse[]): string[] {
   const reached = responses.filter((response): response is EndpointStatus => !isUnreachable(response));
+  const clusters = describeClusters(responses);
   return [
     ...(reached.length === 0 ? [] : alignColumns(HEADINGS, reached.map(cellsOf), RIGHT_ALIGNED)),
     ...reached.flatMap(({ endpoint, errors }) => errors.map((error) => `${endpoint} says: ${error}`)),
     ...responses.filter(isUnreachable).map(({ endpoint, why }) => `unreachable: ${endpoint}: ${why}`),
+    ...(clusters === null ? [] : [`error: ${clusters}`]),
   ];
 }
 
@@ -46,10 +61,10 @@ export function renderStatus(responses: readonly StatusResponse[]): string[] {
 export function statusJson(responses: readonly StatusResponse[]): string {
   const endpoints = responses.map((response) => {
     if (isUnreachable(response)) return { endpoint: response.endpoint, reachable: false, error: response.why };
-    const { endpoint, memberId, ...rest } = response;
-    return { endpoint, reachable: true, memberId: memberId.toString(16), ...rest };
+    const { endpoint, memberId, clusterId, ...rest } = response;
+    return { endpoint, reachable: true, memberId: memberId.toString(16), clusterId: clusterId.toString(16), ...rest };
   });
-  return printableJson({ endpoints });
+  return printableJson({ endpoints, error: describeClusters(responses) ?? undefined });
 }
 
 function cellsOf(status: EndpointStatus): string[] {

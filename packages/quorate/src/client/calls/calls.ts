@@ -33,6 +33,8 @@ export interface InternalOptions extends RequestOptions {
   readonly onSend?: () => void;
   /** Marks a cleanup call, which is still allowed while the store is closing. */
   readonly whileClosing?: boolean;
+  /** Marks a call that gives something up, which is still allowed while the endpoints belong to rival clusters. */
+  readonly isRelease?: boolean;
   /** Any member may respond, even without a leader. */
   readonly isStale?: boolean;
   /** Selects errors that are normally final, but transient for this request. */
@@ -84,7 +86,15 @@ export class Calls {
   }
 
   async #callWithRetries(path: string, request: Uint8Array, kind: CallKind, options: InternalOptions): Promise<Uint8Array> {
-    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS, onSend, whileClosing = false, isStale, alsoRetry } = options;
+    const {
+      signal,
+      timeoutMs = DEFAULT_TIMEOUT_MS,
+      onSend,
+      whileClosing = false,
+      isRelease = whileClosing,
+      isStale,
+      alsoRetry,
+    } = options;
     if (signal !== undefined) allowManyListeners(signal);
     let now = this.clock.monotonicMs();
     const deadline = now + timeoutMs;
@@ -103,6 +113,8 @@ export class Calls {
         const { login } = this.channel;
         const grant = login?.current ?? null;
         try {
+          const { conflict = null } = this.channel;
+          if (conflict !== null && !isRelease) throw new CallError(CallCode.UNAVAILABLE, conflict, false);
           const isNew = ticket === null;
           if (isNew && method >= 0) {
             const taken = this.#sessions.take(now);

@@ -26,10 +26,12 @@ interface Pending {
 
 export class Batcher {
   readonly #calls: Calls;
+  readonly #isRelease: boolean;
   #pending: Pending[] = [];
 
-  constructor(calls: Calls) {
+  constructor(calls: Calls, { isRelease = false } = {}) {
     this.#calls = calls;
+    this.#isRelease = isRelease;
   }
 
   /** If the signal is aborted, the call rejects at once, but the part may still be executed. */
@@ -51,7 +53,7 @@ export class Batcher {
   async #send(batch: readonly Pending[], earlierSends: number): Promise<void> {
     const timeoutMs = Math.min(...batch.map(({ options }) => options.timeoutMs ?? DEFAULT_TIMEOUT_MS));
     let sends = earlierSends;
-    const options = { timeoutMs, signal: this.#calls.closing, onSend: () => void ++sends };
+    const options = { timeoutMs, signal: this.#calls.closing, isRelease: this.#isRelease, onSend: () => void ++sends };
     const names = commonNames(batch.map((each) => each.names));
     try {
       const { header, response } = await withNames(names, () => txn(this.#calls, transactionOf(batch), "repeatable", options));

@@ -48,7 +48,7 @@ export function createLockContext(calls: Calls, replacesByName = false): LockCon
     held: new Set(),
     holderRecords: new HolderRecords(calls),
     entries: new Batcher(calls),
-    withdrawals: new Batcher(calls),
+    withdrawals: new Batcher(calls, { isRelease: true }),
     handOffs: new HandOffs(calls, watches),
     callers: new Callers(calls),
     replacesByName,

@@ -15,7 +15,7 @@ export async function recordResult(calls: Calls, request: Partial<TxnRequest>, i
   for (;;) {
     const isLast = (isSuccess ? calls.closing : calls.drain.signal).aborted || calls.hasMemberFailed;
     try {
-      const options = isLast || !isSuccess ? { timeoutMs: FINISH_MS, whileClosing: true } : {};
+      const options = isLast || !isSuccess ? { timeoutMs: FINISH_MS, whileClosing: true } : { isRelease: true };
       return (await txn(calls, request, "repeatable", options)).response;
     } catch (error) {
       if (isLast || !(error instanceof StoreError && error.retry === "now")) throw error;

@@ -102,6 +102,8 @@ export interface Channel {
   readonly login?: LoginState | undefined;
   /** Present if the member does not go by the system's clock. */
   readonly clock?: Clock | undefined;
+  /** While the endpoints belong to rival clusters, the reason to refuse new calls (cluster-pin.ts). */
+  readonly conflict?: string | null;
   /** Rejects with a CallError. */
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array>;
   /** `isBackground`: the call does not keep the process alive. */

@@ -45,6 +45,7 @@ function messageIs(text: string): Match {
 
 const isOverReceiveLimit: Match = (error) => error instanceof RefusedCall && ours.RECEIVE_LIMIT.test(error.message);
 export const isSessionEnded = messageIs(ours.SESSION_ENDED);
+export const isNoLeader = like(/^no leader$/);
 export const isUnimplemented = status(CallCode.UNIMPLEMENTED);
 
 /** Codes with which a server rejects a request as a whole. gRPC libraries never produce them for a request in flight. */

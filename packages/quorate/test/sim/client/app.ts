@@ -175,7 +175,7 @@ export class App {
       return new Endpoint(`${member.name}:2379`, { openSocket, log });
     });
     // Stores on SYSTEM_CLOCK itself share their deadlines, which separate processes must not.
-    const channel = Object.assign(new RemoteChannel(endpoints), { clock: { ...SYSTEM_CLOCK } });
+    const channel = Object.assign(new RemoteChannel(endpoints, log), { clock: { ...SYSTEM_CLOCK } });
     return Store.over(channel, text, { log, drainTimeoutMs: this.drainTimeoutMs });
   }
 }

@@ -23,6 +23,11 @@ export class LoginChannel implements Channel {
   constructor(channel: RemoteChannel, auth: ConnectAuthOptions) {
     this.#channel = channel;
     this.login = new Login(channel, auth);
+    if (this.login.isRenewable) channel.setLogin((connection) => new Login(connection, auth));
+  }
+
+  get conflict(): string | null {
+    return this.#channel.conflict;
   }
 
   /** Resending is safe for every call, because a request whose token was rejected was not executed. */

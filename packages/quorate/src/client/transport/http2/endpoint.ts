@@ -59,6 +59,8 @@ export class Endpoint {
   refusal: string | null = null;
   /** Called when the current connection seems to have stopped responding. */
   onSuspected: (() => void) | null = null;
+  /** Called when a dial has succeeded or failed, before those who wait for it continue. */
+  onDialed: (() => void) | null = null;
 
   readonly #connectTimeoutMs: number;
   readonly #needsLeader: boolean;
@@ -96,6 +98,11 @@ export class Endpoint {
 
   get isConnected(): boolean {
     return this.#current?.acceptsCalls === true;
+  }
+
+  /** The connection that takes new calls. */
+  get connection(): Connection | null {
+    return this.isConnected ? this.#current : null;
   }
 
   /** Connected, and not known to be silent. */
@@ -184,6 +191,7 @@ export class Endpoint {
   #redial(): Promise<void> {
     this.#dialing ??= this.#dial().finally(() => {
       this.#dialing = null;
+      this.onDialed?.();
     });
     return this.#dialing;
   }

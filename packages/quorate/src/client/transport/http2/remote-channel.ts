@@ -1,26 +1,47 @@
 /**
  * A channel to a remote cluster. It sends writes to the leader if it is known, and balances other calls over the responsive servers. Each call goes to one server; retries are handled
- * in calls.ts.
+ * in calls.ts. With several endpoints, it uses only those of one cluster (cluster-pin.ts).
  */
 import type { TlsCredentials } from "@quorate/raft/internal";
-import type { Log } from "../../basics/log.js";
+import { Auth } from "../../../protocol/gen/auth_pb.js";
+import { pathOf } from "../../../protocol/rpc.js";
+import { type Log, PROCESS_LOG } from "../../basics/log.js";
 import { CallCode, CallError, type CallOptions, type Channel, RefusedCall, type StreamListener } from "../channel.js";
 import type { Http2Call } from "./call.js";
+import { ClusterCheck } from "./cluster-check.js";
 import { type CallTarget, Endpoint, REDIALS_AFTER_REFUSAL } from "./endpoint.js";
+import type { LogInAt } from "./probe.js";
+
+const AUTHENTICATE = pathOf(Auth.method.authenticate);
 
 export class RemoteChannel implements Channel {
   readonly #endpoints: readonly Endpoint[];
+  /** Null if there is only one endpoint. */
+  readonly #check: ClusterCheck | null;
   #turn = Math.floor(Math.random() * 1000);
   #isClosed = false;
 
-  constructor(endpoints: readonly Endpoint[]) {
+  constructor(endpoints: readonly Endpoint[], log = PROCESS_LOG) {
     this.#endpoints = endpoints;
+    this.#check = endpoints.length > 1 ? new ClusterCheck(endpoints, log) : null;
     for (const endpoint of endpoints) endpoint.onSuspected = () => this.#refreshAfter(endpoint);
   }
 
   /** The addresses must be normalized (see address.ts). */
   static to(addresses: readonly string[], credentials: TlsCredentials | null = null, log?: Log): RemoteChannel {
-    return new RemoteChannel(addresses.map((address) => new Endpoint(address, { credentials, log })));
+    return new RemoteChannel(
+      addresses.map((address) => new Endpoint(address, { credentials, log })),
+      log,
+    );
+  }
+
+  get conflict(): string | null {
+    return this.#check?.conflict ?? null;
+  }
+
+  /** Lets the channel log in to a server that rejects the calls' token, in order to learn its cluster ID. */
+  setLogin(logInAt: LogInAt): void {
+    if (this.#check !== null) this.#check.logInAt = logInAt;
   }
 
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
@@ -75,6 +96,7 @@ export class RemoteChannel implements Channel {
 
   close(): void {
     this.#isClosed = true;
+    this.#check?.close();
     for (const endpoint of this.#endpoints) endpoint.close();
   }
 
@@ -88,36 +110,65 @@ export class RemoteChannel implements Channel {
   }
 
   #route(call: RoutedCall, target: CallTarget): void {
-    const begin = (endpoint: Endpoint): void => call.begin((listener) => endpoint.open(target, listener));
+    const begin = (endpoint: Endpoint): void =>
+      call.begin((listener) => {
+        // The connection or the decision may have changed since the endpoint was chosen.
+        if (!this.#mayUse(endpoint, target)) throw this.#unreachable();
+        return endpoint.open(target, listener);
+      });
+    if (target.path !== AUTHENTICATE) this.#check?.use(target.token);
     // Fast path: if the leader is known or all endpoints are healthy, route the call synchronously.
-    const leader = target.isWrite === true ? this.#endpoints.find(({ isLeader }) => isLeader) : undefined;
-    const endpoint = leader ?? (this.#endpoints.every(isHealthy) ? this.#next(isHealthy) : null);
+    const leader = target.isWrite === true ? this.#endpoints.find((each) => each.isLeader && this.#admits(each)) : undefined;
+    const endpoint =
+      leader ?? (this.#endpoints.every((each) => each.isHealthy && this.#admits(each)) ? this.#next(isHealthy) : null);
     if (endpoint !== null) begin(endpoint);
-    else this.#choose().then(begin, (error: CallError) => call.fail(error));
+    else this.#choose(call, target).then(begin, (error: CallError) => call.fail(error));
+  }
+
+  #admits(endpoint: Endpoint): boolean {
+    return this.#check?.admits(endpoint) ?? true;
+  }
+
+  /** A login cannot wait for the check, which needs its token. */
+  #mayUse(endpoint: Endpoint, { path }: CallTarget): boolean {
+    return this.#admits(endpoint) || (path === AUTHENTICATE && !this.#endpoints.some((each) => this.#admits(each)));
   }
 
   /** Picks an endpoint. Also dials the disconnected ones, so that later calls are balanced over all servers. */
-  async #choose(redials = 0): Promise<Endpoint> {
+  async #choose(call: RoutedCall, target: CallTarget, redials = 0): Promise<Endpoint> {
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
     const skipsBackoff = redials > 0;
     const dialled = this.#endpoints.flatMap(
       (endpoint) => (endpoint.isConnected ? endpoint.dialing : endpoint.connect({ skipsBackoff })) ?? [],
     );
     for (const each of dialled) each.catch(() => undefined);
+    const pick = (isFit: (endpoint: Endpoint) => boolean): Endpoint | null =>
+      this.#next((endpoint) => isFit(endpoint) && this.#mayUse(endpoint, target));
+    // Only an update notices that the last connection to a cluster has been lost.
+    const check = target.path === AUTHENTICATE ? null : this.#check;
+    if (!this.#endpoints.some((each) => this.#admits(each))) check?.update();
     // A server that failed recently may have recovered, for example after an election. Trying it is quicker than waiting for a dial.
-    const ready = this.#next(isHealthy) ?? this.#next(isResponsive);
+    const ready = pick(isHealthy) ?? pick(isResponsive);
     if (ready !== null) return ready;
-    await Promise.any(dialled).catch(() => undefined);
-    const next = this.#next(isResponsive) ?? this.#next(({ isConnected }) => isConnected);
+    if (check?.isPending !== true) await Promise.any(dialled).catch(() => undefined);
+    while (check?.isPending === true && !call.isOver && !this.#endpoints.some((each) => each.isResponsive && this.#admits(each)))
+      await check.changed(target.isBackground);
+    const next = pick(isResponsive) ?? pick(({ isConnected }) => isConnected);
     if (next !== null) return next;
     const refusals = this.#endpoints.map(({ refusal }) => refusal);
     if (!refusals.includes(null)) {
       const confirmed = await Promise.all(this.#endpoints.map((endpoint) => endpoint.isRefusalConfirmed()));
-      if (redials < REDIALS_AFTER_REFUSAL && confirmed.includes(false)) return this.#choose(redials + 1);
+      if (redials < REDIALS_AFTER_REFUSAL && confirmed.includes(false)) return this.#choose(call, target, redials + 1);
       throw new RefusedCall(CallCode.UNAUTHENTICATED, [...new Set(refusals)].join("; "));
     }
-    const reasons = this.#endpoints.map(({ address, failure }) => `${address}: ${failure}`);
-    throw new CallError(CallCode.UNAVAILABLE, `no server is reachable: ${reasons.join("; ")}`, false);
+    throw this.#unreachable();
+  }
+
+  #unreachable(): CallError {
+    const reasonOf = (endpoint: Endpoint): string =>
+      endpoint.isConnected && this.#check !== null ? this.#check.objection(endpoint) : endpoint.failure;
+    const reasons = this.#endpoints.map((endpoint) => `${endpoint.address}: ${reasonOf(endpoint)}`);
+    return new CallError(CallCode.UNAVAILABLE, this.conflict ?? `no server is reachable: ${reasons.join("; ")}`, false);
   }
 
   #next(isFit: (endpoint: Endpoint) => boolean): Endpoint | null {
@@ -145,6 +196,10 @@ export class RoutedCall implements Http2Call {
   /** Whether the call may have reached a server. */
   get hasLeft(): boolean {
     return this.#call !== null;
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
   }
 
   begin(open: (listener: StreamListener) => Http2Call): void {

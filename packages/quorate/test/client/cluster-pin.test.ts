@@ -1,0 +1,113 @@
+/** Which cluster a client uses, step by step. */
+import { expect, test } from "vitest";
+import { admits, advance, type Identity, isInDoubt, UNPINNED, type View } from "../../src/client/transport/cluster-pin.js";
+
+/** One word per endpoint: `A` is a member of cluster A that has a leader, `a` one that has none, and `A*` an old response. */
+function viewsOf(words: string, now: number): View[] {
+  const identityOf = (word: string): Identity => {
+    if (word.length > 2) return { is: word } as Identity;
+    const ledAt = word === word.toLowerCase() ? null : word.endsWith("*") ? now - 60_000 : now;
+    return { is: "member", id: BigInt(`0x${word[0]}`), ledAt };
+  };
+  return words.split(" ").map((word, index) => ({ address: `${index}`, ...identityOf(word) }));
+}
+
+class Client {
+  #state = UNPINNED;
+  #now = 0;
+  #views: View[] = [];
+
+  /** Shows the views for this long, and returns the endpoints that calls may use. */
+  sees(words: string, forMs = 0): string {
+    const until = this.#now + forMs;
+    for (; ; this.#now = Math.min(this.#now + 500, until)) {
+      this.#views = viewsOf(words, this.#now);
+      this.#state = advance(this.#state, this.#views, this.#now);
+      if (this.#now === until) break;
+    }
+    const admitted = this.#views.filter((view) => admits(this.#state, this.#views, view)).map(({ address }) => address);
+    return [...(this.#state.isConflict ? ["conflict"] : []), ...admitted].join(" ");
+  }
+
+  pause(ms: number): void {
+    this.#now += ms;
+  }
+
+  get doubts(): number {
+    return this.#views.filter((view) => isInDoubt(this.#state, view)).length;
+  }
+}
+
+function pinnedToA(): Client {
+  const client = new Client();
+  expect(client.sees("A A A")).toBe("0 1 2");
+  return client;
+}
+
+test("endpoints that agree are not asked again, with or without a leader", () => {
+  const client = pinnedToA();
+  expect([client.sees("A* a anonymous", 60_000), client.doubts]).toEqual(["0 1 2", 0]);
+});
+
+test.each(["dialing", "asking"])("the first call waits 100 ms for an endpoint that is %s", (silent) => {
+  const client = new Client();
+  expect([client.sees(`A ${silent}`, 99), client.sees(`A ${silent}`, 1)]).toEqual(["", "0"]);
+});
+
+test("the first call waits longer for a server that has rejected the token, but not forever", () => {
+  const client = new Client();
+  expect([client.sees("A loggingIn", 2999), client.sees("A loggingIn", 1)]).toEqual(["", "0"]);
+});
+
+test("a client that starts between two leaders uses neither", () => {
+  const client = new Client();
+  expect([client.sees("A asking asking"), client.sees("A B B", 60_000)]).toEqual(["", "conflict"]);
+});
+
+test("a leftover member without a leader is ignored, and asked again", () => {
+  const client = new Client();
+  expect([client.sees("b A A", 60_000), client.doubts]).toEqual(["1 2", 1]);
+});
+
+test("a client that starts during an election leaves the leftover member soon after it", () => {
+  const client = new Client();
+  expect([client.sees("b a a", 60_000), client.doubts, client.sees("b A A", 1000)]).toEqual(["0", 3, "1 2"]);
+});
+
+test("an election does not send calls to another cluster, or to a server without an ID", () => {
+  const client = pinnedToA();
+  expect([client.sees("a failed B", 9000), client.sees("A failed B")]).toEqual(["0", "conflict 0"]);
+});
+
+test.each(["a B", "dialing B", "failed B"])("a conflict lasts for ten seconds of %s", (words) => {
+  const client = pinnedToA();
+  client.sees("A B", 5000);
+  expect(client.sees(words, 9500)).toMatch(/^conflict/);
+  expect(client.sees(words, 1000)).toBe("1");
+});
+
+test("a conflict ends in favor of the pinned cluster if the other one stops", () => {
+  const client = pinnedToA();
+  expect([client.sees("A B"), client.sees("A dialing", 10_000), client.doubts]).toEqual(["conflict 0", "0", 0]);
+});
+
+test("a pause of the process does not end a conflict", () => {
+  const client = pinnedToA();
+  client.sees("A B");
+  client.pause(3_600_000);
+  expect(client.sees("a B")).toBe("conflict 0");
+});
+
+test("the pin moves at once after a restore behind the same addresses", () => {
+  const client = pinnedToA();
+  expect([client.sees("b b b"), client.sees("B b b"), client.sees("B B B", 60_000)]).toEqual(["", "0 1 2", "0 1 2"]);
+});
+
+test("what a proxy's connection reported before a restore is no conflict", () => {
+  const client = pinnedToA();
+  expect([client.sees("A* A* B"), client.doubts, client.sees("B B B")]).toEqual(["0 1", 3, "0 1 2"]);
+});
+
+test("servers whose ID cannot be learned are used if there are no others", () => {
+  expect([new Client().sees("failed dialing"), new Client().sees("failed asking")]).toEqual(["0", ""]);
+});
