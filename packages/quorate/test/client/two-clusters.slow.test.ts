@@ -73,9 +73,9 @@ describe.each([["quorate", QUORATE] as const, ...ETCDS])("%s", (_name, launch) =
       await wrong.stopMember(0);
       const endpoints = [...right.endpoints, ...wrong.endpoints];
       const store = open(endpoints, auth);
-      const lock = await store.tryLock("app/lock", { ttlMs: 3000, ...PATIENT });
+      const lock = await store.tryLock("app/lock", { ttlMs: 3000 });
       const witness = right.connect(auth);
-      const lease = await store.lease({ ttlMs: 2000 });
+      const lease = await store.lease({ ttlMs: 3000 });
       await wrong.startMember(0);
       const refusal = new RegExp(`^not-executed: .*different clusters.*${endpoints[0]}.*${endpoints[1]}`);
       await expect.poll(() => tryWrite(store), POLL).toMatch(refusal);
@@ -83,7 +83,7 @@ describe.each([["quorate", QUORATE] as const, ...ETCDS])("%s", (_name, launch) =
       const late = open(endpoints, auth);
       await expect.poll(() => tryWrite(late), POLL).toMatch(/different clusters/);
 
-      // An unrenewed lease of the same age and a longer TTL shows that the renewals have continued.
+      // A key with a longer TTL than the leases expires first only if their renewals continue.
       await witness.put("app/clock", "1", { ttlMs: 4000 });
       await expect.poll(() => witness.get("app/clock"), POLL).toBeFalsy();
       lease.check();
@@ -93,6 +93,19 @@ describe.each([["quorate", QUORATE] as const, ...ETCDS])("%s", (_name, launch) =
 
       await wrong.stopMember(0);
       await expectOneHistory(store);
+    });
+
+    test("a client moves to the cluster that remains after a conflict", async () => {
+      const [right, wrong] = [await start("a"), await start("b")];
+      // The client logs in to the wrong cluster, whose log is longer.
+      await expectOneHistory(wrong.connect(auth));
+      await right.stopMember(0);
+      const store = open([...right.endpoints, ...wrong.endpoints], auth);
+      await store.put("app/era", "wrong", PATIENT);
+      await right.startMember(0);
+      await expect.poll(() => tryWrite(store), POLL).toMatch(/different clusters/);
+      await wrong.stopMember(0);
+      expect(await store.get("app/era", PATIENT)).toBeFalsy();
     });
 
     test("a leftover member, a dead endpoint and a silent one do no harm, even during an election", async () => {

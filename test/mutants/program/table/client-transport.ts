@@ -1,7 +1,55 @@
-/** The order of uploads, and the replacement of silent connections. */
+/** The order of uploads, the replacement of silent connections, and the choice of one cluster. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const CLIENT_TRANSPORT: readonly Mutant[] = [
+  ...bugsIn("packages/quorate/src/client/transport/cluster-pin.ts", "client/cluster-pin", [
+    {
+      id: "CP01",
+      title: "a conflict ends with the first election",
+      find: "(state.isConflict || leading.size > 1)",
+      replace: "leading.size > 1",
+    },
+    {
+      id: "CP02",
+      title: "a pause of the client counts as a cluster's time without a leader",
+      find: "Math.min(now - state.at, MAX_STEP_MS)",
+      replace: "now - state.at",
+    },
+    {
+      id: "CP03",
+      title: "a server without an ID gets calls although the pinned cluster is connected",
+      find: " && !views.some(isPinned)",
+      replace: "",
+    },
+    {
+      id: "CP04",
+      title: "the first response decides which cluster a client uses",
+      find: "now - gatheringSince < waitMsFor(is)",
+      replace: "waitMsFor(is) < 0",
+    },
+    {
+      id: "CP05",
+      title: "a response from before a restore causes a conflict",
+      find: " && now - ledAt <= FRESH_MS",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/transport/http2/remote-channel.ts", "client/cluster-check", [
+    {
+      id: "CP06",
+      title: "calls go to a member of another cluster",
+      find: "this.#check?.admits(endpoint) ?? true",
+      replace: "endpoint.isConnected",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/calls/calls.ts", "client/cluster-check", [
+    {
+      id: "CP07",
+      title: "new calls continue while two clusters have a leader",
+      find: "conflict !== null && !isRelease",
+      replace: "conflict !== null && isRelease",
+    },
+  ]),
   ...bugsIn("packages/quorate/src/client/transport/http2/uploads.ts", "client/upload-order", [
     {
       id: "UP01",

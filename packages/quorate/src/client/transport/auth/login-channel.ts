@@ -23,7 +23,11 @@ export class LoginChannel implements Channel {
   constructor(channel: RemoteChannel, auth: ConnectAuthOptions) {
     this.#channel = channel;
     this.login = new Login(channel, auth);
-    if (this.login.isRenewable) channel.setLogin((connection) => new Login(connection, auth));
+    if (this.login.isRenewable)
+      channel.setLogin({
+        logInAt: (connection) => new Login(connection, auth),
+        expire: () => this.login.expire(this.login.current),
+      });
   }
 
   get conflict(): string | null {

@@ -11,12 +11,19 @@ const MAX_PAUSE_MS = 1000;
 /** After this many connections in a row have ended with their first request, a call must be able to be that request. */
 const MAX_SPENT = 2;
 
+/** The client's credentials. */
+export interface CheckLogin {
+  readonly logInAt: LogInAt;
+  /** Makes the next call log in again. */
+  readonly expire: () => void;
+}
+
 export class ClusterCheck {
   /** Why new calls must be refused, or null. */
   conflict: string | null = null;
   /** Whether a response is due that may admit an endpoint. */
   isPending = false;
-  logInAt: LogInAt | null = null;
+  login: CheckLogin | null = null;
 
   readonly #endpoints: readonly Endpoint[];
   readonly #log: Log;
@@ -32,6 +39,8 @@ export class ClusterCheck {
   #waiters: (() => void)[] = [];
   /** Keeps the process alive while a call waits, because the probes do not. */
   #holdTimer: NodeJS.Timeout | undefined;
+  /** A cluster has been pinned, or a conflict has prevented that. */
+  #isPastFirstChoice = false;
   #isClosed = false;
 
   constructor(endpoints: readonly Endpoint[], log: Log) {
@@ -93,6 +102,9 @@ export class ClusterCheck {
       // Its watches and renewals must not stay with the other cluster.
       else if (this.#admitted.delete(connection) && view.is === "member" && state.pin !== null) connection.drain();
     }
+    this.#isPastFirstChoice ||= state.isConflict || before.pin !== null;
+    // The token may come from the other cluster, and etcd leaves a call with such a token waiting instead of rejecting it.
+    if (state.pin !== before.pin && this.#isPastFirstChoice) this.login?.expire();
     this.#schedule(
       state.sides.size > 1 || all.some((view) => isInDoubt(state, view)),
       state.sides.size > before.sides.size || state.pin !== before.pin,
@@ -111,7 +123,7 @@ export class ClusterCheck {
     let probe = this.#probes.get(connection);
     if (probe !== undefined) return probe;
     const spent = this.#spent.get(endpoint) ?? 0;
-    probe = new Probe(connection, this.logInAt, () => {
+    probe = new Probe(connection, this.login?.logInAt ?? null, () => {
       this.#spent.set(endpoint, connection.acceptsCalls ? 0 : spent + 1);
       this.update();
     });

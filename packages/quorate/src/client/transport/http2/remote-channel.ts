@@ -8,9 +8,8 @@ import { pathOf } from "../../../protocol/rpc.js";
 import { type Log, PROCESS_LOG } from "../../basics/log.js";
 import { CallCode, CallError, type CallOptions, type Channel, RefusedCall, type StreamListener } from "../channel.js";
 import type { Http2Call } from "./call.js";
-import { ClusterCheck } from "./cluster-check.js";
+import { type CheckLogin, ClusterCheck } from "./cluster-check.js";
 import { type CallTarget, Endpoint, REDIALS_AFTER_REFUSAL } from "./endpoint.js";
-import type { LogInAt } from "./probe.js";
 
 const AUTHENTICATE = pathOf(Auth.method.authenticate);
 
@@ -40,8 +39,8 @@ export class RemoteChannel implements Channel {
   }
 
   /** Lets the channel log in to a server that rejects the calls' token, in order to learn its cluster ID. */
-  setLogin(logInAt: LogInAt): void {
-    if (this.#check !== null) this.#check.logInAt = logInAt;
+  setLogin(login: CheckLogin): void {
+    if (this.#check !== null) this.#check.login = login;
   }
 
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
@@ -121,6 +120,9 @@ export class RemoteChannel implements Channel {
     const leader = target.isWrite === true ? this.#endpoints.find((each) => each.isLeader && this.#admits(each)) : undefined;
     const endpoint =
       leader ?? (this.#endpoints.every((each) => each.isHealthy && this.#admits(each)) ? this.#next(isHealthy) : null);
+    // A client that only writes needs no other connection, but must still notice a second cluster.
+    if (leader !== undefined)
+      for (const each of this.#endpoints) if (!each.isConnected && each.dialing === null) each.connect()?.catch(() => undefined);
     if (endpoint !== null) begin(endpoint);
     else this.#choose(call, target).then(begin, (error: CallError) => call.fail(error));
   }

@@ -4,7 +4,7 @@
  *
  * Earlier requests get the bandwidth first. But a stream carries only one flow-control window per round trip, and proxies grant as
  * little as 64 KiB, so requests that exceed the window are uploaded concurrently. A server cannot act on a request without its last
- * byte, and ordered requests send that byte in call order.
+ * byte, and ordered requests send that byte in call order. Node.js 20 can still reorder streams that wait for the connection's window.
  */
 import type { ClientHttp2Stream } from "node:http2";
 import { setImmediate } from "node:timers";
