@@ -298,6 +298,19 @@ test.each(["lock", "lockElsewhere"] as const)("a call keeps waiting if a later o
   expect(member.candidates).toMatch(/^lock\/2=/);
 });
 
+test("a delayed cleanup does not take the place of a call that has come since", async () => {
+  const member = new Member();
+  await member.lock(1n);
+  const resume = holdDeletions(member);
+  await (await started((signal) => member.lock(2n, signal)))();
+  const retry = member.lockElsewhere(2n);
+  await longReads();
+  const behind = member.lock(3n);
+  await resume();
+  member.store.revoke(1n);
+  expect([await stateOf(retry), await stateOf(behind)]).toEqual(["holds", "waits"]);
+});
+
 test("a call does not queue again after its retry has held and released the lock", async () => {
   const member = new Member();
   await member.lock(1n);

@@ -35,13 +35,6 @@ export const SERVER_LOCKS: readonly Mutant[] = [
       replace: "wasCreatedAt(key, token)",
       caughtBy: { file: "server/lock-queue" },
     },
-    {
-      id: "SL23",
-      title: "a caller that repeats its request is given another token",
-      find: "before?.createRevision ?? header.revision",
-      replace: "header.revision",
-      caughtBy: { file: "server/lock-queue" },
-    },
   ]),
   ...bugsIn("packages/quorate/src/protocol/recipes/candidate-search.ts", "store/candidate-search", [
     {
@@ -118,6 +111,12 @@ export const SERVER_LOCKS: readonly Mutant[] = [
       title: "a canceled call stays in the queue",
       find: "failed = written;",
       replace: "",
+    },
+    {
+      id: "SL23",
+      title: "a caller that repeats its request is given another token",
+      find: "token: own.createRevision",
+      replace: "token: own.modRevision",
     },
     {
       id: "SL40",
