@@ -32,6 +32,7 @@ class Member {
   isCutOff = false;
   /** Transactions that delete are executed after it. */
   beforeDeletions: Promise<void> = Promise.resolve();
+  attemptedDeletions = 0;
   /** Runs between a read-only transaction and its response. */
   afterRead = (): void => undefined;
   beforeLeases = (): void => undefined;
@@ -108,7 +109,10 @@ class Member {
       this.afterRead();
       return "code" in answer ? expect.unreachable(answer.message) : answer;
     }
-    if (request.success[0]?.kind === "deleteRange") await this.beforeDeletions;
+    if (request.success[0]?.kind === "deleteRange") {
+      this.attemptedDeletions += 1;
+      await this.beforeDeletions;
+    }
     const result = decodeResult(this.store.command(encodeCommand("txn", command)));
     return result.ok ? encodeResponseWithHeader(ORIGIN, result) : expect.unreachable(result.fault.message);
   }
@@ -276,10 +280,12 @@ test("a delayed cleanup does not release the lock that an earlier call has been 
   // The cleanup has found the predecessor, and has yet to delete the key.
   let resume = longReads;
   member.afterRead = () => {
+    if (member.attemptedDeletions === 0) return;
     member.afterRead = () => undefined;
     resume = holdDeletions(member);
   };
   await cancel();
+  expect(member.attemptedDeletions).toBe(2);
   member.store.revoke(1n);
   await first;
   await resume();
