@@ -1,10 +1,11 @@
 /** The server's lock queue when the member is partitioned, and when calls are canceled at critical moments. */
 
 import { setImmediate as turn } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { RaftError } from "@quorate/raft/runtime";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { TOO_MANY_REQUESTS } from "../../src/api/errors.js";
 import { Contenders } from "../../src/api/locks/contenders.js";
-import { MemberSession } from "../../src/api/locks/member-session.js";
+import { MemberSession, type OpenSession } from "../../src/api/locks/member-session.js";
 import { CandidateQueue, type QueueHost, type Won } from "../../src/api/locks/queue.js";
 import { electionRoutes } from "../../src/api/locks/routes.js";
 import { onBehalfOf } from "../../src/api/pipeline/inner-call.js";
@@ -362,12 +363,37 @@ test.each([
   expect(member.candidates).toMatch(/^lock\/1=/);
 });
 
-test("calls succeed after the member's session has ended, and beyond its window", async () => {
+test("a member opens one new session when its session has ended, and serves calls beyond its window", async () => {
   const member = new Member();
   await member.lock(1n);
   member.sessions.clear();
   await Promise.all(Array.from({ length: 10 }, () => member.lock(1n)));
-  expect(member.sessions.size).toBeGreaterThan(0);
+  expect(member.sessions.size).toBe(1);
+});
+
+function useFakeClock(): void {
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+}
+
+test("a member that serves occasional calls occupies only one session", async () => {
+  useFakeClock();
+  const member = new Member();
+  for (let count = 0; count < 3; count += 1) {
+    await member.lock(1n);
+    vi.advanceTimersByTime(120_000);
+  }
+  expect(member.sessions.size).toBe(1);
+});
+
+test("at the session limit, a member writes without a session, and asks again after a minute", async () => {
+  useFakeClock();
+  const full = new RaftError("overloaded", "64 sessions are already open", { outcome: "not-executed", retry: "now" });
+  const open = vi.fn<OpenSession>().mockRejectedValueOnce(full).mockResolvedValue({ id: 5, maxRequests: 4 });
+  const session = new MemberSession(open);
+  expect([await session.take(), await session.take()]).toEqual([null, null]);
+  vi.advanceTimersByTime(60_000);
+  expect((await session.take())?.position.id).toBe(5);
 });
 
 test("a release between a waiter's read and its watch is not missed", async () => {

@@ -5,9 +5,10 @@
 import { RaftError } from "@quorate/raft/runtime";
 import type { CallInSession } from "../../transport/context.js";
 
+/** Every executed write renews the session, so this is also the time that is available for learning its outcome. */
 const TTL_MS = 600_000;
-/** An idle session is replaced after this time, which leaves the rest of its TTL for settling a write. */
-const USABLE_MS = 60_000;
+/** How long a member writes without a session after the cluster has refused one. */
+const REFUSED_MS = 60_000;
 
 export type OpenSession = (options: {
   readonly expireAfterMs: number;
@@ -25,45 +26,46 @@ interface Opened {
 /** The identity of one write. Dispose of it when the write will not be sent again. */
 export interface Ticket extends Disposable {
   readonly position: CallInSession;
+  /** Reports that the cluster no longer has this ticket's session, so that the next write opens another one. */
+  sessionEnded(): void;
 }
 
 export class MemberSession {
   readonly #open: OpenSession;
-  #current: Promise<Opened | null> | null = null;
-  #replaceAt = 0;
+  #current: Promise<Opened> | null = null;
+  #refusedUntil = 0;
 
   constructor(open: OpenSession) {
     this.#open = open;
   }
 
-  /** Resolves with null if the cluster has no session to give, or the session has no space for another write. */
+  /** Resolves with null if the cluster is at its session limit, or the session's window is full. */
   async take(): Promise<Ticket | null> {
-    if (this.#current === null || performance.now() >= this.#replaceAt) this.#current = this.#openNext();
-    const session = await this.#current;
+    if (performance.now() < this.#refusedUntil) return null;
+    this.#current ??= this.#openNext();
+    const current = this.#current;
+    // Concurrent writes all learn that a session has ended, and must not each open a new one.
+    const sessionEnded = (): void => {
+      if (this.#current === current) this.#current = null;
+    };
+    const session = await current.catch((error: unknown) => {
+      sessionEnded();
+      if (!(error instanceof RaftError && error.code === "overloaded")) throw error;
+      this.#refusedUntil = performance.now() + REFUSED_MS;
+      return null;
+    });
     if (session === null) return null;
     const { id, window, pending, nextSequence: sequence } = session;
     const [lowestWaiting = sequence] = pending;
     if (sequence - lowestWaiting >= window) return null;
-    this.#replaceAt = performance.now() + USABLE_MS;
     session.nextSequence += 1;
     pending.add(sequence);
-    return { position: { id, sequence, lowestWaiting, isRecorded: false }, [Symbol.dispose]: () => pending.delete(sequence) };
+    const position = { id, sequence, lowestWaiting, isRecorded: false };
+    return { position, sessionEnded, [Symbol.dispose]: () => pending.delete(sequence) };
   }
 
-  /** The cluster no longer has the session. The next write opens another one. */
-  ended(): void {
-    this.#current = null;
-  }
-
-  async #openNext(): Promise<Opened | null> {
-    this.#replaceAt = performance.now() + USABLE_MS;
-    try {
-      const { id, maxRequests } = await this.#open({ expireAfterMs: TTL_MS, keepAlive: false });
-      return { id, window: maxRequests, nextSequence: 1, pending: new Set() };
-    } catch (error) {
-      if (error instanceof RaftError && error.code === "overloaded") return null;
-      this.#current = null;
-      throw error;
-    }
+  async #openNext(): Promise<Opened> {
+    const { id, maxRequests } = await this.#open({ expireAfterMs: TTL_MS, keepAlive: false });
+    return { id, window: maxRequests, nextSequence: 1, pending: new Set() };
   }
 }

@@ -135,16 +135,15 @@ export class CandidateQueue {
 
   /** If the write fails with an unknown outcome, `onUnknown` receives a promise of what it has done. */
   async #write(request: TxnRequest, key: Uint8Array, onUnknown: (settled: Promise<Written | null>) => void): Promise<Written> {
-    const { session } = this.#host;
-    const ticket = await session.take();
+    const ticket = await this.#host.session.take();
     let settled: Promise<Written | null> = Promise.resolve(null);
     try {
       return writtenBy(await txn(this.#call, request, ticket?.position)) as Written;
     } catch (error) {
       if (ticket === null || !(error instanceof GrpcError)) throw error;
       if (error.message === SESSION_ENDED) {
-        session.ended();
-        // The session has ended before the first attempt, so nothing was executed.
+        ticket.sessionEnded();
+        // The session ended before the first attempt, so nothing was executed.
         return await this.#write(request, key, onUnknown);
       }
       if (error.code === GrpcCode.UNAVAILABLE && error.message !== NO_LEADER.message) {
