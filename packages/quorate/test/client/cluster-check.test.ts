@@ -4,7 +4,7 @@ import { connect } from "../../src/client/index.js";
 import { StatusResponseSchema } from "../../src/protocol/gen/maintenance_pb.js";
 import { encode } from "../../src/protocol/rpc.js";
 import { frame } from "../server/single.js";
-import { GRPC_HEADERS, type Handler, type MockServer, mockServer, refuse, succeed } from "./mock-server.js";
+import { GRPC_HEADERS, type Handler, type MockServer, mockServer, refuse, relay, succeed } from "./mock-server.js";
 
 const PATIENT = { timeout: 20_000 };
 const QUIET = { debug() {}, info() {}, warn() {}, error() {} };
@@ -52,6 +52,19 @@ test("a member of another cluster gets no call, and new calls fail once it has a
       outcome: "not-executed",
       message: expect.stringContaining(`cluster a at ${right.address}; cluster b at ${leftover.address}`),
     });
+  expect(leftover.requests).toBe(0);
+});
+
+test("connections that a load balancer has sent to a leftover member are replaced", async () => {
+  const [right, leftover] = await Promise.all([server(memberOf(0xan)), server(memberOf(0xbn, false))]);
+  const balancers = await Promise.all([relay(right.port), relay(right.port)]);
+  await using store = connect({ endpoints: balancers.map(({ address }) => address), logger: QUIET });
+  await expect.poll(() => store.revision().then(() => right.sessions.length), PATIENT).toBe(2);
+  for (const balancer of balancers) balancer.target = leftover.port;
+  for (const session of right.sessions) session.close();
+  await expect.poll(() => store.revision({ timeoutMs: 100 }).catch(String), PATIENT).toMatch(/(belongs to cluster b.*){2}/);
+  for (const balancer of balancers) balancer.target = right.port;
+  await expect(store.revision()).resolves.toBe(7);
   expect(leftover.requests).toBe(0);
 });
 

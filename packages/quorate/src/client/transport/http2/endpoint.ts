@@ -171,6 +171,11 @@ export class Endpoint {
     };
   }
 
+  /** Counts a call that could not use the current connection as a failure, so that the connection is eventually replaced. */
+  passOver(): void {
+    if (this.#current !== null) this.#failed(this.#current);
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#connections) connection.destroy(null);

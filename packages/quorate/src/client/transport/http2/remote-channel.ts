@@ -149,6 +149,9 @@ export class RemoteChannel implements Channel {
     // Only an update notices that the last connection to a cluster has been lost.
     const check = target.path === AUTHENTICATE ? null : this.#check;
     if (!this.#endpoints.some((each) => this.#admits(each))) check?.update();
+    // A load balancer may have chosen a member of another cluster. No call ever fails there, so nothing else would redial.
+    if (check?.isPending === false && check.conflict === null)
+      for (const each of this.#endpoints) if (!this.#admits(each)) each.passOver();
     // A server that failed recently may have recovered, for example after an election. Trying it is quicker than waiting for a dial.
     const ready = pick(isHealthy) ?? pick(isResponsive);
     if (ready !== null) return ready;
