@@ -71,7 +71,7 @@ test("a leftover member without a leader is ignored, and asked again", () => {
 
 test("a client that starts during an election leaves the leftover member soon after it", () => {
   const client = new Client();
-  expect([client.sees("b a a", 60_000), client.doubts, client.sees("b A A", 1000)]).toEqual(["0", 3, "1 2"]);
+  expect([client.sees("b a a", 60_000), client.doubts, client.sees("b A A", 500)]).toEqual(["0", 3, "1 2"]);
 });
 
 test("an election does not send calls to another cluster, or to a server without an ID", () => {

@@ -13,7 +13,7 @@
 
 export const PATIENCE_MS = 10_000;
 /** A cluster that was pinned without a leader gets only enough time to be asked again. */
-const PROVISIONAL_MS = 1000;
+const PROVISIONAL_MS = 500;
 /** Behind a proxy, a connection can outlive its cluster, so an older response is no evidence of a leader. */
 const FRESH_MS = 2000;
 /** A longer time between two steps is a pause of this process, during which no cluster could show its leader. */
