@@ -5,7 +5,7 @@ import type { Connection } from "./connection.js";
 import type { Endpoint } from "./endpoint.js";
 import { type LogInAt, Probe } from "./probe.js";
 
-/** The pause between two rounds of questions doubles within these bounds. */
+/** The pause between two rounds of Status requests doubles within these bounds. */
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 1000;
 /** After this many connections in a row have ended with their first request, a call must be able to be that request. */
@@ -113,7 +113,10 @@ export class ClusterCheck {
     if (this.conflict !== null && !before.isConflict) this.#log.warn(`new calls are refused: ${this.conflict}`);
     if (before.pin !== null && state.pin !== before.pin) {
       const [from, to] = [before.pin.toString(16), state.pin?.toString(16)];
-      this.#log.logger?.info({ from, to }, `cluster ${from} is gone or has no leader, so this client now uses cluster ${to}`);
+      this.#log.logger?.info(
+        { from, to },
+        `cluster ${from} is unreachable or has no leader, so this client now uses cluster ${to}`,
+      );
     }
   }
 
