@@ -105,7 +105,7 @@ export const RECOVERY: readonly Mutant[] = [
         title: "a restore writes to a group that was closed or removed meanwhile",
         find: "if (!node.isUp) throw interrupted;",
         replace: "",
-        caughtBy: { file: "runtime/process/restore-group", test: "closing the host at any step ends a restore" },
+        caughtBy: { file: "runtime/process/restore-group", test: "at any step ends a restore" },
       },
       {
         id: "BK16",
@@ -290,8 +290,8 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK38",
       title: "a host's removal counts a host that was removed during the check",
-      find: "judgeRemoval(remaining, leaving)",
-      replace: "judgeRemoval(survey, leaving)",
+      find: "judgeRemoval(remaining, currentHosts(), leaving)",
+      replace: "judgeRemoval(survey, [...survey.keys()], leaving)",
     },
     {
       id: "BK39",

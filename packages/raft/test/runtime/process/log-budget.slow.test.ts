@@ -62,7 +62,7 @@ test("every host stays within the budget, and no follower needs a snapshot", () 
     for (const { name } of world.hosts) expect(logBytes(name)).toBeLessThan(1.05 * BUDGET);
   }
   expect(count("snapshotRestored")).toBe(0);
-  // A group that is asked gives up three quarters of at least its equal share.
+  // A group that is asked gives up most of at least its equal share.
   expect(count("snapshotTaken", "a")).toBeLessThan((600 * COMMAND_BYTES) / ((0.75 * BUDGET) / (GROUPS.length + 1)));
 });
 

@@ -53,8 +53,11 @@ class LogBudget {
     this.#limit = limit;
   }
 
+  /** Must be called whenever a holder's excess may have changed. */
   update(holder: LogHolder): void {
-    this.#count(holder);
+    const excess = holder.excess();
+    this.#total += excess - (this.#holders.get(holder) ?? 0);
+    this.#holders.set(holder, excess);
     this.#schedule();
   }
 
@@ -67,22 +70,16 @@ class LogBudget {
     this.#timer = null;
   }
 
-  #count(holder: LogHolder): void {
-    const excessBytes = holder.excess();
-    this.#total += excessBytes - (this.#holders.get(holder) ?? 0);
-    this.#holders.set(holder, excessBytes);
-  }
-
   #schedule(): void {
     if (this.#total > this.#limit) this.#timer ??= this.#clock.setTimer(this.#clock.now() + REVIEW_MICROS, () => this.#review());
   }
 
   #review(): void {
     this.#timer = null;
-    for (const holder of this.#holders.keys()) this.#count(holder);
     this.#schedule();
     let surplus = this.#total - this.#limit;
     for (const holder of this.#reducing) surplus -= this.#holders.get(holder) ?? 0;
+    if (surplus <= 0 || this.#reducing.size >= MAX_REDUCING) return;
     const share = this.#limit / this.#holders.size;
     const large = [...this.#holders].filter(([holder, excess]) => excess > share && !this.#reducing.has(holder));
     for (const [holder, excess] of large.sort(([, a], [, b]) => b - a)) {

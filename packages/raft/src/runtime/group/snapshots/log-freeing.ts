@@ -58,6 +58,7 @@ export class LogFreeing {
       if (!raft.isLogStartDurable) return;
       log.release(position);
       this.#unreleased = this.#unreleased.filter(({ last }) => last > position.index);
+      this.#work.share?.report();
     });
   }
 

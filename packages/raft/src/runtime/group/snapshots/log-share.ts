@@ -11,7 +11,7 @@ import type { SnapshotWork } from "./snapshot-work.js";
 import { compactionPoint, ENTRY_OVERHEAD_BYTES, logFootprint, neededByConnected, startOfLast } from "./trailing.js";
 
 /** The part of its log that a group keeps in any case, for a follower that lags under the next leader. */
-const KEPT_SHARE = 1 / 4;
+const KEPT_SHARE = 1 / 8;
 /** The wait after a file could not be written, for example on a full disk. */
 const RETRY_MICROS: Micros = 10_000_000;
 
@@ -30,11 +30,15 @@ export class LogShare {
     this.#budgets = budgets;
   }
 
-  /** Called when the group starts, and whenever its log has grown or has been compacted. */
+  /** Called whenever the log has grown, and so for every batch. */
+  reportGrowth(): void {
+    if (!this.#work.isStopped) this.#budgets.inMemory.update(this.#inMemory);
+  }
+
+  /** Called when the group starts, and whenever entries were compacted or released. */
   report(): void {
-    if (this.#work.isStopped) return;
-    this.#budgets.inMemory.update(this.#inMemory);
-    this.#budgets.onlyOnDisk.update(this.#onDisk);
+    this.reportGrowth();
+    if (!this.#work.isStopped) this.#budgets.onlyOnDisk.update(this.#onDisk);
   }
 
   stop(): void {

@@ -130,7 +130,7 @@ export class SnapshotWork {
     if (action === "take") this.take();
     else if (action === "sync") this.sync();
     else if (action === "hurry") this.pace.hurry();
-    this.share?.report();
+    this.share?.reportGrowth();
   }
 
   /** Reports the position of a snapshot that covers every applied entry, taking a new one if necessary. */
