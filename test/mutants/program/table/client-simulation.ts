@@ -612,6 +612,12 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       find: 'if (run.state !== "succeeded") break;',
       replace: "",
     },
+    {
+      id: "CM97",
+      title: "a backfill repeats a pending retry that has succeeded since it was read",
+      find: "held === null ? undefined : read?.header.revision",
+      replace: "held === null ? undefined : Number.MAX_SAFE_INTEGER - 1",
+    },
   ]),
   ...bugsIn("packages/quorate/src/client/coordination/hand-offs.ts", TEST, [
     {

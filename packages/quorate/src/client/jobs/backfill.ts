@@ -30,10 +30,12 @@ export async function backfillJob(context: JobContext, name: string, given: Back
   const runs: JobAttempt[] = [];
   let ticks = await ticksOf(context, name, given);
   for (let next = ticks[0]; next !== undefined; next = ticks[0]) {
-    // This is read again after every wait, because the retry may have succeeded meanwhile, and must then not be repeated.
-    const held = runs.length === 0 ? heldRetryOf((await readJob(calls, name, false, { signal, timeoutMs })).job) : null;
+    // The retry must not be repeated if it has succeeded since this read, so its request holds only for the record that was read.
+    const read = runs.length === 0 ? await readJob(calls, name, false, { signal, timeoutMs }) : null;
+    const held = heldRetryOf(read?.job ?? null);
     const tick = held ?? next;
-    const run = await runJob(context, name, { signal, timeoutMs, tick, wait: true }).catch((error: unknown) => {
+    const asOf = held === null ? undefined : read?.header.revision;
+    const run = await runJob(context, name, { signal, timeoutMs, tick, wait: true }, asOf).catch((error: unknown) => {
       if (isRefusal(error) && error.retry === "now") return null;
       throw runs.length === 0 ? error : withOutcome(error, "unknown");
     });

@@ -6,6 +6,7 @@ import { randomUUID } from "node:crypto";
 import {
   deleteOp,
   isInForce,
+  isOlderThan,
   JobKey,
   type JobRequest,
   putOp,
@@ -37,7 +38,8 @@ const GRACE_MS = 1000;
 /** The death of a run does not change its record, so it is detected by polling. */
 const POLL_MS = 1000;
 
-export async function runJob(context: JobContext, name: string, given: RunJobOptions): Promise<JobAttempt> {
+/** With `asOf`, the request is refused, and can be retried, if the job's record has changed since that revision. */
+export async function runJob(context: JobContext, name: string, given: RunJobOptions, asOf?: number): Promise<JobAttempt> {
   const { calls, watches } = context;
   const { tick, wait = false, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = given;
   const options = { signal, timeoutMs };
@@ -46,7 +48,7 @@ export async function runJob(context: JobContext, name: string, given: RunJobOpt
   using ended = admission.link(signal);
   admission.check();
   await context.presence.untilAnnounced(options);
-  if ((await offer(context, name, request, options, ended.signal)) === "withdrawn") {
+  if ((await offer(context, name, request, { ...options, asOf }, ended.signal)) === "withdrawn") {
     admission.check();
     throw notStarted(name, (await readJob(calls, name, false, options)).job, request);
   }
@@ -74,7 +76,7 @@ async function offer(
   { calls, leases, watches, jobLoops }: JobContext,
   name: string,
   request: JobRequest,
-  options: RequestOptions & { readonly timeoutMs: number },
+  { asOf, ...options }: RequestOptions & { readonly timeoutMs: number; readonly asOf: number | undefined },
   ended: AbortSignal,
 ): Promise<"gone" | "withdrawn"> {
   const { timeoutMs } = options;
@@ -88,8 +90,12 @@ async function offer(
   const lease = await leases.grant(options);
   // During an outage, waiting for the release would outlast the caller's timeout and signal.
   using _release = { [Symbol.dispose]: () => void lease.release() };
+  const isCurrent = asOf === undefined ? [] : [isOlderThan(jobKey(name), new Uint8Array(0), asOf)];
   // A repetition could recreate a request that has already been taken, so this is not repeatable.
-  const creation = { compare: [wasCreatedAt(key, 0)], success: [putOp({ key, value: jsonBytes(request), lease: lease.id })] };
+  const creation = {
+    compare: [wasCreatedAt(key, 0), ...isCurrent],
+    success: [putOp({ key, value: jsonBytes(request), lease: lease.id })],
+  };
   const { header, response } = await txn(calls, creation, "write", options);
   if (!response.succeeded)
     throw new StoreError("refused", `a run of job "${name}" has already been requested: wait for that run`, { retry: "now" });
