@@ -131,7 +131,11 @@ export class Ledger {
     const { app, stops, concurrency } = shift;
     // An outage only delays a record, unless another caller takes over, or the caller or `close` stops waiting.
     if (this.#isDisturbed(shift) && (app.isDrainOver || ["lost", "aborted"].includes(codeOf(error) ?? ""))) return;
-    const isReported = app.warnings.some((warning) => warning.includes(`"${name}"`) && warning.includes("markFinished()"));
+    // A function that outlasts the drain without noticing has finished, but finds its store closed.
+    const texts = ["markFinished()", ...(app.isDrainOver ? ["could not record its completion"] : [])];
+    const isReported = app.warnings.some(
+      (warning) => warning.includes(`"${name}"`) && texts.some((text) => warning.includes(text)),
+    );
     this.#require(isReported, entry, "has returned and is not recorded, but no warning says so");
     if (entry.excuse !== "a stop") return;
     shift.discarded += 1;
