@@ -74,10 +74,10 @@ export function sample() {
 
 /** The memory that is still referenced. */
 export async function retained() {
-  // Buffers are freed after the collection that finds them unused.
-  for (let round = 0; round < 3; round += 1) {
-    globalThis.gc?.();
+  // Buffers are freed after the collection that finds them unused. No request may run between the last one and the reading.
+  for (let round = 0; round < 4; round += 1) {
     await nextTurn();
+    globalThis.gc?.();
   }
   const { heapUsed, arrayBuffers } = process.memoryUsage();
   tick = { at: performance.now(), cpuMs: cpuMs() };

@@ -19,7 +19,7 @@ export const LOG_BUDGET: readonly Mutant[] = [
       id: "LB03",
       title: "the log that a restart loads is not bounded",
       find: "this.#budgets.onlyOnDisk.update(this.#onDisk);",
-      replace: "",
+      replace: "return;",
     },
     {
       id: "LB04",
