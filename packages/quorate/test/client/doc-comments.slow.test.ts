@@ -54,6 +54,7 @@ declare const seatsV2: typeof seats, admin: ReturnType<typeof seats.admin>, hand
 declare const timer: raft.PendingTimer, event: raft.PendingEvent, oldest: raft.PendingEvent, lastId: typeof timer.id;
 declare const seat: { timer: typeof timer.id }, customer: string, tickets: string[], balance: number, amount: number;
 declare const state: { current: object; history: object[] }, operations: Operation[], disk: Disk;
+declare const config: { clusterToken: string };
 declare const { configuration, health, candidates }: raft.ClusterView;
 declare function sendMail(booking: Events["booked"], key: string, signal: AbortSignal): Promise<void>;
 declare function expect(value: unknown): Record<"toBe" | "toEqual" | "toMatchObject", (expected: unknown) => void>;
