@@ -27,6 +27,7 @@ export class LogFreeing {
   afterFile(): void {
     if (this.#work.parts.runner.durable === null) this.#compact();
     else this.#prune(() => undefined);
+    this.#work.share?.report();
   }
 
   /** Compacts the log in memory, given that the state is durable up to `index`. */
