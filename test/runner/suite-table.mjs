@@ -80,7 +80,7 @@ export const SUITES = {
     about: "the real client, with its locks, jobs, watches and sessions, in simulated processes under faults",
     files: [`${QUORATE}/sim/client.slow.test.ts`],
     numbers: { seeds: "CLIENT_SEEDS", "first-seed": "CLIENT_FIRST_SEED" },
-    env: { CLIENT_SEEDS: "100" },
+    env: { CLIENT_SEEDS: "500" },
   },
   versioned: {
     about: "versioned state machines under simulated faults, rolling deploys and rollbacks",

@@ -6,7 +6,7 @@ import { type Report, simulateClients } from "./client/run.js";
 
 /** CI runs only a sample. The suite runs enough seeds to reach every situation. */
 const SAMPLE_SEEDS = 8;
-const COVERAGE_SEEDS = 100;
+const COVERAGE_SEEDS = 500;
 const COUNT = Number(process.env["CLIENT_SEEDS"] ?? SAMPLE_SEEDS);
 const FIRST = Number(process.env["CLIENT_FIRST_SEED"] ?? 1);
 const TRACE_LINES = Number(process.env["CLIENT_TRACE_LINES"] ?? 60);
