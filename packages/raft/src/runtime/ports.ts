@@ -280,7 +280,7 @@ export interface HeapReading {
   readonly used: number;
   /** The usage after the last major collection that could be measured, or 0 if there has been none. */
   readonly live: number;
-  /** Grows whenever `live` is measured anew. */
+  /** The number of major collections that have been measured. */
   readonly collections: number;
 }
 
