@@ -7,6 +7,7 @@ import { FeatureGate } from "./feature-gate.js";
 import { LeaseHost } from "./leases/lease-host.js";
 import { LongReads } from "./long-reads.js";
 import { DataQuota, type SpaceOptions } from "./space/data-quota.js";
+import { WriteOrder } from "./write-order.js";
 
 export class Backend {
   readonly node: RaftNode<KvMachine>;
@@ -23,6 +24,7 @@ export class Backend {
   failedReads = 0;
   /** Runs long reads in steps. */
   readonly longReads = new LongReads();
+  readonly order = new WriteOrder();
   readonly space: DataQuota;
   readonly features: FeatureGate;
   readonly leases: LeaseHost;

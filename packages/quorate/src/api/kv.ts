@@ -68,20 +68,16 @@ function write(
     throw new GrpcError(GrpcCode.INVALID_ARGUMENT, "etcdserver: request is too large");
   // A write can compare or return a key, so it must not see an overdue one either.
   const barrier = backend.leases.deadlines.barrier(timeoutOf(context));
-  if (barrier !== null) return barrier.then(() => admitAndPropose(backend, kind, request, context, takesSpace));
-  return admitAndPropose(backend, kind, request, context, takesSpace);
+  const admitted =
+    barrier === null
+      ? admit(backend, request, context, takesSpace)
+      : barrier.then(() => admit(backend, request, context, takesSpace));
+  if (admitted === null && !backend.order.isWaiting(context.caller)) return propose(backend, kind, request, context);
+  return backend.order.after(context.caller, admitted, () => propose(backend, kind, request, context));
 }
 
-function admitAndPropose(
-  backend: Backend,
-  kind: CommandKind,
-  request: Uint8Array,
-  context: CallContext,
-  takesSpace: boolean,
-): Promise<Uint8Array> {
-  const admitted = takesSpace ? backend.space.admit(request.length, timeoutOf(context)) : null;
-  if (admitted === null) return propose(backend, kind, request, context);
-  return admitted.then(() => propose(backend, kind, request, context));
+function admit(backend: Backend, request: Uint8Array, context: CallContext, takesSpace: boolean): Promise<void> | null {
+  return takesSpace ? backend.space.admit(request.length, timeoutOf(context)) : null;
 }
 
 async function range(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Reply> {

@@ -170,8 +170,8 @@ export const SERVER_LEASES: readonly Mutant[] = [
     {
       id: "SX25",
       title: "a write sees a key that expired during downtime",
-      find: "if (barrier !== null) return barrier.then(() => admitAndPropose(backend, kind, request, context, takesSpace));",
-      replace: "void barrier?.catch(() => undefined);",
+      find: ": barrier.then(() => admit(",
+      replace: ": Promise.race([null, barrier]).then(() => admit(",
     },
   ]),
   ...bugsIn("packages/quorate/src/store/leases/commands.ts", "store/leases", [

@@ -92,4 +92,12 @@ export const STORE_OVERLOAD: readonly Mutant[] = [
       replace: "this.keepAlive.add(lease, { ...validity.from, monotonicMs: this.#calls.clock.monotonicMs() })",
     },
   ]),
+  ...bugsIn("packages/quorate/src/api/kv.ts", "server/write-order", [
+    {
+      id: "SO13",
+      title: "a deletion passes a put that waits for space",
+      find: " && !backend.order.isWaiting(context.caller)",
+      replace: "",
+    },
+  ]),
 ];

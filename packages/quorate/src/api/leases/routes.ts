@@ -72,8 +72,10 @@ function randomId(): bigint {
 
 async function revoke(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Uint8Array> {
   const id = decodeRequest(LeaseRevokeRequestSchema, bytes).ID;
-  if (!(await backend.leases.mayExist(timeoutOf(context)))) throw faultError(LEASE_NOT_FOUND);
-  return propose(backend, "leaseRevoke", encodeLeaseIds([id]), context);
+  const admitted = backend.leases.mayExist(timeoutOf(context)).then((mayExist) => {
+    if (!mayExist) throw faultError(LEASE_NOT_FOUND);
+  });
+  return backend.order.after(context.caller, admitted, () => propose(backend, "leaseRevoke", encodeLeaseIds([id]), context));
 }
 
 async function timeToLive(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Reply> {

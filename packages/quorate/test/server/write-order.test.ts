@@ -1,0 +1,30 @@
+/** A write that waits for admission keeps its place among the writes of its connection. */
+import { expect, onTestFinished, test } from "vitest";
+import { WriteOrder } from "../../src/api/write-order.js";
+import { connect } from "../../src/index.js";
+import { IN_PROCESS } from "../../src/transport/context.js";
+import { openSingle } from "./single.js";
+
+test("a deletion does not pass a put that waits for a check of the quota", async () => {
+  const { server, close } = await openSingle(true, { quotaBytes: 100_000 });
+  const store = connect({ endpoints: server.clientAddress });
+  onTestFinished(() => store.close().then(close));
+  await Promise.all([store.put("a", "x".repeat(95_000)), store.delete("a")]);
+  expect((await store.get("a"))?.length).toBeUndefined();
+});
+
+test("a refused write holds up nothing, and lets no later write pass an earlier one", async () => {
+  const order = new WriteOrder();
+  const proposed: string[] = [];
+  const write = (name: string, admitted: Promise<unknown> | null, caller = IN_PROCESS) =>
+    order.after(caller, admitted, async () => proposed.push(name));
+  let admit = (): void => undefined;
+  const first = write("first", new Promise<void>((resolve) => (admit = resolve)));
+  await expect(write("refused", Promise.reject(new Error("no space")))).rejects.toThrow("no space");
+  const last = write("last", null);
+  await write("other", null, { ...IN_PROCESS });
+  admit();
+  await Promise.all([first, last]);
+  expect(proposed).toEqual(["other", "first", "last"]);
+  await expect.poll(() => order.isWaiting(IN_PROCESS)).toBe(false);
+});
