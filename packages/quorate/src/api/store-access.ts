@@ -1,5 +1,6 @@
 /** How a request reads from the store and writes to it, within its deadline. */
 import { RaftError } from "@quorate/raft/runtime";
+import { REQUEST_TIMEOUT_MS } from "../protocol/priority.js";
 import { firstAttemptMs } from "../protocol/session.js";
 import {
   AuthFaults,
@@ -20,8 +21,6 @@ import { faultError, NO_LEADER } from "./errors.js";
 import { laneOf } from "./lanes.js";
 import { begin } from "./long-reads.js";
 
-/** etcd gives a request five seconds plus two election timeouts. */
-const REQUEST_TIMEOUT_MS = 7000;
 /** A member counts as overloaded for this long after it has shed a write. */
 const OVERLOADED_MS = 10_000;
 
@@ -139,7 +138,7 @@ export async function propose(
     // A member that is joining must first learn whether the cluster has users.
     if (context.caller.transport === "in-process" && isEmpty(backend)) await read(backend, context, false, () => undefined);
     const command = commandOf(kind, request, identityOf(backend, context));
-    const caller = laneOf(kind, session !== undefined);
+    const caller = laneOf(kind, context);
     applied = await backend.node.propose(command, {
       caller,
       timeoutMs: writeTimeoutOf(backend, context, request.length),

@@ -13,6 +13,7 @@ import {
   RefusedCall,
   type StreamListener,
 } from "../client/index.js";
+import { PRIORITY_METADATA } from "../protocol/priority.js";
 import { MEMBER_STARTING_TEXT } from "../protocol/status-texts.js";
 import {
   type CallContext,
@@ -49,7 +50,7 @@ export class LocalChannel implements Channel {
     });
   }
 
-  unary(path: string, request: Uint8Array, { timeoutMs, signal }: CallOptions): Promise<Uint8Array> {
+  unary(path: string, request: Uint8Array, { timeoutMs, signal, hasPriority }: CallOptions): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       const method = this.#method(path, "unary");
       const give = (settle: () => void): void => {
@@ -62,7 +63,7 @@ export class LocalChannel implements Channel {
         give(() => reject(new CallError(CallCode.DEADLINE_EXCEEDED, `no response within ${timeoutMs} ms`)));
       const timer = setTimeout(expire, Math.min(timeoutMs + GRACE_MS, MAX_TIMER_MS));
       signal?.addEventListener("abort", abort, { once: true });
-      const context = this.#contextOf(path, timeoutMs);
+      const context = this.#contextOf(path, timeoutMs, hasPriority === true ? PRIORITY_METADATA : {});
       const respond = async (): Promise<Reply> => method.handle(request, context);
       const counts = countsOf(method);
       const startedAt = performance.now();
@@ -110,8 +111,8 @@ export class LocalChannel implements Channel {
     return method as Extract<Method, { readonly kind: Kind }>;
   }
 
-  #contextOf(path: string, timeoutMs: number | null): CallContext {
-    return { path, caller: IN_PROCESS, metadata: {}, timeoutMs, countsOf: this.#countsOf };
+  #contextOf(path: string, timeoutMs: number | null, metadata: CallContext["metadata"] = {}): CallContext {
+    return { path, caller: IN_PROCESS, metadata, timeoutMs, countsOf: this.#countsOf };
   }
 
   readonly #countsOf: NonNullable<CallContext["countsOf"]> = (path) => {

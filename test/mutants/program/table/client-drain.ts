@@ -96,8 +96,8 @@ export const CLIENT_DRAIN: readonly Mutant[] = [
     {
       id: "CD10",
       title: "once() does not retry recording its result when the first write, which uses a lease, fails",
-      find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
-      replace: "{ timeoutMs: FINISH_MS });",
+      find: "options).catch(() => null);",
+      replace: "options);",
     },
     {
       id: "CD14",

@@ -197,8 +197,8 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     {
       id: "CL23",
       title: "a rejected attempt hides that an earlier one may have been executed",
-      find: 'kind !== "read" && verdict.outcome !== "not-executed"',
-      replace: 'kind !== "read"',
+      find: 'isWrite && verdict.outcome !== "not-executed"',
+      replace: "isWrite",
       caughtBy: { file: "client/outcome", test: "a rejected attempt" },
     },
     {

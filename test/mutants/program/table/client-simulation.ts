@@ -243,8 +243,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM93",
       title: "once() does not retry recording its result when the first write, which uses a lease, fails",
-      find: "{ timeoutMs: FINISH_MS }).catch(() => null);",
-      replace: "{ timeoutMs: FINISH_MS });",
+      find: "options).catch(() => null);",
+      replace: "options);",
     },
     {
       id: "CM73",
@@ -555,8 +555,8 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
     {
       id: "CM53",
       title: "a write that may have been executed is reported as not executed",
-      find: 'isSent && kind !== "read" && verdict.outcome !== "not-executed"',
-      replace: 'isSent && kind !== "read" && verdict.outcome === "executed"',
+      find: 'isSent && isWrite && verdict.outcome !== "not-executed"',
+      replace: 'isSent && isWrite && verdict.outcome === "executed"',
     },
     {
       id: "CM54",

@@ -100,4 +100,18 @@ export const STORE_OVERLOAD: readonly Mutant[] = [
       replace: "",
     },
   ]),
+  ...bugsIn("packages/quorate/src/client/calls/unsettled-writes.ts", "server/releases", [
+    {
+      id: "SO14",
+      title: "a release gets priority over its own client's writes",
+      find: "this.#open.size === 0 && ",
+      replace: "",
+    },
+    {
+      id: "SO15",
+      title: "a release gets priority over an aborted write that is still queued",
+      find: "now + REQUEST_TIMEOUT_MS",
+      replace: "now",
+    },
+  ]),
 ];

@@ -4,6 +4,7 @@
  */
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Outcome } from "@quorate/raft/runtime";
+import { Lease } from "../../protocol/gen/lease_pb.js";
 import { decode, encode, pathOf } from "../../protocol/rpc.js";
 import { firstAttemptMs, SESSION_METHODS } from "../../protocol/session.js";
 import { type Clock, SYSTEM_CLOCK } from "../basics/clock.js";
@@ -19,6 +20,7 @@ import { Drain } from "./drain.js";
 import { fromCallError } from "./outcomes.js";
 import { Sessions, type Ticket } from "./sessions.js";
 import { traced } from "./tracing.js";
+import { UnsettledWrites } from "./unsettled-writes.js";
 import { WaitWarning } from "./wait-warning.js";
 
 /** Options that every request to the store accepts. */
@@ -33,7 +35,7 @@ export interface InternalOptions extends RequestOptions {
   readonly onSend?: () => void;
   /** Marks a cleanup call, which is still allowed while the store is closing. */
   readonly whileClosing?: boolean;
-  /** Marks a call that gives something up, which is still allowed while the endpoints belong to rival clusters. */
+  /** Marks a call that gives something up or records finished work. It may get priority, and ignores a conflict of clusters. */
   readonly isRelease?: boolean;
   /** Any member may respond, even without a leader. */
   readonly isStale?: boolean;
@@ -50,6 +52,8 @@ const MIN_ATTEMPT_MS = 100;
 const FIRST_PAUSE_MS = 20;
 const MAX_PAUSE_MS = 500;
 const NEVER_ABORTED = createController().signal;
+/** A grant changes no key, so nothing has to stay behind it. */
+const LEASE_GRANT = pathOf(Lease.method.leaseGrant);
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export class Calls {
@@ -65,6 +69,7 @@ export class Calls {
   hasMemberFailed = false;
   readonly #closing = createController();
   readonly #sessions: Sessions;
+  readonly #unsettled = new UnsettledWrites();
 
   constructor(channel: Channel, log = PROCESS_LOG, drainTimeoutMs?: number) {
     this.channel = channel;
@@ -106,6 +111,9 @@ export class Calls {
     let outcome: Outcome = "not-executed";
     let rejectedTokens = 0;
     let backoff: Generator<number, never> | null = null;
+    const isWrite = kind !== "read";
+    const isQueued = isWrite && path !== LEASE_GRANT && !(isRelease && this.#unsettled.isEmpty(now));
+    const place = isQueued ? this.#unsettled.add() : null;
     try {
       for (; ; now = this.clock.monotonicMs()) {
         if (!whileClosing) this.check(signal, outcome);
@@ -125,9 +133,10 @@ export class Calls {
           const maxDurationMs = timerMs(deadline - now);
           // A plain write cannot be retried after a timeout, so it gets all the time.
           const limitMs = kind === "write" && ticket === null ? maxDurationMs : Math.min(attemptMs, maxDurationMs);
+          const hasPriority = isRelease && (place === null || this.#unsettled.isOldest(place, now));
           isSent = true;
           const response = await (ticket === null
-            ? this.channel.unary(path, request, { timeoutMs: limitMs, maxDurationMs, signal, isStale, isWrite: kind !== "read" })
+            ? this.channel.unary(path, request, { timeoutMs: limitMs, maxDurationMs, signal, isStale, isWrite, hasPriority })
             : ticket.session.send(ticket.sequence, method, request, limitMs, maxDurationMs, signal));
           this.waitWarning.served();
           return response;
@@ -135,7 +144,7 @@ export class Calls {
           if (!(error instanceof CallError)) throw error;
           const verdict = verdictOf(error);
           if (error instanceof RecordedRefusal) outcome = verdict.outcome;
-          else if (isSent && kind !== "read" && verdict.outcome !== "not-executed") outcome = verdict.outcome;
+          else if (isSent && isWrite && verdict.outcome !== "not-executed") outcome = verdict.outcome;
           const isUnsupported = ticket !== null && isUnimplemented(error);
           const isEnded = ticket !== null && isSessionEnded(error);
           // The channel renews a token if a whole request is rejected. It cannot see the result of one call in a session's batch.
@@ -171,7 +180,11 @@ export class Calls {
           await (this.closing.aborted ? this.clock.pause(pause, NEVER_ABORTED, true) : this.pause(pause, signal));
         }
       }
+    } catch (error) {
+      if (place !== null && outcome === "unknown") this.#unsettled.doubt(this.clock.monotonicMs());
+      throw error;
     } finally {
+      if (place !== null) this.#unsettled.remove(place);
       if (ticket !== null) this.#sessions.release(ticket);
     }
   }

@@ -133,7 +133,8 @@ export class OnceAttempt implements FirstTxn {
     });
     const lease = keepSeconds === null ? null : expiring.takeShared(keepSeconds);
     if (lease !== null) {
-      const first = await txn(calls, requestWith(lease), "repeatable", { timeoutMs: FINISH_MS }).catch(() => null);
+      const options = { timeoutMs: FINISH_MS, isRelease: true };
+      const first = await txn(calls, requestWith(lease), "repeatable", options).catch(() => null);
       if (first !== null) return { response: first.response, hasLease: first.response.succeeded };
     }
     return { response: await recordResult(calls, requestWith(0n)), hasLease: false };

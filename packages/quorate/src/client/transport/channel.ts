@@ -57,6 +57,8 @@ export interface CallOptions {
   readonly isStale?: boolean | undefined;
   /** A write goes to the leader if that is known, because any other member would have to forward it. */
   readonly isWrite?: boolean | undefined;
+  /** Lets a write pass those that are queued on the member (protocol/priority.ts). */
+  readonly hasPriority?: boolean | undefined;
   /** The token to send. Only remote channels use it. */
   readonly token?: string | undefined;
 }

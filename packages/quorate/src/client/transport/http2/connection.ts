@@ -5,6 +5,7 @@
 import { type ClientHttp2Session, connect, constants, type Settings } from "node:http2";
 import type { Socket } from "node:net";
 import { Lease } from "../../../protocol/gen/lease_pb.js";
+import { PRIORITY_METADATA } from "../../../protocol/priority.js";
 import { pathOf } from "../../../protocol/rpc.js";
 import { CallCode, CallError, type StreamListener } from "../channel.js";
 import { type CallHost, GrpcCall, type Http2Call, requestHeaders } from "./call.js";
@@ -46,6 +47,7 @@ export interface CallSettings {
   /** The call does not keep the process alive. */
   readonly isBackground: boolean;
   readonly isWrite?: boolean | undefined;
+  readonly hasPriority?: boolean | undefined;
   readonly token?: string | undefined;
 }
 
@@ -141,8 +143,12 @@ export class Connection implements CallHost {
     return this.#quietMs >= PING_AFTER_MS;
   }
 
-  open({ path, needsLeader, isBackground, isWrite = false, token }: CallSettings, listener: StreamListener): Http2Call {
-    const stream = this.#session.request(requestHeaders(path, needsLeader, token));
+  open(
+    { path, needsLeader, isBackground, isWrite = false, hasPriority, token }: CallSettings,
+    listener: StreamListener,
+  ): Http2Call {
+    const headers = requestHeaders(path, needsLeader, token);
+    const stream = this.#session.request(hasPriority === true ? { ...headers, ...PRIORITY_METADATA } : headers);
     const tracked = this.#progress.open(isWrite, () => listener.heard?.());
     const forget = (hasSucceeded = false): void => {
       if (!this.#calls.delete(call)) return;

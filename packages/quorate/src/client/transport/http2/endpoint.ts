@@ -48,6 +48,7 @@ export interface CallTarget {
   /** The call does not keep the process alive. */
   readonly isBackground: boolean;
   readonly isWrite?: boolean | undefined;
+  readonly hasPriority?: boolean | undefined;
   readonly token?: string | undefined;
 }
 
@@ -145,12 +146,12 @@ export class Endpoint {
     return this.#refusedDials > REDIALS_AFTER_REFUSAL && this.#presented === this.#credentials?.options;
   }
 
-  open({ path, isStale, isBackground, isWrite, token }: CallTarget, listener: StreamListener): Http2Call {
+  open({ path, isStale, isBackground, isWrite, hasPriority, token }: CallTarget, listener: StreamListener): Http2Call {
     const connection = this.#current;
     if (connection?.acceptsCalls !== true)
       throw new CallError(CallCode.UNAVAILABLE, `${this.address}: the connection was lost`, false);
     const call = connection.open(
-      { path, needsLeader: this.#needsLeader && !isStale, isBackground, isWrite, token },
+      { path, needsLeader: this.#needsLeader && !isStale, isBackground, isWrite, hasPriority, token },
       {
         message: (bytes) => listener.message(bytes),
         heard: () => listener.heard?.(),

@@ -44,7 +44,7 @@ export class RemoteChannel implements Channel {
   }
 
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const { timeoutMs, maxDurationMs = timeoutMs, signal, isStale = false, isWrite, token } = options;
+    const { timeoutMs, maxDurationMs = timeoutMs, signal, isStale = false, isWrite, hasPriority, token } = options;
     return new Promise((resolve, reject) => {
       let response: Uint8Array | null = null;
       const deadline = performance.now() + maxDurationMs;
@@ -83,7 +83,7 @@ export class RemoteChannel implements Channel {
       });
       call.sendLast(request);
       signal?.addEventListener("abort", aborted, { once: true });
-      this.#route(call, { path, isStale, isBackground: false, isWrite, token });
+      this.#route(call, { path, isStale, isBackground: false, isWrite, hasPriority, token });
     });
   }
 
