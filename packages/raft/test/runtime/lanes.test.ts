@@ -117,7 +117,7 @@ describe("per-caller queues", () => {
 test("a batch that starts with an urgent command takes no light caller's entry of another type", () => {
   const proposals = new Proposals();
   for (const each of [proposal("session 1", 1, "session"), proposal(URGENT_CALLER), proposal("a")]) proposals.add(each);
-  expect(proposals.takeLight(10, 1000).map(({ caller }) => caller)).toEqual([URGENT_CALLER, "a"]);
+  expect(proposals.fairness.takeLight(10, 1000).map(({ caller }) => caller)).toEqual([URGENT_CALLER, "a"]);
 });
 
 describe("a caller's share of the pending limit", () => {

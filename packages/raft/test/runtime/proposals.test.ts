@@ -181,5 +181,5 @@ test.each([
   proposals.placed(proposals.takeWaiting(1, 1000), 7, 2);
   // A quarter of the limit is shared between this caller and the unnamed one.
   for (let count = 0; count < 10; count += 1) proposals.add({ ...proposal().proposal, caller: "small" });
-  expect(proposals.hasLightWithin(80)).toBe(isLight);
+  expect(proposals.fairness.hasLight(80)).toBe(isLight);
 });

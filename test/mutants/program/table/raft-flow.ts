@@ -26,11 +26,11 @@ export const FLOW: readonly Mutant[] = [
       replace: "if (each < 0) break;",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/proposals/admission-window.ts", "sim/slow/seeds", [
+  ...bugsIn("packages/raft/src/runtime/group/admission/byte-window.ts", "sim/slow/seeds", [
     {
       id: "FL22",
       title: "proposals queue in the log instead of the lanes",
-      find: "MIN_BYTES : this.#size) - this.#bytes;",
+      find: "MIN_BYTES : this.#size) - bytes;",
       replace: "MIN_BYTES : this.#size);",
     },
   ]),
@@ -42,7 +42,7 @@ export const FLOW: readonly Mutant[] = [
       replace: "proposal.state);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/proposals/shedding.ts", "runtime/shedding", [
+  ...bugsIn("packages/raft/src/runtime/group/admission/shedding.ts", "runtime/shedding", [
     {
       id: "OV02",
       title: "lease renewals and keep-alives are shed",
@@ -52,37 +52,50 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV03",
       title: "commands are shed from a backlog that fits their timeout",
-      find: "(proposal.caller) > timeout)",
-      replace: "(proposal.caller) > 0)",
+      find: "* pace > timeout)",
+      replace: "* pace > 0)",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/proposals/admission-window.ts", "runtime/admission-window", [
+  ...bugsIn("packages/raft/src/runtime/group/admission/cost.ts", "runtime/admission", [
     {
       id: "OV04",
-      title: "one stall counts as two slow rounds",
-      find: "flight.sentAt >= last.completedAt",
-      replace: "completedAt >= last.completedAt",
+      title: "one stall proves a cost",
+      find: "periodMean, this.#previousMean)",
+      replace: "periodMean)",
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/admission/flights.ts", "runtime/admission", [
     {
       id: "OV05",
       title: "the bytes of an overdue batch are freed twice",
-      find: "if (!flight.isInDoubt) this.#bytes -=",
-      replace: "this.#bytes -=",
+      find: "if (!flight.isInDoubt) this.bytes -=",
+      replace: "this.bytes -=",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/proposals/proposal-dispatcher.ts", "sim/slow/overload", [
+  ...bugsIn("packages/raft/src/runtime/group/admission/admission.ts", "sim/slow/overload", [
     {
       id: "OV06",
       title: "commands are started although they cannot finish",
-      find: "if (proposals.hasWaiting) this.#shed();",
+      find: "else if (raft.leaderId !== null) this.#shed();",
       replace: "",
+      caughtBy: { file: "sim/slow/overload", test: "twice the capacity" },
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/admission/work-meter.ts", "sim/slow/within-capacity", [
     {
       id: "OV08",
       title: "slow disks are mistaken for an overload",
-      find: "this.#measureIdleness(now);",
-      replace: "",
-      caughtBy: { file: "sim/slow/overload", test: "slow disks" },
+      find: "Math.min(now - sentAt - this.#lowestLatency, slowMicros)",
+      replace: "now - sentAt",
+      caughtBy: { file: "sim/slow/within-capacity", test: "slow disks" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/admission/run-cost-notes.ts", "runtime/admission", [
+    {
+      id: "OV09",
+      title: "an earlier leader's cost limits commands under a leader of an older release",
+      find: "this.#run.cost = FREE;",
+      replace: "void FREE;",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/client-session.ts", "sim/slow/overload", [
@@ -94,7 +107,7 @@ export const FLOW: readonly Mutant[] = [
       caughtBy: { file: "sim/slow/overload", test: "keep-alives get through" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "sim/slow/seeds", [
+  ...bugsIn("packages/raft/src/runtime/group/proposals/fairness.ts", "sim/slow/seeds", [
     {
       id: "FL23",
       title: "a light caller waits for its turn among all heavy callers",

@@ -18,13 +18,15 @@ export const OUTCOMES: readonly Mutant[] = [
       replace: "counted(this.#node, refusal)",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "runtime/lanes", [
+  ...bugsIn("packages/raft/src/runtime/group/proposals/fairness.ts", "runtime/lanes", [
     {
       id: "OU03",
       title: "urgent commands and session requests share a batch",
       find: "type ??= urgent[0]?.entryType;",
       replace: "",
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/proposals/proposals.ts", "runtime/lanes", [
     {
       id: "OU04",
       title: "a command that has left the node can be shed",
@@ -33,12 +35,12 @@ export const OUTCOMES: readonly Mutant[] = [
       caughtBy: { file: "runtime/shedding" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/proposals/proposal-dispatcher.ts", "runtime/group/sessions/client-session", [
+  ...bugsIn("packages/raft/src/runtime/group/admission/admission.ts", "runtime/group/sessions/client-session", [
     {
       id: "OU05",
       title: "a light caller's command joins a batch of another entry type",
-      find: "BATCH_BYTES, batch[0]?.entryType, limit)",
-      replace: "BATCH_BYTES, undefined, limit)",
+      find: "BATCH_BYTES, batch[0]?.entryType, this.#limit)",
+      replace: "BATCH_BYTES, undefined, this.#limit)",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/table.ts", "machine/pipeline", [

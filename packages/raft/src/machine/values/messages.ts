@@ -65,17 +65,22 @@ export function encodeRefusal(code: RefusalCode, message: string): Uint8Array {
   return joined(REFUSAL, encoder.encode(`${code} ${message}`));
 }
 
+/** Returns null for any other result. */
+export function decodeRefusal(bytes: Uint8Array): RaftError | null {
+  if (bytes[0] !== REFUSAL) return null;
+  const [code, ...words] = decodeText(bytes.slice(1)).split(" ");
+  const retry = code === "outdated" ? "elsewhere" : "now";
+  return new RaftError(code as RefusalCode, words.join(" "), { outcome: "not-executed", retry });
+}
+
 /** Returns the command's result, or throws its Rejection, CommandError or RaftError. */
 export function decodeResult(codec: MachineCodec, bytes: Uint8Array): unknown {
   // A view of a short array would make V8 allocate a buffer for it.
   const body = bytes.slice(1);
   if (bytes[0] === RESULT) return body.length === 0 ? undefined : (decode(codec, body) as { readonly result: unknown }).result;
   if (bytes[0] === FAILURE) throw new CommandError(decodeText(body));
-  if (bytes[0] === REFUSAL) {
-    const [code, ...words] = decodeText(body).split(" ");
-    const retry = code === "outdated" ? "elsewhere" : "now";
-    throw new RaftError(code as RefusalCode, words.join(" "), { outcome: "not-executed", retry });
-  }
+  const refusal = decodeRefusal(bytes);
+  if (refusal !== null) throw refusal;
   if (bytes[0] !== REJECTION) throw new CommandError("the result is not from a defined machine: check the node's stateMachine");
   const { message, details } = decode(codec, body) as Rejection;
   throw new Rejection(message, details);

@@ -10,7 +10,7 @@ import { Refusal } from "../../runtime/offline/refusal.js";
 import type { Rewritable } from "../../runtime/offline/rewrite.js";
 import { Machine } from "../classic/machine.js";
 import { isPartEntry, isVersionedSnapshot } from "../classic/versioned-markers.js";
-import { encodeRefusal, isFailure, splitCommand } from "../values/messages.js";
+import { decodeRefusal, encodeRefusal, isFailure, splitCommand } from "../values/messages.js";
 import { StateTree } from "../values/state-tree.js";
 import { checkShape, InvalidValue, isPromise } from "../values/values.js";
 import type { Applied } from "./applied.js";
@@ -204,6 +204,8 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
       ...(this.isPartlyMigrated && { migratingTo: header.version + 1 }),
     };
   }
+
+  readonly refusalIn = decodeRefusal;
 
   oldestEventMs(): number {
     const [oldest] = this.events.items.values();

@@ -3,6 +3,7 @@
  * leader, and the log carries the resulting changes instead of the command. group/machine/execution.ts drives it.
  */
 import type { HeapReading } from "../ports.js";
+import type { RaftError } from "./errors.js";
 import type { CommittedEntry, Results, StateMachine } from "./state-machine.js";
 import type { Overrun, Stopwatch, TimeLimit } from "./time-limit.js";
 
@@ -58,6 +59,8 @@ export interface Executor {
   readonly refusal: string | null;
   /** How long the oldest unhandled event has waited, or 0 if there is none. */
   oldestEventMs?(): number;
+  /** The error in a command's result if the leader has refused the command, or null. */
+  refusalIn?(result: Uint8Array): RaftError | null;
   status(): Omit<MachineStatus, "waitingFor">;
   /** Problems that need an operator's attention. */
   warnings(): readonly string[];

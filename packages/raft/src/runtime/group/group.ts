@@ -112,7 +112,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
    */
   readonly mayReturn: boolean;
   readonly proposals: Proposals = new Proposals(
-    () => this.blocker ?? this.#started?.execution?.blocker ?? this.#started?.driver.dispatcher.congestion ?? null,
+    () => this.blocker ?? this.#started?.execution?.blocker ?? this.#started?.driver.admission.congestion ?? null,
   );
   readonly reads = new Reads(
     () => this.hostProcess.slices,

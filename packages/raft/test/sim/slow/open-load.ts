@@ -7,7 +7,8 @@ import type { SlowCluster } from "./slow-cluster.js";
 export interface LoadShape {
   readonly callers?: "one caller" | "many callers" | "sessions";
   readonly bytes?: number;
-  readonly timeoutMs?: number;
+  /** The calls use several timeouts in turn. */
+  readonly timeoutMs?: number | readonly number[];
 }
 
 type Send = (done: (error: RaftError | null) => void) => void;
@@ -20,6 +21,8 @@ export class OpenLoad {
   /** The calls that were shed. They also count by their outcome. */
   shed = 0;
   pending = 0;
+  /** The positions of the nodes that receive calls. */
+  targets: readonly number[];
   readonly #cluster: SlowCluster;
   readonly #senders: Send[] = [];
   #sent = 0;
@@ -30,14 +33,16 @@ export class OpenLoad {
     { callers, bytes = 10, timeoutMs }: LoadShape = {},
   ) {
     this.#cluster = cluster;
+    this.targets = [...nodes.keys()];
     const command = cluster.command(bytes);
     const caller = (): string => (callers === "many callers" ? `caller ${this.#sent}` : "");
     for (const node of nodes) {
       const sessions = callers === "sessions" ? this.#openSessions(node) : [];
       this.#senders.push((done) => {
-        const session = sessions[Math.floor(this.#sent / nodes.length) % SESSIONS_PER_NODE];
-        if (session === undefined) submitProposal(node, command, timeoutMs, done, caller());
-        else session.propose(command, timeoutMs, done);
+        const session = sessions[Math.floor(this.#sent / this.targets.length) % SESSIONS_PER_NODE];
+        const timeout = typeof timeoutMs === "object" ? timeoutMs[this.#sent % timeoutMs.length] : timeoutMs;
+        if (session === undefined) submitProposal(node, command, timeout, done, caller());
+        else session.propose(command, timeout, done);
       });
     }
   }
@@ -53,7 +58,7 @@ export class OpenLoad {
   burst(count: number): void {
     for (const end = this.#sent + count; this.#sent < end; this.#sent += 1) {
       this.pending += 1;
-      this.#senders[this.#sent % this.#senders.length]?.((error) => {
+      this.#senders[this.targets[this.#sent % this.targets.length] ?? 0]?.((error) => {
         this.pending -= 1;
         this.outcomes[error?.outcome ?? "executed"] += 1;
         if (error?.reason === "shed") this.shed += 1;

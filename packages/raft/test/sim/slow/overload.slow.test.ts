@@ -1,43 +1,42 @@
-/**
- * Beyond its capacity, a cluster keeps acknowledging what it can do, and says which commands it did not execute
- * (docs/guides/overload.md). Below its capacity, it refuses nothing. `npm run suite -- slow` adds seeded combinations.
- */
-import { describe, expect, test } from "vitest";
+/** Beyond its capacity, a cluster keeps acknowledging what it can do, and says which commands it did not execute. */
+import { expect, test } from "vitest";
 import { URGENT_CALLER } from "../../../src/runtime/api/node-call-options.js";
 import { openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
-import { type LoadShape, OpenLoad } from "./open-load.js";
-import { Calls, type Setting, SlowCluster } from "./slow-cluster.js";
+import { CROWDED_LINK, type Scenario, type Script, setUp, slowEvery, testScenarios } from "./load-scenarios.js";
+import { OpenLoad } from "./open-load.js";
+import { Calls } from "./slow-cluster.js";
 
 const SEEDS = Math.floor(Number(process.env["SLOW_SEEDS"] ?? 0) / 10);
 const FIRST_SEED = Number(process.env["SLOW_FIRST_SEED"] ?? 1);
-/** In commands per second. */
-const CAPACITY = 125;
-const BASE = { seed: 1, members: 3, mbit: 1000, roundTripMs: 2, syncMs: 1, commandMicros: 1e6 / CAPACITY };
 
-type Case = Partial<Setting> & LoadShape & { readonly factor?: number };
-
-function setUp(given: Case) {
-  const cluster = new SlowCluster({ ...BASE, ...given });
-  const nodes = cluster.groups.flatMap((group) => cluster.roles(group).map((name) => cluster.node(name, group)));
-  const [leader = expect.unreachable(), follower = expect.unreachable()] = nodes;
-  const load = new OpenLoad(cluster, nodes, given);
-  load.offer(10, 2);
-  expect(load.finish()).toBe(0);
-  return { cluster, nodes, leader, follower, load };
+interface Overload extends Scenario {
+  /** The offered load, as a multiple of the capacity. Default 3. */
+  readonly factor?: number;
+  /** Runs ten seconds into the overload. */
+  readonly during?: Script;
+  readonly elects?: boolean;
+  /** The work that may end with an unknown outcome in the first 20 s. Default 2. */
+  readonly onsetSeconds?: number;
+  /** How long the backlog may take to drain afterwards. Default 7. */
+  readonly drainSeconds?: number;
 }
 
-function overload(given: Case): void {
-  const { cluster, nodes, leader, follower, load } = setUp(given);
-  const rate = (given.factor ?? 3) * CAPACITY;
+function overload(given: Overload): void {
+  const world = setUp(given);
+  const { cluster, nodes, leader, follower, load, capacity } = world;
+  const rate = (given.factor ?? 3) * capacity;
   const [urgent, reads] = [new Calls(), new Calls()];
-  load.offer(rate, 20);
+  load.offer(rate, 10);
+  given.during?.(world);
+  load.offer(rate, 10);
+  expect(load.outcomes.unknown / capacity).toBeLessThan(given.onsetSeconds ?? 2);
   for (const node of [leader, follower]) {
     cluster.write(urgent, node, [URGENT_CALLER], 10, 500);
     cluster.read(reads, node, 500);
   }
   const { executed, unknown } = load.offer(rate, 15);
-  expect(executed / 15 / CAPACITY).toBeGreaterThan(0.7);
+  expect(executed / 15 / capacity).toBeGreaterThan(0.7);
   expect(unknown / executed).toBeLessThan(0.05);
   expect([...urgent.errors, ...reads.errors].map(String)).toEqual([]);
   expect(Math.min(urgent.done, reads.done)).toBeGreaterThan(5);
@@ -45,104 +44,75 @@ function overload(given: Case): void {
   expect(warnings()).toContain("is shedding commands");
 
   urgent.isStopped = true;
-  load.offer(CAPACITY / 2, 7);
+  load.offer(capacity / 2, given.drainSeconds ?? 7);
   const failed = load.failed;
-  load.offer(CAPACITY / 2, 10);
+  load.offer(capacity / 2, 10);
   expect([load.finish(), warnings()]).toEqual([failed, ""]);
-  expect(cluster.events.filter(({ type }) => type === "termChanged")).toEqual([]);
-  // Without faults, every command that was sent runs, so one more would be a false `not-executed`.
-  expect(Math.max(...cluster.executed.values())).toBe(load.outcomes.executed + load.outcomes.unknown + urgent.done);
   expect(nodes.reduce((sum, node) => sum + node.proposals.meters.shed, 0)).toBe(load.shed);
+  expect(cluster.events.some(({ type }) => type === "termChanged")).toBe(given.elects === true);
+  // One more command than was sent would be a false `not-executed`. Without an election, all that were sent are applied.
+  const sent = load.outcomes.executed + load.outcomes.unknown + urgent.done;
+  cluster.run(1000);
+  if (given.elects === true) expect(world.applied()).toBeLessThanOrEqual(sent);
+  else expect(world.applied()).toBe(sent);
 }
 
-describe.each([false, true])("versioned: %s", (isVersioned) => {
-  test.each<Case>([{ factor: 2 }, { factor: 10 }, { callers: "many callers" }, { callers: "sessions" }, { timeoutMs: 1500 }])(
-    "an overloaded cluster acknowledges what it commits: %j",
-    (given) => overload({ ...given, isVersioned }),
-  );
-
-  test("a burst that needs most of the timeout succeeds, also after an overload", () => {
-    const { cluster, load } = setUp({ isVersioned });
-    load.offer(3 * CAPACITY, 12);
-    const failed = load.finish();
-    cluster.run(100);
-    load.burst(4.5 * CAPACITY);
-    expect(load.finish()).toBe(failed);
-  });
-
-  test("callers that wait for their results are not shed, although they queue for most of their timeout", () => {
-    const { cluster, leader } = setUp({ isVersioned });
-    const calls = new Calls();
-    cluster.write(calls, leader, Array<string>(3 * CAPACITY).fill(""), 10);
-    cluster.run(20_000);
-    expect([calls.done > 15 * CAPACITY, calls.errors]).toEqual([true, []]);
-  });
-
-  test.each([
-    { roundTripMs: 2, commandMicros: 0, rate: 300, burst: 3000 },
-    { roundTripMs: 300, commandMicros: 0, rate: 300, burst: 3000 },
-    { roundTripMs: 2, rate: 0.8 * CAPACITY, burst: 50 },
-  ])("slow disks are no overload: %j", ({ rate, burst, ...given }) => {
-    const { cluster, load } = setUp({ ...given, isVersioned });
-    // A leader with such a slow disk would step down.
-    const followers = cluster.roles().slice(1);
-    cluster.setSyncTime(700, followers);
-    load.offer(rate, 5);
-    load.burst(burst);
-    load.offer(rate, 8);
-    cluster.setSyncTime(300, followers);
-    load.offer(rate, 0.5);
-    load.burst(2 * burst);
-    load.offer(rate, 6);
-    expect(load.finish()).toBe(0);
-  });
-
-  test("slow disks do not hide an overload", () => {
-    const { cluster, load } = setUp({ isVersioned });
-    cluster.setSyncTime(400);
-    load.offer(3 * CAPACITY, 15);
-    const { executed, unknown } = load.offer(3 * CAPACITY, 15);
-    expect(executed / 15 / CAPACITY).toBeGreaterThan(0.7);
-    expect(unknown / executed).toBeLessThan(0.05);
-  });
-
-  test.each(["a pause", "an election"])("%s is no overload", (cause) => {
-    const { cluster, leader, load } = setUp({ isVersioned, roundTripMs: 80, commandMicros: 0 });
-    const { clock } = cluster.at(cluster.roles()[1]);
-    if (cause === "a pause") clock.pause();
-    else leader.stepDown();
-    load.offer(500, 4);
-    clock.resume();
-    load.offer(500, 2);
-    expect(load.finish()).toBe(0);
-  });
+testScenarios<Overload>(overload, {
+  "1.2 times the capacity": { factor: 1.2 },
+  "twice the capacity": { factor: 2 },
+  "ten times the capacity": { factor: 10 },
+  "twice, through the leader": { factor: 2, via: [0] },
+  "ten times, through the leader": { factor: 10, via: [0] },
+  "twice, through the followers": { factor: 2, via: [1, 2] },
+  "ten times, through the followers": { factor: 10, via: [1, 2] },
+  "ten times, on a new cluster": { factor: 10, isCold: true },
+  sessions: { callers: "sessions" },
+  "many callers": { callers: "many callers" },
+  "twice, with short timeouts": { factor: 2, timeoutMs: 500 },
+  "ten times, with short timeouts": { factor: 10, timeoutMs: 500 },
+  "mixed timeouts": { timeoutMs: [1000, 10_000], drainSeconds: 15 },
+  "twice, on long links": { factor: 2, roundTripMs: 300 },
+  "ten times, on long links": { factor: 10, roundTripMs: 300 },
+  "slow disks": { diskMs: 300 },
+  "very slow disks": { diskMs: 700 },
+  "an election": { during: ({ leader }) => leader.stepDown(), elects: true },
+  "five members": { members: 5 },
+  "five groups": { groups: [..."12345"] },
+  "quick commands": { capacity: 2000 },
+  "slow commands": { capacity: 10 },
+  "mixed costs": { before: slowEvery(10) },
+  "rare slow commands": { before: slowEvery(30) },
+  "followers join late": { via: [0], during: ({ load }) => (load.targets = [0, 1, 2]) },
+  "commands turn costly": {
+    commandMicros: 10,
+    before({ cluster, load }) {
+      load.offer(375, 3);
+      cluster.costOf = () => 8000;
+    },
+  },
+  "a busy application": { commandMicros: 2500, before: ({ cluster }) => cluster.shareThreads(20, 8) },
+  "a full link": { ...CROWDED_LINK, bytes: 10_000 },
+  "ten groups on a slow link": { groups: [..."0123456789"], mbit: 2, roundTripMs: 20, commandMicros: 0, bytes: 2000 },
+  // The speed of a link shows only once it is full.
+  "large changes": { ...CROWDED_LINK, onsetSeconds: 4, changeBytes: 10_000, kinds: ["versioned"] },
+  "apply without steps": { kinds: ["blocking"] },
+  "a fixed cost per batch": { batchMicros: 50_000, kinds: ["classic"] },
+  "one slow follower": {
+    kinds: ["classic"],
+    before({ cluster }) {
+      const [slow, recoversAt] = [cluster.roles()[2], cluster.now + 35];
+      cluster.costOf = (_, name) => (name !== slow ? 8000 : cluster.now < recoversAt ? 16_000 : 0);
+    },
+  },
 });
 
-test("groups that share overloaded processes acknowledge what they commit", () =>
-  overload({ groups: ["1", "2", "3", "4", "5"] }));
-
-test("the margin covers the slower batches of a versioned leader with distant followers", () =>
-  overload({ isVersioned: true, roundTripMs: 80, syncMs: 50, factor: 4 }));
-
-test("a leader starts shedding although some of its own batches are quick", () =>
-  overload({ isVersioned: true, roundTripMs: 80, syncMs: 0, factor: 10, callers: "sessions" }));
-
-test.each<Case>([{ bytes: 10_000 }, { isVersioned: true, changeBytes: 10_000 }])(
-  "an overloaded link carries only commands that are acknowledged: %j",
-  (given) => {
-    const { load } = setUp({ mbit: 10, roundTripMs: 60, commandMicros: 0, ...given });
-    load.offer(3 * CAPACITY, 12);
-    const { executed, unknown } = load.offer(3 * CAPACITY, 6);
-    expect(executed / 6 / CAPACITY).toBeGreaterThan(0.7);
-    expect(unknown / executed).toBeLessThan(0.05);
-  },
-);
-
-test("groups that saturate a link together do not mistake that for a slow link", () => {
-  const { load } = setUp({ groups: "0123456789".split(""), mbit: 2, roundTripMs: 20, commandMicros: 0, bytes: 2000 });
-  load.offer(3 * CAPACITY, 10);
-  const { executed, unknown } = load.offer(3 * CAPACITY, 5);
-  expect(unknown / executed).toBeLessThan(0.05);
+test.each([false, true])("a burst that needs most of the timeout succeeds after an overload (versioned: %s)", (isVersioned) => {
+  const { cluster, load, capacity } = setUp({ isVersioned });
+  load.offer(3 * capacity, 12);
+  const failed = load.finish();
+  cluster.run(100);
+  load.burst(4.5 * capacity);
+  expect(load.finish()).toBe(failed);
 });
 
 test("shedding ends after a stall, although the disks remain slower than before", () => {
@@ -158,22 +128,6 @@ test("shedding ends after a stall, although the disks remain slower than before"
   expect(failed).toBeGreaterThan(0);
   offer(300, 3);
   expect(load.finish()).toBe(failed);
-});
-
-test("a new leader is not flooded with the backlog", () => {
-  const { leader, load } = setUp({});
-  load.offer(6 * CAPACITY, 15);
-  leader.stepDown();
-  load.offer(6 * CAPACITY, 8);
-  expect(load.offer(6 * CAPACITY, 5).executed / 5 / CAPACITY).toBeGreaterThan(0.7);
-});
-
-test("a cold burst of small commands takes one round trip to the leader, and one to a majority", () => {
-  const { cluster, follower } = setUp({ roundTripMs: 300, commandMicros: 0 });
-  const load = new OpenLoad(cluster, [follower]);
-  load.burst(10_000);
-  cluster.run(700);
-  expect(load.outcomes.executed).toBe(10_000);
 });
 
 test("urgent commands and keep-alives get through while maxPendingProposals refuses everything else", () => {
@@ -192,6 +146,9 @@ test("urgent commands and keep-alives get through while maxPendingProposals refu
     cluster.run(20);
   }
   expect([[...refusals], urgent.errors, urgent.done > 10]).toEqual([["overloaded"], [], true]);
+  expect(leader.proposals.meters.shed).toBeGreaterThanOrEqual(flood.failed);
+  expect(leader.status().warnings.join()).toContain("(maxPendingProposals)");
+  expect(cluster.events.filter(({ type }) => type === "warning")).toHaveLength(1);
   // A session expires only when a later session request is applied.
   flood.finish();
   refusals.clear();

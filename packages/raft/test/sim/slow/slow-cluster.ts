@@ -35,6 +35,10 @@ export interface Setting {
   readonly groups?: readonly string[];
   /** The processor time of one command. Default: none. */
   readonly commandMicros?: number;
+  /** The processor time of a classic machine's batch, whatever its size. */
+  readonly batchMicros?: number;
+  /** A classic machine without `applyInSteps`. */
+  readonly isBlocking?: boolean;
   /** The minimum size of the change that a versioned command makes. */
   readonly changeBytes?: number;
   readonly stateBytes?: number;
@@ -52,6 +56,7 @@ export class Calls {
 
 interface SlowProcess extends VirtualProcess {
   host: NodeHost<StateMachine> | GroupHost<StateMachine>;
+  spend: (micros: number) => void;
 }
 
 function versionedMachine(work: () => void, changeBytes = 0) {
@@ -78,6 +83,8 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
   readonly bytesTo = new Map<string, number>();
   /** How many commands each member has run. */
   readonly executed = new Map<string, number>();
+  /** The processor time of a member's nth command. */
+  costOf: (nth: number, name: string) => number;
   readonly #setting: Setting;
   readonly #links: LinkCapacity;
 
@@ -85,6 +92,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
     super(setting.seed);
     const { members, mbit, sharesUplink = false, roundTripMs, syncMs, groups } = setting;
     this.#setting = setting;
+    this.costOf = () => setting.commandMicros ?? 0;
     this.names = ["a", "b", "c", "d", "e"].slice(0, members);
     this.groups = groups ?? [""];
     const rate = mbit * 125_000;
@@ -104,26 +112,34 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
   }
 
   start(name: string): void {
-    const { groups, isVersioned = false, stateBytes = 0, commandMicros = 0 } = this.#setting;
+    const { groups, isVersioned = false, stateBytes = 0, commandMicros = 0, batchMicros = 0, isBlocking = false } = this.#setting;
     const process = this.at(name);
     const ports = this.boot(process, this.seed * 1000);
     const spend = this.#processorOf(process.clock);
+    process.spend = spend;
     const work = (): undefined => {
-      this.executed.set(name, (this.executed.get(name) ?? 0) + 1);
-      if (commandMicros > 0) spend(commandMicros);
+      const nth = (this.executed.get(name) ?? 0) + 1;
+      this.executed.set(name, nth);
+      spend(this.costOf(nth, name));
     };
     const inSteps: Pick<StateMachine, "applyInSteps"> = {
       *applyInSteps(entries) {
-        for (let count = 1; count <= entries.length; count += 1) {
+        spend(batchMicros);
+        for (let count = 0, since = process.clock.now(); count < entries.length; count += 1) {
           work();
-          if (count % Math.ceil(10_000 / commandMicros) === 0) yield;
+          if (process.clock.now() - since < 10_000) continue;
+          yield;
+          since = process.clock.now();
         }
         return entries.map(() => undefined);
       },
     };
     const sink = (): StateMachine => ({
-      apply: (entries) => entries.map(work),
-      ...(commandMicros > 0 && inSteps),
+      apply(entries) {
+        spend(batchMicros);
+        return entries.map(work);
+      },
+      ...(commandMicros > 0 && !isBlocking && inSteps),
       snapshot: () => [new Uint8Array(stateBytes)],
       restore: () => undefined,
     });
@@ -156,11 +172,23 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
     const resume = (): void =>
       idleNow() < busyUntil ? void this.scheduler.schedule(busyUntil - idleNow(), resume) : clock.resume();
     return (micros) => {
+      if (micros === 0) return;
       busyUntil = clock.now() + micros;
       if (clock.isPaused) return;
       clock.pause();
       resume();
     };
+  }
+
+  /** The application around each member holds the thread for `busyMs` at a time. */
+  shareThreads(busyMs: number, freeMs: number): void {
+    for (const { clock, spend } of this.processes) {
+      const turn = (): void => {
+        spend(1000 * busyMs);
+        clock.setTimer(clock.now() + 1000 * freeMs, turn);
+      };
+      clock.setImmediate(turn);
+    }
   }
 
   setSyncTime(ms: number, names = this.names): void {

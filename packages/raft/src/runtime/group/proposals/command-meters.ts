@@ -4,6 +4,10 @@ import type { RaftError } from "../../api/errors.js";
 import { Histogram } from "../../prometheus.js";
 
 const BOUNDS_SECONDS = [0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+/** The warning lasts this long after a command was last shed. */
+const WARNING_MICROS = 10_000_000;
+const TOO_LATE =
+  "the cluster is overloaded, and this member is shedding commands that could not complete within their timeout: reduce the load, or lower maxPendingProposals to refuse the excess sooner";
 
 export class CommandMeters {
   readonly outcomes = { executed: 0, "not-executed": 0, unknown: 0 };
@@ -11,6 +15,10 @@ export class CommandMeters {
   readonly seconds = new Histogram(BOUNDS_SECONDS);
   /** The commands that have succeeded in this turn, by start time. Reading the clock for each would be too expensive. */
   readonly #untimed: { readonly start: Micros; count: number }[] = [];
+  /** The error of a command that was shed since the last turn. */
+  #lastShed: RaftError | null = null;
+  #warning = "";
+  #warnsUntil: Micros = Number.NEGATIVE_INFINITY;
 
   succeeded(start: Micros): void {
     this.outcomes.executed += 1;
@@ -19,12 +27,29 @@ export class CommandMeters {
     else this.#untimed.push({ start, count: 1 });
   }
 
-  failed({ outcome, reason }: RaftError): void {
-    this.outcomes[outcome] += 1;
-    if (reason === "shed") this.shed += 1;
+  failed(error: RaftError): void {
+    this.outcomes[error.outcome] += 1;
+    if (error.reason !== "shed" && error.code !== "overloaded") return;
+    this.shed += 1;
+    this.#lastShed = error;
   }
 
-  endTurn(now: Micros): void {
+  warnings(now: Micros): readonly string[] {
+    return now < this.#warnsUntil ? [this.#warning] : [];
+  }
+
+  /** Calls `warn` if the member has started to shed commands. */
+  endTurn(now: Micros, warn: (message: string) => void): void {
+    if (this.#lastShed !== null) {
+      const { reason, message } = this.#lastShed;
+      const isNew = now >= this.#warnsUntil;
+      this.#lastShed = null;
+      this.#warnsUntil = now + WARNING_MICROS;
+      if (isNew) {
+        this.#warning = reason === "shed" ? TOO_LATE : `this member is shedding commands at a limit: ${message}`;
+        warn(this.#warning);
+      }
+    }
     if (this.#untimed.length === 0) return;
     for (const { start, count } of this.#untimed.splice(0)) this.seconds.observe((now - start) / 1e6, count);
   }

@@ -13,6 +13,10 @@ export class Lanes {
     return this.#lanes.size === 0;
   }
 
+  get size(): number {
+    return this.#lanes.size;
+  }
+
   has(caller: string): boolean {
     return this.#lanes.has(caller);
   }

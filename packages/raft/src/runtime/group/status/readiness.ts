@@ -66,8 +66,11 @@ export class Readiness {
     const leader = this.#group.leader();
     if (leader !== null && running !== null) {
       const { role, leaderId } = running.raft;
-      if (role === "leader" || hostProcess.peers.reaches(leaderId ?? ""))
-        return blocker ?? "the member is catching up with the leader";
+      if (role === "leader")
+        return (
+          blocker ?? "the member leads, but its reads do not complete: it is overloaded, is applying its log, or has no quorum"
+        );
+      if (hostProcess.peers.reaches(leaderId ?? "")) return blocker ?? "the member is catching up with the leader";
       // A joining member hears from the leader before it has a configuration with the leader's address.
       return `no connection to the leader, ${leader.name}${leader.address === "" ? "" : ` at ${leader.address}`}`;
     }

@@ -70,7 +70,7 @@ export function statusOf(group: StatusSource): NodeStatus {
       ...group.hazards.warnings,
       ...divergences.map(describeDivergence),
       ...machineWarnings,
-      ...(group.running?.driver.dispatcher.warnings ?? []),
+      ...group.proposals.meters.warnings(group.clock.now()),
       ...[damage, group.hostProcess.heap.warning].filter((each) => each !== null),
       ...group.hostWarnings,
       ...obstacles,

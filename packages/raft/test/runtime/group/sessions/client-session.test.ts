@@ -151,7 +151,7 @@ describe("a command in a session", () => {
     follower.appends(follower.handedOn(), { answers: false });
     // Without a leader, the next attempt stays in the queue.
     follower.bench.clock.advance(3000);
-    proposals.shed([...proposals.waiting], clock.now());
+    proposals.shed([...proposals.waiting]);
     expect([follower.bench.values, follower.told]).toEqual([[7], ["7: timeout, unknown"]]);
   });
 

@@ -1,0 +1,49 @@
+/**
+ * Limits the number of commands in flight, because even the smallest byte window can hold a minute's work.
+ *
+ *   budget = commit wait + 30% of (timeout − commit wait)
+ *   limit  = budget × share × scale / cost
+ *
+ * For example, with a timeout of 5 s and a commit wait of 100 ms, the budget is 1,570 ms. If a command costs 8 ms, and three members
+ * share the load equally, each may have 66 commands in flight.
+ *
+ * `scale` is the only feedback, and covers work that is not measured. It falls below 1 while batches take longer than the budget.
+ */
+import type { Micros } from "../../../core/types.js";
+import { maxUnloadedOf } from "./byte-window.js";
+import { likely } from "./cost.js";
+import type { WorkMeter } from "./work-meter.js";
+
+const FLIGHT_SHARE = 0.3;
+const TOLERANCE = 1.25;
+const MIN_SCALE = 0.1;
+
+export class CommandLimit {
+  readonly #meter: Pick<WorkMeter, "commitWait" | "cost" | "share">;
+  readonly #maxBudget: Micros;
+  #scale = 1;
+
+  constructor(meter: Pick<WorkMeter, "commitWait" | "cost" | "share">, electionMicros: Micros) {
+    this.#meter = meter;
+    this.#maxBudget = 3 * maxUnloadedOf(electionMicros);
+  }
+
+  /** Until calls fail, doubt about the cost favors sending. */
+  for(timeout: Micros, isOverloaded: boolean): number {
+    const { cost, share } = this.#meter;
+    const micros = isOverloaded ? cost.mean : likely(cost);
+    return Math.ceil(Math.max(1, this.#budget(timeout) * share * this.#scale) / micros);
+  }
+
+  /** Called once per round, because only a batch that was sent after the last correction shows its effect. */
+  correct(latency: Micros, timeout: Micros): void {
+    const ratio = (TOLERANCE * this.#budget(timeout)) / Math.max(1, latency);
+    this.#scale = Math.min(Math.max(this.#scale * Math.max(ratio, 0.5), MIN_SCALE), 2 * this.#scale, 1);
+  }
+
+  /** Lease renewals and reads wait for the commands in flight, so the budget is capped however patient the callers are. */
+  #budget(timeout: Micros): Micros {
+    const commitWait = Math.min(this.#meter.commitWait, timeout);
+    return Math.min(commitWait + FLIGHT_SHARE * (timeout - commitWait), this.#maxBudget);
+  }
+}

@@ -1,0 +1,89 @@
+/** Estimates from recent samples of work. They change only when a sample is added, so they outlast an idle period. */
+import type { Micros } from "../../../core/types.js";
+
+/** A batch with less work than this is not split. */
+export const BATCH_MICROS = 100_000;
+const HALF_LIFE_MICROS = 2_000_000;
+const PERIOD_MICROS = 100_000;
+
+/** The weight that a sample has after this time. */
+export function weightAfter(micros: Micros): number {
+  return 2 ** (-micros / HALF_LIFE_MICROS);
+}
+
+/** The time that one more entry takes. */
+export interface Cost {
+  readonly mean: number;
+  /** What each of the last two periods has shown at least. One pause or one slow command cannot raise it. */
+  readonly proven: number;
+}
+
+export const FREE: Cost = { mean: 0, proven: 0 };
+
+/** Costs vary within a load. A fall by more than this factor means that the load has changed, and that the mean is outdated. */
+const MAX_VARIATION = 4;
+
+/** The mean, unless it is outdated or rests on a single period. */
+export function likely({ mean, proven }: Cost): number {
+  return Math.min(mean, MAX_VARIATION * proven);
+}
+
+export class CostEstimate {
+  cost = FREE;
+  #entries = 0;
+  #micros = 0;
+  #period = { entries: 0, micros: 0, expected: 0, start: Number.NEGATIVE_INFINITY };
+  #previousMean = 0;
+
+  /** Takes over another member's estimate, until the next period ends. */
+  adopt(cost: Cost): void {
+    this.cost = cost;
+    this.#previousMean = cost.proven;
+  }
+
+  /**
+   * A period ends after 100 ms of work, or by age. Cheap entries end it once they were expected to take several times as long as
+   * the previous period, because a shorter run of them may be only the interval between two slow commands.
+   */
+  add(entries: number, micros: Micros, now: Micros): void {
+    const period = this.#period;
+    period.entries += entries;
+    period.micros += micros;
+    const isFull = period.micros >= PERIOD_MICROS || period.entries * this.cost.mean >= period.expected;
+    if (period.entries === 0 || (!isFull && now - period.start < HALF_LIFE_MICROS)) return;
+    const weight = weightAfter(now - period.start);
+    this.#entries = weight * this.#entries + period.entries;
+    this.#micros = weight * this.#micros + period.micros;
+    const [mean, periodMean] = [this.#micros / this.#entries, period.micros / period.entries];
+    this.cost = { mean, proven: Math.min(mean, periodMean, this.#previousMean) };
+    this.#previousMean = periodMean;
+    this.#period = { entries: 0, micros: 0, expected: Math.max(PERIOD_MICROS, MAX_VARIATION * period.micros), start: now };
+  }
+}
+
+/** Batches of nearly one size say nothing about the slope. This is the least variance of their sizes, relative to the squared mean. */
+const MIN_VARIANCE = 0.05;
+
+/** The time that a batch takes whatever its size: the intercept of a least-squares line through the recent batches. */
+export class FixedCostEstimate {
+  micros: Micros = 0;
+  #at: Micros = 0;
+  /** Weighted sums over the batches, where `n` is a batch's number of entries and `t` is its time. */
+  readonly #sums = { batches: 0, n: 0, nn: 0, t: 0, nt: 0 };
+
+  add(entries: number, micros: Micros, now: Micros): void {
+    const weight = weightAfter(now - this.#at);
+    const sums = this.#sums;
+    this.#at = now;
+    sums.batches = weight * sums.batches + 1;
+    sums.n = weight * sums.n + entries;
+    sums.nn = weight * sums.nn + entries * entries;
+    sums.t = weight * sums.t + micros;
+    sums.nt = weight * sums.nt + entries * micros;
+    const { batches, n, nn, t, nt } = sums;
+    const spread = batches * nn - n * n;
+    if (spread <= MIN_VARIANCE * n * n) return;
+    const slope = Math.max(0, (batches * nt - n * t) / spread);
+    this.micros = Math.max(0, (t - slope * n) / batches);
+  }
+}

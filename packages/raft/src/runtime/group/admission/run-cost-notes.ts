@@ -1,0 +1,46 @@
+/** Only a versioned leader runs commands, so it tells its followers what one costs. */
+import type { Raft } from "../../../core/raft.js";
+import type { MemberId } from "../../../core/types.js";
+import { encodeNote, RUN_COST_SINCE } from "../../wire/payload.js";
+import type { GroupContext } from "../context.js";
+import { type Cost, type CostEstimate, FREE } from "./cost.js";
+
+type Context = Pick<GroupContext, "hostProcess" | "number">;
+
+export class RunCostNotes {
+  readonly #group: Context;
+  readonly #raft: Raft;
+  readonly #run: CostEstimate;
+  #cost = FREE;
+  /** The members that have been sent `#cost`. A lost note is not repeated, because any load soon produces the next. */
+  readonly #told = new Set<MemberId>();
+
+  constructor(group: Context, raft: Raft, run: CostEstimate) {
+    this.#group = group;
+    this.#raft = raft;
+    this.#run = run;
+  }
+
+  /** Called ahead of each message, so that a note wakes nobody. */
+  sending(to: MemberId): void {
+    const { cost } = this.#run;
+    if (cost === FREE) return;
+    const { peers } = this.#group.hostProcess;
+    if (this.#raft.role !== "leader") {
+      // A leader of an older release would never correct its predecessor's figure.
+      if (to === this.#raft.leaderId && (peers.helloOf(to)?.version ?? RUN_COST_SINCE) < RUN_COST_SINCE) this.#run.cost = FREE;
+      return;
+    }
+    if (cost !== this.#cost) this.#told.clear();
+    this.#cost = cost;
+    const connection = this.#told.has(to) ? null : peers.connectionTo(to, "main");
+    if (connection === null) return;
+    this.#told.add(to);
+    const note = { kind: "runCost", mean: Math.round(cost.mean), proven: Math.round(cost.proven) } as const;
+    if (peers.speaks(connection, RUN_COST_SINCE)) peers.send(connection, encodeNote(this.#group.number, note));
+  }
+
+  received(from: MemberId, cost: Cost): void {
+    if (from === this.#raft.leaderId) this.#run.adopt(cost);
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * Measures what a command costs, where the cost arises. The three kinds of work overlap, so the largest counts:
+ *
+ *   apply = (time of a batch − fixed time of a batch) / entries
+ *   run   = time of a versioned leader's commands / commands
+ *   link  = min(latency − lowest latency, time of the log's bytes at 2 Mbit/s) / entries applied meanwhile
+ *
+ * For example, if batches of 10 and 30 entries take 200 and 360 ms to apply, an entry costs 8 ms, and the other 120 ms count as
+ * commit wait. The times include the turns that other groups and the application take in between. The costs outlive a term.
+ */
+import type { Raft } from "../../../core/raft.js";
+import type { Entry, Index, Micros } from "../../../core/types.js";
+import type { ProcessServices } from "../context.js";
+import { BATCH_MICROS, type Cost, CostEstimate, FixedCostEstimate, likely, weightAfter } from "./cost.js";
+import type { Flight } from "./flights.js";
+
+/** A link of 2 Mbit/s. A delay that the bytes cannot explain even there has another cause, which fewer commands would not remove. */
+const SLOW_MICROS_PER_BYTE = 4;
+/** The share of the time that may be lost by splitting a backlog into batches. */
+const MAX_OVERHEAD = 0.1;
+
+export class WorkMeter {
+  readonly #raft: Raft;
+  readonly #process: Pick<ProcessServices, "appliedBytes">;
+  readonly #apply = new CostEstimate();
+  readonly #fixed = new FixedCostEstimate();
+  readonly #link = new CostEstimate();
+  /** A follower takes its cost from the leader. */
+  readonly run = new CostEstimate();
+  #entries = 0;
+  /** The totals when the current round began. A round is the flight of one batch, and rounds do not overlap. */
+  #round: { readonly start: Micros; readonly entries: number; readonly bytes: number } | null = null;
+  #lowestLatency: Micros = Number.POSITIVE_INFINITY;
+  readonly #recent = { at: 0, own: 0, all: 0 };
+  #own = 0;
+  #probe: { readonly index: Index; readonly since: Micros } | null = null;
+  #storeMicros: Micros = 0;
+  /** How long the last round may have queued on links. That is work, and must not also count as commit wait. */
+  #linkMicros: Micros = 0;
+  /** This member's share of the entries in the last round. */
+  latestShare = 1;
+
+  constructor(raft: Raft, process: Pick<ProcessServices, "appliedBytes">) {
+    this.#raft = raft;
+    this.#process = process;
+  }
+
+  get cost(): Cost {
+    const [apply, run, link] = [this.#apply.cost, this.run.cost, this.#link.cost];
+    return { mean: Math.max(apply.mean, run.mean, link.mean), proven: Math.max(apply.proven, run.proven, link.proven) };
+  }
+
+  /** The time that a command takes whatever the load: for disks, for round trips, and for the fixed cost of its batch. */
+  get commitWait(): Micros {
+    return Math.max(
+      this.#storeMicros - this.#linkMicros + this.#fixed.micros,
+      Number.isFinite(this.#lowestLatency) ? this.#lowestLatency : 0,
+    );
+  }
+
+  /** A member keeps its recent share of the entries, and can always claim an equal one. */
+  get share(): number {
+    const { own, all } = this.#recent;
+    return Math.max(own / Math.max(1, own, all), 1 / Math.max(1, this.#raft.configuration.members.length));
+  }
+
+  /**
+   * How many entries of a backlog to apply at once. Their callers get their results together, and reads wait until then. `gap` is
+   * the time that other code has taken since the previous batch, which each further split would cost again. The square root makes
+   * the sizes vary, without which a fixed cost could not be told from the cost of the entries.
+   */
+  batchSize(backlog: number, gap: Micros): number {
+    const micros = Math.max(BATCH_MICROS, (this.#fixed.micros + gap) / MAX_OVERHEAD);
+    return Math.ceil(Math.max(micros / likely(this.#apply.cost), Math.sqrt(backlog)));
+  }
+
+  applied(entries: readonly Entry[], start: Micros, now: Micros): void {
+    for (const { data } of entries) this.#process.appliedBytes += data.length;
+    this.#entries += entries.length;
+    this.#fixed.add(entries.length, now - start, now);
+    this.#apply.add(entries.length, Math.max(0, now - start - this.#fixed.micros), now);
+  }
+
+  /** Another leader is at another distance. */
+  newTerm(): void {
+    this.#round = null;
+    this.#probe = null;
+    this.#lowestLatency = Number.POSITIVE_INFINITY;
+  }
+
+  sent(now: Micros): void {
+    this.#round ??= { start: now, entries: this.#entries, bytes: this.#process.appliedBytes };
+  }
+
+  /** Returns true if the batch has ended a round. */
+  completed({ commands, sentAt }: Flight, now: Micros): boolean {
+    const round = this.#round;
+    this.#own += commands;
+    this.#lowestLatency = Math.min(this.#lowestLatency, now - sentAt);
+    if (round === null || sentAt < round.start) return false;
+    const slowMicros = (this.#process.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
+    this.#linkMicros = Math.min(now - sentAt - this.#lowestLatency, slowMicros);
+    this.#link.add(this.#entries - round.entries, this.#linkMicros, now);
+    const recent = this.#recent;
+    const weight = weightAfter(now - recent.at);
+    recent.own = weight * recent.own + this.#own;
+    recent.all = weight * recent.all + this.#entries;
+    recent.at = now;
+    this.latestShare = this.#own / Math.max(1, this.#own, this.#entries);
+    this.#own = 0;
+    this.#entries = 0;
+    this.#round = null;
+    return true;
+  }
+
+  /** Times one entry after another, from its append until it is committed and stored. */
+  timeCommits(isWaiting: boolean, now: Micros): void {
+    const { lastLogIndex, commitIndex, durableIndex } = this.#raft;
+    const stored = Math.min(commitIndex, durableIndex);
+    if (this.#probe !== null && this.#probe.index <= stored) {
+      this.#storeMicros = now - this.#probe.since;
+      this.#probe = null;
+    }
+    if (!isWaiting) this.#probe = null;
+    else if (lastLogIndex > stored) this.#probe ??= { index: lastLogIndex, since: now };
+  }
+}

@@ -1,0 +1,98 @@
+/** The parts of overload control, including the worked examples in their comments. sim/slow tests them together. */
+import fc from "fast-check";
+import { expect, test, vi } from "vitest";
+import { ByteWindow } from "../../src/runtime/group/admission/byte-window.js";
+import { CommandLimit } from "../../src/runtime/group/admission/command-limit.js";
+import { CostEstimate, FixedCostEstimate, FREE, likely } from "../../src/runtime/group/admission/cost.js";
+import { Flights } from "../../src/runtime/group/admission/flights.js";
+import { RunCostNotes } from "../../src/runtime/group/admission/run-cost-notes.js";
+
+const SECOND = 1_000_000;
+
+test("the byte window grows at most fourfold per round, shrinks when batches are late, and starts over after ten seconds", () => {
+  const [flights, window] = [new Flights(), new ByteWindow(SECOND)];
+  let [now, index] = [0, 0];
+  const round = (ms: number, ...kibs: number[]): number => {
+    for (const kib of kibs) {
+      flights.sent(++index, 1, kib * 1024, now);
+      flights.placed(index, index);
+    }
+    now += 1000 * ms;
+    flights.applied(index, now, (flight) => window.measure(flight, now));
+    return Math.round(window.available(flights, now) / 1024);
+  };
+  const sizes = [round(100, 256), round(100, 1024), round(3000, 1024, 1024), round(100, 512), round(10_001)];
+  expect(sizes).toEqual([1024, 4096, 819, 2048, 256]);
+});
+
+test("an overdue batch frees its bytes, but its commands count until it is known to be lost", () => {
+  const flights = new Flights();
+  flights.sent(1, 500, 1000, 0);
+  expect(() => flights.sent(1, 1, 1, 0)).toThrow("counts each batch once");
+  flights.doubtUnanswered(0);
+  expect(flights).toMatchObject({ commands: 500, bytes: 0 });
+  flights.dropUnanswered(0);
+  expect(flights).toMatchObject({ commands: 0, bytes: 0, newest: null });
+});
+
+test("a line through two batches finds their fixed cost", () => {
+  const fixed = new FixedCostEstimate();
+  fixed.add(10, 200_000, 0);
+  fixed.add(30, 360_000, SECOND);
+  expect(fixed.micros).toBeCloseTo(120_000);
+});
+
+test("a cost counts once two periods have shown it, and until a long run of entries disproves it", () => {
+  const estimate = new CostEstimate();
+  const add = (entries: number, ms: number): number => {
+    estimate.add(entries, 1000 * ms, 0);
+    return likely(estimate.cost);
+  };
+  expect([add(50, 400), add(50, 400), add(100, 0), add(100, 0)]).toEqual([0, 8000, 8000, 0]);
+});
+
+test("the limit follows its formula, shrinks while batches are late, and recovers", () => {
+  const limit = new CommandLimit({ commitWait: 100_000, share: 1 / 3, cost: { mean: 8000, proven: 8000 } }, SECOND);
+  const limits = [1, 9, 9, 9, 9, 9, 0, 0, 0, 0].map((seconds) => {
+    limit.correct(seconds * SECOND, 5 * SECOND);
+    return limit.for(5 * SECOND, true);
+  });
+  expect(limits).toEqual([66, 33, 17, 9, 7, 7, 14, 27, 53, 66]);
+});
+
+test("after any samples, at least one command may be in flight", () => {
+  const samples = fc.array(fc.tuple(fc.nat(5000), fc.nat(60 * SECOND), fc.nat(1000 * SECOND)));
+  const property = fc.property(samples, fc.nat(60 * SECOND), fc.boolean(), (all, timeout, isOverloaded) => {
+    const [estimate, fixed] = [new CostEstimate(), new FixedCostEstimate()];
+    let now = 0;
+    for (const [entries, micros, idle] of all) {
+      now += 100 * idle;
+      estimate.add(entries, micros, now);
+      fixed.add(entries, micros, now);
+    }
+    const limit = new CommandLimit({ commitWait: fixed.micros, share: 1 / 3, cost: estimate.cost }, SECOND);
+    expect(limit.for(timeout, isOverloaded)).toBeGreaterThanOrEqual(1);
+  });
+  fc.assert(property, { seed: 1, examples: [[[], 0, false]] });
+});
+
+test.each([11, 12])("the cost of running a command is shared only in protocol 12 (peer: %i)", (version) => {
+  const send = vi.fn();
+  const peers = {
+    send,
+    helloOf: () => ({ version }),
+    connectionTo: () => "b",
+    speaks: (_: string, since: number) => version >= since,
+  };
+  const [raft, run, cost] = [{ role: "follower", leaderId: "c" }, new CostEstimate(), { mean: 8000, proven: 7000 }];
+  const notes = new RunCostNotes({ number: 0, hostProcess: { peers } } as never, raft as never, run);
+  notes.received("c", cost);
+  notes.received("b", FREE);
+  Object.assign(raft, { role: "leader", leaderId: "a" });
+  notes.sending("b");
+  notes.sending("b");
+  expect(send).toHaveBeenCalledTimes(version === 12 ? 1 : 0);
+  Object.assign(raft, { role: "follower", leaderId: "b" });
+  notes.sending("b");
+  expect(run.cost).toBe(version === 12 ? cost : FREE);
+});
