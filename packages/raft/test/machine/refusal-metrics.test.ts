@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { defineMachine } from "../../src/index.js";
-import { createTestCluster } from "../../src/testing/index.js";
+import { createTestCluster } from "../../src/testing.js";
 
 const holds = defineMachine({
   version: 1,

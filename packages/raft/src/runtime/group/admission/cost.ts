@@ -6,9 +6,10 @@ export const BATCH_MICROS = 100_000;
 const HALF_LIFE_MICROS = 2_000_000;
 const PERIOD_MICROS = 100_000;
 
-/** The weight that a sample has after this time. */
+/** The weight that a sample has after this time. It only approximates a power of two, whose last digit depends on the engine. */
 export function weightAfter(micros: Micros): number {
-  return 2 ** (-micros / HALF_LIFE_MICROS);
+  const root = 1 / (1 + (Math.LN2 * micros) / (4 * HALF_LIFE_MICROS));
+  return root * root * root * root;
 }
 
 /** The time that one more entry takes. */

@@ -21,7 +21,7 @@ const MAX_OVERHEAD = 0.1;
 
 export class WorkMeter {
   readonly #raft: Raft;
-  readonly #process: Pick<ProcessServices, "appliedBytes">;
+  readonly #host: Pick<ProcessServices, "appliedBytes">;
   readonly #apply = new CostEstimate();
   readonly #fixed = new FixedCostEstimate();
   readonly #link = new CostEstimate();
@@ -40,9 +40,9 @@ export class WorkMeter {
   /** This member's share of the entries in the last round. */
   latestShare = 1;
 
-  constructor(raft: Raft, process: Pick<ProcessServices, "appliedBytes">) {
+  constructor(raft: Raft, host: Pick<ProcessServices, "appliedBytes">) {
     this.#raft = raft;
-    this.#process = process;
+    this.#host = host;
   }
 
   get cost(): Cost {
@@ -75,7 +75,7 @@ export class WorkMeter {
   }
 
   applied(entries: readonly Entry[], start: Micros, now: Micros): void {
-    for (const { data } of entries) this.#process.appliedBytes += data.length;
+    for (const { data } of entries) this.#host.appliedBytes += data.length;
     this.#entries += entries.length;
     this.#fixed.add(entries.length, now - start, now);
     this.#apply.add(entries.length, Math.max(0, now - start - this.#fixed.micros), now);
@@ -89,7 +89,7 @@ export class WorkMeter {
   }
 
   sent(now: Micros): void {
-    this.#round ??= { start: now, entries: this.#entries, bytes: this.#process.appliedBytes };
+    this.#round ??= { start: now, entries: this.#entries, bytes: this.#host.appliedBytes };
   }
 
   /** Returns true if the batch has ended a round. */
@@ -98,7 +98,7 @@ export class WorkMeter {
     this.#own += commands;
     this.#lowestLatency = Math.min(this.#lowestLatency, now - sentAt);
     if (round === null || sentAt < round.start) return false;
-    const slowMicros = (this.#process.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
+    const slowMicros = (this.#host.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
     this.#linkMicros = Math.min(now - sentAt - this.#lowestLatency, slowMicros);
     this.#link.add(this.#entries - round.entries, this.#linkMicros, now);
     const recent = this.#recent;

@@ -146,7 +146,7 @@ describe("a command in a session", () => {
 
   test("keeps its unknown outcome if a later attempt is shed", () => {
     const follower = new Follower();
-    const { proposals, clock } = follower.bench.host;
+    const { proposals } = follower.bench.host;
     follower.proposes(follower.opens(), 7);
     follower.appends(follower.handedOn(), { answers: false });
     // Without a leader, the next attempt stays in the queue.
