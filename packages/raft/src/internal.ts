@@ -7,6 +7,18 @@ export { describeCommand } from "./machine/versioned/entries.js";
 export { sampleData } from "./offline.js";
 // The main entry point also loads `defineMachine`, which a server does not need.
 export { openRaftNode } from "./open.js";
+export { MAX_CONTROL_CONNECTIONS } from "./platform/control/control-socket.js";
+export {
+  CONTROL_SOCKET,
+  type ControlReply,
+  type ControlRequest,
+  type Description,
+  dataOfError,
+  type ErrorData,
+  type MembershipMethod,
+} from "./platform/control/protocol.js";
+export { ControlCall, callNode } from "./platform/control/service.js";
+export { dialAt, type LocalListener, listenAt } from "./platform/control/socket-file.js";
 export { isDirectoryLocked, lockDirectory, shortPathTo } from "./platform/disk/directory-lock.js";
 export { locateFile } from "./platform/disk/disk.js";
 export { watchFileIdentity } from "./platform/disk/file-identity.js";

@@ -1,4 +1,6 @@
 /** Opens a node, or a host of many groups, on the real ports, and wraps it in promises. */
+import { ControlSocket } from "./platform/control/control-socket.js";
+import { hostTarget, nodeTarget } from "./platform/control/targets.js";
 import { createClock, createDisk, createRandom, createTransport, locateFile } from "./platform/index.js";
 import { logHost, logNode, writerOf } from "./platform/log/logger.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
@@ -59,13 +61,17 @@ export async function openRaftNode<Machine extends StateMachine>(
 ): Promise<RaftNode<Machine>> {
   const { options: own, rethrow } = resolveAliases<RaftNodeOptions<Machine>>(options, MEMBER_ALIASES, warnOfAlias);
   return await new Promise<RaftNode<Machine>>((opened, refused) => {
+    const socket = new ControlSocket();
     openHost(
       own,
-      () => portsOf(own, extras),
+      () => portsOf(own, extras, socket),
       (error, node) => {
         if (error !== null || node === null) return refused(error ?? new Error("the node could not be opened"));
-        logNode(node, writerOf(options.logger), extras.onHazard);
-        opened(createNodeApi(node));
+        const write = writerOf(options.logger);
+        logNode(node, write, extras.onHazard);
+        const api = createNodeApi(node);
+        socket.open(own, write, (group) => nodeTarget(api, group));
+        opened(api);
       },
       extras.clusterId,
     );
@@ -86,11 +92,15 @@ export async function openRaftHost<Machine extends StateMachine>(
 ): Promise<RaftHost<Machine>> {
   const { options: own, rethrow } = resolveAliases<RaftHostOptions<Machine>>(options, MEMBER_ALIASES, warnOfAlias);
   return await new Promise<RaftHost<Machine>>((opened, refused) => {
-    const host = createGroupHost(own, () => portsOf(own, extras));
+    const socket = new ControlSocket();
+    const host = createGroupHost(own, () => portsOf(own, extras, socket));
     host.open((error) => {
       if (error !== null) return refused(error);
-      logHost(host, writerOf(options.logger));
-      opened(createHostApi(host, locateFile));
+      const write = writerOf(options.logger);
+      logHost(host, write);
+      const [api, root] = [createHostApi(host, locateFile), createNodeApi(host.root)];
+      socket.open(own, write, (group) => hostTarget(api, root, group));
+      opened(api);
     });
   }).catch(rethrow);
 }
@@ -99,12 +109,12 @@ function warnOfAlias(message: string): void {
   warnOfProblems("warn", message);
 }
 
-function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, extras: OpenExtras): Ports {
+function portsOf(options: Omit<RaftNodeOptions, "stateMachine">, extras: OpenExtras, socket: ControlSocket): Ports {
   const own = options.address ?? options.cluster.find((initialMember) => initialMember.name === options.id)?.address ?? "";
   const ports = {
     clock: createClock(),
     random: createRandom(),
-    disk: createDisk(options.directory),
+    disk: socket.follow(createDisk(options.directory)),
     heap: createHeapGauge(),
     transport: createTransport(options, own),
   };

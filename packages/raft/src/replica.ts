@@ -1,6 +1,8 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** Opens a replica of a self-managing cluster on the real ports, and wraps it in promises. */
 
+import { ControlSocket } from "./platform/control/control-socket.js";
+import { replicaTarget } from "./platform/control/targets.js";
 import { finishRecovery } from "./platform/disk/in-place.js";
 import {
   createClock,
@@ -128,10 +130,11 @@ export async function openReplica<Machine extends StateMachine>(
       "warn",
       `the prepared recovery was discarded, because ${recovery.discarded}. If the cluster has no quorum, repeat \`quorate recover --in-place\``,
     );
+  const socket = new ControlSocket();
   const ports: ReplicaPorts = {
     clock,
     random: createRandom(),
-    disk: createDisk(options.directory),
+    disk: socket.follow(createDisk(options.directory)),
     heap: createHeapGauge(),
     lookup,
     findOwnAddress: (addresses, done) => void findOwnAddress(addresses, options.listenAddress).then(done, () => done(null)),
@@ -162,6 +165,7 @@ export async function openReplica<Machine extends StateMachine>(
     log,
   });
   await new Promise<void>((resolve, reject) => host.open((error) => (error === null ? resolve() : reject(error))));
+  socket.open(options, write, (group) => replicaTarget(node, host.status(), group));
   const close: Replica["close"] = ({ leave = true } = {}) => {
     abandon(new RaftError("closed", "the replica was closed", { outcome: "not-executed", retry: "elsewhere" }));
     return new Promise((resolve) => host.close(resolve, leave));

@@ -1,6 +1,7 @@
 /** Serves a member on the sockets in its data directory, to the processes that share it and to the `quorate` command. */
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
+import type { LocalListener } from "@quorate/raft/internal";
 import type { Log } from "../client/index.js";
 import {
   availableMemory,
@@ -12,7 +13,7 @@ import {
   SERVER_STOPPED,
   TOO_MANY_REQUESTS,
 } from "../server/index.js";
-import { type LocalListener, listenLocally, prepareSocketFolder, type SocketName } from "./local-socket.js";
+import { listenLocally, prepareSocketFolder, type SocketName } from "./local-socket.js";
 import type { MemberOptions } from "./options.js";
 
 const GRACE_MS = 1000;

@@ -2,19 +2,17 @@
  * The sockets through which threads and processes on this machine reach a member. They are in the folder `local` of the data
  * directory, which only its owner may enter. Windows has named pipes instead.
  */
-import { createHash, randomBytes } from "node:crypto";
-import { once } from "node:events";
-import { chmodSync, lstatSync, mkdirSync, realpathSync, renameSync, unlinkSync } from "node:fs";
-import { connect, createServer, type Socket } from "node:net";
+import { chmodSync, lstatSync, mkdirSync } from "node:fs";
+import type { Socket } from "node:net";
 import { join } from "node:path";
-import { shortPathTo, watchFileIdentity } from "@quorate/raft/internal";
+import { CONTROL_SOCKET, dialAt, type LocalListener, listenAt } from "@quorate/raft/internal";
 import { messageOf, StoreError } from "../client/basics/errors.js";
 
 /**
  * `grpc` serves the etcd API, `http` serves ../server/local-http.ts, `control` serves control/protocol.ts, and `owner` is described
- * in ownership.ts.
+ * in ownership.ts. `node` is not a store's: it is the only socket of a node, replica or host with a custom state machine.
  */
-export type SocketName = "grpc" | "http" | "control" | "owner";
+export type SocketName = "grpc" | "http" | "control" | "owner" | "node";
 
 const IS_WINDOWS = process.platform === "win32";
 
@@ -44,71 +42,20 @@ export function socketFolderError(directory: string, cause: unknown): StoreError
   return new StoreError("dataDirectory", `cannot use ${socketFolder(directory)} for sockets: ${reason}; ${remedy}`, { cause });
 }
 
-/** The address is valid until `dispose` is called. */
-function addressOf(directory: string, name: SocketName): { readonly path: string; readonly dispose: () => void } {
-  const folder = socketFolder(directory);
-  if (IS_WINDOWS) {
-    const hash = createHash("sha256").update(realpathSync.native(folder)).digest("hex");
-    return { path: `\\\\.\\pipe\\quorate-${hash}-${name}`, dispose: () => undefined };
-  }
-  const { path, dispose } = shortPathTo(folder);
-  return { path: join(path, `${name}.sock`), dispose };
-}
-
-export interface LocalListener {
-  /** The listener no longer keeps the process alive. */
-  unref(): void;
-  /** Stops accepting connections, and removes the socket. Open connections are not affected. */
-  close(): void;
+function fileOf(directory: string, name: SocketName): string {
+  return name === "node" ? join(directory, CONTROL_SOCKET) : join(socketFolder(directory), `${name}.sock`);
 }
 
 /** The caller must hold the lock that guards this socket, because a socket that a killed process left behind is replaced. */
-export async function listenLocally(
-  directory: string,
-  name: SocketName,
-  accept: (socket: Socket) => void,
-): Promise<LocalListener> {
-  const { path, dispose } = addressOf(directory, name);
-  const file = join(socketFolder(directory), `${name}.sock`);
-  // Node.js removes the path that a socket was bound to when it closes. If the directory has been replaced by then, that path
-  // could be another member's socket, so the socket is bound under a temporary name.
-  const bound = IS_WINDOWS ? path : `${path}.${randomBytes(6).toString("hex")}`;
-  const server = createServer(accept);
-  let isOwn = (): boolean => false;
-  try {
-    // Without `exclusive`, the primary process of node:cluster would hold the socket.
-    await once(server.listen({ path: bound, exclusive: true }), "listening");
-    if (!IS_WINDOWS) {
-      renameSync(bound, path);
-      isOwn = watchFileIdentity(file);
-    }
-  } catch (error) {
-    server.close();
+export function listenLocally(directory: string, name: SocketName, accept: (socket: Socket) => void): Promise<LocalListener> {
+  return listenAt(fileOf(directory, name), accept).catch((error: unknown) => {
     throw socketFolderError(directory, error);
-  } finally {
-    dispose();
-  }
-  // A connection that could not be accepted is retried by its client.
-  server.on("error", () => undefined);
-  return {
-    unref: () => void server.unref(),
-    close() {
-      try {
-        if (isOwn()) unlinkSync(file);
-      } catch {
-        // The file system may have become read-only. A socket that is left behind refuses connections.
-      }
-      server.close();
-    },
-  };
+  });
 }
 
 /** Rejects with the system's error. */
-export async function dialLocally(directory: string, name: SocketName): Promise<Socket> {
-  const { path, dispose } = addressOf(directory, name);
-  const socket = connect(path).on("error", () => socket.destroy());
-  await once(socket, "connect").finally(dispose);
-  return socket;
+export function dialLocally(directory: string, name: SocketName): Promise<Socket> {
+  return dialAt(fileOf(directory, name));
 }
 
 /** Resolves with null if nobody listens. */

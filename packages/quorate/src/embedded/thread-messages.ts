@@ -1,7 +1,7 @@
 /** The messages between the application's thread (thread.ts) and the member's (quorate-worker.ts). Calls use the local sockets. */
 
+import type { ErrorData } from "@quorate/raft/internal";
 import type { LogLevel } from "../client/index.js";
-import type { ErrorData } from "./control/protocol.js";
 import type { MemberOptions } from "./options.js";
 
 export interface ThreadData {

@@ -28,7 +28,7 @@ function forever(): Promise<never> {
 }
 
 export async function openStaticMember(options: RaftNodeOptions<KvMachine>, extras: OpenExtras): Promise<ServerMember> {
-  const node = await openRaftNode(options, extras);
+  const node = await openRaftNode({ ...options, localSocket: false }, extras);
   return {
     started: Promise.resolve(node),
     ready: untilReady(node),
@@ -41,7 +41,7 @@ export async function openStaticMember(options: RaftNodeOptions<KvMachine>, extr
 }
 
 export async function openDiscoveredMember(options: ReplicaOptions<KvMachine>, extras: ReplicaExtras): Promise<ServerMember> {
-  const replica = await openReplica(options, extras);
+  const replica = await openReplica({ ...options, localSocket: false }, extras);
   const closed = new AbortController();
   let isServing = false;
   const start = async (): Promise<RaftNode<KvMachine>> => {

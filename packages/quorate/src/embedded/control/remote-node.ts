@@ -1,31 +1,18 @@
 /** `store.node` for a member in another thread or process. */
 import { setTimeout } from "node:timers/promises";
-import type { ChangeOptions, MembershipResult, NodeEvent } from "@quorate/raft";
+import type { NodeEvent } from "@quorate/raft";
 import { notStartedError, type StoreNode } from "../member.js";
 import { type ControlClient, RECONNECT_MS } from "./client.js";
-import type { MembershipMethod } from "./protocol.js";
+import { remoteMembership } from "./remote-membership.js";
 
 export function remoteNode(control: ControlClient): StoreNode {
-  const change = async (method: MembershipMethod, args: unknown[], given?: ChangeOptions): Promise<MembershipResult> => {
-    const { signal, onProgress, ...options } = given ?? {};
-    return (await control.call({ method, args, options }, signal, onProgress)) as MembershipResult;
-  };
   return {
     status() {
       if (control.status === null) throw notStartedError();
       return control.status;
     },
     events: (options) => subscribe(control, options?.except ?? []),
-    membership: {
-      add: (members, options) => change("add", [members], options),
-      remove: (names, options) => change("remove", [names], options),
-      replace: (members, options) => change("replace", [members], options),
-      promote: (names, options) => change("promote", [names], options),
-      demote: (names, options) => change("demote", [names], options),
-      readdress: (name, address, options) => change("readdress", [name, address], options),
-      cancel: (options) => change("cancel", [], options),
-      wait: (options) => change("wait", [], options),
-    },
+    membership: remoteMembership((...args) => control.call(...args)),
     transferLeadership: async ({ signal, ...options } = {}) =>
       (await control.call({ method: "transferLeadership", options }, signal)) as string,
     // If the call fails, the member has stopped, and no longer leads either.

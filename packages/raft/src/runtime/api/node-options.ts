@@ -99,6 +99,11 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
   readonly secret?: string | readonly string[] | undefined;
   /** Receives elections, snapshots, warnings and failures. By default, the node logs nothing. */
   readonly logger?: NodeLogger | undefined;
+  /**
+   * Lets `quorate status`, `member` and `backup` reach this member with `--data`, through a Unix socket in `directory` that only this
+   * process's user and root can open. Default true.
+   */
+  readonly localSocket?: boolean | undefined;
 
   /** The interval between a leader's heartbeats, at most half of `electionTimeoutMs`. 5 to 60,000, default 100. */
   readonly heartbeatIntervalMs?: number;

@@ -69,10 +69,12 @@ export interface DiscoveredCluster {
 }
 
 /**
- * The non-numeric options. The type makes an omission a compile error. `logger` is left out, because released programs may pass
- * keys that would count as misspellings of it.
+ * The non-numeric options. The type makes an omission a compile error. `logger` and `localSocket` are left out, because released
+ * programs may pass keys that would count as misspellings of them.
  */
-const OTHERS: { readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMERIC_OPTIONS | "logger">]-?: true } = {
+const OTHERS: {
+  readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMERIC_OPTIONS | "logger" | "localSocket">]-?: true;
+} = {
   id: true,
   address: true,
   join: true,

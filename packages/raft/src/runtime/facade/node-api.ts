@@ -43,9 +43,10 @@ import { type ClientSession, openClientSession } from "../group/sessions/client-
 import { relayCommand } from "../group/sessions/relay.js";
 import type { BackupSource } from "../group/snapshots/online-backup.js";
 import { metricsOf } from "../group/status/metrics.js";
+import { probeReadiness } from "../group/status/readiness.js";
 
 const NO_OPTIONS: ProposeOptions = {};
-const GROUPS = new WeakMap<object, Pick<Group, "running">>();
+const GROUPS = new WeakMap<object, Group>();
 
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
@@ -140,6 +141,13 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
  */
 export function reclaimSpace(node: RaftNode<StateMachine>, stateBytes: number): void {
   GROUPS.get(node)?.running?.snapshots.trimming.request(stateBytes);
+}
+
+/** @internal Like `node.readiness()`, but does not start the background check, which would keep an idle group awake for good. */
+export async function checkReadinessOnce(node: RaftNode<StateMachine>, timeoutMs: number): Promise<NodeReadiness> {
+  const group = GROUPS.get(node);
+  if (group === undefined || group.isReady !== null) return node.readiness();
+  return new Promise((resolve) => probeReadiness(group, timeoutMs, (reason) => resolve({ ready: reason === null, reason })));
 }
 
 function converted<Options extends object>(node: Group, call: keyof typeof NODE_CALL_OPTIONS, options: Options): Options {

@@ -110,7 +110,7 @@ export class HostRemoval {
     if (stranded.length > 0)
       throw new RaftError(
         "votersNotReady",
-        `${removing} would leave ${groupsText(namesOf(stranded))} without a quorum: first restart the hosts that are down, and replace the departing and the missing voters through host.group(name).membership, or pass force: true to accept the loss`,
+        `${removing} would leave ${groupsText(namesOf(stranded))} without a quorum: first restart the hosts that are down, and replace the departing and the missing voters through host.group(name).membership, or pass force: true to accept the loss (with quorate member, use --group or --force)`,
         { outcome: "not-executed", retry: "never", reason: "groupsStranded", value: namesOf(stranded) },
       );
     if (writtenOff.length > 0)

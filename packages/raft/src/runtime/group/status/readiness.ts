@@ -54,28 +54,12 @@ export class Readiness {
   get isReady(): boolean {
     this.#check();
     const isOverdue = this.#group.clock.now() - this.#healthyAt > GRACE_TIMEOUTS * this.#electionMicros;
-    const isOutdated = (this.#group.executor?.refusal ?? null) !== null;
-    return this.#group.isUp && !isOutdated && this.hasServed && !isOverdue && this.#group.stall === null;
+    return isAble(this.#group) && this.hasServed && !isOverdue;
   }
 
   /** Why a node that is not ready cannot serve. */
   get blocker(): string {
-    const { state, failure, blocker, obstacles, running, hostProcess, stall } = this.#group;
-    if (state === "closed" || failure !== null) return failure ?? "the member is closed";
-    if (stall !== null) return stall;
-    const leader = this.#group.leader();
-    if (leader !== null && running !== null) {
-      const { role, leaderId } = running.raft;
-      if (role === "leader" || hostProcess.peers.reaches(leaderId ?? ""))
-        return blocker ?? "the member is catching up with the leader";
-      // A joining member hears from the leader before it has a configuration with the leader's address.
-      return `no connection to the leader, ${leader.name}${leader.address === "" ? "" : ` at ${leader.address}`}`;
-    }
-    if (obstacles.length > 0) return obstacles.join("; ");
-    if (state === "joining") return "an existing member must add it with node.membership.add";
-    const missing = statusOf(this.#group).peers.filter(({ connected }) => !connected);
-    if (missing.length === 0) return "no leader is known";
-    return `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}`;
+    return blockerOf(this.#group);
   }
 
   #tick(): void {
@@ -135,4 +119,34 @@ export class Readiness {
     };
     submitQuery(group, "linearizable", READ_TIMEOUTS * options.electionTimeoutMs, () => null, settle);
   }
+}
+
+/** Checks with a single read, and leaves nothing running. `done` receives why the node is not ready, or null if it is. */
+export function probeReadiness(group: Context, timeoutMs: number, done: (reason: string | null) => void): void {
+  const settle = (error: RaftError | null): void => done(error === null && isAble(group) ? null : blockerOf(group));
+  submitQuery(group, "linearizable", timeoutMs, () => null, settle);
+}
+
+/** The conditions that a successful read does not prove. */
+function isAble(group: Context): boolean {
+  return group.isUp && (group.executor?.refusal ?? null) === null && group.stall === null;
+}
+
+function blockerOf(group: Context): string {
+  const { state, failure, blocker, obstacles, running, hostProcess, stall } = group;
+  if (state === "closed" || failure !== null) return failure ?? "the member is closed";
+  if (stall !== null) return stall;
+  const leader = group.leader();
+  if (leader !== null && running !== null) {
+    const { role, leaderId } = running.raft;
+    if (role === "leader" || hostProcess.peers.reaches(leaderId ?? ""))
+      return blocker ?? "the member is catching up with the leader";
+    // A joining member hears from the leader before it has a configuration with the leader's address.
+    return `no connection to the leader, ${leader.name}${leader.address === "" ? "" : ` at ${leader.address}`}`;
+  }
+  if (obstacles.length > 0) return obstacles.join("; ");
+  if (state === "joining") return "an existing member must add it with node.membership.add";
+  const missing = statusOf(group).peers.filter(({ connected }) => !connected);
+  if (missing.length === 0) return "no leader is known";
+  return `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}`;
 }

@@ -1,0 +1,26 @@
+/** `node.membership` as calls of the control protocol. */
+import type { ChangeOptions, Membership, MembershipResult } from "@quorate/raft";
+import type { ControlRequest, MembershipMethod } from "@quorate/raft/internal";
+
+type Call = (
+  request: ControlRequest<never>,
+  signal: ChangeOptions["signal"],
+  onProgress: ChangeOptions["onProgress"],
+) => Promise<unknown>;
+
+export function remoteMembership(call: Call): Membership {
+  const change = async (method: MembershipMethod, args: unknown[], given?: ChangeOptions): Promise<MembershipResult> => {
+    const { signal, onProgress, ...options } = given ?? {};
+    return (await call({ method, args, options }, signal, onProgress)) as MembershipResult;
+  };
+  return {
+    add: (members, options) => change("add", [members], options),
+    remove: (names, options) => change("remove", [names], options),
+    replace: (members, options) => change("replace", [members], options),
+    promote: (names, options) => change("promote", [names], options),
+    demote: (names, options) => change("demote", [names], options),
+    readdress: (name, address, options) => change("readdress", [name, address], options),
+    cancel: (options) => change("cancel", [], options),
+    wait: (options) => change("wait", [], options),
+  };
+}

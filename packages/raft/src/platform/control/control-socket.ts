@@ -1,0 +1,110 @@
+/**
+ * The socket through which the `quorate` command reaches a node, replica or host. The member never waits for it, and works without it.
+ *
+ * It exists only while the member holds the lock of its directory. It therefore never replaces another member's socket, and a member
+ * whose disk was replaced through `wrapPorts` has none.
+ */
+import type { Socket } from "node:net";
+import { join } from "node:path";
+import { clearTimeout, setTimeout } from "node:timers";
+import { invalid, shown } from "../../runtime/api/given-options.js";
+import type { RaftNodeOptions } from "../../runtime/index.js";
+import type { Disk } from "../../runtime/ports.js";
+import type { WriteLog } from "../log/event-log.js";
+import { warnThrough } from "../log/logger.js";
+import { serveConnection } from "./connection.js";
+import { CONTROL_SOCKET, type ControlRequest, type Description } from "./protocol.js";
+import { type ControlCall, callNode } from "./service.js";
+import { type LocalListener, listenAt } from "./socket-file.js";
+import type { Target } from "./targets.js";
+
+/** @internal Further connections are closed at once, because each takes one of the application's file descriptors. */
+export const MAX_CONTROL_CONNECTIONS = 16;
+/** The socket is created later after these errors, which can end without a restart. */
+const SHORTAGES: ReadonlySet<string | undefined> = new Set(["EMFILE", "ENFILE", "ENOSPC", "EDQUOT"]);
+const RETRY_MS = 1000;
+
+type Options = Pick<RaftNodeOptions, "localSocket" | "logger" | "tls">;
+
+export class ControlSocket {
+  readonly #connections = new Set<Socket>();
+  /** Null unless the member holds the lock. */
+  #locked: Disk | null = null;
+  #listener: LocalListener | null = null;
+  #retry: NodeJS.Timeout | undefined;
+
+  /** Returns the disk that the member must use, so that the socket closes however the member stops. */
+  follow(disk: Disk): Disk {
+    return {
+      ...disk,
+      lock: (done) =>
+        disk.lock((error) => {
+          if (error === null) this.#locked = disk;
+          done(error);
+        }),
+      unlock: (done) => {
+        this.#close();
+        disk.unlock(done);
+      },
+    };
+  }
+
+  /** Listens in the background. `targetOf` throws a RaftError if there is no such node. */
+  open({ localSocket, logger, tls }: Options, write: WriteLog | null, targetOf: (group?: string) => Target): void {
+    if (localSocket === false) return;
+    // Earlier releases ignored this key, so a program may pass something else under it.
+    if ((localSocket ?? true) !== true)
+      warnThrough(logger, `localSocket is ${shown(localSocket)}, and is ignored: pass true or false`);
+    const peerTls = tls && { optional: tls.optional === true };
+    const accept = (socket: Socket): void => {
+      socket.unref().on("error", () => socket.destroy());
+      if (this.#locked === null || this.#connections.size >= MAX_CONTROL_CONNECTIONS) return void socket.destroy();
+      this.#connections.add(socket.on("close", () => this.#connections.delete(socket)));
+      serveConnection(socket, (request, call) => execute(targetOf(request.group), peerTls, request, call));
+    };
+    void this.#listen(accept, write);
+  }
+
+  async #listen(accept: (socket: Socket) => void, write: WriteLog | null): Promise<void> {
+    const disk = this.#locked;
+    if (disk === null || (disk.checkLock?.() ?? null) !== null) return;
+    const file = join(disk.location, CONTROL_SOCKET);
+    try {
+      this.#listener = await listenAt(file, accept, true);
+      this.#listener.unref();
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException;
+      const isShortage = SHORTAGES.has(code);
+      if (isShortage) this.#retry = setTimeout(() => void this.#listen(accept, null), RETRY_MS).unref();
+      const remedy = isShortage ? "retrying every second" : "fix the cause and restart, or set localSocket: false";
+      write?.(
+        "warn",
+        {},
+        `the quorate command cannot reach this member, because ${file} cannot be created (${message}): ${remedy}`,
+      );
+    }
+    if (this.#locked === null) this.#close();
+  }
+
+  #close(): void {
+    this.#locked = null;
+    clearTimeout(this.#retry);
+    this.#listener?.close();
+    this.#listener = null;
+    for (const socket of this.#connections) socket.destroy();
+  }
+}
+
+async function execute(
+  target: Target,
+  peerTls: Description["peerTls"],
+  request: ControlRequest,
+  call: ControlCall,
+): Promise<unknown> {
+  const { method, args } = request;
+  if (method === "describe") return { status: target.node.status(), peerTls, ...target.details?.() } satisfies Description;
+  if (method === "readiness") return target.readiness(Number(args?.[0]));
+  return callNode(target.node, request, call, () =>
+    invalid(`the application's version of @quorate/raft does not support ${shown(method)}: upgrade it`),
+  );
+}

@@ -1,0 +1,76 @@
+/**
+ * The control protocol gives other threads and processes a member's status and administration. The client sends one request, and the
+ * member sends replies until the call is over. On the socket of a node, replica or host, each call is a connection, and each message
+ * is a line. The store carries the same messages over gRPC, and adds methods of its own.
+ *
+ * The two ends can run different versions of Quorate and Node.js. Messages are therefore JSON, and may only gain fields.
+ */
+import type { LeaderHint, Outcome, Retry } from "../../runtime/api/errors.js";
+import type { NodeStatus, PeerStatus } from "../../runtime/api/node.js";
+import type { ErrorSubject } from "../../runtime/api/structured-error.js";
+import type { RaftHostStatus } from "../../runtime/index.js";
+
+/**
+ * @internal The socket's name in the data directory. A killed process leaves the socket behind, so it is named like the sockets of
+ * the lock, which the offline commands of every release ignore.
+ */
+export const CONTROL_SOCKET = "lock.control";
+
+export const MEMBERSHIP_METHODS = ["add", "remove", "replace", "promote", "demote", "readdress", "cancel", "wait"] as const;
+/** @internal */
+export type MembershipMethod = (typeof MEMBERSHIP_METHODS)[number];
+
+/** @internal */
+export interface ControlRequest<Extra extends string = "describe" | "readiness"> {
+  /** `describe` returns a `Description`, and `readiness` takes a timeout. The others call the node's method of the same name. */
+  readonly method: "backup" | "stepDown" | "transferLeadership" | MembershipMethod | Extra;
+  /** The arguments before the options. */
+  readonly args?: readonly unknown[];
+  /** Without `signal` and `onProgress`. Canceling the call aborts the signal, and progress arrives as items. */
+  readonly options?: object;
+  /** Selects a group of a host. */
+  readonly group?: string | undefined;
+}
+
+/** @internal The last reply of a call has no item. */
+export interface ControlReply {
+  /** An event, a chunk of a backup in base64, or the progress of a membership change. */
+  readonly item?: unknown;
+  /** Accompanies progress, and shows which members are receiving a snapshot. */
+  readonly peers?: readonly PeerStatus[];
+  readonly result?: unknown;
+  readonly error?: ErrorData;
+}
+
+/** @internal */
+export interface Description {
+  readonly status: NodeStatus;
+  /** Absent unless the members use certificates. */
+  readonly peerTls?: { readonly optional: boolean } | undefined;
+  /** The messages of a replica's alarms. */
+  readonly alarms?: readonly string[];
+  /** Only for a host. */
+  readonly groups?: readonly (RaftHostStatus["groups"][number] & {
+    readonly leader: string | null;
+    readonly voters: readonly string[];
+    readonly warnings: readonly string[];
+  })[];
+}
+
+/** @internal */
+export interface ErrorData extends ErrorSubject {
+  readonly name: "RaftError" | "StoreError";
+  readonly code: string;
+  readonly message: string;
+  readonly outcome: Outcome;
+  readonly retry: Retry;
+  readonly leader: LeaderHint | null;
+}
+
+/** @internal */
+export function dataOfError(error: Omit<ErrorData, "leader"> & Partial<ErrorData>): ErrorData {
+  const { name, code, message, outcome, retry, reason, option, leader = null } = error;
+  // Other values may not survive the encoding.
+  const value = ["string", "number", "boolean"].includes(typeof error.value) ? error.value : undefined;
+  return { name, code, message, outcome, retry, reason, option, value, leader };
+}
