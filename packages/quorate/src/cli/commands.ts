@@ -87,6 +87,7 @@ function addStatus(program: Command, actions: Actions, ended: (code: ExitCode) =
     .command("status")
     .description("Show the status of each endpoint. Exits with 1 if any is unreachable.")
     .option("--timeout-ms <n>", "the timeout for each endpoint", "3000")
+    .option("--group <name>", "on a host: show this group instead of a summary of all")
     .option("--json", "print one line of JSON")
     .action(async (args: ConnectionArgs & { readonly timeoutMs: string; readonly json?: true }) => {
       const timeoutMs = parseWhole("--timeout-ms", args.timeoutMs, 1, 600_000);
@@ -102,7 +103,12 @@ Add a member by its peer address, either before or after you start it:
     --cluster (as on the other nodes)
 A new member starts as a learner, and becomes a voter once it has caught up. A removed member exits by itself, and you can then
 delete its data directory.
+
+For an embedded store or your own state machine, pass the directory of a running member with --data, and open the new member with
+join: true.
 `;
+
+const FORCE_OPTION = "on a host: remove a host even if one of the groups loses its quorum";
 
 function addMember(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {
   const member = program
@@ -113,6 +119,7 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
   const sub = (args: string, description: string): Command =>
     addConnection(member.command(args).description(description))
       .option("--timeout-ms <n>", `the timeout for the whole command (default: ${args === "list" ? 3000 : 60_000})`)
+      .option("--group <name>", "on a host: use the members of this group instead of the hosts")
       .option("--json", "print the members as one line of JSON");
   const act = async (args: MemberArgs, change: Parameters<typeof memberSettings>[1]): Promise<void> =>
     ended(await actions.member(memberSettings(args, change)));
@@ -121,12 +128,13 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
     .option("--name <name>", "accept only a node with this name (default: any node at that address)")
     .option("--learner", "add a learner, which receives the log but does not vote")
     .action((address: string, args: AddArgs) => act(args, addChange(address, args)));
-  sub("remove <name...>", "Remove members in a single change.").action((names: string[], args: MemberArgs) =>
-    act(args, namesChange("remove", names)),
-  );
+  sub("remove <name...>", "Remove members in a single change.")
+    .option("--force", FORCE_OPTION)
+    .action((names: string[], args: MemberArgs) => act(args, namesChange("remove", names)));
   sub("replace", "Replace members in a single change. The old members are removed when the new ones become voters.")
     .requiredOption("--remove <names>", "the members to remove: a,b,…")
     .requiredOption("--add <members>", "the members to add: host:port,host:port,… or name=host:port,…")
+    .option("--force", FORCE_OPTION)
     .action((args: ReplaceArgs) => act(args, replaceChange(args)));
   sub("promote <name...>", "Promote learners to voters, waiting until they have caught up.").action(
     (names: string[], args: MemberArgs) => act(args, namesChange("promote", names)),

@@ -19,25 +19,45 @@ const HANDOVER_MS = 500;
 /** How long to wait for the socket of a member that has locked the directory. */
 const STARTUP_MS = 2000;
 
+/** A store's socket was requested, but a node, replica or host runs in the directory. */
+export class RunsCustomMachine extends CallError {
+  constructor() {
+    const remedy = "of the commands with --data, only status, member and backup work on it";
+    super(CallCode.UNAVAILABLE, `it runs a custom state machine, not the key-value store: ${remedy}`, false);
+  }
+}
+
 /** Rejects with a CallError that explains why there is no connection, phrased to follow "directory: ". */
 export async function attach(directory: string, name: SocketName): Promise<Socket> {
   const startedAt = performance.now();
   for (;;) {
-    try {
-      return await dialLocally(directory, name);
-    } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
-      if (code === "EACCES" || code === "EPERM")
-        throw unavailable("permission denied: run the command as the user that runs the application");
-    }
+    const socket = await dialIfListening(directory, name);
+    if (socket !== null) return socket;
+    if (name !== "node" && (await dialIfListening(directory, "node"))?.destroy() !== undefined) throw new RunsCustomMachine();
     if (!existsSync(directory)) throw unavailable("no such directory: check the path");
     if (!existsSync(socketFolder(directory)) && !existsSync(join(directory, "log")))
-      throw unavailable("it is not a data directory: pass the directory that the application gives to openStore");
+      throw unavailable("it is not a data directory: pass the application's directory option");
     const isLocked = await isInUse(directory);
     if (performance.now() - startedAt >= (isLocked ? STARTUP_MS : HANDOVER_MS))
-      throw unavailable(isLocked ? await whyNoSocket(directory) : "no store is running in this directory: start the application");
+      throw unavailable(isLocked ? await whyNoSocket(directory) : nothingRuns(directory));
     await setTimeout(RETRY_MS);
   }
+}
+
+function dialIfListening(directory: string, name: SocketName): Promise<Socket | null> {
+  return dialLocally(directory, name).catch(({ code }: NodeJS.ErrnoException) => {
+    if (code !== "EACCES" && code !== "EPERM") return null;
+    throw unavailable("permission denied: run the command as the user that runs the application");
+  });
+}
+
+function nothingRuns(directory: string): string {
+  return `no ${existsSync(socketFolder(directory)) ? "store" : "member"} is running in this directory: start the application`;
+}
+
+/** Whether a node, replica or host with a local socket runs in the directory. */
+export function hasLiveNode(directory: string): Promise<boolean> {
+  return isListening(directory, "node");
 }
 
 /** Whether an embedded member with a local socket runs in the directory, even if it is not serving yet. */
@@ -76,7 +96,7 @@ async function whyNoSocket(directory: string): Promise<string> {
     return "the application runs an earlier version of Quorate, which does not support this command: upgrade it";
   return (
     "the process that uses this directory has no local socket, because it is still starting, is a server, has localSocket: false, " +
-    "or runs an earlier version of Quorate: try again, or pass its client address with --endpoints"
+    "or runs an earlier version of Quorate: try again, or pass a server's client address with --endpoints"
   );
 }
 

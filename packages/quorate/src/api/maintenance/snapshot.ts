@@ -39,12 +39,13 @@ export class SnapshotService {
   }
 
   async *#responses(backend: Backend, request: Uint8Array): Responses {
-    const { quorateFormat } = decodeRequest(SnapshotRequestSchema, request);
+    const { quorateFormat, quorateLocal: local } = decodeRequest(SnapshotRequestSchema, request);
     const format = quorateFormat === "" ? this.#defaultFormat : quorateFormat;
     if (!isSnapshotFormat(format))
       throw new GrpcError(GrpcCode.INVALID_ARGUMENT, 'quorate: the snapshot format must be "quorate" or "etcd"');
     if (format === "etcd") return yield* this.#etcdResponses(backend, quorateFormat === "");
-    for await (const blob of backend.node.backup(new Date().toISOString())) yield { header: headerAt(backend, 0), blob };
+    for await (const blob of backend.node.backup({ takenAt: new Date().toISOString(), local }))
+      yield { header: headerAt(backend, 0), blob };
   }
 
   /** etcd's clients expect a snapshot even from a member without a leader, which is how they rescue its data. */

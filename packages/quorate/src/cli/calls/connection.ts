@@ -8,6 +8,7 @@ import { parseEndpoints } from "../parsing/values.js";
 export interface ConnectionArgs {
   readonly endpoints: string;
   readonly data?: string;
+  readonly group?: string;
   readonly cacert?: string;
   readonly cert?: string;
   readonly key?: string;
@@ -18,8 +19,10 @@ export interface ConnectionArgs {
 export interface Connection {
   /** Normalized addresses (see client/transport/address.ts), or only the directory if there is one. channels.ts opens either. */
   readonly endpoints: readonly string[];
-  /** The data directory of an embedded store to attach to. */
+  /** The data directory of an embedded store, node, replica or host to attach to. */
   readonly directory?: string;
+  /** A group of the host in `directory`. */
+  readonly group?: string;
   /** Absent if no TLS option was given. */
   readonly tls?: ConnectTlsOptions;
   /** Absent if no user was given. */
@@ -31,7 +34,7 @@ export const DEFAULT_ENDPOINT = "127.0.0.1:2379";
 const ENDPOINTS =
   "the client addresses of the nodes: host:port,host:port,…; use https://host:port for TLS; or set QUORATE_ENDPOINTS";
 
-const DATA_HELP = "attach to the embedded store that is running in this data directory; or set QUORATE_DATA";
+const DATA_HELP = "attach to the application that is running in this data directory; or set QUORATE_DATA";
 
 /** The options that only apply to a client port. The local socket needs no login, because only its owner can open it. */
 const PORT_OPTIONS = ["endpoints", "cacert", "cert", "key", "user", "passwordFile"];
@@ -62,7 +65,7 @@ export function addDataOption(command: Command, isTargetOpen = (): boolean => tr
 }
 
 export function checkDirectory(data: string): string {
-  if (data === "") throw usage('--data is "": specify the directory that the application gives to openStore');
+  if (data === "") throw usage('--data is "": specify the data directory of the application');
   return data;
 }
 
@@ -74,13 +77,18 @@ export function addTlsOptions(command: Command): Command {
 }
 
 export function connectionOf(args: ConnectionArgs): Connection {
-  if (args.data !== undefined) return { endpoints: [args.data], directory: checkDirectory(args.data) };
+  if (args.data !== undefined) return { endpoints: [args.data], directory: checkDirectory(args.data), ...groupOf(args) };
   const tls = tlsOf(args);
   return {
     endpoints: parseEndpoints("--endpoints", args.endpoints, tls !== undefined),
+    ...groupOf(args),
     ...(tls !== undefined && { tls }),
     ...(args.auth !== undefined && { auth: args.auth }),
   };
+}
+
+export function groupOf({ group }: { readonly group?: string }): { readonly group?: string } {
+  return group === undefined ? {} : { group };
 }
 
 export function tlsOf({ cacert, cert, key }: Omit<ConnectionArgs, "endpoints">): ConnectTlsOptions | undefined {

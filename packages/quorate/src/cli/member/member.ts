@@ -6,11 +6,14 @@
  */
 
 import type { ChangeProgress, MembersView, WantedMemberChange } from "../../server/http/members/protocol.js";
+import { describeCallFailure } from "../calls/call-failure.js";
 import { noEndpoint } from "../calls/channels.js";
+import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
-import { printableJson } from "../output/table.js";
+import { printable, printableJson } from "../output/table.js";
 import { MemberAccess } from "./access.js";
-import { addressesIn, askForChange, type ChangeEnd, type Found, findMembers } from "./requests.js";
+import { nodeRequests } from "./node-requests.js";
+import { addressesIn, type ChangeEnd, type Found, type MemberRequests, storeRequests } from "./requests.js";
 import type { MemberSettings } from "./settings.js";
 import { isDone, renderDone, renderMembers, renderProgress, stageOf } from "./view.js";
 
@@ -26,14 +29,28 @@ const PAUSE_MS = 200;
 /** Error codes of transient rejections. */
 const TRANSIENT: ReadonlySet<string> = new Set(["termNotCommitted", "changePending", "transferring", "notLeader"]);
 
-export async function memberCommand(settings: MemberSettings, host: MemberHost): Promise<ExitCode> {
+export async function memberCommand(settings: MemberSettings, { print, redraw, nowMs }: MemberHost): Promise<ExitCode> {
   const { change, json = false } = settings;
-  const access = new MemberAccess(settings);
-  if (change !== null) return new ChangeRun(settings, change, host, access).run();
-  const found = await findMembers(settings.endpoints, settings.timeoutMs, access);
+  // Members choose their own names, which must not control the terminal.
+  const host: MemberHost = {
+    print: (line) => print(printable(line)),
+    redraw: redraw && ((line) => redraw(printable(line))),
+    nowMs,
+  };
+  const requests = await requestsFor(settings);
+  if (change !== null) return new ChangeRun(settings, change, host, requests).run();
+  const found = await requests.find(settings.endpoints, settings.timeoutMs);
   if ("why" in found) throw noEndpoint(settings, found.why);
   for (const line of json ? [printableJson(found.view)] : renderMembers(found.view)) host.print(line);
   return 0;
+}
+
+async function requestsFor(settings: MemberSettings): Promise<MemberRequests> {
+  const { directory = "", force = false } = settings;
+  const node = await NodeClient.find(settings, "http").catch((error: unknown) => {
+    throw noEndpoint(settings, `${directory}: ${describeCallFailure(error)}`);
+  });
+  return node === null ? storeRequests(new MemberAccess(settings)) : nodeRequests(node, directory, force);
 }
 
 const NOTHING_HEARD = "no response yet";
@@ -48,7 +65,7 @@ class ChangeRun {
    * The endpoints from the command line, plus those learned from the cluster, because the change may remove the original ones.
    */
   readonly #endpoints: Set<string>;
-  readonly #access: MemberAccess;
+  readonly #requests: MemberRequests;
   /** True once a node may have received the request. */
   #asked = false;
   #reached = false;
@@ -59,21 +76,21 @@ class ChangeRun {
   /** The members that the current change will make voters. */
   #staged: ReadonlySet<string> = new Set();
 
-  constructor(settings: MemberSettings, wanted: WantedMemberChange, host: MemberHost, access: MemberAccess) {
+  constructor(settings: MemberSettings, wanted: WantedMemberChange, host: MemberHost, requests: MemberRequests) {
     this.#settings = settings;
     this.#wanted = wanted;
     this.#host = settings.json === true ? { ...host, print: () => {}, redraw: null } : host;
     this.#printEnd = host.print;
     this.#ends = host.nowMs() + settings.timeoutMs;
     this.#endpoints = new Set(settings.endpoints);
-    this.#access = access;
+    this.#requests = requests;
   }
 
   async run(): Promise<ExitCode> {
     for (;;) {
       const left = this.#ends - this.#host.nowMs();
       if (left <= 0) throw this.#tooLate();
-      const found = await findMembers([...this.#endpoints], Math.min(left, STATUS_TIMEOUT_MS), this.#access);
+      const found = await this.#requests.find([...this.#endpoints], Math.min(left, STATUS_TIMEOUT_MS));
       if ("why" in found) {
         if (!this.#reached) throw noEndpoint(this.#settings, found.why);
         await this.#pause(`no node is reachable (${found.why})`);
@@ -90,7 +107,7 @@ class ChangeRun {
     // If the earlier request is in progress, wait for it. A second request would be rejected.
     const follow = this.#asked && (view.configuration.staged !== null || view.configuration.joint);
     const change: WantedMemberChange = follow ? { kind: "wait" } : this.#wanted;
-    const end = await askForChange(endpoint, this.#access, change, Math.max(1, this.#ends - this.#host.nowMs()), (progress) =>
+    const end = await this.#requests.change(endpoint, change, Math.max(1, this.#ends - this.#host.nowMs()), (progress) =>
       this.#show(progress),
     );
     if ("done" in end) return !follow || this.#wanted.kind === "wait";
@@ -130,22 +147,23 @@ class ChangeRun {
 
   #show(progress: ChangeProgress): void {
     const { redraw, print } = this.#host;
+    const { howToJoin } = this.#requests;
     // If the leader is waiting for members or is in joint consensus, the change is in its log and continues without this command.
     const { waitingFor, catchingUp, joint } = progress;
     if (this.#wanted.kind === "cancel") return;
     if (waitingFor.length + catchingUp.length > 0 || joint) {
-      this.#why = renderProgress(progress, false);
+      this.#why = renderProgress(progress, false, howToJoin);
       this.#continues = true;
     }
-    if (redraw !== null) return redraw(renderProgress(progress, true));
+    if (redraw !== null) return redraw(renderProgress(progress, true, howToJoin));
     const stage = stageOf(progress);
     if (stage === this.#stage || (waitingFor.length + catchingUp.length === 0 && !joint)) return;
     this.#stage = stage;
-    print(renderProgress(progress, false));
+    print(renderProgress(progress, false, howToJoin));
   }
 
   async #done(found: Found): Promise<ExitCode> {
-    const newest = await findMembers([...this.#endpoints], STATUS_TIMEOUT_MS, this.#access);
+    const newest = await this.#requests.find([...this.#endpoints], STATUS_TIMEOUT_MS);
     const view = "why" in newest ? found.view : newest.view;
     if (this.#wanted.kind === "cancel") {
       const neverCame = view.members.filter(({ name, started }) => !started && this.#staged.has(name)).map(({ name }) => name);
@@ -163,13 +181,13 @@ class ChangeRun {
       settings,
       { kind: "remove", names: [...names] },
       { ...this.#host, print: this.#printEnd },
-      this.#access,
+      this.#requests,
     ).run();
   }
 
   #failure(sentence: string): CommandFailure {
     this.#host.redraw?.("");
-    return new CommandFailure(sentence);
+    return new CommandFailure(printable(sentence));
   }
 
   #tooLate(): CommandFailure {

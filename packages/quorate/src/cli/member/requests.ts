@@ -7,11 +7,13 @@ import { CallError, normalizeAddress, parseAddress, withPortHint } from "../../c
 import { CHANGE_PATH, MEMBERS_PATH } from "../../server/http/members/paths.js";
 import {
   type ChangeLine,
+  type ChangeProgress,
   type MembersView,
   parseChangeLine,
   parseMembersView,
   type WantedMemberChange,
 } from "../../server/http/members/protocol.js";
+import { lines } from "../calls/lines.js";
 import type { MemberAccess } from "./access.js";
 
 export interface Found {
@@ -25,14 +27,29 @@ export interface NoResponse {
   readonly why: string;
 }
 
+export interface MemberRequests {
+  /** How the user starts a new member, if not with `quorate serve`. */
+  readonly howToJoin?: string;
+  find(endpoints: readonly string[], timeoutMs: number): Promise<Found | NoResponse>;
+  change(
+    endpoint: string,
+    change: WantedMemberChange,
+    timeoutMs: number,
+    onProgress: (progress: ChangeProgress) => void,
+  ): Promise<ChangeEnd>;
+}
+
+export function storeRequests(access: MemberAccess): MemberRequests {
+  return {
+    find: (endpoints, timeoutMs) => findMembers(endpoints, timeoutMs, access),
+    change: (endpoint, ...request) => askForChange(endpoint, access, ...request),
+  };
+}
+
 const LEADER_TIMEOUT_MS = 1000;
 
 /** Returns the leader's view if the leader is reachable, and otherwise the view of the first endpoint that responds. */
-export async function findMembers(
-  endpoints: readonly string[],
-  timeoutMs: number,
-  access: MemberAccess,
-): Promise<Found | NoResponse> {
+async function findMembers(endpoints: readonly string[], timeoutMs: number, access: MemberAccess): Promise<Found | NoResponse> {
   const reasons: string[] = [];
   for (const endpoint of endpoints) {
     const view = await fetchMembers(endpoint, timeoutMs, access);
@@ -82,12 +99,12 @@ export type ChangeEnd =
   /** The response was incomplete. `arrived` is true if the node may have received the request. */
   | { readonly broken: string; readonly arrived: boolean };
 
-export async function askForChange(
+async function askForChange(
   endpoint: string,
   access: MemberAccess,
   change: WantedMemberChange,
   timeoutMs: number,
-  onProgress: (line: Extract<ChangeLine, { readonly progress: unknown }>["progress"]) => void,
+  onProgress: (progress: ChangeProgress) => void,
 ): Promise<ChangeEnd> {
   try {
     // The node enforces the timeout. The longer local timeout only guards against an unresponsive connection.
@@ -104,15 +121,5 @@ export async function askForChange(
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     return { broken: error.message, arrived: error.reachedServer };
-  }
-}
-
-async function* lines(body: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  for await (const chunk of body) {
-    const parts = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-    rest = parts.pop() ?? "";
-    yield* parts;
   }
 }

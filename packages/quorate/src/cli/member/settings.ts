@@ -7,6 +7,7 @@ import { checkPeerAddress, parseWhole, shown } from "../parsing/values.js";
 
 export interface MemberArgs extends ConnectionArgs {
   readonly timeoutMs?: string;
+  readonly force?: true;
   readonly json?: true;
 }
 
@@ -24,6 +25,7 @@ export interface MemberSettings extends Connection {
   readonly timeoutMs: number;
   /** The requested change, or null to list the members. */
   readonly change: WantedMemberChange | null;
+  readonly force?: true;
   /** Print only the final member list, as JSON. */
   readonly json?: true;
 }
@@ -38,6 +40,7 @@ export function memberSettings(args: MemberArgs, change: WantedMemberChange | nu
     ...connectionOf(args),
     timeoutMs: args.timeoutMs === undefined ? usual : parseWhole("--timeout-ms", args.timeoutMs, 1, MAX_TIMEOUT_MS),
     change,
+    ...(args.force === true && { force: true }),
     ...(args.json === true && { json: true }),
   };
 }

@@ -1,12 +1,12 @@
 /** What `quorate member` prints: the table of members, the progress of a change, and its result. Pure functions. */
 import type { ChangeProgress, MembersView, MemberView, WantedMemberChange } from "../../server/http/members/protocol.js";
-import { alignColumns } from "../output/table.js";
+import { alignColumns, printable } from "../output/table.js";
 
 const HEADINGS = ["NAME", "ID", "ROLE", "PEERS AT", "CLIENTS AT", "LOG"] as const;
 
 export function renderMembers(view: MembersView): string[] {
   const rows = view.members.map((member) => [
-    member.name === member.address ? "-" : member.name,
+    member.name === member.address ? "-" : printable(member.name),
     member.id,
     roleOf(view, member),
     member.peerUrl?.startsWith("https://") === true ? member.peerUrl : member.address,
@@ -56,12 +56,12 @@ function remarks({ leader, configuration, answeredBy, state, recovering, members
 const BAR_CELLS = 30;
 
 /** Renders the progress as one line, with a progress bar if `bar` is set. */
-export function renderProgress(progress: ChangeProgress, bar: boolean): string {
+export function renderProgress(progress: ChangeProgress, bar: boolean, howToJoin = "quorate serve --join"): string {
   const { waitingFor, obstacles = [], catchingUp, joint, committed, configurationIndex } = progress;
   // Obstacles take precedence, because a member whose connection was rejected will never catch up.
   if (obstacles.length > 0) return obstacles.join("; ");
   const parts = [
-    ...waitingFor.map((name) => `waits for ${name} to start (quorate serve --join)`),
+    ...waitingFor.map((name) => `waits for ${name} to start (${howToJoin})`),
     ...catchingUp.map((learner) => catchUpLine(learner, bar)),
   ];
   if (parts.length > 0) return parts.join("; ");

@@ -7,10 +7,14 @@ import { CommandFailure } from "../failure.js";
 
 const SUFFIX = /-\d{8}T\d{6}\.\d{3}Z\.backup$/;
 
-/** The names sort by time. If the prefix is a directory, such as a mounted volume, the series belongs in it and not beside it. */
-export async function nextInSeries(prefix: string): Promise<string> {
+/**
+ * The names sort by time. If the prefix is a directory, such as a mounted volume, the series belongs in it and not beside it.
+ * A backup does not record its group, so only the name keeps one group's backups from displacing another's.
+ */
+export async function nextInSeries(prefix: string, group?: string): Promise<string> {
   const isDirectory = prefix.endsWith("/") || (await stat(prefix).catch(() => null))?.isDirectory() === true;
-  return `${isDirectory ? join(prefix, "quorate") : prefix}-${new Date().toISOString().replaceAll(/[-:]/g, "")}.backup`;
+  const series = (isDirectory ? join(prefix, "quorate") : prefix) + (group === undefined ? "" : `-${encodeURIComponent(group)}`);
+  return `${series}-${new Date().toISOString().replaceAll(/[-:]/g, "")}.backup`;
 }
 
 /** Deletes the predecessors of a verified backup, except for the newest `keep - 1`. Resolves with the deleted files. */

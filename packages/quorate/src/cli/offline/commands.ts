@@ -1,7 +1,14 @@
 /** Defines the offline commands, which work on backups and on the data directories of stopped nodes. */
 import { type Command, Option } from "commander";
 import { addLoginOptions } from "../auth/login-options.js";
-import { addTlsOptions, type Connection, type ConnectionArgs, connectionOf, DEFAULT_ENDPOINT } from "../calls/connection.js";
+import {
+  addTlsOptions,
+  type Connection,
+  type ConnectionArgs,
+  connectionOf,
+  DEFAULT_ENDPOINT,
+  groupOf,
+} from "../calls/connection.js";
 import { usage } from "../failure.js";
 import { notes } from "../parsing/help-notes.js";
 import { checkPeerAddress, parseCluster, parseWhole, shown } from "../parsing/values.js";
@@ -42,7 +49,7 @@ export interface NewClusterArgs extends LeaseOptions {
 export type OfflineCommand = { readonly json?: boolean } & (
   | { readonly kind: "inspect"; readonly directory: string; readonly range: EntryRange; readonly group?: string }
   | { readonly kind: "verify"; readonly directory: string }
-  | ({ readonly kind: "backup"; readonly keep?: number; readonly group?: string } & Source)
+  | ({ readonly kind: "backup"; readonly keep?: number; readonly local?: true } & Source)
   | ImportCommand
   | ExportCommand
   | { readonly kind: "check"; readonly file: string }
@@ -87,7 +94,7 @@ Exits with 0 if the data is intact, 1 if the last write is torn or cannot be ver
 directory cannot be read. See docs/guides/disaster.md.
 `;
 
-const GROUP_OPTION = "for the directory of a stopped host: the name of one of its groups";
+const GROUP_OPTION = "for the directory of a host: the name of one of its groups";
 const LEASES_OPTION = "the new cluster's members will run with leader leases, which cannot be enabled later";
 const ELECTION_OPTION = "with --leases: the members' election timeout (default: 1000)";
 
@@ -100,10 +107,6 @@ function leasesOf({ leases, electionMs }: LeaseArgs): LeaseOptions {
   if (electionMs === undefined) return leases === true ? { leases } : {};
   if (leases !== true) throw usage("--election-ms matters only with --leases: add --leases, or remove it");
   return { leases, electionTimeoutMs: parseWhole("--election-ms", electionMs) };
-}
-
-function groupOf({ group }: { readonly group?: string }): { readonly group?: string } {
-  return group === undefined ? {} : { group };
 }
 
 export function addOffline(program: Command, take: Take): void {
@@ -150,13 +153,13 @@ function addInspect(log: Command, take: Take): void {
 interface BackupArgs extends JsonArgs, SourceArgs {
   readonly check?: true;
   readonly keep?: string;
-  readonly group?: string;
+  readonly local?: true;
 }
 
 const BACKUP_HELP = `
-Back up a running embedded store, and keep its 24 newest backups:
+Back up a running application, and keep its 24 newest backups:
   quorate backup --data ./data --keep 24 /backups/shop
-This creates /backups/shop-TIME.backup. Once that file is verified, the store's oldest backups with that prefix are deleted.
+This creates /backups/shop-TIME.backup. Once that file is verified, the cluster's oldest backups with that prefix are deleted.
 
 Copy a backup out of a container:
   kubectl exec POD -- quorate backup - > shop.backup
@@ -165,7 +168,7 @@ Copy a backup out of a container:
 function addBackup(program: Command, take: Take): void {
   const backup = program
     .command("backup")
-    .description("Back up a running server, an embedded store or the data directory of a stopped node to a file.")
+    .description("Back up a server, a running application or the data directory of a stopped node to a file.")
     .argument(
       "<source>",
       "a server's client address (host:port) or a data directory; omit it with --endpoints or --data; with --check, the backup file",
@@ -173,6 +176,7 @@ function addBackup(program: Command, take: Take): void {
     .argument("[file]", "the backup file to create, or - for standard output; an existing file is never overwritten");
   addSourceOptions(backup, "back up")
     .option("--group <name>", GROUP_OPTION)
+    .option("--local", "back up everything that this member holds, without a quorum; it may lack acknowledged writes")
     .option("--check", "verify an existing backup instead of creating one")
     .option("--keep <n>", "append a timestamp to the file name, and keep only the newest n backups with that prefix")
     .addHelpText("after", notes(BACKUP_HELP))
@@ -184,7 +188,14 @@ function addBackup(program: Command, take: Take): void {
       const from = sourceOf(backup, source, file, args, "backup");
       if (from.file === STANDARD_OUTPUT && ("keep" in keep || args.json === true))
         throw usage(`${"keep" in keep ? "--keep" : "--json"} cannot be used with - (standard output): remove it, or name a file`);
-      return take({ kind: "backup", ...from, ...keep, ...groupOf(args), ...asJson(args) });
+      return take({
+        kind: "backup",
+        ...from,
+        ...keep,
+        ...(args.local === true && { local: true }),
+        ...groupOf(args),
+        ...asJson(args),
+      });
     });
 }
 

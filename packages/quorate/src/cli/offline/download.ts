@@ -1,10 +1,13 @@
-/** Streams a snapshot from a running server. */
+/** Streams a snapshot from a running server, store or node. */
+
+import { RaftError } from "@quorate/raft/runtime";
 import type { SnapshotFormat } from "../../api/index.js";
 import { CallError, normalizeAddress } from "../../client/index.js";
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { isBoltFile } from "../../store/etcd-snapshot/index.js";
 import { describeCallFailure } from "../calls/call-failure.js";
 import { openMember } from "../calls/channels.js";
+import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure } from "../failure.js";
 import type { Progress } from "./progress.js";
 import type { Source } from "./shared-options.js";
@@ -27,15 +30,20 @@ export interface Download {
 /** Tries the source's servers in order, until `save` has received a whole snapshot from one. `product` names the output. */
 export async function download<T>(
   { source, endpoints, ...connection }: Source,
-  wanted: { readonly format: SnapshotFormat; readonly product: string },
+  wanted: { readonly format: SnapshotFormat; readonly product: string; readonly local?: boolean },
   progress: Progress,
   save: (download: Download) => Promise<T>,
 ): Promise<T> {
+  const { local = false } = wanted;
   const failures: string[] = [];
   for (const endpoint of endpoints ?? [normalizeAddress(source, connection.tls !== undefined)]) {
     try {
+      // A node has only Quorate's format. For any other, `openMember` reports the custom state machine.
+      const node = wanted.format === "quorate" ? await progress.unlessInterrupted(NodeClient.find(connection, "grpc")) : null;
+      if (node !== null)
+        return await save({ endpoint, format: "quorate", chunks: chunksOf(node.backup(local, SILENCE_MS), progress) });
       using member = await progress.unlessInterrupted(openMember(connection, endpoint, SILENCE_MS));
-      const responses = member.stream(Maintenance.method.snapshot, { quorateFormat: wanted.format });
+      const responses = member.stream(Maintenance.method.snapshot, { quorateFormat: wanted.format, quorateLocal: local });
       const first = await progress.unlessInterrupted(responses.next());
       const chunks = async function* (): AsyncGenerator<Chunk> {
         for (let next = first; next.done !== true; next = await progress.unlessInterrupted(responses.next()))
@@ -44,11 +52,20 @@ export async function download<T>(
       const format = first.done !== true && isBoltFile(first.value.blob) ? "etcd" : "quorate";
       return await save({ endpoint, format, chunks: chunks() });
     } catch (error) {
-      if (!(error instanceof CallError)) throw error;
-      failures.push(`${endpoint}: ${describeCallFailure(error)}`);
+      if (!(error instanceof CallError || error instanceof RaftError)) throw error;
+      const hint = error.code === "timeout" ? " (if the cluster has lost its quorum, pass --local)" : "";
+      failures.push(`${endpoint}: ${describeCallFailure(error)}${hint}`);
     }
   }
   throw new CommandFailure(`${failures.join("; ")}; no ${wanted.product} was written`);
+}
+
+async function* chunksOf(blobs: AsyncIterator<Uint8Array>, progress: Progress): AsyncGenerator<Chunk> {
+  for (;;) {
+    const next = await progress.unlessInterrupted(blobs.next());
+    if (next.done === true) return;
+    yield { blob: next.value, remainingBytes: 0 };
+  }
 }
 
 export async function* blobsOf(chunks: AsyncIterable<Chunk>): AsyncGenerator<Uint8Array> {

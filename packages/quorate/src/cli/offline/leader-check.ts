@@ -2,10 +2,11 @@
 import type { ScannedDirectory } from "@quorate/raft";
 import { errorMessage } from "@quorate/raft/core";
 import { checkLeaderless, hexadecimal, isDirectoryLocked, type ServerStatus } from "@quorate/raft/internal";
-import { hasLiveSocket } from "../../embedded/attach.js";
+import { hasLiveNode, hasLiveSocket } from "../../embedded/attach.js";
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { openMember } from "../calls/channels.js";
 import type { Connection } from "../calls/connection.js";
+import { NodeClient } from "../calls/node-client.js";
 import type { OfflineCommand } from "./commands.js";
 
 const STATUS_TIMEOUT_MS = 5000;
@@ -21,7 +22,7 @@ export async function refuseIfLed(
   { directory, connection, hasEndpoints }: Extract<OfflineCommand, { readonly kind: "recoverInPlace" }>,
   member: NonNullable<ScannedDirectory["owner"]>,
 ): Promise<string | null> {
-  const isEmbedded = await hasLiveSocket(directory);
+  const isEmbedded = (await hasLiveSocket(directory)) || (await hasLiveNode(directory));
   // On Windows, the lock cannot be examined without taking it.
   const mayRun = isEmbedded || process.platform === "win32" || (await isDirectoryLocked(directory).catch(() => true));
   const connections: Connection[] = isEmbedded ? [{ endpoints: [directory], directory }] : [];
@@ -40,6 +41,11 @@ export async function refuseIfLed(
 
 async function ask(connection: Connection, endpoint: string): Promise<Response> {
   try {
+    const node = await NodeClient.find(connection, "grpc");
+    if (node !== null) {
+      const { clusterId, incarnation, leader } = (await node.describe(STATUS_TIMEOUT_MS)).status;
+      return { endpoint, clusterId, incarnation: BigInt(`0x${incarnation}`), hasLeader: leader !== null };
+    }
     using client = await openMember(connection, endpoint, STATUS_TIMEOUT_MS);
     const { header, leader } = await client.rpc(Maintenance.method.status, {});
     const clusterId = (header?.clusterId ?? 0n).toString(16).padStart(16, "0");

@@ -73,7 +73,7 @@ function customSteps({ name, address, token, ...rest }: NewCluster, directory: s
     `  openRaftNode({ id: ${text(name)}, directory: ${text(directory)}, ${shared} })`,
     "then add members, each with an empty directory and its own name and address:",
     `  openRaftNode({ id: NAME, address: ADDRESS, directory: DIRECTORY, ${shared} })`,
-    "  node.membership.add({ address: ADDRESS })",
+    `  quorate member add ADDRESS --data ${directory}`,
     KEEP_JOIN,
     "with openReplica, start one replica on this directory, and then the others with empty directories",
     ON_DISK_STEP,

@@ -24,9 +24,10 @@ import {
   planRecoveryInPlace,
   prepareRecovery,
 } from "@quorate/raft/internal";
-import { hasLiveSocket } from "../../embedded/attach.js";
+import { hasLiveNode, hasLiveSocket } from "../../embedded/attach.js";
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
 import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../failure.js";
+import { printable } from "../output/table.js";
 import { deleteOlder, nextInSeries, readHead } from "./backup-series.js";
 import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
 import { blobsOf, download } from "./download.js";
@@ -78,10 +79,10 @@ async function perform(command: OfflineCommand, host: OfflineHost): Promise<Exit
   }
 }
 
-/** The files of a running store cannot be read, so a source directory that has one is treated as with `--data`. */
+/** The files of a running member cannot be read, so a source directory that has one is treated as with `--data`. */
 async function attachedIfLive<Reading extends Source>(command: Reading): Promise<Reading> {
   const { source } = command;
-  if (isServer(command) || !(await hasLiveSocket(source))) return command;
+  if (isServer(command) || !((await hasLiveSocket(source)) || (await hasLiveNode(source)))) return command;
   return { ...command, endpoints: [source], directory: source };
 }
 
@@ -114,24 +115,29 @@ function summaryLine(file: string, { head, last, snapshotBytes, entries, bytes }
   const parts = head.snapshot.index === 0 ? "no snapshot" : `a snapshot up to ${head.snapshot.index} (${snapshotBytes} bytes)`;
   return (
     `${file}: intact, ${bytes} bytes: ${parts} and ${entries} entries, up to ${last.index} of term ${last.term}; from ` +
-    `${head.name} in cluster ${hexadecimal(head.clusterId)}, taken ${head.takenAt}`
+    `${printable(head.name)} in cluster ${hexadecimal(head.clusterId)}, taken ${head.takenAt}`
   );
 }
 
-function backUpServer(source: Source, file: string, host: OfflineHost): Promise<BackupSummary> {
+function backUpServer(source: Command<"backup">, file: string, host: OfflineHost): Promise<BackupSummary> {
   return withProgress(host, (progress) =>
-    download(source, { format: "quorate", product: "backup" }, progress, ({ endpoint, format, chunks }) => {
-      if (format === "etcd")
-        throw new CommandFailure(`${endpoint} is an etcd server: use etcdctl snapshot save, and then quorate import`);
-      return writeBackupFile(file, blobsOf(chunks), progress);
-    }),
+    download(
+      source,
+      { format: "quorate", product: "backup", local: source.local === true },
+      progress,
+      ({ endpoint, format, chunks }) => {
+        if (format === "etcd")
+          throw new CommandFailure(`${endpoint} is an etcd server: use etcdctl snapshot save, and then quorate import`);
+        return writeBackupFile(file, blobsOf(chunks), progress);
+      },
+    ),
   );
 }
 
 async function backUp(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
-  const { source, uncommitted, keep, group } = command;
-  if (group !== undefined && isServer(command)) throw usage(`${source} is a running store, which has no groups: remove --group`);
-  const file = keep === undefined ? command.file : await nextInSeries(command.file);
+  const { source, keep, group } = command;
+  const uncommitted = command.uncommitted || command.local === true;
+  const file = keep === undefined ? command.file : await nextInSeries(command.file, isServer(command) ? group : undefined);
   const { leftOut, ...backup } = isServer(command)
     ? { ...(await backUpServer(command, file, host)), leftOut: undefined }
     : await withProgress(host, ({ onProgress }) => backUpDirectory(source, file, { uncommitted, group, onProgress }));
@@ -192,17 +198,19 @@ function clusterOf(cluster: NewClusterArgs): NewCluster {
   return { ...cluster, token: cluster.token ?? `after-${randomBytes(6).toString("hex")}` };
 }
 
-function bumpOf(
-  command: Command<"restore" | "recover" | "recoverInPlace">,
-  isCustom: boolean,
-  host: OfflineHost,
-): RevisionBump | undefined {
-  const { bumpRevision } = command;
-  if (isCustom) {
-    if (bumpRevision === undefined) return undefined;
-    const source = command.kind === "restore" ? command.file : command.directory;
+type Rebuilding = Command<"restore" | "recover" | "recoverInPlace">;
+
+/** Whether the data is a custom state machine's. Rejects the store's flags for such data, so call it before printing a plan. */
+async function checkMachine(command: Rebuilding): Promise<boolean> {
+  const source = command.kind === "restore" ? command.file : command.directory;
+  const isCustom = await holdsCustomMachine(source);
+  if (isCustom && command.bumpRevision !== undefined)
     throw notTheStore(source, "it has no revisions, so omit --bump-revision and --mark-compacted");
-  }
+  return isCustom;
+}
+
+function bumpOf({ bumpRevision }: Rebuilding, isCustom: boolean, host: OfflineHost): RevisionBump | undefined {
+  if (isCustom) return undefined;
   if (bumpRevision !== undefined) return new RevisionBump(bumpRevision);
   host.warn(NO_BUMP_WARNING);
   return undefined;
@@ -211,7 +219,7 @@ function bumpOf(
 async function restore(command: Command<"restore">, host: OfflineHost): Promise<ExitCode> {
   const { file, directory } = command;
   refuseUnlessBackup(file);
-  const isCustom = await holdsCustomMachine(file);
+  const isCustom = await checkMachine(command);
   const cluster = clusterOf(
     "name" in command.cluster ? command.cluster : { ...command.cluster, ...(await memberOf(file, isCustom)) },
   );
@@ -248,8 +256,8 @@ async function recover(command: Command<"recover">, host: OfflineHost): Promise<
   const cluster = clusterOf(command.cluster);
   const request = { ...cluster, dropAfter };
   const plan = await planRecovery(directory, request);
+  const isCustom = await checkMachine(command);
   if (!json) for (const line of planLines(plan, into)) host.print(line);
-  const isCustom = await holdsCustomMachine(directory);
   const bump = bumpOf(command, isCustom, host);
   if (!command.yes && !(await agreed(json ? null : host.ask))) {
     host.print("nothing was done");
@@ -282,8 +290,8 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
     ...clusterOf({ name: owner?.name ?? FIRST_NAME, address: NO_ADDRESS, token: null, ...command.cluster }),
     dropAfter,
   }));
+  const isCustom = await checkMachine(command);
   if (!json) for (const line of planLines(plan, directory)) host.print(line);
-  const isCustom = await holdsCustomMachine(directory);
   const bump = bumpOf(command, isCustom, host);
   const failure = await refuseIfLed(command, member);
   if (failure !== null)

@@ -46,8 +46,9 @@ export interface Source {
   readonly source: string;
   /** From `--endpoints`: servers to try in order. If set, `source` is the first of them. */
   readonly endpoints?: readonly string[];
-  /** Set if `source` is the data directory of a running embedded store. */
+  /** Set if `source` is the data directory of a running application. */
   readonly directory?: string;
+  readonly group?: string;
   readonly file: string;
   readonly uncommitted: boolean;
   /** Only for a server. */

@@ -40,8 +40,8 @@ export class OptionSources {
       const directory = read("QUORATE_DATA");
       if (directory === "" || !lacksTarget(command) || (settings.has("user") && read("QUORATE_USER") !== "")) return;
       // The variable also configures servers, which commands reach through the client port.
-      const { belongsToEmbeddedStore } = await import("../../embedded/attach.js");
-      if (await belongsToEmbeddedStore(directory)) fill("data", "QUORATE_DATA");
+      const { isAttachable } = await import("./attachable.js");
+      if (await isAttachable(directory)) fill("data", "QUORATE_DATA");
     });
   }
 

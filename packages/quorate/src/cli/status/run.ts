@@ -1,12 +1,15 @@
 /** `quorate status`: asks each endpoint for its state, with calls that every etcd client uses, so it works with etcd too. */
 
+import type { NodeReadiness } from "@quorate/raft";
 import { Cluster } from "../../protocol/gen/cluster_pb.js";
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { describeCallFailure } from "../calls/call-failure.js";
 import { openMember } from "../calls/channels.js";
 import type { Connection } from "../calls/connection.js";
+import { NodeClient } from "../calls/node-client.js";
 import type { ExitCode } from "../failure.js";
-import { describeClusters, isUnreachable, renderStatus, type StatusResponse, statusJson } from "./view.js";
+import { type NodeReport, nodeStatusJson, renderNodeStatus } from "./node-view.js";
+import { describeClusters, isUnreachable, renderStatus, type StatusResponse, statusJson, type Unreachable } from "./view.js";
 
 export interface StatusSettings extends Connection {
   /** The limit for each endpoint. */
@@ -16,9 +19,28 @@ export interface StatusSettings extends Connection {
 
 export async function status(settings: StatusSettings, print: (line: string) => void): Promise<ExitCode> {
   const { endpoints, json } = settings;
-  const responses = await Promise.all(endpoints.map((endpoint) => ask(endpoint, settings)));
+  const node = await askNode(settings);
+  if (node !== null && !("why" in node)) {
+    for (const line of json ? [nodeStatusJson(node)] : renderNodeStatus(node)) print(line);
+    return 0;
+  }
+  const responses = node === null ? await Promise.all(endpoints.map((endpoint) => ask(endpoint, settings))) : [node];
   for (const line of json ? [statusJson(responses)] : renderStatus(responses)) print(line);
   return responses.some(isUnreachable) || describeClusters(responses) !== null ? 1 : 0;
+}
+
+/** Resolves with null for a store or a server. */
+async function askNode(settings: StatusSettings): Promise<NodeReport | Unreachable | null> {
+  const { directory: endpoint = "", timeoutMs } = settings;
+  try {
+    const node = await NodeClient.find(settings, "grpc");
+    if (node === null) return null;
+    // Without a quorum, the check takes all the time that it is given.
+    const readiness = (await node.call({ method: "readiness", args: [Math.ceil(timeoutMs / 3)] }, timeoutMs)) as NodeReadiness;
+    return { endpoint, ...readiness, ...(await node.describe(timeoutMs)) };
+  } catch (error) {
+    return { endpoint, why: describeCallFailure(error) };
+  }
 }
 
 async function ask(endpoint: string, settings: StatusSettings): Promise<StatusResponse> {

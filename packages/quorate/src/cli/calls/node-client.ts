@@ -1,0 +1,82 @@
+/** Calls to the local socket of a node, replica or host. They reject with the member's RaftError, or with a CallError. */
+import { type ControlReply, type ControlRequest, type Description, MAX_CONTROL_CONNECTIONS } from "@quorate/raft/internal";
+import { CallCode, CallError } from "../../client/index.js";
+import { attach, RunsCustomMachine } from "../../embedded/attach.js";
+import { errorFromData } from "../../embedded/control/protocol.js";
+import type { SocketName } from "../../embedded/local-socket.js";
+import { usage } from "../failure.js";
+import { printable } from "../output/table.js";
+import type { Connection } from "./connection.js";
+import { lines } from "./lines.js";
+
+const CLOSED = `the member closed the connection, because it has stopped, has no free file descriptors, already serves ${MAX_CONTROL_CONNECTIONS} commands, or waited too long for this one: try again`;
+
+export class NodeClient {
+  readonly #directory: string;
+  readonly #group: string | undefined;
+
+  constructor(directory: string, group?: string) {
+    this.#directory = directory;
+    this.#group = group;
+  }
+
+  /** Resolves with null if the connection leads to a server, or to a store that listens on `storeSocket`. */
+  static async find({ directory, group }: Omit<Connection, "endpoints">, storeSocket: SocketName): Promise<NodeClient | null> {
+    if (directory !== undefined)
+      try {
+        (await attach(directory, storeSocket)).destroy();
+      } catch (error) {
+        if (error instanceof RunsCustomMachine) return new NodeClient(directory, group);
+        throw error;
+      }
+    if (group === undefined) return null;
+    throw usage(
+      directory === undefined
+        ? "a server has no groups: remove --group, or pass the directory of a host with --data"
+        : `${directory} is a running store, which has no groups: remove --group`,
+    );
+  }
+
+  async describe(timeoutMs: number): Promise<Description> {
+    return (await this.call({ method: "describe" }, timeoutMs)) as Description;
+  }
+
+  async *backup(local: boolean, silenceMs: number): AsyncGenerator<Uint8Array> {
+    for await (const { item } of this.#replies({ method: "backup", args: [{ local }] }, silenceMs))
+      if (typeof item === "string") yield Buffer.from(item, "base64");
+  }
+
+  /** Resolves with the result of the call. */
+  async call(request: ControlRequest, silenceMs: number, onItem?: (reply: ControlReply) => void): Promise<unknown> {
+    let result: unknown;
+    for await (const reply of this.#replies(request, silenceMs)) {
+      if (reply.item === undefined) result = reply.result;
+      else onItem?.(reply);
+    }
+    return result;
+  }
+
+  async *#replies(request: ControlRequest, silenceMs: number): AsyncGenerator<ControlReply> {
+    for await (const line of lines(this.#response(request, silenceMs))) {
+      const reply = JSON.parse(line) as ControlReply;
+      if (reply.error !== undefined) throw errorFromData({ ...reply.error, message: printable(reply.error.message) });
+      yield reply;
+      if (reply.item === undefined) return;
+    }
+    throw new CallError(CallCode.UNAVAILABLE, CLOSED);
+  }
+
+  async *#response(request: ControlRequest, silenceMs: number): AsyncGenerator<Uint8Array> {
+    const socket = await attach(this.#directory, "node");
+    const silent = new CallError(CallCode.DEADLINE_EXCEEDED, `no response within ${Math.round(silenceMs)} ms`);
+    socket.setTimeout(Math.ceil(silenceMs), () => socket.destroy(silent));
+    socket.write(`${JSON.stringify({ ...request, group: this.#group })}\n`);
+    try {
+      yield* socket as AsyncIterable<Uint8Array>;
+    } catch (error) {
+      throw error === silent ? silent : new CallError(CallCode.UNAVAILABLE, CLOSED);
+    } finally {
+      socket.destroy();
+    }
+  }
+}

@@ -1,0 +1,116 @@
+/** The output of `quorate status` for a node, replica or host. */
+import type { NodeReadiness, NodeStatus } from "@quorate/raft";
+import { type Description, roleWord } from "@quorate/raft/internal";
+import { viewOf } from "../../server/http/members/changes.js";
+import { renderMembers } from "../member/view.js";
+import { alignColumns, printable, printableJson } from "../output/table.js";
+
+export interface NodeReport extends Description, NodeReadiness {
+  readonly endpoint: string;
+}
+
+const HEADINGS = ["ENDPOINT", "NAME", "MEMBER ID", "ROLE", "LEADER", "TERM", "INDEX", "APPLIED", "READY"];
+const RIGHT_ALIGNED = new Set(["TERM", "INDEX", "APPLIED"]);
+
+export function renderNodeStatus(report: NodeReport): string[] {
+  const { endpoint, status, peerTls, ready, reason, groups } = report;
+  const { id, leader, currentTerm, commitIndex, lastApplied, machine } = status;
+  const cells = [
+    endpoint,
+    id,
+    shortId(status.incarnation),
+    roleOf(status),
+    leader?.name ?? "-",
+    currentTerm,
+    commitIndex,
+    lastApplied,
+  ];
+  return [
+    ...table(HEADINGS, [[...cells.map(String), ready ? "yes" : "no"]]),
+    ...(ready ? [] : [`not ready: ${reason}`]),
+    ...warningsOf(report).map((warning) => `${endpoint} says: ${warning}`),
+    ...(machine === undefined ? [] : [machineLine(machine)]),
+    "",
+    ...renderMembers(viewOf(status, peerTls)),
+    ...(groups === undefined ? [] : ["", ...groupLines(groups)]),
+  ].map(printable);
+}
+
+/** Has the shape of a store's status, without the fields that only a store has. */
+export function nodeStatusJson(report: NodeReport): string {
+  const { endpoint, status, peerTls, ready, reason, groups } = report;
+  const facts = {
+    endpoint,
+    reachable: true,
+    memberId: shortId(status.incarnation),
+    clusterId: shortId(status.clusterId),
+    name: status.id,
+    isLeader: status.role === "leader",
+    isLearner: status.learners.includes(status.id),
+    term: status.currentTerm,
+    raftIndex: status.commitIndex,
+    appliedIndex: status.lastApplied,
+    errors: warningsOf(report),
+    state: status.state,
+    role: status.role,
+    leader: status.leader?.name ?? null,
+    ready,
+    reason,
+    lastLogIndex: status.lastLogIndex,
+    members: viewOf(status, peerTls).members,
+    machine: status.machine,
+    groups,
+  };
+  return printableJson({ endpoints: [facts] });
+}
+
+/** The first 64 bits without leading zeros, as for a store. */
+function shortId(digits: string): string {
+  return BigInt(`0x0${digits.slice(0, 16)}`).toString(16);
+}
+
+function roleOf({ state, role }: Pick<NodeStatus, "state" | "role">): string {
+  if (state === "running") return roleWord(role);
+  return state === "founding" ? "bootstrapping" : state;
+}
+
+function warningsOf({ status, alarms = [] }: NodeReport): string[] {
+  return [...new Set([...status.warnings, ...alarms])];
+}
+
+function machineLine({
+  version,
+  stateVersion,
+  timers,
+  events,
+  migratingTo,
+  waitingFor,
+}: NonNullable<NodeStatus["machine"]>): string {
+  return [
+    `machine: code version ${version}, state version ${stateVersion}, pending timers ${timers}, unhandled events ${events}`,
+    ...(migratingTo === undefined ? [] : [`migrating to version ${migratingTo}`]),
+    ...(waitingFor.length === 0 ? [] : [`the migration waits for ${waitingFor.join(", ")}`]),
+  ].join("; ");
+}
+
+function groupLines(groups: NonNullable<Description["groups"]>): string[] {
+  if (groups.length === 0) return ["this host has no groups"];
+  const rows = groups.map((group) => [
+    group.name,
+    group.state === "joining" ? "not a member" : roleOf(group),
+    group.leader ?? "-",
+    group.voters.join(",") || "-",
+  ]);
+  const problems = groups.flatMap(({ name, failure, warnings }) =>
+    [...(failure === null ? [] : [failure]), ...warnings].map((problem) => `group ${name} says: ${problem}`),
+  );
+  return [...table(["GROUP", "ROLE", "LEADER", "VOTERS"], rows), ...problems];
+}
+
+function table(headings: readonly string[], rows: readonly (readonly string[])[]): string[] {
+  return alignColumns(
+    headings,
+    rows.map((row) => row.map(printable)),
+    RIGHT_ALIGNED,
+  );
+}
