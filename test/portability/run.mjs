@@ -9,12 +9,24 @@ import { chosen, installFrom, ROOT, run, tool, useProgram } from "../tools/user-
 
 /** Only catches hangs. */
 const LIMIT_MS = 120_000;
-const SCENARIOS = ["embedded", "connect", "cluster", "secret", "tls", "discover", "shared", "thread", "machine", "work"];
+const SCENARIOS = [
+  "embedded",
+  "connect",
+  "cluster",
+  "secret",
+  "tls",
+  "discover",
+  "shared",
+  "thread",
+  "machine",
+  "socket",
+  "work",
+];
 const NODE = process.execPath;
 
 /** @param {readonly string[]} words @param {string} cwd */
 function attempt([command = "", ...args], cwd) {
-  const env = { ...process.env, NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };
+  const env = { ...process.env, NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1", NODE_FOR_CLI: NODE };
   const { status, stdout, stderr, error } = spawnSync(command, args, {
     cwd,
     env,

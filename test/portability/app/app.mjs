@@ -1,12 +1,13 @@
 // An application that uses the installed packages: `app.mjs SCENARIO`. It prints "ok", or fails. It has no top-level await, so that it
 // can also be bundled as CommonJS.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { promisify } from "node:util";
 import { defineMachine, openRaftNode } from "@quorate/raft";
 import { connect, openStore } from "quorate";
 import { checkRunningWork } from "./running-work.mjs";
@@ -83,6 +84,26 @@ async function connectSecurely() {
   await store.close();
 }
 
+/** Runs the `quorate` command on Node.js, against a node in this process. @param {string} data */
+async function operate(data) {
+  const quorate = async (/** @type {string[]} */ ...words) => {
+    const args = ["node_modules/quorate/dist/cli/main.js", ...words, "--data", data];
+    return (await promisify(execFile)(String(process.env["NODE_FOR_CLI"]), args)).stdout;
+  };
+  // The backup exceeds the socket's buffers.
+  const stateMachine = defineMachine({ initial: { text: "x".repeat(4_000_000) }, commands: { nothing() {} } });
+  const node = await openRaftNode({ id: "a", cluster: await clusterOf(["a"]), directory: data, stateMachine });
+  assert.match(await quorate("backup", `${data}.backup`), /intact, 4\d{6} bytes/);
+  // These commands together need more connections than may be open at once.
+  for (let round = 0; round < 3; round += 1) {
+    assert.match(await quorate("status"), /leader/);
+    assert.match(await quorate("member", "wait"), /voters a/);
+  }
+  if (process.platform !== "win32") assert.equal(statSync(join(data, "lock.control")).mode & 0o777, 0o600);
+  await node.close();
+  assert.doesNotMatch(readdirSync(data).join(), /lock\./);
+}
+
 /** @type {Record<string, () => Promise<void>>} */
 const SCENARIOS = {
   async embedded() {
@@ -144,6 +165,10 @@ const SCENARIOS = {
     const node = await openRaftNode({ id: "a", cluster: await clusterOf(["a"]), directory, stateMachine: counter });
     assert.deepEqual(await counter.client(node).set(), new Map([["count", 2]]));
     await node.close();
+  },
+  async socket() {
+    await operate(directory);
+    await operate(join(root, "long".repeat(40)));
   },
 };
 

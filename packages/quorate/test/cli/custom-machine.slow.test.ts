@@ -60,9 +60,9 @@ describe.each([
       ["export", directory, target],
       ["reset-password", directory],
     ]) {
-      const { code, errors } = await quorate(...words);
+      const { code, out, errors } = await quorate(...words);
       expect(errors).toContain("holds the data of a custom state machine, not of the key-value store");
-      expect([code, existsSync(target)]).toEqual([1, false]);
+      expect([code, out, existsSync(target)]).toEqual([1, "", false]);
     }
   });
 

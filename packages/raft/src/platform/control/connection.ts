@@ -9,18 +9,19 @@ import { ControlCall } from "./service.js";
 
 const MAX_REQUEST_BYTES = 64 * 1024;
 /** A client that keeps the member waiting for this many seconds is disconnected, because its backup keeps a snapshot on disk. */
-export const STALL_SECONDS = 30;
+const STALL_SECONDS = 30;
 
 type Execute = (request: ControlRequest, call: ControlCall) => Promise<unknown>;
 
-export function serveConnection(socket: Socket, execute: Execute): void {
+/** Tests shorten `secondMs`. */
+export function serveConnection(socket: Socket, execute: Execute, secondMs = 1000): void {
   /** Null while it is the member's turn. Ticks are counted, so that a pause of this process does not count against the client. */
   let waitedSeconds: number | null = 0;
   const timer = setInterval(() => {
     if (waitedSeconds === null) return;
     waitedSeconds += 1;
     if (waitedSeconds >= STALL_SECONDS) socket.destroy();
-  }, 1000).unref();
+  }, secondMs).unref();
   const call = new ControlCall((json) => {
     const hasSpace = socket.write(`${json}\n`);
     if (!hasSpace) waitedSeconds ??= 0;
@@ -30,7 +31,7 @@ export function serveConnection(socket: Socket, execute: Execute): void {
     waitedSeconds = null;
     call.drained();
   });
-  socket.on("end", () => socket.destroy());
+  for (const event of ["end", "error"]) socket.on(event, () => socket.destroy());
   socket.on("close", () => {
     clearInterval(timer);
     call.ended();

@@ -57,9 +57,8 @@ export class ControlSocket {
       warnThrough(logger, `localSocket is ${shown(localSocket)}, and is ignored: pass true or false`);
     const peerTls = tls && { optional: tls.optional === true };
     const accept = (socket: Socket): void => {
-      socket.unref().on("error", () => socket.destroy());
       if (this.#locked === null || this.#connections.size >= MAX_CONTROL_CONNECTIONS) return void socket.destroy();
-      this.#connections.add(socket.on("close", () => this.#connections.delete(socket)));
+      this.#connections.add(socket.unref().on("close", () => this.#connections.delete(socket)));
       serveConnection(socket, (request, call) => execute(targetOf(request.group), peerTls, request, call));
     };
     void this.#listen(accept, write);

@@ -1,0 +1,166 @@
+/** `status`, `member` and `backup` on running nodes, replicas and hosts. */
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { defineMachine, loadBackup, openRaftHost, openRaftNode, openReplica, type RaftNode } from "@quorate/raft";
+import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { openStore } from "../../src/index.js";
+import { quorate } from "../embedded/commands.js";
+
+const processes = new Processes();
+afterAll(() => processes.endAll());
+
+const stateMachine = defineMachine({
+  version: 2,
+  strict: true,
+  initial: { count: 0 },
+  commands: { add: (state) => ++state.count },
+});
+const add = (node: RaftNode<ReturnType<typeof stateMachine>>) => stateMachine.client(node, { timeoutMs: GENEROUS_MS }).add();
+const ODD = "x\u001b[2J\u009b";
+const ODD_ESCAPED = "x\\u001b[2J\\u009b";
+const PATIENT = "--timeout-ms 30000";
+const logger = { debug() {}, info() {}, warn() {}, error() {} };
+
+async function setUp(...names: string[]) {
+  const cwd = processes.folder();
+  const ports = await freePorts(names.length);
+  const addressOf = (name: string): string => `127.0.0.1:${ports[names.indexOf(name)]}`;
+  return {
+    cwd,
+    addressOf,
+    optionsOf: (id: string, initial = names) => ({
+      id,
+      address: addressOf(id),
+      cluster: initial.map((name) => ({ name, address: addressOf(name) })),
+      directory: join(cwd, id),
+      stateMachine,
+      logger,
+    }),
+    run: (line: string, env = {}) => quorate(line, { cwd, env }),
+    countIn: async (file: string) => (await loadBackup(join(cwd, file), stateMachine)).state.count,
+  };
+}
+
+async function closedAtEnd<Member extends { close(): Promise<void> }>(opening: Promise<Member>): Promise<Member> {
+  const member = await opening;
+  onTestFinished(() => member.close());
+  return member;
+}
+
+test("a node is inspected and backed up, with and without a quorum", async () => {
+  const { cwd, optionsOf, run, countIn } = await setUp("a", "b");
+  await using a = await openRaftNode(optionsOf("a"));
+  expect(await run("status --data a")).toMatch(/^0 .*bootstrapping.*not ready: /s);
+  await using b = await openRaftNode(optionsOf("b"));
+  await add(a);
+  expect(await run(`status --data a ${PATIENT}`)).toMatch(/^0 .* yes\nmachine: code version 2, state version 2, .*\nb /s);
+  expect(JSON.parse((await run(`status --json ${PATIENT}`, { QUORATE_DATA: "a" })).slice(2))).toMatchObject({
+    endpoints: [{ reachable: true, name: "a", ready: true, machine: { timers: 0 }, members: [{ name: "a" }, { name: "b" }] }],
+  });
+  expect(await run("backup a --keep 1 hourly")).toMatch(/^0 hourly-.*intact/);
+  expect(await run("backup --data a --keep 1 hourly")).toMatch(/^0 .*\ndeleted: hourly-/);
+  for (const command of ["get k --data a", "jobs --data a", "console --data a", "export a file"])
+    expect(await run(command)).toMatch(/^1 .*runs a custom state machine/);
+  expect(await run("status --data a --group g")).toMatch(/^2 .*not a host/);
+
+  await add(a);
+  await b.close();
+  expect(await run("status --data a")).toMatch(/^0 .*not ready: .*not connected/s);
+  expect(await run("backup --data a whole")).toMatch(/^1 .*pass --local.*no backup was written/);
+  expect(existsSync(join(cwd, "whole"))).toBe(false);
+  expect(await run("backup --local --data a running")).toMatch(/^0 /);
+  await a.close();
+  expect(await run("backup --local a stopped")).toMatch(/^0 /);
+  expect([await countIn("running"), await countIn("stopped")]).toEqual([2, 2]);
+  expect(await run("member list", { QUORATE_DATA: "a" })).toMatch(/^1 quorate: a: no member is running/);
+});
+
+test("every member command works on a node", async () => {
+  const { addressOf, optionsOf, run } = await setUp("a", "b", "c", ODD, "absent");
+  const [a] = await Promise.all(["a", "b", "c", ODD].map((id) => closedAtEnd(openRaftNode(optionsOf(id, ["a", "b"])))));
+  await add(present(a, "node"));
+  const member = (words: string) => run(`member ${words} --data a`);
+  expect(await member(`add ${addressOf("c")} --learner`)).toMatch(/^0 .*voters a, b; learners /s);
+  await until(
+    () => a?.status().learners.join() === "c",
+    () => "the learner's name",
+  );
+  expect(await member("promote c")).toMatch(/^0 .*voters a, b, c$/s);
+  expect(await member("demote b")).toMatch(/^0 .*voters a, c; learners b$/s);
+  expect(await member(`replace --remove b --add ${addressOf(ODD)}`)).toContain(`voters a, c, ${ODD_ESCAPED}`);
+  expect(await member("list")).toContain(ODD_ESCAPED);
+  expect(await member("remove z")).toMatch(/^1 .*z is not a member/);
+  expect(await member(`add https://${addressOf("absent")}`)).toMatch(/^1 .*set the option tls/);
+  expect(await member(`add ${addressOf("absent")} --timeout-ms 3000`)).toMatch(/^1 .*to start \(with join: true\).*timed out/s);
+  expect(await member("cancel")).toMatch(/^0 /);
+  expect(await member("wait")).toMatch(/^0 done[^;]*$/);
+  expect(await member("remove a")).toMatch(/^0 .*voters c, x/s);
+});
+
+test("on a host, --group selects a group", async () => {
+  const { cwd, addressOf, optionsOf, run, countIn } = await setUp("a", "b", "c");
+  await using a = await openRaftHost(optionsOf("a", ["a", "b"]));
+  await using _b = await openRaftHost(optionsOf("b", ["a", "b"]));
+  await using _c = await openRaftHost(optionsOf("c", ["a", "b"]));
+  for (const name of ["orders", ODD]) await add(await a.createGroup(name, { timeoutMs: GENEROUS_MS }));
+  for (const words of ["", " --json", ` --group ${ODD}z`]) {
+    const output = await run(`status --data a${words}`);
+    expect(output).toContain(ODD_ESCAPED);
+    expect(output).not.toMatch(/[^\P{Cc}\n]/u);
+  }
+  expect(await run("status --data a --group orders")).toMatch(/^0 .*machine: /s);
+  expect(await run("backup --data a file")).toMatch(/^2 .*add --group/);
+  expect(await run("backup --data a --group other file")).toMatch(/^2 .*no group "other"/);
+  for (const name of ["orders", ODD, "orders"])
+    expect(await run(`backup --data a --group ${name} --keep 1 series`)).toMatch(/^0 /);
+  expect(
+    await Promise.all(
+      readdirSync(cwd)
+        .filter((name) => name.startsWith("series-"))
+        .map(countIn),
+    ),
+  ).toEqual([1, 1]);
+
+  expect(await run(`member add ${addressOf("c")} --data a`)).toMatch(/^0 .*voters a, b, c$/s);
+  expect(await run("status --data c")).toMatch(/orders +not a member/);
+  expect(await run(`member replace --remove b --add ${addressOf("c")} --group orders --data a`)).toMatch(/^0 .*voters a, c$/s);
+  expect(await run("member remove b --data a")).toMatch(/^1 .*\\u009b.*without a quorum.*--force/);
+  expect(await run("member remove b --force --data a")).toMatch(/^0 .*voters a, c$/s);
+});
+
+test("a replica says what it waits for, and is not recovered while it has a leader", async () => {
+  const { cwd, addressOf, run, countIn } = await setUp("a", "b");
+  const common = { discover: ["a", "b"].map(addressOf), expect: 2, insecure: true, stateMachine, logger };
+  const open = (name: string) => openReplica({ ...common, name, address: addressOf(name), directory: join(cwd, name) });
+  await using a = await open("a");
+  for (const command of ["status", "member list", "backup file"])
+    expect(await run(`${command} --data a`)).toMatch(/^1 .*the replica is not serving yet: /);
+  await using _b = await open("b");
+  await add(await a.ready);
+  expect(await run("status --data a")).toMatch(/^0 .* yes\n/s);
+  expect(await run("member wait --data a")).toMatch(/^0 .*done/s);
+  expect(await run("backup --data a file")).toMatch(/^0 /);
+  expect(await countIn("file")).toBe(1);
+  expect(await run("recover a --in-place --yes")).toMatch(/^1 .*has a leader, so a recovery would split it/s);
+});
+
+test("a store that restarts without a quorum gives a local backup, and opens no additional socket", async () => {
+  const { cwd, optionsOf, run } = await setUp("a", "b");
+  const open = (name: string, waitUntilReady = true) =>
+    closedAtEnd(openStore({ name, cluster: optionsOf(name).cluster, directory: join(cwd, name), logger, waitUntilReady }));
+  const [a, b] = await Promise.all([open("a"), open("b")]);
+  await a.put("kept", "yes");
+  await Promise.all([a.close(), b.close()]);
+  await open("a", false);
+  await until(
+    () => existsSync(join(cwd, "a/local/grpc.sock")),
+    () => "the store's socket",
+  );
+  expect(existsSync(join(cwd, "a/lock.control"))).toBe(false);
+  expect(await run("member remove b --group g --data a")).toMatch(/^2 .*has no groups/);
+  expect(await run("backup --local --data a file")).toMatch(/^0 /);
+  expect(await run("restore file --data restored")).toMatch(/^0 /);
+  await using restored = await openStore({ directory: join(cwd, "restored"), logger });
+  expect(await restored.get("kept")).toBe("yes");
+});
