@@ -3,9 +3,14 @@ import { DatabaseSync, type StatementSync } from "node:sqlite";
 import type { CommittedEntry, DurableStorage, StateMachine } from "@quorate/raft";
 
 const COLUMNS = "(name TEXT PRIMARY KEY, count REAL NOT NULL) WITHOUT ROWID";
-/** A name and an amount to add. The name's length is limited, so that a snapshot's chunks stay small. */
-const COMMAND = /^([\p{L}\p{N}_-]{1,200}) (-?\d{1,9})$/u;
+/**
+ * A name and an amount to add. The name's length is limited, so that a snapshot's chunks stay small. The ranges are explicit,
+ * because a class such as \p{L} grows with each version of Unicode, so members on different versions of Node.js would diverge.
+ */
+const COMMAND = /^([\w\u{a1}-\u{10ffff}-]{1,200}) (-?\d{1,9})$/u;
 const ROWS_PER_CHUNK = 1000;
+/** By default, SQLite throws at once if another connection holds a lock, which would stop the member. Waiting blocks its thread. */
+const WAIT_FOR_LOCKS = "PRAGMA busy_timeout = 5000";
 
 export class Tally implements StateMachine {
   /** The number of commands since the process started. */
@@ -17,6 +22,7 @@ export class Tally implements StateMachine {
   constructor(path: string) {
     this.#path = path;
     this.#database = new DatabaseSync(path);
+    this.#database.exec(WAIT_FOR_LOCKS);
     // In this mode, commits are atomic but not synced. After a power loss, the node reapplies the lost ones from its own log.
     this.#database.exec(`
       PRAGMA journal_mode = WAL;
@@ -71,6 +77,7 @@ export class Tally implements StateMachine {
   /** Reads through a second connection, whose transaction keeps seeing this moment while commands continue. */
   snapshot(): Iterable<Uint8Array> {
     const reader = new DatabaseSync(this.#path, { readOnly: true });
+    reader.exec(WAIT_FOR_LOCKS);
     const page = reader.prepare(`SELECT name, count FROM counts WHERE name > ? ORDER BY name LIMIT ${ROWS_PER_CHUNK}`);
     reader.exec("BEGIN");
     // The transaction starts with its first read, so that read cannot wait until the node asks for a chunk.

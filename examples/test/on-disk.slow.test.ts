@@ -126,3 +126,27 @@ test.skipIf(!hasSqlite)("a snapshot omits later commands, and replaces another s
   expect([target.count("old"), target.count("new")]).toEqual([0, 0]);
   for (const { durable } of [source, target]) durable.close();
 });
+
+test.skipIf(!hasSqlite)("a transaction waits for the lock of another connection", async () => {
+  const { Tally } = await import("../on-disk/sqlite-machine.js");
+  const path = join(processes.folder(), "db");
+  const tally = new Tally(path);
+  const program = `const database = new (require("node:sqlite").DatabaseSync)(process.argv[1]);
+    database.exec("BEGIN IMMEDIATE; INSERT INTO counts VALUES ('tea', 1)");
+    console.log("locked");
+    setTimeout(() => database.exec("COMMIT"), 300);`;
+  await processes.start("other", process.execPath, ["-e", program, path]).waitForLine((line) => line === "locked", "the lock");
+  tally.durable.transaction(() => []);
+  expect(tally.count("tea")).toBe(1);
+  tally.durable.close();
+});
+
+test.skipIf(!hasSqlite)("whether a name is valid does not depend on the version of Unicode", async () => {
+  const { Tally } = await import("../on-disk/sqlite-machine.js");
+  const tally = new Tally(join(processes.folder(), "db"));
+  // An old letter, one from Unicode 16, and an unassigned code point.
+  const names = ["é", "\u{10d4a}", "\u{50000}"];
+  tally.apply(names.map((name) => ({ index: 1, term: 1, data: Buffer.from(`${name} 1`) })));
+  expect(names.map((name) => tally.count(name))).toEqual([1, 1, 1]);
+  tally.durable.close();
+});
