@@ -14,6 +14,7 @@ export function createClock(): Clock {
   return {
     now,
     date: () => new Date().toISOString(),
+    unixSeconds: () => Math.floor(Date.now() / 1000),
     setTimer(at, callback) {
       const wait = (): number => Math.min(MAX_TIMER_MS, Math.max(0, Math.ceil((at - now()) / 1000)));
       // Node's timers can fire a fraction of a millisecond early, which the Clock interface does not allow.

@@ -22,6 +22,8 @@ export interface Clock {
   now(): Micros;
   /** The calendar date and time in ISO 8601. It only labels backups, which have no date if the method is absent. */
   date?(): string;
+  /** The same time in whole seconds since 1970. Only the metric of the last backup uses it, and is absent without it. */
+  unixSeconds?(): number;
   /** Calls back once when `now() >= at`, never before the call returns. */
   setTimer(at: Micros, callback: () => void): TimerHandle;
   clearTimer(handle: TimerHandle): void;

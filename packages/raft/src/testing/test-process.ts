@@ -34,6 +34,7 @@ export class TestProcess {
     const clock = Object.assign(new VirtualClock(time.scheduler), {
       stopwatch: TEST_STOPWATCH,
       date: () => new Date(time.date).toISOString(),
+      unixSeconds: () => Math.floor(time.date / 1000),
     });
     this.id = options.id;
     this.options = options;

@@ -1,13 +1,23 @@
 /** The option `logger` and the method `metrics`, on real nodes, hosts and replicas. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { defineMachine, type NodeLogger, openRaftHost, openRaftNode, openReplica } from "../../src/index.js";
+import { defineMachine, type NodeLogger, openRaftHost, openRaftNode, openReplica, writeBackupFile } from "../../src/index.js";
 
 const LONG_TIMEOUT = { timeout: 30_000 };
 const counter = defineMachine({ initial: { count: 0 }, commands: { add: (state) => (state.count += 1) } });
+const mailer = defineMachine({
+  version: 1,
+  initial: {},
+  events: {} as { mail: null },
+  commands: {
+    send() {
+      this.emit("mail", null);
+    },
+  },
+});
 
 let root: string;
 const opened: { close(): Promise<void> }[] = [];
@@ -141,16 +151,6 @@ test("a node's metrics follow its status, with escaped labels", async () => {
 });
 
 test("the metrics report commands, the snapshot's size, the oldest event and readiness", async () => {
-  const mailer = defineMachine({
-    version: 1,
-    initial: {},
-    events: {} as { mail: null },
-    commands: {
-      send() {
-        this.emit("mail", null);
-      },
-    },
-  });
   const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), stateMachine: mailer, maxPendingProposals: 3 }));
   const metric = (name: string, labels = ""): number | undefined => parse(node.metrics()).get(`${name}{member="a"${labels}}`);
   await node.read(() => null);
@@ -209,6 +209,7 @@ test("an election and a removal are logged in sentences, and the removed member 
 
   expect(follower.metrics()).toContain(`peer="${id}"`);
   await follower.membership.remove(id);
+  expect(await leader.failed).toMatchObject({ code: "removed" });
   await leader.close();
   expect(follower.metrics()).not.toContain("peer=");
   expect(lines.filter((line) => /[a-z][A-Z]|#/.test(line))).toEqual([]);
@@ -237,4 +238,85 @@ test("a replica logs its own messages and its node's events, and has metrics bef
   const lines = logger.calls.map(([, line]) => String(line));
   expect(lines).toContainEqual(expect.stringContaining("leader is"));
   expect(lines).toContainEqual(expect.stringMatching(/^zone is .* ignored/));
+});
+
+test("only a complete backup is reported, and a restarted node reports none", async () => {
+  const options = (await optionsOf("a"))();
+  let node = await closedLater(openRaftNode(options));
+  const reported = () => parse(node.metrics()).get('last_backup_timestamp_seconds{member="a"}');
+  await counter.client(node).add();
+  const abandoned = node.backup();
+  await abandoned.next();
+  await abandoned.return?.();
+  expect(reported()).toBeUndefined();
+  for (const [local, seconds] of [
+    [false, 2e9],
+    [true, 3e9],
+  ] as const) {
+    vi.spyOn(Date, "now").mockReturnValue(seconds * 1000);
+    await writeBackupFile(join(root, `${seconds}.backup`), node.backup({ local }));
+    expect(reported()).toBe(seconds);
+  }
+  await node.close();
+  node = await closedLater(openRaftNode(options));
+  expect(reported()).toBeUndefined();
+});
+
+describe.each(["node", "group"])("a failing event handler of a %s", (kind) => {
+  test.each(["the logger", "a process warning"])("is reported only through %s", async (target) => {
+    const emitWarning = vi.spyOn(process, "emitWarning").mockReturnValue();
+    const logger = new Recorder();
+    const options = { ...(await optionsOf("a"))(), stateMachine: mailer, ...(target === "the logger" && { logger }) };
+    const node = await (kind === "node"
+      ? closedLater(openRaftNode(options))
+      : (await closedLater(openRaftHost(options))).createGroup("one"));
+    opened.push(mailer.handle(node, { mail: () => Promise.reject(new Error("the mailbox is full")) }));
+    await mailer.client(node).send();
+    const reports = () =>
+      [logger.calls, emitWarning.mock.calls].map((calls) => /event mail .* the mailbox is full/.test(JSON.stringify(calls)));
+    await expect.poll(reports, LONG_TIMEOUT).toEqual([target === "the logger", target !== "the logger"]);
+  });
+});
+
+describe("failed", () => {
+  const bug = new Error("a bug in apply");
+  const stateMachine = () => ({
+    apply(): never {
+      throw bug;
+    },
+    snapshot: () => [],
+    restore: () => undefined,
+  });
+  const peek = (promise: Promise<unknown>) => Promise.race([promise, Promise.resolve("pending")]);
+
+  test("resolves with the cause when a node fails", async () => {
+    const node = await closedLater(openRaftNode({ ...(await optionsOf("a"))(), stateMachine }));
+    await expect(node.propose(Uint8Array.of(1))).rejects.toThrow(bug.message);
+    expect(await node.failed).toMatchObject({ code: "failed", message: node.status().failure, cause: bug });
+  });
+
+  test("stays pending when a node is closed", async () => {
+    const node = await openRaftNode((await optionsOf("a"))());
+    await node.close();
+    expect(await peek(node.failed)).toBe("pending");
+  });
+
+  test("resolves for a failed group alone, and for all groups when their host fails", async () => {
+    const options = { ...(await optionsOf("a"))(), stateMachine };
+    const host = await closedLater(openRaftHost(options));
+    const [one, two] = await Promise.all([host.createGroup("one"), host.createGroup("two")]);
+    await expect(one.propose(Uint8Array.of(1))).rejects.toThrow(bug.message);
+    expect(await one.failed).toMatchObject({ cause: bug });
+    expect([await peek(host.failed), await peek(two.failed)]).toEqual(["pending", "pending"]);
+
+    renameSync(options.directory, join(root, "moved"));
+    await expect(host.createGroup("three")).rejects.toMatchObject({ code: "failed" });
+    expect([await host.failed, await two.failed]).toMatchObject([{ code: "failed" }, { code: "failed" }]);
+  });
+});
+
+test("the alerting rules use only documented metrics", () => {
+  const read = (path: string) => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");
+  const used = read("examples/deploy/raft-alerts.yaml").match(/(?<=quorate_raft_)\w+/g);
+  expect(used?.filter((name) => !read("docs/guides/monitoring.md").includes(`\`${name}\``))).toEqual([]);
 });

@@ -11,6 +11,7 @@ import { RaftError } from "../../runtime/api/errors.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import { DAY_MS, MAX_RETRY_DELAY_MS } from "../../runtime/api/machine-options.js";
 import { URGENT_CALLER } from "../../runtime/api/node-call-options.js";
+import { logWarning } from "../../runtime/facade/node-api.js";
 import type { MachineCodec } from "../values/codec.js";
 import { describeThrown } from "../values/errors.js";
 import type { Applied } from "../versioned/applied.js";
@@ -26,6 +27,7 @@ import { backgroundOf, type Timing } from "./timing.js";
 import { ChangeFeed, type WatchedNode } from "./watch.js";
 
 type EventHandler = (payload: unknown, context: EventContext) => unknown;
+type OnError = Required<HandleOptions>["onError"];
 
 /** The deliveries of one term in which this node leads. */
 interface Term {
@@ -73,7 +75,10 @@ export class EventDelivery implements EventHandling {
   constructor(given: WatchedNode, codec: MachineCodec, handlers: object, options: HandleOptions = {}) {
     this.#codec = codec;
     this.#handlers = checkHandlers(handlers);
-    this.#options = checkOptions(options, this.#handlers);
+    this.#options = checkOptions(
+      options,
+      warnOfFailures(this.#handlers, (message) => this.#warn(message)),
+    );
     const { node, timing } = backgroundOf(given);
     this.#node = node;
     this.#timing = timing;
@@ -267,12 +272,16 @@ export class EventDelivery implements EventHandling {
     term.retries.add(cancel);
   }
 
-  #report(...failure: Parameters<Required<HandleOptions>["onError"]>): void {
+  #report(...failure: Parameters<OnError>): void {
     try {
       this.#options.onError(...failure);
     } catch (error) {
-      process.emitWarning(`the onError option of handle threw: ${describeThrown(error)}`, "QuorateWarning");
+      this.#warn(`the onError option of handle threw: ${describeThrown(error)}`);
     }
+  }
+
+  #warn(message: string): void {
+    if (!logWarning(this.#node, message)) process.emitWarning(message, "QuorateWarning");
   }
 
   /** The events that are handled in one turn share their entries. */
@@ -321,15 +330,15 @@ function checkHandlers(handlers: unknown): ReadonlyMap<string, EventHandler> {
   return new Map(entries as [string, EventHandler][]);
 }
 
-function checkOptions(options: HandleOptions, handlers: ReadonlyMap<string, EventHandler>): Required<HandleOptions> {
+function checkOptions(options: HandleOptions, defaultOnError: OnError): Required<HandleOptions> {
   checkOptionNames("handle", options, ["concurrency", "timeoutMs", "retryDelayMs", "onError"], "an object");
   const read = readMachineOptions("handle", options);
-  const { concurrency = 16, timeoutMs = 60_000, retryDelayMs = 1000, onError = warnOfFailures(handlers) } = read;
+  const { concurrency = 16, timeoutMs = 60_000, retryDelayMs = 1000, onError = defaultOnError } = read;
   return { concurrency, timeoutMs, retryDelayMs, onError };
 }
 
-function warnOfFailures(handlers: ReadonlyMap<string, EventHandler>): Required<HandleOptions>["onError"] {
-  const limit = new WarningLimit((message) => process.emitWarning(message, "QuorateWarning"));
+function warnOfFailures(handlers: ReadonlyMap<string, EventHandler>, warn: (message: string) => void): OnError {
+  const limit = new WarningLimit(warn);
   return (error, { name, key }) =>
     limit.report(
       handlers.has(name) ? name : null,

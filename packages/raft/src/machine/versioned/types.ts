@@ -226,7 +226,10 @@ export interface HandleOptions {
   readonly timeoutMs?: number;
   /** The delay before the first retry. It doubles with each attempt, up to five minutes. Default 1,000. */
   readonly retryDelayMs?: number;
-  /** Called after each failed attempt. By default, up to three failures per event name and minute become process warnings. */
+  /**
+   * Called after each failed attempt. By default, up to three failures per event name and minute go to the node's `logger`, or
+   * become process warnings if it has none.
+   */
   readonly onError?: (error: unknown, event: { readonly name: string; readonly key: string; readonly attempt: number }) => void;
 }
 

@@ -78,6 +78,7 @@ export function logNode(node: Group, write: WriteLog | null, onHazard = warn): E
   }
   const log = new EventLog(write, node.status());
   node.onEvent = (event) => log.log(event);
+  node.hostProcess.hasLogger = true;
   node.whenStopped.add(() => log.close());
   return log;
 }

@@ -2,7 +2,7 @@
 /** The public types of RaftNode and their guarantees. ../group/group.ts assembles a node, and ../group/driver.ts runs it. */
 import type { RaftEvent } from "../../core/event.js";
 import type { Index, Role, Term } from "../../core/types.js";
-import type { LeaderHint } from "./errors.js";
+import type { LeaderHint, RaftError } from "./errors.js";
 import type { MachineStatus } from "./executor.js";
 import type { StateMachine } from "./state-machine.js";
 
@@ -504,6 +504,15 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    * ```
    */
   readiness(): NodeReadiness;
+  /**
+   * Resolves if the node stops by itself, with an error whose code is `failed`, or `removed` if it was removed from its cluster.
+   * It never rejects, and `close` leaves it pending. A stopped node does not restart, so close it and exit.
+   *
+   * ```ts
+   * void node.failed.then(() => node.close()).then(() => process.exit(1));
+   * ```
+   */
+  readonly failed: Promise<RaftError>;
   /**
    * Streams events from now on. Up to 1,024 events are buffered for a slow listener. Further events are replaced by one `dropped`
    * event that gives their count.

@@ -45,7 +45,7 @@ import type { BackupSource } from "../group/snapshots/online-backup.js";
 import { metricsOf } from "../group/status/metrics.js";
 
 const NO_OPTIONS: ProposeOptions = {};
-const GROUPS = new WeakMap<object, Pick<Group, "running">>();
+const GROUPS = new WeakMap<object, Pick<Group, "hostProcess" | "onEvent" | "running">>();
 
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
@@ -126,12 +126,37 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     status: () => node.status(),
     metrics: () => metricsOf([node]),
     readiness,
+    failed: failureOf(node),
     events: (options) => node.events.listen(options),
     close,
     [Symbol.asyncDispose]: () => close(),
   };
   GROUPS.set(api, node);
   return api;
+}
+
+/** Does not wait until the directory is released, because a disk that has failed may never respond. */
+function failureOf(node: Group): Promise<RaftError> {
+  return new Promise((resolve) => {
+    const stopped = (): void => {
+      if (node.failure === null) return;
+      const code = node.state === "removed" ? "removed" : "failed";
+      resolve(new RaftError(code, node.failure, { outcome: "not-executed", retry: "elsewhere", cause: node.failureCause }));
+    };
+    if (node.hasStopped) stopped();
+    else node.whenStopped.add(stopped);
+  });
+}
+
+/**
+ * @internal Writes a warning to a node's logger, and returns false if there is none. The warning is not published, because a node
+ * without a leader would report it as the reason why it cannot serve.
+ */
+export function logWarning(node: object, message: string): boolean {
+  const group = GROUPS.get(node);
+  if (group?.hostProcess.hasLogger !== true) return false;
+  group.onEvent?.({ type: "warning", message });
+  return true;
 }
 
 /**

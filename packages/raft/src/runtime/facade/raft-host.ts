@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The public types of RaftHost, and its promise-based wrapper around ../process/group-host.ts. */
 
+import type { RaftError } from "../api/errors.js";
 import { checkOptionNames, invalid, shown } from "../api/given-options.js";
 import { checkFactory } from "../api/machine-factory.js";
 import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeStatus, RaftNode } from "../api/node.js";
@@ -95,6 +96,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * does not respond, it is removed with a warning. The check adds up to one election timeout to `timeoutMs`.
    */
   readonly membership: Membership;
+  /** Like `RaftNode.failed`, for the whole host. If a single group fails, only that group's `failed` resolves. */
+  readonly failed: Promise<RaftError>;
   status(): RaftHostStatus;
   /** The metrics of the host and all its groups, in Prometheus's text format. */
   metrics(): string;
@@ -186,6 +189,7 @@ export function createHostApi<Machine extends StateMachine>(
     membership: membershipApi(host.root, host.removal.submit),
     status: () => ({ host: root.status(), groups: [...host.groups].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1)) }),
     metrics: () => metricsOf([host.root, ...[...host.groups].map(({ node }) => node)]),
+    failed: root.failed,
     events: () => root.events(),
     close,
     [Symbol.asyncDispose]: () => close(),

@@ -64,6 +64,8 @@ export interface GroupProcess extends ProcessServices {
   /** @deprecated Use `seeds`. */
   places: readonly PeerAddress[];
   readonly diskShortage: string | null;
+  /** True if the `onEvent` listeners of its groups write to the application's logger. */
+  hasLogger?: boolean;
   storageOf(group: StoredGroup): Task<NodeStorage>;
   giveUpDirectory(group: Group, done: () => void): void;
   begin(group: Group, loaded: LoadedState<StateMachine>): void;
@@ -132,6 +134,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   failure: string | null = null;
   /** The thrown value, if an exception caused the failure. */
   failureCause: unknown = undefined;
+  /** When a backup was last read to its end, in Unix seconds. It is not stored, so it is null after a restart. */
+  lastBackupAt: number | null = null;
   /** Null until the group has started. */
   #started: StartedGroup<Machine> | null = null;
   #state: NodeStatus["state"] = "founding";

@@ -24,9 +24,12 @@ export interface BackupSource {
 }
 
 type Opened = (error: Error | null, source: BackupSource | null) => void;
-type Source = RequestTarget & Pick<GroupContext, "hostProcess" | "storage">;
+type Source = RequestTarget & Pick<GroupContext, "hostProcess" | "storage"> & { lastBackupAt: number | null };
 
 export function openBackup(group: Source, takenAt: string, opened: Opened, isLocal: boolean): void {
+  const completed = (): void => {
+    group.lastBackupAt = group.clock.unixSeconds?.() ?? null;
+  };
   const begin = (error: Error | null): void => {
     const { storage, running, options, hostProcess } = group;
     if (error !== null || storage === null || running === null) return opened(error, null);
@@ -38,7 +41,7 @@ export function openBackup(group: Source, takenAt: string, opened: Opened, isLoc
       const { files, incarnation } = storage;
       const { clusterId } = hostProcess;
       const head = { clusterId, name: options.id, incarnation, takenAt, snapshot, term: raft.currentTerm };
-      opened(null, sourceOf(files, snapshots, head, tail));
+      opened(null, sourceOf(files, snapshots, head, tail, completed));
     };
     // A snapshot needs an applied entry and its configuration. A member that lacks them still has its whole log.
     const hasState = raft.lastApplied > 0 && raft.configurationAt(raft.lastApplied).configuration.voters.length > 0;
@@ -77,7 +80,13 @@ function asRaftError(error: Error | null): RaftError {
   return new RaftError("dataDirectory", message, { outcome: "not-executed", retry: "now" });
 }
 
-function sourceOf(files: SnapshotStore, snapshots: SnapshotWork, head: BackupHead, tail: readonly Entry[]): BackupSource {
+function sourceOf(
+  files: SnapshotStore,
+  snapshots: SnapshotWork,
+  head: BackupHead,
+  tail: readonly Entry[],
+  completed: () => void,
+): BackupSource {
   const position = head.snapshot;
   const letGo = files.hold(position);
   const writer = new BackupWriter();
@@ -88,7 +97,10 @@ function sourceOf(files: SnapshotStore, snapshots: SnapshotWork, head: BackupHea
   let content: SnapshotContent | null = null;
   return {
     next(done) {
-      if (stage === "over") return done(null, null);
+      if (stage === "over") {
+        completed();
+        return done(null, null);
+      }
       if (stage === "head") {
         stage = position.index === 0 ? "end" : "body";
         return done(null, writer.head(head));

@@ -51,6 +51,12 @@ const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts; read
   ["snapshots_taken_total", "Snapshots that the node has taken.", ({ counts }) => counts.snapshotsTaken],
   ["snapshots_installed_total", "Snapshots that the node has received and installed.", ({ counts }) => counts.snapshotsInstalled],
   ["snapshot_bytes", "The size of the newest snapshot.", ({ group }) => group.running?.snapshots.observe().snapshotBytes ?? 0],
+  [
+    "last_backup_timestamp_seconds",
+    "When the node last streamed a complete backup.",
+    // A value of 0 after a restart would look like a very old backup.
+    ({ group }) => group.lastBackupAt ?? [],
+  ],
   ["log_syncs_total", "Syncs of the write-ahead log.", ({ log }) => log.syncs],
   ["log_written_bytes_total", "Bytes written to the write-ahead log.", ({ log }) => log.bytes],
   ["log_memory_bytes", "The size of the commands held in memory.", ({ logBytesInMemory }) => logBytesInMemory],
@@ -94,6 +100,7 @@ interface MetricsSource extends Pick<RequestTarget, "executor" | "options" | "pr
   readonly readiness: Readiness;
   readonly name: string | null;
   readonly counts: EventCounts;
+  readonly lastBackupAt: number | null;
   readonly isOutsider: boolean;
   status(): NodeStatus;
 }
