@@ -8,28 +8,29 @@
  *   curl -X POST 'localhost:7501/book?id=S1&code=CODE'
  *   curl -X POST 'localhost:7502/waitlist?customer=bob'         from the second release on
  *
- * Data is stored in ./data, or in DATA if that is set. PEER_PORTS and HTTP_PORTS each list three ports.
+ * Point a readiness probe at /ready, and Prometheus at /metrics. Keep both, and /status, away from the public. config.ts lists the
+ * settings. Backups and membership changes need no code here: see docs/guides/production.md.
  */
+import { once } from "node:events";
 import { appendFile } from "node:fs/promises";
 import { createServer, type ServerResponse } from "node:http";
-import { join } from "node:path";
-import { openRaftNode, RaftError, Rejection } from "@quorate/raft";
+import type { AddressInfo } from "node:net";
+import { openRaftNode } from "@quorate/raft";
+import { http, id, mailFile, nodeOptions, release } from "./config.js";
+import { BadRequest, sendError } from "./errors.js";
 import { PAGE } from "./page.js";
 
-const [id = "a", release = "1"] = process.argv.slice(2);
-const { DATA = "data", PEER_PORTS = "7400,7401,7402", HTTP_PORTS = "7500,7501,7502" } = process.env;
-const names = ["a", "b", "c"];
-const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${PEER_PORTS.split(",")[index]}` }));
-const port = Number(HTTP_PORTS.split(",")[names.indexOf(id)]);
+/** How long a shutdown waits for requests, and then for e-mails. It exceeds the timeout of a command. */
+const DRAIN_MS = 10_000;
 
 // A real service has only its current release. This one contains both, so that you can deploy and roll back.
 const { seats } = (await import(release === "2" ? "./seats-v2.js" : "./seats-v1.js")) as typeof import("./seats-v2.js");
-const node = await openRaftNode({ id, cluster, directory: join(DATA, id), stateMachine: seats });
+const node = await openRaftNode({ ...nodeOptions, stateMachine: seats, logger: console });
 const client = seats.client(node);
 
 // This file stands in for a mail provider, which would use the key to drop duplicates.
 const mail = seats.handle(node, {
-  booked: (booking, { key }) => appendFile(join(DATA, "mail.jsonl"), `${JSON.stringify({ key, ...booking })}\n`),
+  booked: (booking, { key }) => appendFile(mailFile, `${JSON.stringify({ key, ...booking })}\n`),
 });
 
 const ROUTES = new Map<string, (parameter: (name: string) => string) => unknown>([
@@ -40,10 +41,16 @@ const ROUTES = new Map<string, (parameter: (name: string) => string) => unknown>
 ]);
 if (release === "2") ROUTES.set("POST /waitlist", (parameter) => client.joinWaitlist(parameter("customer")));
 
+const mapStreams = new Set<ServerResponse>();
+
 /** Sends the seat map as server-sent events. While the browser is slow, the watch skips to the latest map. */
 async function streamMap(response: ServerResponse): Promise<void> {
   const gone = new AbortController();
-  response.on("close", () => gone.abort());
+  mapStreams.add(response);
+  response.on("close", () => {
+    mapStreams.delete(response);
+    gone.abort();
+  });
   response.setHeader("content-type", "text/event-stream");
   const maps = seats.watch(node, (state) => Array.from(state.seats, ([id, { status }]) => [id, status]), { signal: gone.signal });
   for await (const map of maps) await new Promise((sent) => response.write(`data: ${JSON.stringify(map)}\n\n`, sent));
@@ -53,27 +60,42 @@ async function streamMap(response: ServerResponse): Promise<void> {
 async function respond(route: string, query: URLSearchParams, response: ServerResponse): Promise<void> {
   if (route === "GET /map") return streamMap(response);
   if (route === "GET /") return void response.setHeader("content-type", "text/html; charset=utf-8").end(PAGE);
+  if (route === "GET /metrics") return void response.setHeader("content-type", "text/plain; version=0.0.4").end(node.metrics());
+  if (route === "GET /ready") {
+    const { ready, reason } = node.readiness();
+    return void response.writeHead(ready ? 200 : 503).end(`${reason ?? "ready"}\n`);
+  }
   const handler = ROUTES.get(route);
   if (handler === undefined) return void response.writeHead(404).end();
-  const result = await handler((name) => query.get(name) ?? "");
+  const result = await handler((name) => {
+    const value = query.get(name) ?? "";
+    if (value.trim() === "" || value.length > 100) throw new BadRequest(`${name} must have 1 to 100 characters`);
+    return value;
+  });
   response.setHeader("content-type", "application/json").end(`${JSON.stringify(result ?? null)}\n`);
 }
 
 const server = createServer((request, response) => {
   const [path, query] = (request.url ?? "").split("?");
-  respond(`${request.method} ${path}`, new URLSearchParams(query), response).catch((error: unknown) => {
-    if (response.headersSent) return void response.destroy();
-    const status = error instanceof Rejection ? 409 : error instanceof RaftError ? 503 : 500;
-    response.writeHead(status, { "content-type": "text/plain; charset=utf-8" });
-    response.end(`${error instanceof Error ? error.message : String(error)}\n`);
-  });
+  // During a shutdown, a kept-alive connection must not bring further requests.
+  response.on("close", () => server.listening || request.socket.end());
+  respond(`${request.method} ${path}`, new URLSearchParams(query), response).catch((error: unknown) =>
+    sendError(response, error),
+  );
 });
-server.listen(port, "127.0.0.1", () => console.log(`${id} runs release ${release} at http://127.0.0.1:${port}`));
+const signaled = new Promise<null>((resolve) => {
+  for (const signal of ["SIGTERM", "SIGINT"]) process.once(signal, () => resolve(null));
+});
+await once(server.listen(http), "listening");
+console.log(`${id} runs release ${release} at http://${http.host}:${(server.address() as AddressInfo).port}`);
 
-async function shutDown(): Promise<void> {
-  server.close();
-  await mail.close();
-  await node.close();
-  server.closeAllConnections();
-}
-process.once("SIGTERM", () => void shutDown()).once("SIGINT", () => void shutDown());
+// The logger reports why a node has stopped. A supervisor should restart a member that has failed, but not one that was removed.
+const failure = await Promise.race([signaled, node.failed]);
+if (failure?.code === "failed") process.exitCode = 1;
+
+// Requests and e-mails in progress need the node, so it closes last. Browsers reconnect to the map by themselves.
+for (const stream of mapStreams) stream.destroy();
+setTimeout(() => server.closeAllConnections(), DRAIN_MS).unref();
+await once(server.close(), "close");
+await mail.close({ timeoutMs: DRAIN_MS });
+await node.close();

@@ -1,10 +1,11 @@
 /** The reservation service in three processes, under load, through leader kills, a rollback and a deploy with a migration. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { NodeStatus } from "@quorate/raft";
+import { type NodeStatus, RaftError } from "@quorate/raft";
 import { type Child, freePorts, Processes, pause, until } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
+import { describeError } from "../seats/errors.js";
 
 const SERVER = fileURLToPath(new URL("../dist/seats/server.js", import.meta.url));
 /** In the upgrade suite, the service's first release runs on an older Quorate, if that has this form of the example. */
@@ -30,12 +31,13 @@ class Service {
     onTestFinished(() => this.#processes.endAll());
   }
 
-  async start(name: string, release: string, environment: Record<string, string> = {}): Promise<void> {
+  async start(name: string, release: string, environment: Record<string, string> = {}): Promise<Child> {
     const ports = { PEER_PORTS: this.#ports.slice(0, 3).join(), HTTP_PORTS: this.#ports.slice(3).join() };
     const settings = { DATA: this.data, SEATS: String(SEATS), HOLD_MS: "1500", ...ports, ...environment };
     const child = this.#processes.node(name, release === "1" ? FIRST_SERVER : SERVER, [name, release], settings);
     this.#children.set(name, child);
     await child.waitForLine((line) => line.includes("runs release"), "that it listens");
+    return child;
   }
 
   async stop(name: string, signal: NodeJS.Signals): Promise<void> {
@@ -64,7 +66,7 @@ class Service {
     let response = { status: 0, text: "" };
     const isSettled = async (): Promise<boolean> => {
       response = await this.call(name, method, path);
-      return response.status !== 0 && response.status !== 503;
+      return ![0, 503, 504].includes(response.status);
     };
     await until(isSettled, () => `${name} to serve ${path}: ${response.text}`);
     return response;
@@ -205,4 +207,44 @@ test("no seat is sold twice, no e-mail is lost, and all members agree", { timeou
   expect(new Map(mails.map(({ id, customer }) => [id, customer]))).toEqual(owners);
   expect([mails.length, new Set(mails.map(({ key }) => key)).size]).toEqual([owners.size, owners.size]);
   await expect.poll(liveMap, { timeout: 60_000 }).toEqual(seats.map(({ id, status }) => [id, status]));
+});
+
+test("a member reports its readiness and metrics, and exits with 1 when its node fails", async () => {
+  const service = new Service(await freePorts(6));
+  const a = await service.start("a", "2");
+  expect((await service.call("a", "GET", "/ready")).status).toBe(503);
+  await Promise.all(["b", "c"].map((name) => service.start(name, "2")));
+  expect(await service.settled("a", "GET", "/ready")).toEqual({ status: 200, text: "ready\n" });
+  expect((await service.call("a", "GET", "/metrics")).text).toContain('quorate_raft_up{member="a"} 1');
+  expect(await service.call("a", "POST", "/hold?id=S1")).toEqual({
+    status: 400,
+    text: "customer must have 1 to 100 characters\n",
+  });
+
+  await followMap(service.url("a", "/map"));
+  renameSync(join(service.data, "a"), join(service.data, "moved"));
+  expect((await a.ended).code).toBe(1);
+});
+
+test("a shutdown waits for the requests in progress", async () => {
+  const service = new Service(await freePorts(6));
+  // Without the other members, the command waits until its timeout.
+  await service.start("a", "2");
+  const pending = fetch(service.url("a", "/hold?id=S1&customer=ada"), { method: "POST" });
+  const hasArrived = async () =>
+    /(pending_proposals\{.*|"not-executed")\} 1/.test((await service.call("a", "GET", "/metrics")).text);
+  await until(hasArrived, () => "the request to arrive");
+  await service.stop("a", "SIGTERM");
+  const { status, headers } = await pending;
+  expect([status, headers.get("retry-after")]).toEqual([503, "1"]);
+});
+
+test.each([
+  [503, new RaftError("overloaded", "secret", { outcome: "not-executed", retry: "now" })],
+  [503, new RaftError("failed", "secret", { outcome: "not-executed", retry: "never" })],
+  [504, new RaftError("timeout", "secret", { outcome: "unknown", retry: "now" })],
+  [500, new RaftError("tooLarge", "secret", { outcome: "not-executed", retry: "never" })],
+  [500, new TypeError("secret")],
+])("an error becomes status %i, without its message", (status, error) => {
+  expect(describeError(error)).toEqual({ status, text: expect.not.stringContaining("secret") });
 });
