@@ -3,7 +3,7 @@ import { freePorts } from "@quorate/test-support";
 import { expect, test, vi } from "vitest";
 import { examplesIn, promised, runProgram } from "./page-program.js";
 
-test.each(["operating-a-node.md", "production.md"])("the program in %s prints what it promises", async (page) => {
+test.each(["membership.md", "disaster.md", "production.md"])("the program in %s prints what it promises", async (page) => {
   const ports = await freePorts(2);
   vi.stubEnv("CLUSTER_TOKEN", "restored");
   const program = examplesIn(`docs/guides/${page}`)

@@ -1,6 +1,6 @@
 /** The local socket of a node: when it exists, and what its clients cannot do to the node. */
 import { once } from "node:events";
-import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -45,6 +45,7 @@ test("replaces what a killed process left behind, and leaves nothing behind itse
   mkdirSync(join(directory, `${CONTROL_SOCKET}.tmp/old`), { recursive: true });
   writeFileSync(join(directory, CONTROL_SOCKET), "");
   const node = await open(directory);
+  expect(statSync(join(directory, CONTROL_SOCKET)).mode & 0o777).toBe(0o600);
   await expect(open(directory)).rejects.toMatchObject({ code: "dataDirectory" });
   const silent = once((await dial(directory)).resume(), "close");
   expect(await ask(directory, DESCRIBE)).toContain('"role":"leader"');

@@ -21,6 +21,14 @@ export const EMBEDDED: readonly Mutant[] = [
       caughtBy: { file: "embedded/placements", test: "keeps its sockets from other users" },
     },
   ]),
+  ...bugsIn("packages/raft/src/platform/control/socket-file.ts", "platform/control-socket", [
+    {
+      id: "EM06",
+      title: "other users can reach the local socket of a node",
+      find: "0o600",
+      replace: "0o666",
+    },
+  ]),
   ...bugsIn("packages/quorate/src/embedded/shared-host.ts", "embedded/discovery", [
     {
       id: "EM05",
