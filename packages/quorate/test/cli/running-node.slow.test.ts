@@ -95,7 +95,8 @@ test("every member command works on a node", async () => {
   expect(await member(`add ${addressOf("absent")} --timeout-ms 3000`)).toMatch(/^1 .*to start \(with join: true\).*timed out/s);
   expect(await member("cancel")).toMatch(/^0 /);
   expect(await member("wait")).toMatch(/^0 done[^;]*$/);
-  expect(await member("remove a")).toMatch(/^0 .*voters c, x/s);
+  expect(await member("remove a")).toMatch(/^0 /);
+  expect(await run("member wait --data c")).toMatch(/^0 .*voters c, x/s);
 });
 
 test("on a host, --group selects a group", async () => {

@@ -145,7 +145,7 @@ function blockerOf(group: Context): string {
     return `no connection to the leader, ${leader.name}${leader.address === "" ? "" : ` at ${leader.address}`}`;
   }
   if (obstacles.length > 0) return obstacles.join("; ");
-  if (state === "joining") return "an existing member must add it with node.membership.add";
+  if (state === "joining") return "an existing member must add it with node.membership.add or quorate member add";
   const missing = statusOf(group).peers.filter(({ connected }) => !connected);
   if (missing.length === 0) return "no leader is known";
   return `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}`;
