@@ -170,7 +170,9 @@ class ChangeRun {
       if (neverCame.length > 0) return this.#takeOff(neverCame);
     }
     this.#host.redraw?.("");
-    this.#printEnd(this.#settings.json === true ? printableJson(view) : renderDone(view));
+    // A member that has removed itself may have stopped, which leaves only its view from before the change.
+    const summary = "why" in newest && !isDone(view, this.#wanted) ? "done" : renderDone(view);
+    this.#printEnd(this.#settings.json === true ? printableJson(view) : summary);
     return 0;
   }
 

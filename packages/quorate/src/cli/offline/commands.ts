@@ -185,6 +185,8 @@ function addBackup(program: Command, take: Take): void {
       const keep = args.keep === undefined ? {} : { keep: parseWhole("--keep", args.keep, 1) };
       if (args.check === true && "keep" in keep) throw usage("--check creates no backup, so it deletes none: remove --keep");
       if (args.check === true) return take({ kind: "check", file: source, ...asJson(args) });
+      if (args.local === true && "keep" in keep)
+        throw usage("a backup with --local may be stale, so it must not displace complete ones: remove --keep");
       const from = sourceOf(backup, source, file, args, "backup");
       if (from.file === STANDARD_OUTPUT && ("keep" in keep || args.json === true))
         throw usage(`${"keep" in keep ? "--keep" : "--json"} cannot be used with - (standard output): remove it, or name a file`);

@@ -136,8 +136,10 @@ function backUpServer(source: Command<"backup">, file: string, host: OfflineHost
 
 async function backUp(command: Command<"backup">, host: OfflineHost): Promise<ExitCode> {
   const { source, keep, group } = command;
+  if (command.uncommitted && command.local !== true && command.directory !== undefined)
+    host.warn(`--uncommitted is ignored, because a member is running in ${source}: pass --local instead`);
   const uncommitted = command.uncommitted || command.local === true;
-  const file = keep === undefined ? command.file : await nextInSeries(command.file, isServer(command) ? group : undefined);
+  const file = keep === undefined ? command.file : await nextInSeries(command.file, group);
   const { leftOut, ...backup } = isServer(command)
     ? { ...(await backUpServer(command, file, host)), leftOut: undefined }
     : await withProgress(host, ({ onProgress }) => backUpDirectory(source, file, { uncommitted, group, onProgress }));
