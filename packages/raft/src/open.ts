@@ -70,7 +70,7 @@ export async function openRaftNode<Machine extends StateMachine>(
         const write = writerOf(options.logger);
         logNode(node, write, extras.onHazard);
         const api = createNodeApi(node);
-        socket.open(own, write, (group) => nodeTarget(api, group));
+        void socket.open(own, write, (group) => nodeTarget(api, group));
         opened(api);
       },
       extras.clusterId,
@@ -99,7 +99,7 @@ export async function openRaftHost<Machine extends StateMachine>(
       const write = writerOf(options.logger);
       logHost(host, write);
       const [api, root] = [createHostApi(host, locateFile), createNodeApi(host.root)];
-      socket.open(own, write, (group) => hostTarget(api, root, group));
+      void socket.open(own, write, (group) => hostTarget(api, root, group));
       opened(api);
     });
   }).catch(rethrow);

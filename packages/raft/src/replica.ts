@@ -165,7 +165,10 @@ export async function openReplica<Machine extends StateMachine>(
     log,
   });
   await new Promise<void>((resolve, reject) => host.open((error) => (error === null ? resolve() : reject(error))));
-  socket.open(options, write, (group) => replicaTarget(node, host.status(), group));
+  // Without the wait, a caller that lists the directory would see the socket's temporary folder.
+  await socket.open(options, extras.log === undefined ? write : (_level, _fields, message) => log("warn", message), (group) =>
+    replicaTarget(node, host.status(), group),
+  );
   const close: Replica["close"] = ({ leave = true } = {}) => {
     abandon(new RaftError("closed", "the replica was closed", { outcome: "not-executed", retry: "elsewhere" }));
     return new Promise((resolve) => host.close(resolve, leave));

@@ -99,7 +99,7 @@ async function operate(data) {
     assert.match(await quorate("status"), /leader/);
     assert.match(await quorate("member", "wait"), /voters a/);
   }
-  if (process.platform !== "win32") assert.equal(statSync(join(data, "lock.control")).mode & 0o777, 0o600);
+  if (process.platform !== "win32") assert.equal(statSync(join(data, "lock.0")).mode & 0o777, 0o600);
   await node.close();
   assert.doesNotMatch(readdirSync(data).join(), /lock\./);
 }

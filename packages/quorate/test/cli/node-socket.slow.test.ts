@@ -67,7 +67,7 @@ test("a connected command does not keep the process alive", async () => {
   const directory = processes.folder();
   const child = await start(directory);
   await tell(child, "add()");
-  const socket = await dialAt(join(directory, "lock.control"));
+  const socket = await dialAt(join(directory, "lock.0"));
   socket.write(
     `${JSON.stringify({ method: "add", args: [{ address: `127.0.0.1:${await freePort()}` }], options: { timeoutMs: 3_600_000 } })}\n`,
   );
@@ -77,7 +77,7 @@ test("a connected command does not keep the process alive", async () => {
   socket.destroy();
 });
 
-test("a command says that the node is paused or killed, and the offline commands ignore the dead socket", async () => {
+test("a command says that the node is paused or killed, and the offline commands remove the dead socket", async () => {
   const directory = processes.folder();
   const child = await start(directory);
   await tell(child, "add()");
@@ -87,6 +87,7 @@ test("a command says that the node is paused or killed, and the offline commands
   await child.ended;
   expect(await quorate(`status --data ${directory}`)).toMatch(/^1 .*no member is running/);
   expect(await quorate(`backup --local ${directory} ${join(processes.folder(), "file")}`)).toMatch(/^0 .*intact/);
+  expect(existsSync(join(directory, "lock.0"))).toBe(false);
 });
 
 test("without free descriptors, a command fails, and works again afterwards", async () => {
@@ -111,7 +112,7 @@ test("a node that opens without a descriptor for its socket listens once there i
   const child = await start(directory, { setup: "ulimit -n 256", extras });
   await tell(child, "relieve(), add()");
   await until(
-    () => existsSync(join(directory, "lock.control")),
+    () => existsSync(join(directory, "lock.0")),
     () => "the socket",
   );
   expect(await backUp(directory)).toMatch(/^0 .*intact/);
@@ -122,7 +123,7 @@ test("another user is refused, whatever the umask", async ({ skip }) => {
   const directory = processes.folder();
   chmodSync(directory, 0o777);
   await tell(await start(directory, { setup: "umask 0" }), "add()");
-  expect(statSync(join(directory, "lock.control")).mode & 0o777).toBe(0o600);
+  expect(statSync(join(directory, "lock.0")).mode & 0o777).toBe(0o600);
   skip(process.getuid?.() !== 0, "only root can start a process as another user");
   skip(!(await quorate("--version", { uid: NOBODY }).catch(String)).startsWith("0 "), "other users cannot run this checkout");
   for (const command of ["status", "member remove a", "backup -"])

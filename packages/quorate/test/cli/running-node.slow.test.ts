@@ -60,6 +60,7 @@ test("a node is inspected and backed up, with and without a quorum", async () =>
   });
   expect(await run("backup a --keep 1 hourly")).toMatch(/^0 hourly-.*intact/);
   expect(await run("backup --data a --keep 1 hourly")).toMatch(/^0 .*\ndeleted: hourly-/);
+  expect(await run("backup a --uncommitted warned")).toMatch(/^0 .*--uncommitted is ignored/s);
   for (const command of ["get k --data a", "jobs --data a", "console --data a", "export a file"])
     expect(await run(command)).toMatch(/^1 .*runs a custom state machine/);
   expect(await run("status --data a --group g")).toMatch(/^2 .*not a host/);
@@ -69,6 +70,7 @@ test("a node is inspected and backed up, with and without a quorum", async () =>
   expect(await run("status --data a")).toMatch(/^0 .*not ready: .*not connected/s);
   expect(await run("backup --data a whole")).toMatch(/^1 .*pass --local.*no backup was written/);
   expect(existsSync(join(cwd, "whole"))).toBe(false);
+  expect(await run("backup --local --data a --keep 1 hourly")).toMatch(/^2 .*remove --keep/);
   expect(await run("backup --local --data a running")).toMatch(/^0 /);
   await a.close();
   expect(await run("backup --local a stopped")).toMatch(/^0 /);
@@ -128,6 +130,10 @@ test("on a host, --group selects a group", async () => {
   expect(await run(`member replace --remove b --add ${addressOf("c")} --group orders --data a`)).toMatch(/^0 .*voters a, c$/s);
   expect(await run("member remove b --data a")).toMatch(/^1 .*\\u009b.*without a quorum.*--force/);
   expect(await run("member remove b --force --data a")).toMatch(/^0 .*voters a, c$/s);
+
+  await a.close();
+  for (const name of ["orders", ODD]) expect(await run(`backup a --group ${name} --keep 1 final`)).toMatch(/^0 /);
+  expect(readdirSync(cwd).filter((name) => name.startsWith("final-"))).toHaveLength(2);
 });
 
 test("a replica says what it waits for, and is not recovered while it has a leader", async () => {
@@ -135,6 +141,7 @@ test("a replica says what it waits for, and is not recovered while it has a lead
   const common = { discover: ["a", "b"].map(addressOf), expect: 2, insecure: true, stateMachine, logger };
   const open = (name: string) => openReplica({ ...common, name, address: addressOf(name), directory: join(cwd, name) });
   await using a = await open("a");
+  expect(readdirSync(join(cwd, "a")).sort()).toEqual(["lock.0", "lock.1", "replica"]);
   for (const command of ["status", "member list", "backup file"])
     expect(await run(`${command} --data a`)).toMatch(/^1 .*the replica is not serving yet: /);
   await using _b = await open("b");
@@ -158,7 +165,7 @@ test("a store that restarts without a quorum gives a local backup, and opens no 
     () => existsSync(join(cwd, "a/local/grpc.sock")),
     () => "the store's socket",
   );
-  expect(existsSync(join(cwd, "a/lock.control"))).toBe(false);
+  expect(existsSync(join(cwd, "a/lock.0"))).toBe(false);
   expect(await run("member remove b --group g --data a")).toMatch(/^2 .*has no groups/);
   expect(await run("backup --local --data a file")).toMatch(/^0 /);
   expect(await run("restore file --data restored")).toMatch(/^0 /);

@@ -1,5 +1,5 @@
 /**
- * The socket through which the `quorate` command reaches a node, replica or host. The member never waits for it, and works without it.
+ * The socket through which the `quorate` command reaches a node, replica or host. The member works without it.
  *
  * It exists only while the member holds the lock of its directory. It therefore never replaces another member's socket, and a member
  * whose disk was replaced through `wrapPorts` has none.
@@ -49,8 +49,8 @@ export class ControlSocket {
     };
   }
 
-  /** Listens in the background. `targetOf` throws a RaftError if there is no such node. */
-  open({ localSocket, logger, tls }: Options, write: WriteLog | null, targetOf: (group?: string) => Target): void {
+  /** Resolves after the first attempt to listen, even if it fails. `targetOf` throws a RaftError if there is no such node. */
+  async open({ localSocket, logger, tls }: Options, write: WriteLog | null, targetOf: (group?: string) => Target): Promise<void> {
     if (localSocket === false) return;
     // Earlier releases ignored this key, so a program may pass something else under it.
     if ((localSocket ?? true) !== true)
@@ -61,7 +61,7 @@ export class ControlSocket {
       this.#connections.add(socket.unref().on("close", () => this.#connections.delete(socket)));
       serveConnection(socket, (request, call) => execute(targetOf(request.group), peerTls, request, call));
     };
-    void this.#listen(accept, write);
+    await this.#listen(accept, write);
   }
 
   async #listen(accept: (socket: Socket) => void, write: WriteLog | null): Promise<void> {

@@ -11,10 +11,10 @@ import type { ErrorSubject } from "../../runtime/api/structured-error.js";
 import type { RaftHostStatus } from "../../runtime/index.js";
 
 /**
- * @internal The socket's name in the data directory. A killed process leaves the socket behind, so it is named like the sockets of
- * the lock, which the offline commands of every release ignore.
+ * @internal The socket's name in the data directory. It has the one number that the directory lock never uses, so programs that skip
+ * the lock's sockets skip this one too. After a kill, the next owner of the lock removes it, even in an older release.
  */
-export const CONTROL_SOCKET = "lock.control";
+export const CONTROL_SOCKET = "lock.0";
 
 export const MEMBERSHIP_METHODS = ["add", "remove", "replace", "promote", "demote", "readdress", "cancel", "wait"] as const;
 /** @internal */

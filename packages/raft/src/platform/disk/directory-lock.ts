@@ -85,10 +85,10 @@ function highestLock(directory: string): number {
   return lockNumbers(directory).at(-1) ?? 0;
 }
 
-/** Whether the owner of any number other than `own` is alive. */
+/** Whether the owner of any number other than `own` is alive. Number 0 is the control socket, and not a lock. */
 async function isHeld(directory: string, sockets: string, own = 0): Promise<boolean> {
   for (const number of lockNumbers(directory).reverse())
-    if (number !== own && (await isAlive(directory, sockets, `lock.${number}`))) return true;
+    if (number !== 0 && number !== own && (await isAlive(directory, sockets, `lock.${number}`))) return true;
   return false;
 }
 
