@@ -3,7 +3,7 @@
  * collects with `take()` after a series of inputs. The same inputs always produce identical outputs. Only `advance` fires timers.
  */
 
-import { compareLogs, finishIfCaughtUp, notifyOfRollback, type RepairStatus, repairStatus } from "./damaged-log/repair.js";
+import { finishIfCaughtUp, notifyOfRollback, type RepairStatus, reconcileProgress, repairStatus } from "./damaged-log/repair.js";
 import { countOwnVote, mayCampaign, onElectionTimeout } from "./election/campaign.js";
 import { discountPause, quorumContactAt } from "./election/check-quorum.js";
 import { peerRefused, peerRestarted, voterReachable } from "./election/leader-gone.js";
@@ -306,7 +306,7 @@ export class Raft {
       if (replicationTargets(configurationOf(state)).includes(id)) state.priorities.set(id, priority);
       const progress = state.leadership?.progress.get(id);
       resetIdle(state);
-      if (progress !== undefined) compareLogs(state, progress, durableIndex, lastTerm, recovering);
+      if (progress !== undefined) reconcileProgress(state, progress, durableIndex, lastTerm, recovering);
     });
   }
 
@@ -365,7 +365,7 @@ export class Raft {
     return output;
   }
 
-  // ---- Looking ----
+  // ---- Status ----
 
   get id(): MemberId {
     return this.#state.id;

@@ -85,7 +85,7 @@ export function handleDiskRollback(state: RaftState, leader: MemberId, acknowled
   markHardStateDirty(state);
 }
 
-// ---- Asking ----
+// ---- Requesting lost entries ----
 
 /** Runs instead of a campaign when no leader has been heard for an election timeout. */
 export function onRepairTimeout(state: RaftState, repair: Repair): void {
@@ -122,7 +122,7 @@ function ask(state: RaftState, repair: Repair, to: MemberId): void {
   send(state, to, { type: "EntryStatusRequest", term: state.currentTerm, requestId, durableIndex, index, entryTerm });
 }
 
-// ---- Answering ----
+// ---- Responding to a damaged peer ----
 
 /** Another server asks for an entry that it has lost. */
 export function handleEntryStatusRequest(state: RaftState, from: MemberId, message: EntryStatusRequest): void {
@@ -131,7 +131,7 @@ export function handleEntryStatusRequest(state: RaftState, from: MemberId, messa
   if (progress !== undefined) {
     progress.lastContact = state.now;
     progress.recoveringAt = state.now;
-    if (message.durableIndex < progress.matchIndex) followerLost(state, progress, message.durableIndex);
+    if (message.durableIndex < progress.matchIndex) handleFollowerLoss(state, progress, message.durableIndex);
   }
   const entry = entryOf(state, { index, term: entryTerm });
   const status = entry !== null ? "have" : canRuleOut(state, index) ? "dontHave" : "haveFaulty";
@@ -171,7 +171,7 @@ function canRuleOut({ log, repair }: RaftState, index: Index): boolean {
  * Handles a recovering follower that holds less than it acknowledged. `agreed` is the index up to which its log matches the
  * leader's.
  */
-function followerLost(state: RaftState, progress: Progress, durableIndex: Index, agreed = durableIndex): void {
+function handleFollowerLoss(state: RaftState, progress: Progress, durableIndex: Index, agreed = durableIndex): void {
   emit(state, { type: "followerRecovering", peer: progress.id, matchIndex: progress.matchIndex, durableIndex });
   lowerMatch(state, progress, durableIndex, agreed);
 }
@@ -182,7 +182,7 @@ function followerLost(state: RaftState, progress: Progress, durableIndex: Index,
  * A rolled-back log may be long enough but end with entries that this leader has replaced. The term reveals this: a follower that
  * acknowledged an entry of the current term cannot end with an entry of an earlier term.
  */
-export function compareLogs(
+export function reconcileProgress(
   state: RaftState,
   progress: Progress,
   durableIndex: Index,
@@ -196,8 +196,8 @@ export function compareLogs(
   if (durableIndex < progress.matchIndex || isOfEarlierTerm) {
     // If this leader has the follower's last entry, the logs match up to it (Log Matching). Otherwise nothing is known.
     const agreed = lastTerm === null || log.matches(durableIndex, lastTerm) ? durableIndex : 0;
-    if (recovering) followerLost(state, progress, durableIndex, agreed);
-    else followerRolledBack(state, progress, durableIndex, agreed);
+    if (recovering) handleFollowerLoss(state, progress, durableIndex, agreed);
+    else handleFollowerRollback(state, progress, durableIndex, agreed);
   }
   // A follower whose log reaches that index would mistake its own entries for the committed ones.
   if (progress.forgotten <= durableIndex) progress.forgotten = 0;
@@ -208,7 +208,7 @@ export function compareLogs(
  * Handles a follower whose disk was rolled back without its knowledge. It must not vote with that log, so heartbeats tell it
  * which committed entries it has forgotten (heartbeat.ts). Its acknowledgements of uncommitted entries simply stop counting.
  */
-function followerRolledBack(state: RaftState, progress: Progress, durableIndex: Index, agreed: Index): void {
+function handleFollowerRollback(state: RaftState, progress: Progress, durableIndex: Index, agreed: Index): void {
   const { matchIndex } = progress;
   emit(state, { type: "durableRegressed", peer: progress.id, matchIndex, durableIndex });
   progress.forgotten = Math.max(progress.forgotten, Math.min(matchIndex, state.commitIndex));
@@ -340,7 +340,7 @@ export function takeCopies(state: RaftState, repair: Repair, leader: MemberId, e
  * The leader has overwritten the entries after the usable log, so recovery can end only by matching the leader's log. `onDisk` is
  * true if the old entries are still on disk.
  */
-export function leaderReplaces(state: RaftState, onDisk = false): void {
+export function abandonLostEntries(state: RaftState, onDisk = false): void {
   const { repair } = state;
   if (repair === null) return;
   repair.remaining = null;
@@ -348,8 +348,8 @@ export function leaderReplaces(state: RaftState, onDisk = false): void {
   repair.answers.clear();
 }
 
-/** Records that the log matches the current leader's up to `index`. */
-export function agreesWithLeader(state: RaftState, index: Index): void {
+/** Records that the log matches the current leader's up to `index`, which may end the repair. */
+export function recordLeaderMatch(state: RaftState, index: Index): void {
   const { repair, currentTerm } = state;
   if (repair === null) return;
   if (repair.agreed.term !== currentTerm || repair.agreed.index < index) repair.agreed = { index, term: currentTerm };
@@ -366,7 +366,7 @@ export function finishIfCaughtUp(state: RaftState): void {
   if (Math.min(repair.agreed.index, log.durableIndex) >= goal.index) end(state, "led");
 }
 
-// ---- Looking ----
+// ---- Status ----
 
 /** The progress of a repair, for operators: the missing entry and each peer's response. */
 export interface RepairStatus {

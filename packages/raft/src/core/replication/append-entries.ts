@@ -3,7 +3,7 @@
  * may match (`refuse`). The leader then moves nextIndex back by whole terms instead of single entries (`refused`).
  */
 
-import { agreesWithLeader, leaderReplaces, takeCopies } from "../damaged-log/repair.js";
+import { abandonLostEntries, recordLeaderMatch, takeCopies } from "../damaged-log/repair.js";
 import { noteLeaderContact } from "../election/role.js";
 import { endTransfer, sendTimeoutNow } from "../election/transfer.js";
 import { invariant } from "../invariants.js";
@@ -138,8 +138,8 @@ export function handleAppendEntries(state: RaftState, from: MemberId, message: A
   }
   const changed = takeEntries(state, message);
   const matchIndex = prevLogIndex + message.entries.length;
-  if (changed) leaderReplaces(state);
-  agreesWithLeader(state, matchIndex);
+  if (changed) abandonLostEntries(state);
+  recordLeaderMatch(state, matchIndex);
   followCommit(state, message.leaderCommit, matchIndex);
   send(
     state,

@@ -4,7 +4,7 @@
  * identical snapshot can resume the transfer.
  */
 
-import { agreesWithLeader, askLeader, leaderReplaces } from "../damaged-log/repair.js";
+import { abandonLostEntries, askLeader, recordLeaderMatch } from "../damaged-log/repair.js";
 import { noteLeaderContact } from "../election/role.js";
 import { invariant } from "../invariants.js";
 import { type InstallSnapshot, type InstallSnapshotResponse, isSameContent } from "../message.js";
@@ -220,7 +220,7 @@ export function snapshotInstalled(state: RaftState, metadata: SnapshotMetadata):
 
   const position = { index: lastIncludedIndex, term: lastIncludedTerm };
   const keepSuffix = log.matches(lastIncludedIndex, lastIncludedTerm);
-  leaderReplaces(state, keepSuffix);
+  abandonLostEntries(state, keepSuffix);
   log.restart(position, keepSuffix);
   // Until these entries are in a batch, the disk has different ones at those indexes, so the suffix on disk does not follow the
   // snapshot.
@@ -240,7 +240,7 @@ export function snapshotInstalled(state: RaftState, metadata: SnapshotMetadata):
   adoptSnapshotConfiguration(state, metadata, keepSuffix, committedHere);
   emit(state, { type: "commitAdvanced", commitIndex: lastIncludedIndex, term: state.currentTerm });
   // Committed entries are in the log of every current and future leader.
-  agreesWithLeader(state, lastIncludedIndex);
+  recordLeaderMatch(state, lastIncludedIndex);
   if (received !== null) respondToSender(state, received, "installed", 0, state.persistence.nextTicket);
   return true;
 }
