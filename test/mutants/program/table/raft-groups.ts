@@ -123,8 +123,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR47",
       title: "old segments that an interrupted startup had not yet quarantined are deleted after the next startup",
-      find: "isAnew ? segments.length : stale.length",
-      replace: "isAnew ? segments.length : 0",
+      find: "mustRewrite ? segments.length : stale.length",
+      replace: "mustRewrite ? segments.length : 0",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/snapshots/online-backup.ts", "runtime/process/restore-group", [

@@ -42,12 +42,6 @@ export const SHARED_LOG: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/log-groups", [
     {
-      id: "WB07",
-      title: "old entries are carried forward over those of a group that has run meanwhile",
-      find: "state?.hardState !== hardState",
-      replace: "state === null",
-    },
-    {
       id: "WB08",
       title: "a group with entries in the active segment is read back from the full segments alone",
       find: " || this.#active?.highest.has(group) === true",
@@ -60,16 +54,9 @@ export const SHARED_LOG: readonly Mutant[] = [
       replace: ".some((waiting) => waiting.group < 0) ? null : state",
     },
     {
-      id: "WB10",
-      title: "unreadable entries are carried forward as an empty log",
-      find: "read?.get(group) ?? null;",
-      replace: "read?.get(group) ?? (groups.size > 0 ? [] : null);",
-      caughtBy: { file: "runtime/process/healing", test: "unreadable entries of a failed group cause a warning" },
-    },
-    {
       id: "WB11",
       title: "the log closes while entries are being read back",
-      find: "this.#full.isBusy || this.#isCarrying",
+      find: "this.#full.isBusy || this.#carryForward.isReading",
       replace: "this.#full.isBusy",
     },
     {
@@ -81,13 +68,13 @@ export const SHARED_LOG: readonly Mutant[] = [
     {
       id: "WB13",
       title: "the final commit index is written after a batch that a full disk refused",
-      find: "this.#failed = true;\n}\nthis.#closed = done;",
-      replace: "}\nthis.#closed = done;",
+      find: 'this.#enter("failed");\n}\nthis.#onClosed = done;',
+      replace: 'this.#enter("idle");\n}\nthis.#onClosed = done;',
     },
     {
       id: "WB14",
       title: "the final commit index is written to a log that has failed",
-      find: "if (this.#failed || this.#active === null) return [];",
+      find: 'if (this.#state === "failed" || this.#active === null) return [];',
       replace: "if (this.#active === null) return [];",
     },
     {
@@ -109,12 +96,6 @@ export const SHARED_LOG: readonly Mutant[] = [
       replace: "{ ...hardState, votedFor: null, commitIndex }",
     },
     {
-      id: "WB18",
-      title: "entries are carried forward without the group's vote",
-      find: "{ hardState, logStart: { position: start,",
-      replace: "{ hardState: { ...hardState, votedFor: null }, logStart: { position: start,",
-    },
-    {
       id: "WB19",
       title: "only the oldest segment is read back",
       find: "this.#full.all.filter(",
@@ -130,8 +111,35 @@ export const SHARED_LOG: readonly Mutant[] = [
     {
       id: "WB21",
       title: "a write that finds the disk full while the log closes is followed by another",
-      find: "if (this.#closed !== null) return this.#fail(error);",
-      replace: "if (this.#closed !== null) {\nthis.#busy = false;\nreturn this.#settleClosing();\n}",
+      find: "if (this.#isClosing) return this.#fail(error);",
+      replace: 'if (this.#isClosing) {\nthis.#enter("idle");\nreturn this.#settleClosing();\n}',
+    },
+    {
+      id: "WB26",
+      title: "a write starts while another is in flight",
+      find: 'if (this.#state !== "idle" || this.#isClosing) return;',
+      replace: 'if (this.#state === "failed" || this.#isClosing) return;',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/carry-forward.ts", "runtime/log/log-groups", [
+    {
+      id: "WB07",
+      title: "old entries are carried forward over those of a group that has run meanwhile",
+      find: "state?.hardState !== hardState",
+      replace: "state === null",
+    },
+    {
+      id: "WB10",
+      title: "unreadable entries are carried forward as an empty log",
+      find: "read?.get(group) ?? null;",
+      replace: "read?.get(group) ?? (groups.size > 0 ? [] : null);",
+      caughtBy: { file: "runtime/process/healing", test: "unreadable entries of a failed group cause a warning" },
+    },
+    {
+      id: "WB18",
+      title: "entries are carried forward without the group's vote",
+      find: "{ hardState, logStart: { position: start,",
+      replace: "{ hardState: { ...hardState, votedFor: null }, logStart: { position: start,",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/closing", [

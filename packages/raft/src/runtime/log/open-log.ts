@@ -71,13 +71,13 @@ export function* openLog(options: OpenOptions): Task<OpenedLog> {
   if (folder.pending !== null) yield* nameSegments(disk, folder.pending);
   for (const path of folder.others) if (path.endsWith(".tmp")) yield* perform((done) => disk.remove(path, done));
   // Rewrite even without new corruption if a snapshot has replaced entries, because they must not precede new writes.
-  const isAnew = damage.length > 0 || isCovered || isLeftBehind;
-  const begun = isAnew ? writtenAgain(replay) : { ...synced, contents: synced.unsynced.map(toWrites) };
+  const mustRewrite = damage.length > 0 || isCovered || isLeftBehind;
+  const begun = mustRewrite ? writtenAgain(replay) : { ...synced, contents: synced.unsynced.map(toWrites) };
   const newest = segments.at(-1)?.id ?? 0;
-  const log = new WriteAheadLog(options, { ...begun, id: newest + (isAnew ? 2 : 1) }, segments);
+  const log = new WriteAheadLog(options, { ...begun, id: newest + (mustRewrite ? 2 : 1) }, segments);
   yield* log.begin(begun.contents, replay.groups);
   // This includes segments left by an earlier startup that crashed at this point.
-  if (givenUp.size > 0) yield* log.quarantine(isAnew ? segments.length : stale.length);
+  if (givenUp.size > 0) yield* log.quarantine(mustRewrite ? segments.length : stale.length);
   return { log, groups, torn: replay.torn, damage };
 }
 

@@ -6,11 +6,13 @@
  * Nothing is modified in place. Obsolete segments are removed whole, oldest first.
  */
 
+import { invariant } from "../../core/invariants.js";
 import type { PersistBatch } from "../../core/output.js";
 import type { HardState, Index, LogPosition, Micros } from "../../core/types.js";
 import { type Clock, type Disk, DiskError, type TimerHandle } from "../ports.js";
-import { OneByOne, perform, runTask, type Task } from "../task.js";
+import { asError, OneByOne, perform, runTask, type Task } from "../task.js";
 import { type BatchSlot, batchBytes, encodeBatch, type GroupWrite } from "./batch.js";
+import { type CarriedGroup, CarryForward } from "./carry-forward.js";
 import { FullSegments, type Segment } from "./full-segments.js";
 import type { GroupLog, GroupLogHandler } from "./group-log.js";
 import {
@@ -25,7 +27,6 @@ import {
   writeSegment,
 } from "./joint-segments.js";
 import type { Owner } from "./owner-block.js";
-import { readBack } from "./read-back.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
 import { renameDurably } from "./replace-file.js";
 import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER } from "./segment.js";
@@ -50,7 +51,24 @@ export interface LogCounters {
   bytes: number;
 }
 
-interface GroupState {
+/**
+ * What the log's only writer is doing. A write, or a shrink, is in flight from leaving `idle` until it returns there or fails.
+ *
+ *     idle <-> writing <-> awaitingSegment
+ *                 |    <-> awaitingSpace
+ *                 v
+ *               failed
+ *
+ * - `writing`: a batch is being written and synced.
+ * - `awaitingSegment`: the next segment is being started.
+ * - `awaitingSpace`: the disk is full, and a timer repeats the last step. Closing the log in this state fails the write.
+ * - `failed`: nothing is ever written again.
+ *
+ * Closing is not a state of the writer: it still finishes its write and stores the commit indexes, but ignores the queue.
+ */
+type WriterState = "idle" | "writing" | "awaitingSegment" | "awaitingSpace" | "failed";
+
+interface GroupState extends CarriedGroup {
   hardState: HardState;
   start: LogPosition;
   last: LogPosition;
@@ -63,8 +81,6 @@ interface GroupState {
   beginsIn: number;
   /** See `GroupLog.commitAtClose`. */
   finalCommit: Index;
-  /** The size of the log when this stopped group's entries last failed to be read back. */
-  unreadableAt: number;
 }
 
 interface Waiting {
@@ -98,15 +114,15 @@ export class WriteAheadLog {
   readonly #queue: Waiting[] = [];
   /** The batches in the write that is in flight. */
   #writing: readonly Waiting[] = [];
-  #busy = false;
-  #isAwaitingSegment = false;
-  #progressedAt: Micros = 0;
-  /** True if `shrink` is waiting for the write in flight. */
-  #mustShrink = false;
-  #isCarrying = false;
-  #failed = false;
-  #closed: (() => void) | null = null;
+  #state: WriterState = "idle";
+  /** Set in the state `awaitingSpace`. */
   #retryTimer: TimerHandle | null = null;
+  #progressedAt: Micros = 0;
+  /** True if a shrink is queued, ahead of the batches. */
+  #mustShrink = false;
+  /** Null until `close` is called. */
+  #onClosed: (() => void) | null = null;
+  readonly #carryForward: CarryForward;
   readonly #spare: SpareSegment;
   /** Serializes preparing the spare segment and starting a segment, which use the same temporary name. */
   readonly #segmentWork = new OneByOne();
@@ -119,7 +135,7 @@ export class WriteAheadLog {
     this.#options = options;
     this.#disk = options.disk;
     this.#spare = new SpareSegment(options.disk, options.clock, () => {
-      if (this.#isAwaitingSegment) this.#progressedAt = options.clock.now();
+      if (this.#state === "awaitingSegment") this.#progressedAt = options.clock.now();
     });
     this.#full = new FullSegments(
       options.disk,
@@ -127,6 +143,13 @@ export class WriteAheadLog {
       ({ path, size }) => this.#spare.reuse(path, size <= Math.max(SMALL_BYTES, this.#nextSize)),
       (group, segment) => this.#needs(group, segment),
     );
+    this.#carryForward = new CarryForward(options, {
+      bytes: () => this.#bytes,
+      isClosing: () => this.#isClosing,
+      stopped: (group) => this.#stopped(group),
+      segmentsOf: (needing) => this.#full.all.filter((segment) => needing.some((group) => this.#needs(group, segment))),
+      enqueue: (group, batch) => void this.#queue.push(this.#ownWrite(group, batch)),
+    });
     this.#nextId = id;
     this.#sequence = sequence;
     this.#checksum = checksum;
@@ -214,14 +237,37 @@ export class WriteAheadLog {
 
   // ---- Writing ----
 
+  get #isInFlight(): boolean {
+    return this.#state !== "idle" && this.#state !== "failed";
+  }
+
+  #enter(state: WriterState): void {
+    if (this.#state !== "failed") this.#state = state;
+  }
+
+  /**
+   * Recovery treats damage in any batch but the last as corruption, so two unsynced batches would turn a crash into a damaged log.
+   * A violation fails the log and returns false, because an exception in a disk callback would crash the process.
+   */
+  #beginWrite(): boolean {
+    try {
+      invariant(this.#state === "idle", "one log write is in flight", this.#state);
+    } catch (violation) {
+      this.#fail(asDiskError(asError(violation)));
+      return false;
+    }
+    this.#enter("writing");
+    return true;
+  }
+
   #pump(): void {
-    if (this.#busy || this.#failed || this.#closed !== null) return;
+    if (this.#state !== "idle" || this.#isClosing) return;
     if (this.#mustShrink) return this.#shrink();
     if (this.#queue.length > 0) this.#write(this.#takeBatch());
   }
 
   #write(taken: readonly Waiting[]): void {
-    this.#busy = true;
+    if (!this.#beginWrite()) return;
     this.#writing = taken;
     const needed = batchBytes(taken);
     const active = this.#active;
@@ -334,7 +380,7 @@ export class WriteAheadLog {
   #finished(taken: readonly Waiting[], segment: number): void {
     if (this.#queue.length > 0) this.#progressedAt = this.#options.clock.now();
     this.#writing = [];
-    this.#busy = false;
+    this.#enter("idle");
     // Start the next write before reporting this one, so that the disk does not wait for the handlers.
     this.#pump();
     const newest = new Map<number, number>();
@@ -358,24 +404,24 @@ export class WriteAheadLog {
   }
 
   #fail(error: DiskError): void {
-    if (this.#failed) return;
-    this.#failed = true;
-    this.#busy = false;
+    if (this.#state === "failed") return;
+    this.#enter("failed");
     this.#stopRetrying();
     for (const { handler } of this.#groups.values()) handler?.onError(error, true);
     this.#settleClosing();
   }
 
   /** Retries the write if it failed only for lack of space (rule: no space is not a failure). */
-  #notWritten(error: Error | null, again: () => void): void {
-    if (!(error instanceof DiskError))
-      return this.#fail(new DiskError("OTHER", "write", LOG_FOLDER, error?.message ?? "unknown"));
+  #notWritten(cause: Error | null, again: () => void): void {
+    const error = asDiskError(cause);
     if (error.code !== "ENOSPC") return this.#fail(error);
     for (const { handler } of this.#groups.values()) handler?.onError(error, false);
-    if (this.#closed !== null) return this.#fail(error);
+    if (this.#isClosing) return this.#fail(error);
     const { clock } = this.#options;
+    this.#enter("awaitingSpace");
     this.#retryTimer = clock.setTimer(clock.now() + RETRY_MICROS, () => {
       this.#retryTimer = null;
+      this.#enter("writing");
       again();
     });
   }
@@ -388,12 +434,12 @@ export class WriteAheadLog {
   // ---- Segments ----
 
   #switchSegment(needed: number, then: () => void, size = this.#nextSize): void {
-    this.#isAwaitingSegment = true;
+    this.#enter("awaitingSegment");
     this.#spare.hurry();
     this.#segmentWork.run(
       () => this.#beginSegment(needed, [], size),
       (error) => {
-        this.#isAwaitingSegment = false;
+        this.#enter("writing");
         if (error !== null) return this.#notWritten(error, () => this.#switchSegment(needed, then, size));
         this.#progressedAt = this.#options.clock.now();
         then();
@@ -404,7 +450,7 @@ export class WriteAheadLog {
 
   /** Writes go on in the active segment until the next one is ready. If the disk has no room for it, the log does not shrink. */
   #prepareToShrink(): void {
-    if (this.#failed || this.#closed !== null) return;
+    if (this.#state === "failed" || this.#isClosing) return;
     const spare = this.#spare;
     const size = this.#shrunkSize;
     spare.hurry();
@@ -427,8 +473,7 @@ export class WriteAheadLog {
   /** Only a segment header records the released positions, so a log that is no longer written would never act on them. */
   #shrink(): void {
     this.#mustShrink = false;
-    this.#busy = true;
-    this.#switchSegment(0, () => this.#finished([], this.#nextId), this.#shrunkSize);
+    if (this.#beginWrite()) this.#switchSegment(0, () => this.#finished([], this.#nextId), this.#shrunkSize);
   }
 
   #inBatches(writes: readonly GroupWrite[]): readonly (readonly GroupWrite[])[] {
@@ -503,7 +548,7 @@ export class WriteAheadLog {
 
   /** Prepares the next segment before the current one is full. */
   #prepare(): void {
-    if (this.#segmentWork.isBusy || this.#failed || this.#closed !== null) return;
+    if (this.#segmentWork.isBusy || this.#state === "failed" || this.#isClosing) return;
     this.#segmentWork.run(
       () => this.#spare.prepare(this.#nextSize),
       () => undefined,
@@ -512,47 +557,14 @@ export class WriteAheadLog {
 
   #purge(): void {
     this.#full.purge(
-      () => this.#closed !== null,
+      () => this.#isClosing,
       () => {
         this.#settleClosing();
-        if (this.#closed !== null) return;
+        if (this.#isClosing) return;
         const pinning = this.#full.pinning();
         for (const group of pinning) this.#groups.get(group)?.handler?.onPinning?.();
-        this.#carryForward(pinning);
+        this.#carryForward.start(pinning, () => (this.#isClosing ? this.#settleClosing() : this.#pump()));
         for (const { handler } of this.#groups.values()) handler?.onSegment?.();
-      },
-    );
-  }
-
-  /** Rewrites the entries of those groups that have stopped, for example because their state machines have failed. */
-  #carryForward(pinning: readonly number[]): void {
-    const groups = new Map<number, GroupBounds>();
-    for (const group of pinning) {
-      const state = this.#stopped(group);
-      // An error may pass, so the read is repeated whenever the log has doubled.
-      if (state !== null && this.#bytes >= 2 * state.unreadableAt) groups.set(group, recordedBounds(state));
-    }
-    if (groups.size === 0 || this.#isCarrying) return;
-    this.#isCarrying = true;
-    const { clock, onPinned } = this.#options;
-    const segments = this.#full.all.filter((segment) => [...groups.keys()].some((group) => this.#needs(group, segment)));
-    const rest = (): Task<void> =>
-      perform((done) => clock.setImmediate(() => done(this.#closed === null ? null : new Error("the log was closed"))));
-    runTask(
-      () => readBack(this.#disk, segments, groups, rest),
-      (error, read) => {
-        this.#isCarrying = false;
-        if (this.#closed !== null) return this.#settleClosing();
-        for (const [group, { hardState, start }] of groups) {
-          const state = this.#stopped(group);
-          // Every write replaces the hard state, so this skips a group that has run in the meantime.
-          if (state?.hardState !== hardState) continue;
-          const entries = read?.get(group) ?? null;
-          state.unreadableAt = entries === null ? this.#bytes : 0;
-          if (entries === null) onPinned?.(group, this.#bytes, error?.message ?? "some of them were lost earlier");
-          else this.#queue.push(this.#ownWrite(group, { hardState, logStart: { position: start, keepSuffix: false }, entries }));
-        }
-        this.#pump();
       },
     );
   }
@@ -577,21 +589,24 @@ export class WriteAheadLog {
 
   // ---- Closing ----
 
+  get #isClosing(): boolean {
+    return this.#onClosed !== null;
+  }
+
   /** Waits for the write in flight without reporting it, stores the final commit indexes, and closes the files. */
   close(done: () => void): void {
     for (const state of this.#groups.values()) state.handler = null;
-    if (this.#retryTimer !== null) {
+    if (this.#state === "awaitingSpace") {
       this.#stopRetrying();
-      this.#busy = false;
       // No batch may follow the one that was not written.
-      this.#failed = true;
+      this.#enter("failed");
     }
-    this.#closed = done;
+    this.#onClosed = done;
     this.#settleClosing();
   }
 
   #finalCommits(): readonly Waiting[] {
-    if (this.#failed || this.#active === null) return [];
+    if (this.#state === "failed" || this.#active === null) return [];
     const writes = [...this.#groups].flatMap(([group, { hardState, finalCommit: commitIndex }]) =>
       commitIndex > hardState.commitIndex && hardState.recovering !== true
         ? this.#ownWrite(group, { hardState: { ...hardState, commitIndex }, logStart: null, entries: [] })
@@ -601,11 +616,11 @@ export class WriteAheadLog {
   }
 
   #settleClosing(): void {
-    const done = this.#closed;
-    if (done === null || this.#busy || this.#full.isBusy || this.#isCarrying) return;
+    const done = this.#onClosed;
+    if (done === null || this.#isInFlight || this.#full.isBusy || this.#carryForward.isReading) return;
     const commits = this.#finalCommits();
     if (commits.length > 0) return this.#write(commits);
-    this.#closed = () => undefined;
+    this.#onClosed = () => undefined;
     const active = this.#active;
     const spare = this.#spare;
     spare.stop();
@@ -619,4 +634,8 @@ export class WriteAheadLog {
       () => done(),
     );
   }
+}
+
+function asDiskError(error: Error | null): DiskError {
+  return error instanceof DiskError ? error : new DiskError("OTHER", "write", LOG_FOLDER, error?.message ?? "unknown");
 }
