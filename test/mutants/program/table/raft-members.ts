@@ -104,7 +104,7 @@ export const MEMBERS: readonly Mutant[] = [
       replace: 'if (id === "") this.#wereMembers.delete(id);\n    this.#identify();',
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/process-resources.ts", "runtime/strangers", [
+  ...bugsIn("packages/raft/src/runtime/process/cluster-bootstrap.ts", "runtime/strangers", [
     {
       id: "MB41",
       title: "a sole initial member that was wiped and partly readmitted bootstraps a cluster of its own",

@@ -156,7 +156,7 @@ export class GroupHost<Machine extends StateMachine> {
     for (const { group, settle } of [...this.#waiting]) if (group === hosted.record.group) settleOpened(hosted, settle);
   }
 
-  // ---- Following the list ----
+  // ---- Reconciling with the group list ----
 
   /** Reconciles the local groups with the group list, regardless of which process changed it. */
   #follow(): void {

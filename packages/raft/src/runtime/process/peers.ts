@@ -89,7 +89,7 @@ export class Peers {
     if (this.#pruning !== null) this.#clock.clearTimer(this.#pruning);
   }
 
-  // ---- Whom to dial ----
+  // ---- Selecting peers ----
 
   /** Sets the members that a group needs. `extra` lists other addresses to try, and is empty while the group knows a leader. */
   setNeeded(group: number, members: readonly MemberRecord[], extra: readonly PeerAddress[] = []): void {

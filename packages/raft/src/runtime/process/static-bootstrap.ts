@@ -1,5 +1,5 @@
 /**
- * Cluster bootstrap. Each initial member (*initial member*) durably records the first incarnation that it sees for every other initial member's
+ * Cluster bootstrap. Each initial member durably records the first incarnation that it sees for every other initial member's
  * name. It participates only once all initial members have reported identical records, which become configuration 0. All initial members must
  * therefore be up at the same time once, and an initial member that loses its disk can never rejoin unnoticed under its old name.
  *
