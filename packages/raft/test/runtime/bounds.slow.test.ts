@@ -4,7 +4,7 @@ import type { AppendEntries, Entry } from "../../src/core/index.js";
 import type { Raft } from "../../src/core/raft.js";
 import { checkNodeOptions } from "../../src/runtime/api/options.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";
-import { compactionPoint, patientCompactionPoint } from "../../src/runtime/group/snapshots/trailing.js";
+import { compactionPoint, compactionPointForFollowers } from "../../src/runtime/group/snapshots/follower-retention.js";
 import { NodeHost, type RaftError } from "../../src/runtime/index.js";
 import { Registers, Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "../../src/sim/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";
@@ -46,7 +46,7 @@ test("the log is retained longer for a connected follower that needs it, but not
       bytesAt: () => bytes,
       progress: new Map([["b", follower]]),
     };
-    return patientCompactionPoint(raft as unknown as Raft, 1000, limits, 100_000, stateBytes);
+    return compactionPointForFollowers(raft as unknown as Raft, 1000, limits, 100_000, stateBytes);
   };
   expect(at({ matchIndex: 1000 })).toBe(990);
   expect(at({ matchIndex: 900 })).toBe(900);

@@ -114,7 +114,7 @@ describe("a violation stops the node, and is reported as an event", () => {
 
   test("before entries that no snapshot covers are released", () => {
     const { running, expectStopped } = start();
-    running.snapshots.freeing.release({ index: running.raft.lastApplied, term: running.raft.currentTerm });
+    running.snapshots.compaction.release({ index: running.raft.lastApplied, term: running.raft.currentTerm });
     expectStopped("released <= snapshot");
   });
 });

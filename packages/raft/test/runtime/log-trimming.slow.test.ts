@@ -91,14 +91,14 @@ test("a state that has shrunk frees its snapshots on request, even if one is bei
   commit(world, world.lead(), 1);
   const { snapshots } = world.node("a").host.running ?? expect.unreachable();
   snapshots.take();
-  snapshots.trimming.request(stateBytes / 2 + 1000);
+  snapshots.earlySnapshots.request(stateBytes / 2 + 1000);
   world.run(5000);
   expect(snapshotsTaken(world, "a")).toBe(1);
   commit(world, "a", 1);
   snapshots.take();
   stateBytes = 1;
   commit(world, "a", 1);
-  snapshots.trimming.request(stateBytes);
+  snapshots.earlySnapshots.request(stateBytes);
   world.run(5000);
   expect(bytesOnDisk(world, "a")).toBeLessThan(5 * MEBIBYTE);
   expect(world.node("a").virtualDisk.paths.filter((path) => path.endsWith(".snapshot"))).toHaveLength(2);

@@ -99,7 +99,7 @@ export const FILES: readonly Mutant[] = [
       caughtBy: { file: "runtime/log/snapshot-store" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/snapshots/log-freeing.ts", "runtime/node", [
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/log-compaction.ts", "runtime/node", [
     {
       id: "FI09",
       title: "the log is compacted up to the newest snapshot, which makes the older snapshot useless as a fallback",

@@ -186,7 +186,7 @@ export const FLOW: readonly Mutant[] = [
       replace: "0",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/snapshots/trailing.ts", "sim/slow/seeds", [
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/follower-retention.ts", "sim/slow/seeds", [
     {
       id: "FL31",
       title: "the log is compacted while a follower receives a snapshot",

@@ -128,7 +128,7 @@ export const SNAPSHOT: readonly Mutant[] = [
       caughtBy: { file: "runtime/apply-in-steps" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/snapshots/log-freeing.ts", "runtime/durable", [
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/log-compaction.ts", "runtime/durable", [
     {
       id: "SN49",
       title: "the log on disk is compacted up to a received snapshot before its conflicting entries are removed",

@@ -164,7 +164,7 @@ export function logWarning(node: object, message: string): boolean {
  * the background.
  */
 export function reclaimSpace(node: RaftNode<StateMachine>, stateBytes: number): void {
-  GROUPS.get(node)?.running?.snapshots.trimming.request(stateBytes);
+  GROUPS.get(node)?.running?.snapshots.earlySnapshots.request(stateBytes);
 }
 
 function converted<Options extends object>(node: Group, call: keyof typeof NODE_CALL_OPTIONS, options: Options): Options {

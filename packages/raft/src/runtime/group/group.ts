@@ -44,17 +44,6 @@ const FINAL_HEARTBEATS = 3;
 const MAX_OBSTACLES = 8;
 /** The log counts as stalled when a write has waited this long, or for an election timeout if that is longer. */
 const MIN_STALL_MS = 2000;
-/** Events that change which peers the node must connect to. */
-const REACHES_OTHERS: ReadonlySet<NodeEvent["type"]> = new Set([
-  "configurationChanged",
-  "configurationCommitted",
-  "farewellEnded",
-  "roleChanged",
-]);
-/** Events that may complete a membership change, or make its next step due. */
-const CONCERNS_MEMBERS: ReadonlySet<NodeEvent["type"]> = new Set([...REACHES_OTHERS, "leaderChanged", "catchUpRound"]);
-/** Events after which a hazard may have to be reported or withdrawn. */
-const CONCERNS_HAZARDS: ReadonlySet<NodeEvent["type"]> = new Set(["leaderChanged", "configurationChanged", "snapshotRestored"]);
 
 /** The process that hosts a group. Only the group itself may ask it to begin or end the group. */
 export interface GroupProcess extends ProcessServices {
@@ -308,7 +297,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       this.#earlyNotes.set(hello.name, { from: memberOf(hello), note: payload.peerLog });
   }
 
-  // ---- Looking ----
+  // ---- Status ----
 
   openBackup(takenAt: string, opened: (error: Error | null, source: BackupSource | null) => void, isLocal = false): void {
     openBackup(this, takenAt, opened, isLocal);
@@ -365,6 +354,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return started?.driver.outOfSpace ?? this.stall ?? this.executor?.refusal ?? this.#obstacles.at(-1) ?? recovering;
   }
 
+  // ---- Events ----
+
   warning(message: string): void {
     this.publish({ type: "warning", message });
   }
@@ -379,30 +370,72 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.warning(recovering);
   }
 
+  /** Reports an event to the status, the metrics and the listeners. It starts no work. */
   publish(event: NodeEvent): void {
-    const started = this.#started;
     if (event.type === "warning" && this.leader() === null)
       this.#obstacles = [...this.#obstacles.filter((each) => each !== event.message), event.message].slice(-MAX_OBSTACLES);
     if (event.type === "leaderChanged" && event.leader !== null) this.#obstacles = [];
-    if (event.type === "recoveryWaits") this.#reportRecovery();
-    if (event.type === "configurationCommitted") started?.notes.notifyNonMembers();
-    if (REACHES_OTHERS.has(event.type)) started?.notes.updatePeers();
     this.counts.add(event);
     this.onEvent?.(event);
     this.events.publish(event);
-    started?.notes.divergence.happened(event);
-    if (event.type === "leaderChanged") {
-      started?.search.leaderChanged();
-      started?.membership.leaderLost();
+  }
+
+  /** Publishes an event of the core, or the restore of a snapshot, and starts the work that follows from it. */
+  handleEvent(event: NodeEvent): void {
+    const started = this.#started;
+    if (started === null) return this.publish(event);
+    this.#prepareFor(event, started);
+    this.publish(event);
+    this.#reactTo(event, started);
+  }
+
+  /** Updates the warnings and the peers, which a listener may read from the status as soon as it sees the event. */
+  #prepareFor(event: NodeEvent, { notes }: StartedGroup<Machine>): void {
+    switch (event.type) {
+      case "recoveryWaits":
+        return this.#reportRecovery();
+      case "configurationCommitted":
+        notes.notifyNonMembers();
+        return notes.updatePeers();
+      case "configurationChanged":
+      case "farewellEnded":
+      case "roleChanged":
+        return notes.updatePeers();
+      default:
     }
-    if (event.type === "memberRemoved") this.leave(event.index);
-    if (event.type === "snapshotRestored") started?.notes.snapshotRestored();
-    if (event.type === "diskWentBack") this.#renumber();
-    if (CONCERNS_MEMBERS.has(event.type)) started?.membership.consider();
-    if (event.type === "commitAdvanced") started?.membership.committed();
-    if (event.type === "configurationCommitted") started?.removal.note();
-    if (event.type === "configurationCommitted") this.#placement?.membersChanged();
-    if (CONCERNS_HAZARDS.has(event.type)) this.hazards.update();
+  }
+
+  /** Reactions can publish further events, so they run after the listeners have seen their cause. */
+  #reactTo(event: NodeEvent, { notes, search, membership, removal }: StartedGroup<Machine>): void {
+    notes.divergence.happened(event);
+    switch (event.type) {
+      case "commitAdvanced":
+        return membership.committed();
+      case "leaderChanged":
+        search.leaderChanged();
+        membership.leaderLost();
+        membership.consider();
+        return this.hazards.update();
+      case "configurationChanged":
+        membership.consider();
+        return this.hazards.update();
+      case "configurationCommitted":
+        membership.consider();
+        removal.note();
+        return this.#placement?.membersChanged();
+      case "catchUpRound":
+      case "farewellEnded":
+      case "roleChanged":
+        return membership.consider();
+      case "snapshotRestored":
+        notes.snapshotRestored();
+        return this.hazards.update();
+      case "memberRemoved":
+        return this.leave(event.index);
+      case "diskWentBack":
+        return this.#renumber();
+      default:
+    }
   }
 
   /**
@@ -416,7 +449,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     });
   }
 
-  // ---- Ending ----
+  // ---- Stopping ----
 
   /**
    * Reports this node's removal, and stops it after a short delay. Closing a connection that has unread data resets it, which

@@ -137,7 +137,7 @@ test("an on-disk group syncs early, and keeps its trailing entries", () => {
 test("an on-disk group releases the entries that it has compacted while its log was being rewritten", () => {
   const { world, write } = hosts(["a"], { stateMachine: () => new OnDisk(), trailingEntries: 0 });
   const groups = GROUPS.map((group) => world.node("a", group).running ?? expect.unreachable());
-  const unreleasedBytes = (): number => groups.reduce((sum, { snapshots }) => sum + snapshots.freeing.unreleasedBytes, 0);
+  const unreleasedBytes = (): number => groups.reduce((sum, { snapshots }) => sum + snapshots.compaction.unreleasedBytes, 0);
   const rewrites = groups.map(({ raft }) => vi.spyOn(raft, "isLogStartDurable", "get").mockReturnValue(false));
   write(20);
   expect(unreleasedBytes()).toBeGreaterThan(BUDGET);

@@ -320,7 +320,7 @@ export class MembershipWork {
     for (const { onProgress } of this.#pending) onProgress?.(progress);
   }
 
-  // ---- Ending ----
+  // ---- Stopping ----
 
   #finish(pending: Pending, error: RaftError | null, result: MembershipResult | null = null): void {
     if (!this.#pending.delete(pending)) return;

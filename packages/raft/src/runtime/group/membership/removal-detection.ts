@@ -17,7 +17,7 @@ export class RemovalDetection {
   readonly #group: Context;
   readonly #raft: Raft;
   readonly #storage: NodeStorage;
-  #takenInAt: Index | null;
+  #admittedAt: Index | null;
   /** The last node whose report was disregarded. A node repeats its report with every pre-vote. */
   #disregarded: MemberId | null = null;
 
@@ -26,13 +26,13 @@ export class RemovalDetection {
     this.#raft = raft;
     this.#storage = storage;
     // With multiple groups, a removed member may rejoin under its old ID (group.ts), so there is nothing to record.
-    this.#takenInAt = group.mayReturn ? null : storage.takenInAt;
+    this.#admittedAt = group.mayReturn ? null : storage.takenInAt;
     this.note();
   }
 
   /** The index of a committed configuration that listed this node, even if it has been compacted. Null if there was none. */
   get memberAt(): Index | null {
-    const known = this.#raft.memberAt ?? this.#takenInAt;
+    const known = this.#raft.memberAt ?? this.#admittedAt;
     if (known !== null) return known;
     // Initial members belong to the configuration at index 0.
     return this.#group.hostProcess.isInitialMember && this.#raft.currentTerm > 0 ? 0 : null;
@@ -46,11 +46,11 @@ export class RemovalDetection {
   note(): void {
     const { mayReturn, hostProcess } = this.#group;
     const index = this.#raft.memberAt;
-    if (mayReturn || this.#takenInAt !== null || hostProcess.isInitialMember || index === null) return;
-    this.#takenInAt = index;
+    if (mayReturn || this.#admittedAt !== null || hostProcess.isInitialMember || index === null) return;
+    this.#admittedAt = index;
     // A full disk is not fatal here. The write is retried with the next configuration, or at the next startup.
     this.#storage.recordTakenIn(index, (error) => {
-      if (error !== null) this.#takenInAt = null;
+      if (error !== null) this.#admittedAt = null;
     });
   }
 

@@ -11,7 +11,7 @@
 import type { Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";
 import type { Clock, TimerHandle } from "../../ports.js";
-import { asksForLongLog } from "./trailing.js";
+import { asksForLongLog } from "./follower-retention.js";
 
 const REVIEW_MICROS: Micros = 50_000;
 /** Each reduction holds descriptors, and its syncs compete with those of the log. */

@@ -5,10 +5,14 @@
  * or to send to a follower that has restarted. The size of an on-disk state is unknown, so it keeps all its trailing entries.
  */
 import type { Index, Micros } from "../../../core/types.js";
+import { compactionPoint, ENTRY_OVERHEAD_BYTES, logFootprint, neededByConnected, startOfLast } from "./follower-retention.js";
 import type { LogBudgets, LogHolder } from "./log-budget.js";
+import type { LogCompaction } from "./log-compaction.js";
+import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
-import type { SnapshotWork } from "./snapshot-work.js";
-import { compactionPoint, ENTRY_OVERHEAD_BYTES, logFootprint, neededByConnected, startOfLast } from "./trailing.js";
+
+type Parts = Pick<SnapshotParts, "driver" | "files" | "group" | "peers" | "raft" | "runner">;
+type Work = Pick<Snapshotter, "isStopped" | "observe" | "sync" | "take">;
 
 /** The part of its log that a group keeps in any case, for a follower that lags under the next leader. */
 const KEPT_SHARE = 1 / 8;
@@ -16,17 +20,21 @@ const KEPT_SHARE = 1 / 8;
 const RETRY_MICROS: Micros = 10_000_000;
 
 export class LogShare {
-  readonly #work: SnapshotWork;
+  readonly #parts: Parts;
+  readonly #work: Work;
+  readonly #compaction: LogCompaction;
   readonly #budgets: LogBudgets;
   readonly #inMemory: LogHolder = { excess: () => this.#excessInMemory, reduce: (done) => this.#reduceInMemory(done) };
   readonly #onDisk: LogHolder = {
-    excess: () => Math.max(0, this.#work.freeing.unreleasedBytes - this.#snapshotBytes),
-    reduce: (done) => this.#mayStart && this.#work.freeing.releaseCompacted(this.#ending(done)),
+    excess: () => Math.max(0, this.#compaction.unreleasedBytes - this.#snapshotBytes),
+    reduce: (done) => this.#mayStart && this.#compaction.releaseCompacted(this.#ending(done)),
   };
   #retryAt: Micros = 0;
 
-  constructor(work: SnapshotWork, budgets: LogBudgets) {
+  constructor(parts: Parts, work: Work, compaction: LogCompaction, budgets: LogBudgets) {
+    this.#parts = parts;
     this.#work = work;
+    this.#compaction = compaction;
     this.#budgets = budgets;
   }
 
@@ -47,18 +55,18 @@ export class LogShare {
   }
 
   get #snapshotBytes(): number {
-    const { raft, files } = this.#work.parts;
+    const { raft, files } = this.#parts;
     return files.bytesOf(positionOf(raft.snapshot));
   }
 
   get #excessInMemory(): number {
-    const { raft, runner } = this.#work.parts;
+    const { raft, runner } = this.#parts;
     if (runner.durable !== null) return runner.bytesSinceSnapshot + runner.entriesSinceSnapshot * ENTRY_OVERHEAD_BYTES;
     return Math.max(0, logFootprint(raft) - this.#snapshotBytes);
   }
 
   get #mayStart(): boolean {
-    const { group, runner } = this.#work.parts;
+    const { group, runner } = this.#parts;
     const { writing, isSyncing, isSending, isMigrating } = this.#work.observe();
     const isBusy = writing !== null || isSyncing || isSending || isMigrating || runner.isBusy || runner.isRestoring;
     return !isBusy && group.clock.now() >= this.#retryAt;
@@ -66,7 +74,7 @@ export class LogShare {
 
   #ending(done: () => void): (hasFailed: boolean) => void {
     return (hasFailed) => {
-      if (hasFailed) this.#retryAt = this.#work.parts.group.clock.now() + RETRY_MICROS;
+      if (hasFailed) this.#retryAt = this.#parts.group.clock.now() + RETRY_MICROS;
       done();
     };
   }
@@ -74,7 +82,7 @@ export class LogShare {
   /** Gives up the oldest entries, after taking a snapshot if the last one does not cover them. */
   #reduceInMemory(done: () => void): boolean {
     const work = this.#work;
-    const { group, raft, runner } = work.parts;
+    const { group, raft, runner } = this.#parts;
     if (!this.#mayStart) return false;
     const covered = raft.snapshot.lastIncludedIndex;
     // A snapshot is followed by the usual compaction, which must not overtake a follower either.
@@ -96,17 +104,17 @@ export class LogShare {
 
   /** Compacts as far as the snapshot allows, and returns the index up to which the entries are dispensable. */
   #compact(keptBytes: number): Index {
-    const { raft, driver } = this.#work.parts;
+    const { raft, driver } = this.#parts;
     const [start, needed] = [raft.logStart.index, this.#neededIndex];
     if (needed <= start) return start;
     const index = Math.min(needed, startOfLast(raft, raft.lastApplied, Math.max(keptBytes, this.#snapshotBytes), start));
     if (Math.min(index, raft.snapshot.lastIncludedIndex) > start)
-      driver.feed((_core, now) => this.#work.freeing.forget(now, index));
+      driver.feed((_core, now) => this.#compaction.forget(now, index));
     return index;
   }
 
   get #neededIndex(): Index {
-    const { group, raft, peers } = this.#work.parts;
+    const { group, raft, peers } = this.#parts;
     return neededByConnected(raft, group.options, group.clock.now(), (id) => peers.reaches(id));
   }
 }

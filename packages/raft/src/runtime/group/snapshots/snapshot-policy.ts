@@ -19,7 +19,7 @@
  */
 import type { Entry, Index, Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";
-import { MAX_WAITS } from "./trailing.js";
+import { MAX_WAITS } from "./follower-retention.js";
 
 const MEBIBYTE = 1024 * 1024;
 /** Snapshots below this size are cheap enough to write at any frequency. */

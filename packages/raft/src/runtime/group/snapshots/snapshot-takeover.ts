@@ -11,10 +11,20 @@ import type { LogPosition } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { runTask } from "../../task.js";
 import { causeOf } from "../machine/user-code.js";
+import type { LogCompaction } from "./log-compaction.js";
 import { type Restored, restoreFrom, TentativeRestore } from "./restore.js";
+import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
 import type { SnapshotReceiving } from "./snapshot-store.js";
-import type { SnapshotWork, Takeover } from "./snapshot-work.js";
+
+type Parts = Pick<SnapshotParts, "driver" | "files" | "group" | "peers" | "proposals" | "raft" | "runner" | "suspendCampaigns">;
+type Work = Pick<Snapshotter, "inTurn" | "isStopped" | "orFail" | "releaseState" | "resume" | "whenIdle">;
+
+export interface Takeover {
+  writeChunk(request: SnapshotWriteRequest): void;
+  /** Discards the partially received snapshot. */
+  dropPartial(): void;
+}
 
 /** A snapshot that is being received from the leader. */
 interface Receiving {
@@ -30,8 +40,8 @@ interface Received {
   readonly early: TentativeRestore<StateMachine>;
 }
 
-export function createTakeover(work: SnapshotWork): Takeover {
-  const { group, raft, driver, runner, files, peers } = work.parts;
+export function createTakeover(parts: Parts, work: Work, compaction: LogCompaction): Takeover {
+  const { group, raft, driver, runner, files, peers } = parts;
   let receiving: Receiving | null = null;
   let restoring = false;
   /** The newest snapshot received during a restore. It is restored next. */
@@ -71,7 +81,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
       release();
       restoring = false;
       runner.isRestoring = false;
-      work.freeing.afterFile();
+      compaction.afterFile();
       const next = follows;
       follows = null;
       if (next !== null) putInPlace(next);
@@ -86,7 +96,7 @@ export function createTakeover(work: SnapshotWork): Takeover {
       return ended();
     }
     runner.isRestoring = true;
-    restore(work, received, ended);
+    restore(parts, work, received, ended);
   }
 
   /** A new instance that can be discarded. Null for an on-disk state machine, or if the factory always returns the same. */
@@ -126,8 +136,8 @@ export function createTakeover(work: SnapshotWork): Takeover {
 }
 
 /** Restores a verified, durable snapshot. Calls `ended` unless the node stops. */
-function restore(work: SnapshotWork, received: Received, ended: () => void): void {
-  const { group, driver, runner, files, proposals, suspendCampaigns } = work.parts;
+function restore(parts: Parts, work: Work, received: Received, ended: () => void): void {
+  const { group, driver, runner, files, proposals, suspendCampaigns } = parts;
   const { heap } = group.hostProcess;
   const { metadata } = received;
   const position = positionOf(metadata);
@@ -176,7 +186,7 @@ function restore(work: SnapshotWork, received: Received, ended: () => void): voi
         runner.replaceDurable(metadata, sessions, lastChunk);
       }
       proposals.skippedTo(position.index);
-      group.publish({ type: "snapshotRestored", lastIncludedIndex: position.index });
+      group.handleEvent({ type: "snapshotRestored", lastIncludedIndex: position.index });
       work.resume();
     }, what);
     if (!work.isStopped) ended();

@@ -1,67 +1,42 @@
 /**
  * Carries out the decisions of snapshot-policy.ts while the node keeps serving, and reads snapshots for followers.
- * snapshot-takeover.ts installs those received from the leader. Long work is split into one chunk per turn, so that a snapshot never
- * triggers an election.
+ * Long work is split into one chunk per turn, so that a snapshot never triggers an election.
  *
  * To take a snapshot (dissertation section 5.1), the node captures the state in one turn, along with its index, term and
  * configuration. The chunks are written while the state machine continues. Only once the file is durable and verified does
- * log-freeing.ts compact the log.
+ * log-compaction.ts compact the log, except for the entries that follower-retention.ts keeps.
+ *
+ * Three other helpers also lead to a compaction:
+ * - snapshot-takeover.ts installs a snapshot from the leader.
+ * - early-snapshots.ts asks for a snapshot when the log on disk is much larger than the state.
+ * - log-share.ts asks for a snapshot when the groups of a host exceed their shared budget.
  */
 import { invariant } from "../../../core/invariants.js";
 import type { SnapshotMetadata, SnapshotReadRequest, SnapshotWriteRequest } from "../../../core/output.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, LogPosition, Micros, Term } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
-import type { StateMachine } from "../../api/state-machine.js";
-import type { GroupLog } from "../../log/group-log.js";
 import { Pace } from "../../pace.js";
 import { asError } from "../../task.js";
-import type { GroupContext, GroupPeers } from "../context.js";
-import type { Driver } from "../driver.js";
-import type { MachineRunner } from "../machine/machine-runner.js";
 import { causeOf } from "../machine/user-code.js";
-import type { Proposals } from "../proposals/proposals.js";
-import { LogFreeing } from "./log-freeing.js";
+import { EarlySnapshots } from "./early-snapshots.js";
+import { LogCompaction } from "./log-compaction.js";
 import { LogShare } from "./log-share.js";
-import { LogTrimming } from "./log-trimming.js";
 import { type ReadChunk, readingAhead } from "./read-ahead.js";
+import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
 import { countUntilDue, decide, decideRequest, isThrottled, mustCompactToBarrier, type Observation } from "./snapshot-policy.js";
-import type { SnapshotStore } from "./snapshot-store.js";
-import { createTakeover } from "./snapshot-takeover.js";
+import { createTakeover, type Takeover } from "./snapshot-takeover.js";
 import { SnapshotWriter } from "./snapshot-writer.js";
-
-export interface SnapshotParts {
-  readonly group: Pick<
-    GroupContext<StateMachine>,
-    "clock" | "fail" | "hostProcess" | "newMachine" | "options" | "publish" | "warning"
-  >;
-  readonly proposals: Pick<Proposals, "skippedTo">;
-  readonly raft: Raft;
-  readonly driver: Pick<Driver, "stateReplaced" | "feed">;
-  readonly runner: MachineRunner<StateMachine>;
-  /** @deprecated Use `runner`. */
-  readonly host: MachineRunner<StateMachine>;
-  readonly files: SnapshotStore;
-  readonly log: GroupLog;
-  readonly peers: Pick<GroupPeers, "free" | "reaches">;
-  readonly suspendCampaigns: (isSuspended: boolean) => void;
-}
-
-export interface Takeover {
-  writeChunk(request: SnapshotWriteRequest): void;
-  /** Discards the partially received snapshot. */
-  dropPartial(): void;
-}
 
 class StateDropped extends Error {}
 
-export class SnapshotWork {
+export class SnapshotWork implements Snapshotter {
   readonly parts: SnapshotParts;
   readonly pace: Pace;
-  readonly freeing: LogFreeing;
+  readonly compaction: LogCompaction;
   readonly share: LogShare | null;
-  readonly trimming: { review(): void; request(stateBytes: number): void; stop(): void };
+  readonly earlySnapshots: EarlySnapshots;
   readonly takeover: Takeover;
   readonly #read: ReadChunk;
   /** Work that waits for the state machine to finish a partly applied batch, or to be restored. */
@@ -76,11 +51,11 @@ export class SnapshotWork {
     const { group, raft, files } = parts;
     this.parts = parts;
     this.pace = new Pace(group.clock, 3, () => !isThrottled(group.options, this.observe()));
-    this.freeing = new LogFreeing(this);
+    this.compaction = new LogCompaction(parts, this, () => this.share?.report());
     const { logBudgets } = group.hostProcess;
-    this.share = logBudgets === null ? null : new LogShare(this, logBudgets);
-    this.trimming = new LogTrimming(this);
-    this.takeover = createTakeover(this);
+    this.share = logBudgets === null ? null : new LogShare(parts, this, this.compaction, logBudgets);
+    this.earlySnapshots = new EarlySnapshots(parts, this, this.compaction);
+    this.takeover = createTakeover(parts, this, this.compaction);
     this.#read = readingAhead(
       (at, done) => (this.isStopped ? done(null, false) : files.read(positionOf(at), at.offset, at.maxBytes, done)),
       (follower) => raft.progress.get(follower)?.state === "snapshot",
@@ -179,10 +154,10 @@ export class SnapshotWork {
   stop(): void {
     this.isStopped = true;
     this.share?.stop();
-    this.trimming.stop();
+    this.earlySnapshots.stop();
     this.#writer?.hurry();
     this.resume();
-    this.freeing.stop();
+    this.compaction.stop();
     this.#end(this.#nothingToTake());
     this.takeover.dropPartial();
   }
@@ -220,7 +195,7 @@ export class SnapshotWork {
       return runner.freeze();
     });
     if (chunks === null) return;
-    const writer = new SnapshotWriter(this, metadata, chunks, (error, bytes) => {
+    const writer = new SnapshotWriter(this.parts, this, metadata, chunks, (error, bytes) => {
       if (this.isWriting(writer)) this.#written(metadata, error, bytes);
     });
     // Reset the counters only if this file allows the log to be compacted.
@@ -241,7 +216,7 @@ export class SnapshotWork {
     group.publish({ type: "snapshotTaken", lastIncludedIndex: index, bytes });
     driver.feed((core, now) => core.snapshotTaken(now, metadata));
     this.#end(null);
-    this.freeing.afterFile();
+    this.compaction.afterFile();
     // The next snapshot may already be due, and there may be no later entry to trigger it.
     this.considerTaking();
   }
@@ -270,10 +245,10 @@ export class SnapshotWork {
       const { lastIncludedIndex } = metadata;
       driver.feed((core, now) => {
         core.snapshotTaken(now, metadata);
-        this.freeing.compactTo(now, lastIncludedIndex);
+        this.compaction.compactTo(now, lastIncludedIndex);
       });
       group.publish({ type: "snapshotTaken", lastIncludedIndex, bytes: 0 });
-      this.freeing.release(raft.logStart);
+      this.compaction.release(raft.logStart);
       done?.();
     });
     return true;
@@ -319,9 +294,19 @@ export class SnapshotWork {
     this.#postponed.push(() => this.isStopped || body());
   }
 
-  /** @deprecated Use `trimming.review`. */
+  /** @deprecated Use `compaction`. */
+  get freeing(): LogCompaction {
+    return this.compaction;
+  }
+
+  /** @deprecated Use `earlySnapshots`. */
+  get trimming(): EarlySnapshots {
+    return this.earlySnapshots;
+  }
+
+  /** @deprecated Use `earlySnapshots.review`. */
   considerTrimming(): void {
-    this.trimming.review();
+    this.earlySnapshots.review();
   }
 
   /** @deprecated Use `takeover.writeChunk`. */
@@ -334,9 +319,9 @@ export class SnapshotWork {
     this.takeover.dropPartial();
   }
 
-  /** @deprecated Use `freeing.freeLog`. */
+  /** @deprecated Use `compaction.freeLog`. */
   freeLog(): void {
-    this.freeing.freeLog();
+    this.compaction.freeLog();
   }
 }
 

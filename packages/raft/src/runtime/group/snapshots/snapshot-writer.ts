@@ -3,9 +3,12 @@ import { errorMessage } from "../../../core/error-message.js";
 import type { SnapshotMetadata } from "../../../core/output.js";
 import type { SnapshotChunk } from "../machine/machine-runner.js";
 import { guard } from "../machine/user-code.js";
+import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { mayWait, turnMicros, type Writing, writesMore } from "./snapshot-policy.js";
 import type { SnapshotWriting } from "./snapshot-store.js";
-import type { SnapshotWork } from "./snapshot-work.js";
+
+type Parts = Pick<SnapshotParts, "files" | "group" | "raft" | "runner">;
+type Work = Pick<Snapshotter, "inTurn" | "isWriting" | "observe" | "pace">;
 
 type Finished = (error: Error | null, bytes: number) => void;
 
@@ -18,20 +21,22 @@ export class SnapshotWriter implements Writing {
   /** Callbacks for the end of this snapshot. */
   readonly waiting: ((error: Error | null) => void)[] = [];
   readonly file: SnapshotWriting;
-  readonly #work: SnapshotWork;
+  readonly #parts: Parts;
+  readonly #work: Work;
   #chunks: Iterator<SnapshotChunk> | null;
   readonly #finished: Finished;
   /** The wait for the voters that go first. */
   #turn: "unknown" | { readonly share: number; readonly begin: () => void } | "begun" = "unknown";
 
-  constructor(work: SnapshotWork, metadata: SnapshotMetadata, chunks: Iterator<SnapshotChunk>, finished: Finished) {
+  constructor(parts: Parts, work: Work, metadata: SnapshotMetadata, chunks: Iterator<SnapshotChunk>, finished: Finished) {
     const { snapshotBytes, bytes } = work.observe();
     this.previousBytes = snapshotBytes;
     this.expectedBytes = snapshotBytes + bytes;
+    this.#parts = parts;
     this.#work = work;
     this.#chunks = chunks;
     this.#finished = finished;
-    this.file = work.parts.files.begin(metadata, (readBytes, next) => {
+    this.file = this.#parts.files.begin(metadata, (readBytes, next) => {
       this.verifiedBytes += readBytes;
       work.pace.rest(next);
     });
@@ -40,7 +45,7 @@ export class SnapshotWriter implements Writing {
   /** Schedules the next chunks, after waiting for this node's turn if that is still to come. */
   proceed(): void {
     const work = this.#work;
-    const { group, raft } = work.parts;
+    const { group, raft } = this.#parts;
     const micros = this.#turn === "unknown" ? turnMicros(this) : null;
     if (micros === null) return work.inTurn(() => this.#write());
     const begin = (): void => {
@@ -62,7 +67,7 @@ export class SnapshotWriter implements Writing {
   /** Ends the wait for this node's turn if the policy no longer allows it. */
   reviewTurn(): void {
     const turn = this.#turn;
-    if (typeof turn === "object" && !mayWait(this.#work.parts.group.options, this.#work.observe(), turn.share)) turn.begin();
+    if (typeof turn === "object" && !mayWait(this.#parts.group.options, this.#work.observe(), turn.share)) turn.begin();
   }
 
   /** Writes the rest without waiting or pausing. */
@@ -84,14 +89,14 @@ export class SnapshotWriter implements Writing {
     try {
       chunks?.return?.();
     } catch (error) {
-      this.#work.parts.group.warning(`the state machine failed to release an unfinished snapshot: ${errorMessage(error)}`);
+      this.#parts.group.warning(`the state machine failed to release an unfinished snapshot: ${errorMessage(error)}`);
     }
   }
 
   #write(): void {
     const chunks = this.#chunks;
     if (chunks === null) return;
-    const { pace, parts } = this.#work;
+    const { pace } = this.#work;
     pace.begin();
     for (let togetherBytes = 0; ; ) {
       const next = guard("snapshot", () => chunks.next());
@@ -102,7 +107,7 @@ export class SnapshotWriter implements Writing {
       const { part, bytes } = next.value;
       this.writtenBytes += bytes.length;
       togetherBytes += bytes.length;
-      const isLast = !writesMore(parts.runner.bytesSinceSnapshot, this, togetherBytes);
+      const isLast = !writesMore(this.#parts.runner.bytesSinceSnapshot, this, togetherBytes);
       const added = (error: Error | null): void => {
         if (error !== null) this.#finished(error, 0);
         else if (isLast && this.#work.isWriting(this)) pace.rest(() => this.proceed());

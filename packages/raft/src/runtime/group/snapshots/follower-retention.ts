@@ -63,7 +63,7 @@ export function neededByConnected(raft: Raft, limits: WaitingLimits, now: Micros
 }
 
 /** Like `compactionPoint`, but also retains the entries that a recently responsive follower still needs. */
-export function patientCompactionPoint(
+export function compactionPointForFollowers(
   raft: Raft,
   durableIndex: Index,
   limits: WaitingLimits,

@@ -5,45 +5,53 @@
  */
 import { InvariantViolation, invariant } from "../../../core/invariants.js";
 import type { Index, LogPosition, Micros } from "../../../core/types.js";
+import { compactionPointForFollowers, logFootprint } from "./follower-retention.js";
+import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
-import type { SnapshotWork } from "./snapshot-work.js";
-import { logFootprint, patientCompactionPoint } from "./trailing.js";
+
+type Parts = Pick<SnapshotParts, "driver" | "files" | "group" | "log" | "raft" | "runner">;
+type Work = Pick<Snapshotter, "isStopped" | "isWriting" | "observe" | "orFail" | "take">;
 
 /** A follower that has been silent for this many election timeouts must restart its transfer when it returns. */
 const MAX_AWAY_TIMEOUTS = 10;
 
-export class LogFreeing {
-  readonly #work: SnapshotWork;
+export class LogCompaction {
+  readonly #parts: Parts;
+  readonly #work: Work;
+  /** Called when the size of the log or of the snapshot may have changed. */
+  readonly #onChange: () => void;
   /** Aborts the copy in progress. */
-  #securing: (() => void) | null = null;
+  #abortCopy: (() => void) | null = null;
   /** The runs of entries that have been compacted, but not released. Oldest first. */
   #unreleased: readonly { readonly last: Index; readonly bytes: number }[] = [];
 
-  constructor(work: SnapshotWork) {
+  constructor(parts: Parts, work: Work, onChange: () => void) {
+    this.#parts = parts;
     this.#work = work;
+    this.#onChange = onChange;
   }
 
   /** Cleans up after a snapshot file is written or received. An on-disk state machine's log waits for its own storage instead. */
   afterFile(): void {
-    if (this.#work.parts.runner.durable === null) this.#compact();
+    if (this.#parts.runner.durable === null) this.#compact();
     else this.#prune(() => undefined);
-    this.#work.share?.report();
+    this.#onChange();
   }
 
   /** Compacts the log in memory, given that the state is durable up to `index`. */
   compactTo(now: Micros, index: Index): void {
-    const { group, raft } = this.#work.parts;
-    this.forget(now, patientCompactionPoint(raft, index, group.options, now, this.#work.observe().snapshotBytes));
+    const { group, raft } = this.#parts;
+    this.forget(now, compactionPointForFollowers(raft, index, group.options, now, this.#work.observe().snapshotBytes));
   }
 
   /** Compacts the log in memory up to `index`, or up to the snapshot if that is lower. */
   forget(now: Micros, index: Index): void {
-    const { raft } = this.#work.parts;
+    const { raft } = this.#parts;
     const before = logFootprint(raft);
     const last = raft.compact(now, index).index;
     const bytes = before - logFootprint(raft);
     if (bytes > 0) this.#unreleased = [...this.#unreleased, { last, bytes }];
-    this.#work.share?.report();
+    this.#onChange();
   }
 
   /**
@@ -52,24 +60,24 @@ export class LogFreeing {
    * position.
    */
   release(position: LogPosition): void {
-    const { raft, log } = this.#work.parts;
+    const { raft, log } = this.#parts;
     const covered = raft.snapshot.lastIncludedIndex;
     this.#work.orFail(() => {
       invariant(position.index <= covered, "released <= snapshot", `${position.index} > ${covered}`);
       if (!raft.isLogStartDurable) return;
       log.release(position);
       this.#unreleased = this.#unreleased.filter(({ last }) => last > position.index);
-      this.#work.share?.report();
+      this.#onChange();
     });
   }
 
   /** Rewrites this group's entries, so that the old segments of a shared log that they occupy can be removed. */
   freeLog(): void {
-    const { raft, driver, runner } = this.#work.parts;
-    if (this.#work.isStopped || this.#securing !== null) return;
+    const { raft, driver, runner } = this.#parts;
+    if (this.#work.isStopped || this.#abortCopy !== null) return;
     // An on-disk state machine's storage covers all compacted entries, so no file is needed.
     if (runner.durable !== null) return driver.feed((core, now) => core.rewriteLog(now, core.logStart.index));
-    this.#secure(raft.logStart.index, (older, isCopied) => {
+    this.#ensureTwoSnapshots(raft.logStart.index, (older, isCopied) => {
       if (older === null) return;
       // Only entries in memory can be rewritten, and they must extend back to the older snapshot.
       driver.feed((core, now) => core.rewriteLog(now, older));
@@ -84,11 +92,11 @@ export class LogFreeing {
    */
   trim(done: () => void): boolean {
     const work = this.#work;
-    const { raft, runner, log } = work.parts;
-    if (work.isWriting() || this.#securing !== null || runner.isBusy || runner.isRestoring) return false;
+    const { raft, runner, log } = this.#parts;
+    if (work.isWriting() || this.#abortCopy !== null || runner.isBusy || runner.isRestoring) return false;
     const copy = (error: Error | null): void => {
-      if (work.isStopped || error !== null || this.#securing !== null) return done();
-      this.#secure(raft.snapshot.lastIncludedIndex, (older) => {
+      if (work.isStopped || error !== null || this.#abortCopy !== null) return done();
+      this.#ensureTwoSnapshots(raft.snapshot.lastIncludedIndex, (older) => {
         if (older === null) return done();
         this.#compact(() => {
           // Beyond the durable index, the disk may still hold entries that a queued write is about to replace.
@@ -112,10 +120,10 @@ export class LogFreeing {
 
   /** Releases those entries, for which it may copy the newest snapshot. Returns false, and does not call `done`, during a copy. */
   releaseCompacted(done: (hasFailed: boolean) => void): boolean {
-    const { raft, runner } = this.#work.parts;
-    if (this.#securing !== null) return false;
+    const { raft, runner } = this.#parts;
+    if (this.#abortCopy !== null) return false;
     if (runner.durable === null) {
-      this.#secure(raft.logStart.index, (older) => (older === null ? done(true) : this.#compact(() => done(false))));
+      this.#ensureTwoSnapshots(raft.logStart.index, (older) => (older === null ? done(true) : this.#compact(() => done(false))));
     } else {
       // An on-disk state machine's storage covers all compacted entries, and it may have no file at all.
       this.release(raft.logStart);
@@ -125,11 +133,11 @@ export class LogFreeing {
   }
 
   stop(): void {
-    this.#securing?.();
+    this.#abortCopy?.();
   }
 
   #compact(then?: () => void): void {
-    const { raft, driver } = this.#work.parts;
+    const { raft, driver } = this.#parts;
     this.#prune((oldestKept) => {
       driver.feed((core, now) => this.compactTo(now, core.snapshot.lastIncludedIndex));
       const start = raft.logStart;
@@ -143,7 +151,7 @@ export class LogFreeing {
    * newest, because a received snapshot can be overtaken by the log before it is installed.
    */
   #prune(done: (oldestKept: LogPosition | null) => void): void {
-    const { group, raft, files } = this.#work.parts;
+    const { group, raft, files } = this.#parts;
     const activeSince = group.clock.now() - MAX_AWAY_TIMEOUTS * group.options.electionTimeoutMs * 1000;
     const alive = [...raft.progress.values()].filter(({ lastContact }) => lastContact >= activeSince);
     const needed = [raft.snapshot, ...alive.flatMap(({ snapshot }) => snapshot ?? [])].map(positionOf);
@@ -156,20 +164,20 @@ export class LogFreeing {
   }
 
   /** Reports the last index of the older file, or null after a failure. */
-  #secure(start: Index, done: (older: Index | null, isCopied: boolean) => void): void {
+  #ensureTwoSnapshots(start: Index, done: (older: Index | null, isCopied: boolean) => void): void {
     const work = this.#work;
     let isOver = false;
-    const giveUp = work.parts.files.secure(start, (error, older) => {
-      const isCopied = this.#securing !== null;
+    const giveUp = this.#parts.files.secure(start, (error, older) => {
+      const isCopied = this.#abortCopy !== null;
       isOver = true;
-      this.#securing = null;
+      this.#abortCopy = null;
       if (work.isStopped) return;
       if (error === null) return done(older, isCopied);
       // The newest snapshot may be corrupt. The state is still in memory, and the log will repeat its request.
-      work.parts.group.warning(`a second copy of the newest snapshot could not be written: ${error.message}`);
+      this.#parts.group.warning(`a second copy of the newest snapshot could not be written: ${error.message}`);
       if (!work.isWriting()) work.take();
       done(null, false);
     });
-    if (!isOver) this.#securing = giveUp;
+    if (!isOver) this.#abortCopy = giveUp;
   }
 }

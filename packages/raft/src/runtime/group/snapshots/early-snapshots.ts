@@ -11,8 +11,12 @@
 import type { Micros } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
 import type { TimerHandle } from "../../ports.js";
-import type { SnapshotWork } from "./snapshot-work.js";
-import { asksForLongLog } from "./trailing.js";
+import { asksForLongLog } from "./follower-retention.js";
+import type { LogCompaction } from "./log-compaction.js";
+import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
+
+type Parts = Pick<SnapshotParts, "group" | "log" | "raft" | "runner">;
+type Work = Pick<Snapshotter, "isStopped" | "isWriting" | "observe">;
 
 const MEBIBYTE = 1024 * 1024;
 /** The log on disk may exceed the snapshot by this much. */
@@ -29,8 +33,10 @@ const CALM_MICROS = 1_500_000;
 /** Unless it is idle, a node trims at most 4 MB of state per second, which takes a few percent of a core. */
 const BYTES_PER_MICRO = 4;
 
-export class LogTrimming {
-  readonly #work: SnapshotWork;
+export class EarlySnapshots {
+  readonly #parts: Parts;
+  readonly #work: Work;
+  readonly #compaction: LogCompaction;
   readonly #isEnabled: boolean;
   #isTrimming = false;
   #timer: TimerHandle | null = null;
@@ -40,10 +46,12 @@ export class LogTrimming {
   #trimmedIndex = -1;
   #requestTimer: TimerHandle | null = null;
 
-  constructor(work: SnapshotWork) {
-    const { options, clock } = work.parts.group;
+  constructor(parts: Parts, work: Work, compaction: LogCompaction) {
+    const { options, clock } = parts.group;
+    this.#parts = parts;
     this.#work = work;
-    this.#isEnabled = work.parts.runner.durable === null && !asksForLongLog(options);
+    this.#compaction = compaction;
+    this.#isEnabled = parts.runner.durable === null && !asksForLongLog(options);
     this.#trimmedAt = clock.now();
     this.review();
   }
@@ -51,7 +59,7 @@ export class LogTrimming {
   /** Trims the log if it is too long, once that is affordable. */
   review(): void {
     if (this.#timer !== null || !this.#isTooLong()) return;
-    const { clock } = this.#work.parts.group;
+    const { clock } = this.#parts.group;
     const before = this.#work.observe();
     this.#timer = clock.setTimer(clock.now() + WATCH_MICROS, () => {
       this.#timer = null;
@@ -70,7 +78,7 @@ export class LogTrimming {
   /** Trims if the state, which has about `stateBytes`, is below half of the newest snapshot. It waits for work that is in the way. */
   request(stateBytes: number): void {
     const work = this.#work;
-    const { clock } = work.parts.group;
+    const { clock } = this.#parts.group;
     if (this.#requestTimer !== null) clock.clearTimer(this.#requestTimer);
     this.#requestTimer = null;
     if (work.isStopped) return;
@@ -82,7 +90,7 @@ export class LogTrimming {
 
   /** A cluster looks idle while its leader computes a migration. A snapshot would prolong that outage, and be outdated after it. */
   #expectsMigration(): boolean {
-    const executor = executorOf(this.#work.parts.runner.machine);
+    const executor = executorOf(this.#parts.runner.machine);
     return executor != null && executor.status().stateVersion < executor.code.allowed;
   }
 
@@ -90,13 +98,13 @@ export class LogTrimming {
     const { applied, snapshotBytes } = this.#work.observe();
     // If trimming has not helped, for example because the disk is full, wait for new entries.
     if (!this.#isEnabled || this.#isTrimming || this.#work.isStopped || applied === this.#trimmedIndex) return false;
-    return snapshotBytes <= MAX_STATE_BYTES && (this.#work.parts.log.bytesOnDisk ?? 0) > snapshotBytes + SLACK_BYTES;
+    return snapshotBytes <= MAX_STATE_BYTES && (this.#parts.log.bytesOnDisk ?? 0) > snapshotBytes + SLACK_BYTES;
   }
 
   #begin(): boolean {
-    const { group, raft } = this.#work.parts;
+    const { group, raft } = this.#parts;
     this.#isTrimming = true;
-    const hasBegun = this.#work.freeing.trim(() => {
+    const hasBegun = this.#compaction.trim(() => {
       this.#isTrimming = false;
     });
     if (hasBegun) {
@@ -107,7 +115,7 @@ export class LogTrimming {
   }
 
   stop(): void {
-    for (const timer of [this.#timer, this.#requestTimer]) if (timer !== null) this.#work.parts.group.clock.clearTimer(timer);
+    for (const timer of [this.#timer, this.#requestTimer]) if (timer !== null) this.#parts.group.clock.clearTimer(timer);
     this.#timer = null;
     this.#requestTimer = null;
   }
