@@ -316,7 +316,7 @@ class ScriptedCluster implements TestCluster<StateMachine> {
       .every(({ running }) => running?.leaderId === leaderId && running.lastApplied === lastLogIndex);
   }
 
-  // ---- Looking ----
+  // ---- Status ----
 
   log(node: NodeOrId): Entry[] {
     const { id, raft, isAlive } = this.#process(node);

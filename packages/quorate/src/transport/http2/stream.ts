@@ -48,9 +48,9 @@ export class Stream {
   waitingBytes = 0;
   #unsent: UnsentData | null = null;
   #trailers: PreparedHeaders | "no trailers" | null = null;
-  #mustTellDrained = false;
+  #mustReportDrained = false;
   #isPaused = false;
-  #mustTellCompleted = false;
+  #mustReportCompleted = false;
   /** Data that arrived while the stream was paused. */
   #held: HeldData | null = null;
 
@@ -96,7 +96,7 @@ export class Stream {
     this.waitingBytes += prefix.length + bodyBytes;
     this.connection.sender.add(this);
     if (this.waitingBytes <= ENOUGH_WAITING_BYTES) return true;
-    this.#mustTellDrained = true;
+    this.#mustReportDrained = true;
     return false;
   }
 
@@ -125,15 +125,15 @@ export class Stream {
       this.connection.consumed(this, bytes.length);
       this.listener?.data(bytes);
     }
-    if (this.#mustTellCompleted && !this.#isPaused) this.#notifyCompleted();
+    if (this.#mustReportCompleted && !this.#isPaused) this.#notifyCompleted();
   }
 
   /** For the sender: writes the next waiting bytes. */
   take(into: Buffer, start: number, length: number): void {
     this.#unsent?.take(into, start, length);
     this.waitingBytes -= length;
-    if (this.#mustTellDrained && this.waitingBytes <= ENOUGH_WAITING_BYTES) {
-      this.#mustTellDrained = false;
+    if (this.#mustReportDrained && this.waitingBytes <= ENOUGH_WAITING_BYTES) {
+      this.#mustReportDrained = false;
       queueMicrotask(() => this.listener?.drained());
     }
   }
@@ -165,12 +165,12 @@ export class Stream {
   /** For the connection: the request is complete. */
   completed(): void {
     this.isRequestComplete = true;
-    if (this.#isPaused) this.#mustTellCompleted = true;
+    if (this.#isPaused) this.#mustReportCompleted = true;
     else this.#notifyCompleted();
   }
 
   #notifyCompleted(): void {
-    this.#mustTellCompleted = false;
+    this.#mustReportCompleted = false;
     this.listener?.halfClosed();
   }
 

@@ -472,7 +472,7 @@ export class VirtualNetwork<Note = never> {
     }
   }
 
-  // ---- Ending ----
+  // ---- Stopping ----
 
   /** Both sides forget the connection. The side that dialled it is told, and dials again. */
   #break(connection: Connection<Note>, reason: string): void {

@@ -134,7 +134,7 @@ export function voteCast(cluster: Cluster, server: Server, { candidate, term }: 
   server.votedFor = candidate;
 }
 
-// ---- Messages on their way out ----
+// ---- Outgoing messages ----
 
 export const sendRequestPreVote: MessageCheck<"RequestPreVote"> = (cluster, server, _to, message) => {
   const { preCampaigns } = termState(cluster, message.term);
@@ -203,7 +203,7 @@ export const sendVoteResponse: MessageCheck<"RequestVoteResponse"> = (cluster, s
   facts.sentVotes.add(server.id);
 };
 
-// ---- Messages that arrive ----
+// ---- Incoming messages ----
 
 export const receiveTimeoutNow: MessageCheck<"TimeoutNow"> = (cluster, server, from, { term }) => {
   if (!leadershipOf(cluster, term, from).told.has(server.id))
