@@ -173,3 +173,12 @@ test.each([
 ])("invalid link %#: the error says what is wrong", (fragment, message) => {
   expect(() => parseLink(fragment)).toThrow(message);
 });
+
+test("a new cluster opens just before its first election timeout, unless the link has a time", () => {
+  const player = new SimulationPlayer(DEFAULT_LINK);
+  const shown = () => player.events.filter(({ minor }) => minor !== true);
+  expect(shown()).toEqual([]);
+  player.seek(player.now + 15_000);
+  expect(shown()).not.toEqual([]);
+  expect(new SimulationPlayer({ ...DEFAULT_LINK, at: 0 }).now).toBe(0);
+});

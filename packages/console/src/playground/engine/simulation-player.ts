@@ -12,6 +12,8 @@ import { Stage } from "./script.js";
 
 /** A step searches this far for the next event. An idle cluster has none. */
 const LOOKAHEAD_MICROS = 400_000;
+/** Half a second of playback. */
+const LEAD_IN_MICROS = 15_000;
 const STRIDE_MICROS = 10_000;
 const MAX_SCENARIO_MICROS = 10_000_000;
 
@@ -42,6 +44,13 @@ class Run {
   }
 }
 
+/** A new cluster does nothing until an election timer expires, which would take seconds of playback. */
+function beforeFirstTimeout(setup: Setup): number {
+  const sandbox = new Sandbox(setup);
+  sandbox.advanceTo(LOOKAHEAD_MICROS, () => sandbox.events.some(({ minor }) => minor !== true));
+  return sandbox.now - LEAD_IN_MICROS;
+}
+
 export class SimulationPlayer implements Player {
   readonly #setup: Setup;
   #actions: readonly TimedAction[];
@@ -63,7 +72,7 @@ export class SimulationPlayer implements Player {
     this.#chapters = stage?.chapters ?? [];
     if (stage !== null) this.#run = new Run(setup);
     this.seek(actions.at(-1)?.at ?? this.#chapters.at(-1)?.at ?? 0);
-    this.seek(at ?? this.#chapters[0]?.at ?? 0);
+    this.seek(at ?? this.#chapters[0]?.at ?? (actions.length === 0 ? beforeFirstTimeout(setup) : 0));
   }
 
   get now(): number {

@@ -29,7 +29,7 @@ export function Events() {
   );
   return (
     <Panel title="Events" class="events" flush aside={filter}>
-      {events.length === 0 && <Empty>Nothing has happened yet. When it does, select an event to see why.</Empty>}
+      {events.length === 0 && <Empty>Events appear here as the cluster runs. Select one to see why it happened.</Empty>}
       <ol>
         {events.toReversed().map((event) => {
           const isOpen = keyOf(event) === selected.value;

@@ -25,6 +25,9 @@ function NodeInspector({ node }: { readonly node: NodeFrame }) {
     >
       <div class="stack">
         <Fields fields={fields} />
+        {fields.some(([name]) => name === "x") && (
+          <p class="muted">x is the replicated state: the last write that this node has applied.</p>
+        )}
         <p class="muted">
           {isDown ? "The node is shown as it was when it stopped." : "Select a node or a message to inspect it."}
         </p>
