@@ -60,7 +60,9 @@ async function commandNames(path: readonly string[]): Promise<Names> {
   // An unknown command prints its parent's help, which would recurse forever.
   if (!(help.split("\n")[0] ?? "").split(/[ |]/).includes(path.at(-1) ?? "quorate"))
     throw new Error(`${command} has no help of its own: ${help}`);
-  const commands = matches(section("Commands"), /^ {2}([a-z][\w|-]*)/gm).flatMap((aliases) => aliases.split("|"));
+  // The top-level help lists its commands under several headings.
+  const listing = path.length === 0 ? help.slice(0, help.indexOf("\nExamples:")) : section("Commands");
+  const commands = matches(listing, /^ {2}([a-z][\w|-]*)/gm).flatMap((aliases) => aliases.split("|"));
   const flags = matches(section("Options"), /^ {2}((?:-\w, )?--[\w-]+)/gm).flatMap((spellings) => spellings.split(", "));
   const names: Names = { [`commands of ${command}`]: commands, [`flags of ${command}`]: flags };
   for (const each of commands.filter((name) => name !== "help" && name !== "etcd"))

@@ -34,23 +34,32 @@ import { addWatch } from "./watch/commands.js";
 
 /** Adds the commands in the order in which the help lists them. */
 export function addCommands(program: Command, addServe: () => void, actions: Actions, ended: (code: ExitCode) => void): void {
+  program.commandsGroup("Run a cluster:");
   addDev(program, actions, ended);
   addServe();
   program.command("etcd").description("Run one node with etcd's flags, variables or config file.");
+  program.commandsGroup("Operate a cluster:");
   addStatus(program, actions, ended);
+  addMember(program, actions, ended);
+  addConsole(program, async (settings) => ended(await actions.console(settings)));
+  program.commandsGroup("Back up, recover and migrate:");
+  addOffline(program, async (command) => ended(await actions.offline(command)));
+  program.commandsGroup("Use the key-value store:");
   addKv(program, async (settings) => ended(await actions.kv(settings)));
   addWatch(program, async (settings) => ended(await actions.watch(settings)));
+  program.commandsGroup("Use locks and jobs:");
   addHold(program, async (settings) => ended(await actions.hold(settings)));
   addJobs(program, async (settings) => ended(await actions.jobs(settings)));
   addLocks(program, async (settings) => ended(await actions.locks(settings)));
-  addConsole(program, async (settings) => ended(await actions.console(settings)));
-  addMember(program, actions, ended);
+  program.commandsGroup("Control access:");
   addAuth(program, async (settings) => ended(await actions.auth(settings)));
   addResetPassword(program, async (settings) => ended(await actions.resetPassword(settings)));
-  addSimulate(program, actions, ended);
+  program.commandsGroup("Learn and test Raft:");
   addPlayground(program, async (settings) => ended(await actions.playground(settings)));
+  addSimulate(program, actions, ended);
   addCheck(program, actions, ended);
-  addOffline(program, async (command) => ended(await actions.offline(command)));
+  // The help command is added last.
+  program.commandsGroup("Get help:");
 }
 
 function addDev(program: Command, actions: Actions, ended: (code: ExitCode) => void): void {

@@ -134,7 +134,7 @@ async function build(
   ended: (code: ExitCode) => void,
 ): Promise<Command> {
   const program = new Command("quorate")
-    .description("A replicated key-value store that works with every etcd v3 client.")
+    .description("Run and operate Raft clusters: an etcd-compatible key-value store, or your own state machine on @quorate/raft.")
     .version(PACKAGE_VERSION, "-V, --version", "print the version")
     .helpOption("-h, --help", "print this help")
     .configureHelp({ minWidthToWrap: 20 })

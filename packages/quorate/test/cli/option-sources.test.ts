@@ -79,6 +79,15 @@ describe("serve", () => {
     expect(await quorate(["serve", "--config", file(contents)], BASE)).toMatchObject({ code: 0, text: "" });
   });
 
+  it("says that the file is empty if a required option is missing", async () => {
+    const empty = file("# Nothing yet.\n");
+    expect(await quorate(["serve", "--config", empty], {})).toMatchObject({
+      code: 2,
+      text: expect.stringContaining(`not specified, and the --config file ${empty} sets no options`),
+    });
+    expect((await quorate(["serve", "--config", file("name: a")], {})).text).toContain("not specified; see");
+  });
+
   it.each(["cluster-token: ~\npriority:\nleases: null", '{ "cluster-token": null, "priority": "", "leases": null }'])(
     "treats null and empty values as unset: %j",
     async (contents) => {

@@ -149,13 +149,20 @@ describe("the commands", () => {
     expect(await say(["watch", "a", "b", "--prefix"])).toMatchObject({ code: 2, watched: [] });
   });
 
+  it("the help mentions Raft, and puts every command into a group", async () => {
+    const { out } = await say(["--help"]);
+    expect(out).toMatch(/Raft clusters.*\nOperate a cluster:\n {2}status/s);
+    expect(out).not.toContain("Commands:");
+  });
+
   it("every help text fits into 80 columns", async () => {
     const seen: string[] = [];
     const visit = async (path: readonly string[]): Promise<void> => {
       const { out } = await say([...path, "--help"]);
       seen.push(path.join(" "));
       expect(out.split("\n").filter((line) => line.length > 80)).toEqual([]);
-      const [, commands = ""] = /\nCommands:\n(.*?)(\n\n|$)/s.exec(out) ?? [];
+      const section = path.length === 0 ? /\nRun a cluster:\n(.*?)\nExamples:/s : /\nCommands:\n(.*?)(\n\n|$)/s;
+      const [, commands = ""] = section.exec(out) ?? [];
       for (const [, name = ""] of commands.matchAll(/^ {2}([a-z-]+)/gm)) if (name !== "help") await visit([...path, name]);
     };
     await visit([]);

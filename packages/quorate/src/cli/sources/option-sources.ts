@@ -21,6 +21,8 @@ export class OptionSources {
   readonly #applied: Given[] = [];
   /** The flags for which the user has written the alias. */
   readonly #spellings = new Map<string, string>();
+  /** The path of a config file without options. Such a file is valid, but is the likely cause of a missing option. */
+  #emptyConfig: string | null = null;
 
   constructor(environment: Environment, warn: (message: string) => void) {
     this.#environment = environment;
@@ -61,7 +63,8 @@ export class OptionSources {
     serve.hook("preAction", async () => {
       await this.#fill(serve);
       const missing = serve.options.find((option) => required.includes(option.name()) && !isSet(serve, option.attributeName()));
-      if (missing !== undefined) serve.error(`error: required option '${missing.flags}' not specified`);
+      const note = this.#emptyConfig === null ? "" : `, and the --config file ${this.#emptyConfig} sets no options`;
+      if (missing !== undefined) serve.error(`error: required option '${missing.flags}' not specified${note}`);
     });
   }
 
@@ -92,7 +95,9 @@ export class OptionSources {
     const { config } = serve.opts<{ readonly config?: string }>();
     if (config !== undefined) {
       const { fromConfigFile } = await import("./config-file.js");
-      this.#apply(serve, await fromConfigFile(settings, config));
+      const layer = await fromConfigFile(settings, config);
+      if (layer.length === 0) this.#emptyConfig = config;
+      this.#apply(serve, layer);
     }
     for (const [name, alias] of ALIASES.filter(([, each]) => isSet(serve, attributeOf(each)))) {
       serve.setOptionValueWithSource(attributeOf(name), serve.getOptionValue(attributeOf(alias)), "config");
