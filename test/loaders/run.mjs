@@ -26,7 +26,7 @@ try {
   writeFileSync(join(folder, "package.json"), "{}");
   installFrom("tarballs", folder);
   // Jest cannot require the libraries that are ES modules, so the cases become one CommonJS package.
-  bundle(join(ROOT, "packages/raft/test/machine/library-cases.cjs"), "node_modules/library-cases/index.js");
+  bundle(join(ROOT, "packages/test-support/library-cases.cjs"), "node_modules/library-cases/index.js");
   for (const name of ["compare.ts", "compare.test.js"]) cpSync(join(ROOT, "test/loaders/compare.cjs"), join(folder, name));
   await check("tsx", () => compare(tool("tsx", "4.23.18", "dist/cli.mjs"), "compare.ts"));
   const jest = [tool("jest", "30.5.2", "bin/jest.js"), "--runInBand", "--no-watchman", "--cacheDirectory=cache"];

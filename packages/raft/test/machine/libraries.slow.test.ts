@@ -38,7 +38,7 @@ type Order = ReturnType<typeof orderOf>;
 type Shop = ReturnType<typeof shopOf>;
 type Shape = ReturnType<typeof shapeOf>;
 
-const { cases: CASES, reviseAndFreeze } = createRequire(import.meta.url)("./library-cases.cjs") as {
+const { cases: CASES, reviseAndFreeze } = createRequire(import.meta.url)("@quorate/test-support/library-cases") as {
   cases: readonly Case[];
   reviseAndFreeze(order: Order, text: string): Order;
 };
