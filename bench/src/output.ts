@@ -1,20 +1,8 @@
-/** Where the results go: two files that are kept, and docs/reference/benchmarks.md when asked. */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+/** Publishes results in the manual. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { BenchFailure } from "./failure.js";
-import type { Results } from "./report.js";
 
 const DOCUMENT = new URL("../../docs/reference/benchmarks.md", import.meta.url);
-
-/** Writes the tables and every single measurement; returns the names of the files. */
-export function writeResults(directory: string, results: Results, text: string): string[] {
-  mkdirSync(directory, { recursive: true });
-  const name = results.facts.startedAt.replaceAll(/[:.]/g, "-");
-  const files = [join(directory, `${name}.md`), join(directory, `${name}.json`)] as const;
-  writeFileSync(files[0], text);
-  writeFileSync(files[1], `${JSON.stringify(results, null, 2)}\n`);
-  return [...files];
-}
 
 /** Puts text between two marks of docs/reference/benchmarks.md. */
 export function updateDocument(text: string, part: string): void {

@@ -8,7 +8,7 @@
  *   ADDRESS         this member's peer address, if CLUSTER does not list it
  *   SECRET          authenticates the members to each other
  *   HOST, PORT      where to serve HTTP
- *   MAX_PENDING     how many commands may wait on this member
+ *   MAX_PENDING     how many commands may wait on this member. Leave it unset: a low limit serves fewer customers in a spike
  *
  * PEER_PORTS and HTTP_PORTS each replace the three default ports.
  */

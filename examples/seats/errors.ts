@@ -1,10 +1,6 @@
 /** Turns errors into HTTP responses. */
 import type { ServerResponse } from "node:http";
-import { setTimeout as sleep } from "node:timers/promises";
 import { RaftError, Rejection } from "@quorate/raft";
-
-/** HTTP shares its thread with Raft. A client that retries at once would fill that thread, unless each refusal makes it wait. */
-const REFUSAL_DELAY_MS = Number(process.env["REFUSAL_DELAY_MS"] ?? 1000);
 
 export class BadRequest extends Error {}
 
@@ -20,13 +16,10 @@ export function describeError(error: unknown): { status: number; text: string } 
   return { status: 500, text: "internal error" };
 }
 
-export async function sendError(response: ServerResponse, error: unknown): Promise<void> {
+export function sendError(response: ServerResponse, error: unknown): void {
   const { status, text } = describeError(error);
   if (status === 500) console.error(error);
   if (response.headersSent) return void response.destroy();
-  if (status === 503) {
-    response.setHeader("retry-after", "1");
-    if (REFUSAL_DELAY_MS > 0) await sleep(REFUSAL_DELAY_MS);
-  }
+  if (status === 503) response.setHeader("retry-after", "1");
   response.writeHead(status, { "content-type": "text/plain; charset=utf-8" }).end(`${text}\n`);
 }

@@ -29,12 +29,7 @@ function unknownCommands(text: string): string[] {
 
 test("unknown scripts, suites and benchmarks are detected", () => {
   const unknown = ["npm run nothing", "npm run test:nothing", "npm run suite -- nothing", "npm run bench -- nothing"];
-  const known = [
-    "npm run build",
-    "npm run suite -- kill --kills 2",
-    "npm run bench -- --only grpc",
-    "npm run bench:against -- main",
-  ];
+  const known = ["npm run build", "npm run suite -- kill --kills 2", "npm run bench -- --help", "npm run bench:against -- main"];
   expect(unknownCommands([...unknown, ...known].join("\n"))).toEqual(unknown);
 });
 

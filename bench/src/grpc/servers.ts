@@ -13,8 +13,7 @@ const STOPPED_WITHIN_MS = 10_000;
 /** How many characters of a server's log an error message quotes. */
 const LOG_TAIL = 2000;
 
-/** `otherEtcd`: a second version of it. */
-export type ServerKind = "etcd" | "otherEtcd" | "quorate";
+export type ServerKind = "etcd" | "quorate";
 
 export interface ServerCluster {
   readonly kind: ServerKind;
@@ -66,7 +65,6 @@ interface CommandLine {
 }
 
 const commandLines: { readonly [Kind in ServerKind]: (setup: ServerSetup) => CommandLine } = {
-  otherEtcd: (setup) => commandLines.etcd(setup),
   etcd: ({ name, directory, clientPort, peers, keepsLog, program }) => {
     const peerUrls = Object.fromEntries([...peers].map(([other, port]) => [other, `http://127.0.0.1:${port}`]));
     return {

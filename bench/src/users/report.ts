@@ -49,7 +49,8 @@ function tableOf(rows: readonly RowResult[], names: Names, cell: typeof resultCe
 }
 
 export function report(rows: readonly RowResult[], names: Names): string[] {
-  const cpu = tableOf(rows, names, cpuCell);
+  const cpuRows = rows.map((row) => ({ ...row, title: row.title.replace("Median latency at ", "") }));
+  const cpu = tableOf(cpuRows, names, cpuCell);
   return [
     "The factor after a peer's figure is Quorate's advantage. Below 1×, the peer is better.",
     "",
