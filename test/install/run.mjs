@@ -78,14 +78,17 @@ async function stories(folder) {
       if (printed.includes("config/limit is 100\n")) child.kill();
     });
   await new Promise((resolve) => child.once("close", resolve));
-  if (!/^(report for .*\n)?order 42 is ours, with token \d+\nconfig\/limit is 100\n$/.test(printed))
+  if (!/^order 42 is ours, with token \d+\nconfig\/limit is 100\n$/.test(printed))
     throw new Error(`the README's stories printed ${JSON.stringify(printed)}`);
 }
 
-/** The README's state machine, on a test cluster. @param {string} folder */
+/** The README's state machine, on three nodes. @param {string} folder */
 function seats(folder) {
   const [, program = ""] = /```js\n(import { defineMachine.*?)```/s.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
-  writeFileSync(join(folder, "seats.mjs"), program);
+  writeFileSync(
+    join(folder, "seats.mjs"),
+    program.replaceAll(/740\d/g, (port) => String(Number(port) + shift)),
+  );
   const printed = run([process.execPath, "seats.mjs"], folder);
   if (printed !== "booked\ntaken\n") throw new Error(`the README's state machine printed ${JSON.stringify(printed)}`);
 }
@@ -196,7 +199,7 @@ for (const way of ways) {
     if (!(await check(`${way}: npm install`, () => installFrom(way, folder)))) continue;
     await check(`${way}: npm ls finds nothing amiss`, () => run(["npm", "ls", "--all"], folder));
     await check(`${way}: the counter example compiles and prints 5`, () => firstExample(folder));
-    await check(`${way}: the stories at the top of the README run`, () => stories(folder));
+    await check(`${way}: the README's store runs`, () => stories(folder));
     await check(`${way}: the README's state machine keeps its state`, () => seats(folder));
     await check(`${way}: require() gives every module`, () => required(folder));
     await check(`${way}: startCluster gives tests a cluster of three`, () => testCluster(folder));

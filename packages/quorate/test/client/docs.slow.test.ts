@@ -78,17 +78,18 @@ test.each([
   ["packages/raft/README.md", /```ts\n(.*?)```/s, ["5"]],
 ])("the state machine of %s runs", async (page, pattern, expected) => {
   const [, example = ""] = pattern.exec(readFileSync(join(ROOT, page), "utf8")) ?? [];
-  const [port] = await freePorts(1);
+  const ports = await freePorts(3);
+  const program = example.replaceAll(/740(\d)/g, (_, index) => String(ports[Number(index)]));
   expect(example).toContain("version: 1");
   const isTyped = page !== "README.md";
-  expect(await runProgram(`${isTyped ? "" : "// @ts-nocheck\n"}${example.replace("7400", String(port))}`)).toEqual(expected);
+  expect(await runProgram(`${isTyped ? "" : "// @ts-nocheck\n"}${program}`)).toEqual(expected);
 });
 
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
-test("the README's three examples of coordination run as printed", async () => {
+test("the README's example of the store runs as printed", async () => {
   const [, program = ""] = /```js\n(import { openStore.*?)```/s.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
   // Where the README says: in a clone, whose folder has the packages. The data goes into a folder of the test.
   const folder = mkdtempSync(join(ROOT, "node_modules", ".stories-"));
