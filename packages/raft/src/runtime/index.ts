@@ -1,5 +1,5 @@
 /**
- * @quorate/raft/runtime: the platform-independent node. `openHost` opens a node on any implementation of the four ports, with a
+ * @quorate/raft/runtime: the platform-independent node. `openHost` opens a node on any implementation of the five ports, with a
  * callback API, and `createNodeApi` wraps it in promises. Node.js programs should import `openRaftNode` from @quorate/raft
  * instead.
  */

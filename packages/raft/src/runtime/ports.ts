@@ -1,5 +1,5 @@
 /**
- * The four ports are the runtime's only sources of nondeterminism.
+ * The five ports are the runtime's only sources of nondeterminism.
  *
  * They use callbacks. A callback is called exactly once, either *before the call returns* or at any later time. There are no
  * promises, so a virtual implementation can stop between any two effects, and replay a run from a seed. The real ports are in
@@ -294,7 +294,7 @@ export interface HeapGauge {
   close(): void;
 }
 
-/** The four ports through which a node performs all I/O. */
+/** The five ports through which a node performs all I/O. */
 export interface Ports {
   readonly clock: Clock;
   readonly random: Random;

@@ -1,5 +1,5 @@
 /**
- * A single-group node with a callback interface, on any implementation of the four ports. The simulator runs this same class on
+ * A single-group node with a callback interface, on any implementation of the five ports. The simulator runs this same class on
  * virtual ports.
  */
 import type { Raft } from "../../core/raft.js";
