@@ -19,7 +19,7 @@ const PURE = [
 /** These quick tests open sockets, but close them again. They share workers too, unless they are listed in `ISOLATED`. */
 const QUICK = [
   "packages/quorate/test/{cli,released,server,transport}/**/!(*.slow|*.suite).test.ts",
-  "packages/raft/test/{proof,released}/**/!(*.slow|*.suite).test.ts",
+  "packages/raft/test/{e2e,released}/**/!(*.slow|*.suite).test.ts",
 ];
 /** List a file of `QUICK` here if it changes global state, for example with mocks, fake timers or environment variables. */
 const ISOLATED = [

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 for (const folder of [
   ".",
   "packages/raft",
-  "packages/raft/test/proof/fixtures",
+  "packages/raft/test/e2e/fixtures",
   "test",
   "test/mutants/program",
   "packages/quorate",

@@ -47,8 +47,8 @@ export const SUITES = {
   drills: {
     about: "every kind of member is backed up, restored and recovered, and then restarted and replaced while clients write",
     files: [
-      `${RAFT}/proof/drills.slow.test.ts`,
-      `${QUORATE}/proof/drills.slow.test.ts`,
+      `${RAFT}/e2e/drills.slow.test.ts`,
+      `${QUORATE}/e2e/drills.slow.test.ts`,
       `${RAFT}/runtime/process/restore-group.slow.test.ts`,
     ],
   },
@@ -111,32 +111,32 @@ export const SUITES = {
   },
   kill: {
     about: "servers are killed under load, and the history is checked for linearizability",
-    files: [`${QUORATE}/proof/kill.slow.test.ts`, `${QUORATE}/client/failover.slow.test.ts`],
+    files: [`${QUORATE}/e2e/kill.slow.test.ts`, `${QUORATE}/client/failover.slow.test.ts`],
     numbers: { kills: "KILLS" },
     env: { KILLS: "200", LEADER_KILLS: "20" },
   },
   billing: {
     about: "a job bills each customer exactly once while its replicas are restarted",
-    files: [`${QUORATE}/proof/billing.slow.test.ts`],
+    files: [`${QUORATE}/e2e/billing.slow.test.ts`],
     numbers: { restarts: "BILLING_RESTARTS" },
     env: { BILLING_RESTARTS: "10" },
   },
   watches: {
     about: "leaders are killed and paused while clients watch and hold locks",
-    files: [`${QUORATE}/proof/watches.slow.test.ts`],
+    files: [`${QUORATE}/e2e/watches.slow.test.ts`],
     numbers: { leaders: "LEADERS" },
     env: { LEADERS: "100" },
   },
   members: {
     about: "every server of a cluster is replaced under load",
-    files: [`${QUORATE}/proof/replace.slow.test.ts`],
+    files: [`${QUORATE}/e2e/replace.slow.test.ts`],
     numbers: { rounds: "ROUNDS" },
     env: { ROUNDS: "1", GAP: "1" },
   },
   growth: {
     about: "one key is overwritten continuously on servers with little memory, and a simulated member works for a day",
     files: [
-      `${QUORATE}/proof/growth.suite.test.ts`,
+      `${QUORATE}/e2e/growth.suite.test.ts`,
       `${QUORATE}/server/overwriting.slow.test.ts`,
       `${QUORATE}/server/retention.slow.test.ts`,
     ],
@@ -269,7 +269,7 @@ export const SUITES = {
   platform: {
     about: "the tests that depend most on Node.js, for use with test/tools/with-node.sh",
     files: [
-      ...["platform", "machine", "proof/user-code"].map((folder) => `${RAFT}/${folder}`),
+      ...["platform", "machine", "e2e/user-code"].map((folder) => `${RAFT}/${folder}`),
       ...["transport", "server", "cli", "client", "embedded"].map((folder) => `${QUORATE}/${folder}`),
       "examples",
     ],

@@ -29,9 +29,9 @@ try {
         "node_modules/vitest/vitest.mjs",
         "run",
         ...["upgrade.suite", "jobs-upgrade.suite", "machine-upgrade.suite"].map(
-          (name) => `packages/quorate/test/proof/${name}.test.ts`,
+          (name) => `packages/quorate/test/e2e/${name}.test.ts`,
         ),
-        "packages/raft/test/proof/drills.slow.test.ts",
+        "packages/raft/test/e2e/drills.slow.test.ts",
         "examples/test/seats.slow.test.ts",
       ],
       { stdio: "inherit", env: { ...process.env, OLD_PROGRAM: program } },

@@ -7,7 +7,7 @@ import { openServer, type ServerOptions } from "quorate";
 import { afterAll, expect, test } from "vitest";
 import { openServer as openWithExtras, type ServerExtras } from "../src/server/server.js";
 import { FrameType } from "../src/transport/http2/frames.js";
-import { connect } from "./proof/etcd.js";
+import { connect } from "./e2e/etcd.js";
 import { RawClient } from "./transport/raw-client.js";
 
 type Ports = Parameters<NonNullable<ServerExtras["wrapPorts"]>>[0];

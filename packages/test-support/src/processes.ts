@@ -128,14 +128,14 @@ export class Processes {
 
   /** Creates a temporary folder that `endAll` removes. */
   folder(): string {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-proof-"));
+    const folder = mkdtempSync(join(tmpdir(), "quorate-test-"));
     this.#folders.add(folder);
     return folder;
   }
 
   /** Like `folder`, but always on a real disk. If the temporary directory is in memory, where fsync does nothing, uses node_modules. */
   folderOnDisk(): string {
-    const folder = mkdtempSync(join(diskFolder(tmpdir()), "quorate-proof-"));
+    const folder = mkdtempSync(join(diskFolder(tmpdir()), "quorate-test-"));
     this.#folders.add(folder);
     return folder;
   }
@@ -155,7 +155,7 @@ const MEMORY_FILE_SYSTEMS: ReadonlySet<number> = new Set([0x01021994, 0x858458f6
 
 function diskFolder(temporary: string): string {
   if (!MEMORY_FILE_SYSTEMS.has(statfsSync(temporary).type)) return temporary;
-  const folder = fileURLToPath(new URL("../../../node_modules/.quorate-proof", import.meta.url));
+  const folder = fileURLToPath(new URL("../../../node_modules/.quorate-test", import.meta.url));
   mkdirSync(folder, { recursive: true });
   return folder;
 }

@@ -1,8 +1,8 @@
 /** A three-member cluster of Quorate or etcd processes that can be restarted one member at a time. */
 import { type Processes, pause, present, until } from "@quorate/test-support";
 import { connect, StoreError } from "quorate";
+import { Servers } from "../e2e/servers.js";
 import { Cluster as EtcdCluster } from "../migration/cluster.js";
-import { Servers } from "../proof/servers.js";
 import type { Restart } from "./faults.js";
 
 interface Member {

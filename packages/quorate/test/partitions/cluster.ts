@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Child, CLI, etcdArguments, type Processes, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
-import { connect } from "../proof/etcd.js";
+import { connect } from "../e2e/etcd.js";
 import type { Network } from "./network.js";
 
 const CLIENT_PORT = 2379;

@@ -9,9 +9,9 @@
 import { appendFileSync } from "node:fs";
 import { Processes, pause } from "@quorate/test-support";
 import { afterEach, expect, test } from "vitest";
-import { History } from "../proof/history.js";
-import { judge } from "../proof/judge.js";
-import { Workload } from "../proof/workload.js";
+import { History } from "../e2e/history.js";
+import { judge } from "../e2e/judge.js";
+import { Workload } from "../e2e/workload.js";
 import { Cluster, type Kind } from "./cluster.js";
 import { Network } from "./network.js";
 import { SHAPES, type ShapeName } from "./shapes.js";

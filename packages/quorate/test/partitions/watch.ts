@@ -2,7 +2,7 @@
 
 import { pause, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
-import { connect } from "../proof/etcd.js";
+import { connect } from "../e2e/etcd.js";
 
 const KEY = "watch";
 const PUT_EVERY_MS = 50;

@@ -12,7 +12,7 @@ import { restoreDirectory } from "@quorate/raft";
 import { freePorts, unpackDirectory } from "@quorate/test-support";
 import { openServer } from "quorate";
 import { afterAll, expect, test } from "vitest";
-import { connect } from "../proof/etcd.js";
+import { connect } from "../e2e/etcd.js";
 
 interface Stored {
   readonly directory: Readonly<Record<string, string>>;

@@ -3,8 +3,8 @@
 import { Processes, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect } from "../proof/etcd.js";
-import { Servers } from "../proof/servers.js";
+import { connect } from "../e2e/etcd.js";
+import { Servers } from "../e2e/servers.js";
 
 const running = new Processes();
 let servers: Servers;

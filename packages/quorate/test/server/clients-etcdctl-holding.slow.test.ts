@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { basename } from "node:path";
 import { type Child, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Servers } from "../proof/servers.js";
+import { Servers } from "../e2e/servers.js";
 
 const ENVIRONMENT = { ETCDCTL_API: "3" };
 const FORMATS = ["simple", "fields", "json"] as const;

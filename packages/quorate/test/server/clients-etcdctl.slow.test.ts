@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { checkBackup } from "@quorate/raft";
 import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startMember } from "../proof/member-process.js";
-import { Servers } from "../proof/servers.js";
+import { startMember } from "../e2e/member-process.js";
+import { Servers } from "../e2e/servers.js";
 
 const missing = spawnSync("etcdctl", ["version"], { env: { ...process.env, ETCDCTL_API: "3" } }).status !== 0;
 if (missing) console.log("etcdctl is not installed (Debian: etcd-client)");

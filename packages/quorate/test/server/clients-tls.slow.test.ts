@@ -9,7 +9,7 @@ import { basename } from "node:path";
 import { type Certificate, CertificateFolder, hasOpenssl, Processes } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Servers } from "../proof/servers.js";
+import { Servers } from "../e2e/servers.js";
 
 const installed = spawnSync("etcdctl", ["version"], { env: { ...process.env, ETCDCTL_API: "3" } }).status === 0;
 const programs = (process.env["ETCDCTL_PROGRAMS"] ?? "").split(",").filter((program) => program !== "");

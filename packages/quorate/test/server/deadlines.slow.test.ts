@@ -9,7 +9,7 @@ import { Deadlines } from "../../src/api/leases/deadlines.js";
 import { connect, type Store } from "../../src/client/index.js";
 import { openServer, type QuorateServer, type ServerOptions } from "../../src/server/index.js";
 import { encodeCommand, encodeLeaseGrant, type KvMachine } from "../../src/store/index.js";
-import { connect as connectEtcd } from "../proof/etcd.js";
+import { connect as connectEtcd } from "../e2e/etcd.js";
 import { TestStore } from "../store/harness.js";
 
 const HOUR_MS = 3_600_000;

@@ -3,7 +3,7 @@ import { connect as connectSocket } from "node:net";
 import { json } from "quorate";
 import { type ClusterOptions, startCluster, type TestCluster } from "quorate/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect } from "../proof/etcd.js";
+import { connect } from "../e2e/etcd.js";
 
 const DEADLINE_MS = 60_000;
 

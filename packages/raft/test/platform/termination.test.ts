@@ -1,4 +1,4 @@
-/** Node.js aborts if the watchdog of a timeout cannot get descriptors. proof/user-code.slow.test.ts causes a real shortage. */
+/** Node.js aborts if the watchdog of a timeout cannot get descriptors. e2e/user-code.slow.test.ts causes a real shortage. */
 import { expect, test, vi } from "vitest";
 import { hasSpareDescriptors } from "../../src/platform/process/descriptors.js";
 import { runWithin } from "../../src/platform/process/termination.js";
