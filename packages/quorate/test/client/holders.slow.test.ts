@@ -9,8 +9,8 @@ import { unlock } from "../../src/client/coordination/unlock.js";
 import { keyBytes, rangeOf } from "../../src/client/data/keys.js";
 import { put, range } from "../../src/client/data/kv.js";
 import type { Channel } from "../../src/client/index.js";
+import { BACKENDS, type Backend } from "./backends.js";
 import { etcdLauncher, etcdVersion, QUORATE, ROOT, SecuredCluster } from "./secured.js";
-import { type Reached, WAYS } from "./ways.js";
 
 const THIS_PROCESS = { host: hostname(), pid: process.pid, since: expect.any(String) };
 
@@ -29,15 +29,15 @@ async function queueOf(store: Store, name: string, isDue: (status: LockStatus) =
 const sinceOf = ({ holders }: LockStatus): number => Date.parse(holders[0]?.owner?.since ?? "");
 const hasWaiter = ({ waiters }: LockStatus): boolean => waiters.length > 0;
 
-describe.each(WAYS)("%s", (_way, reach) => {
-  let reached: Reached;
+describe.each(BACKENDS)("%s", (_name, openBackend) => {
+  let backend: Backend;
   beforeAll(async () => {
-    reached = await reach();
+    backend = await openBackend();
   });
-  afterAll(() => reached.close());
+  afterAll(() => backend.close());
 
   test("locks, leaders and semaphores name their process, and keep their values", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     await using lock = await store.lock("who/lock", { value: "mine" });
     await using _tried = await store.tryLock("who/tried");
     await using _permit = await store.semaphore("who/permit", 2);
@@ -54,7 +54,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
   });
 
   test("a holder's age counts from the acquisition, not from the start of the wait or of a reused lease", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const first = await store.lock("age");
     const second = other.lock("age");
     const queuedAt = Date.parse((await queueOf(store, "age", hasWaiter)).waiters[0]?.owner?.since ?? "");
@@ -71,7 +71,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
   });
 
   test("a holder record uses no extra revision, and is rewritten at most once a second", async () => {
-    const { store, calls } = reached;
+    const { store, calls } = backend;
     const startedAt = Date.now();
     // No other test has leases with this TTL in the pool.
     const options = { ttlMs: 11_000 };
@@ -85,7 +85,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
   });
 
   test("more concurrent locks than fit into one transaction all get their records", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const names = Array.from({ length: 100 }, (_, index) => `many/${index}`);
     // The first round fills the pool, so that the second is sent at once.
     for (const take of [(name: string) => store.lock(name), (name: string) => store.tryLock(name)]) {
@@ -96,7 +96,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
   });
 
   test("unlock evicts only the holder with the token, who learns of it", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const stuck = await store.lock("evict");
     await using nested = await store.lock("evict/nested");
     const dataRevision = await store.put("evict/data", "kept");
@@ -116,7 +116,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
   });
 
   test("unlock spares a later holder whose key has the same name", async () => {
-    const { store, calls } = reached;
+    const { store, calls } = backend;
     const first = await store.lock("race", { ttlMs: 12_000 });
     let later = first;
     const slow: Channel = {
@@ -137,7 +137,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
   });
 
   test("unlock evicts one permit, and asks for the kind if a lock has the same name and token", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const take = () => Promise.all([store.lock("twin"), store.semaphore("twin", 2)]);
     // With leases from the pool, both calls share a transaction.
     await Promise.all((await take()).map((each) => each.release()));
@@ -152,7 +152,7 @@ describe.each(WAYS)("%s", (_way, reach) => {
   });
 
   test("another client's holder has no owner, and its eviction spares the data on its lease", async () => {
-    const { store, calls } = reached;
+    const { store, calls } = backend;
     await using lease = await store.lease();
     await store.put("foreign-data", "kept", { lease });
     const key = keyBytes(`foreign/${lease.id.toString(16)}`);

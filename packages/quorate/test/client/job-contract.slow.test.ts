@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts, Processes, present } from "@quorate/test-support";
 import { openStore } from "quorate";
 import { afterAll, beforeAll, describe, test, vi } from "vitest";
-import { type Reached, WAYS } from "./ways.js";
+import { BACKENDS, type Backend } from "./backends.js";
 
 /** No test is running at this time. */
 const NEVER = "0 0 0 1 1 * 2999";
@@ -14,15 +14,15 @@ const LONG_TIMEOUT = { timeout: 60_000 };
 // The failures are deliberate.
 vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
 
-describe.concurrent.each(WAYS)("%s", (_, reach) => {
-  let reached: Reached;
+describe.concurrent.each(BACKENDS)("%s", (_, openBackend) => {
+  let backend: Backend;
   beforeAll(async () => {
-    reached = await reach();
+    backend = await openBackend();
   });
-  afterAll(() => reached.close());
+  afterAll(() => backend.close());
 
   test("a requested run is retried after an error, a timeout and a lost lease", async ({ expect }) => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const tick = new Date("2030-01-01T03:00:00Z");
     const seen: [Date, number][] = [];
     const options = { retries: 3, retryDelayMs: 10, runTimeoutMs: 1000 };
@@ -58,7 +58,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a paused job runs only on request, until it is resumed", async ({ expect }) => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const ticks: Date[] = [];
     const idle = await store.schedule("mail", NEVER, () => undefined);
     await expect.poll(() => other.jobs({ prefix: "mail" }), LONG_TIMEOUT).toHaveLength(1);
@@ -77,7 +77,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a backfill runs the ticks of a period in order, and stops at a failure", async ({ expect }) => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const day = (number: number): Date => new Date(Date.UTC(2020, 0, number));
     const job = await store.schedule("bill", "0 0 0 * 1 * 2020,2999", ({ tick }) => {
       if (tick >= day(3)) throw new Error("no paper");
@@ -90,7 +90,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("the record of once expires only with keepMs", async ({ expect }) => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const work = (): void => undefined;
     const keeps = { forever: undefined, long: 3_600_000, short: 2000 };
     for (const [name, keepMs] of Object.entries(keeps)) expect(await store.once(name, work, { keepMs })).toBe(true);

@@ -3,17 +3,17 @@ import { AsyncResource } from "node:async_hooks";
 import { type Lock, StoreError } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { listLocks } from "../../src/client/index.js";
-import { type Reached, WAYS } from "./ways.js";
+import { BACKENDS, type Backend } from "./backends.js";
 
-describe.concurrent.each(WAYS)("%s", (_, reach) => {
-  let reached: Reached;
+describe.concurrent.each(BACKENDS)("%s", (_, openBackend) => {
+  let backend: Backend;
   beforeAll(async () => {
-    reached = await reach();
+    backend = await openBackend();
   });
-  afterAll(() => reached.close());
+  afterAll(() => backend.close());
 
   test("keys are deleted with their lease", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const lease = await store.lease({ ttlMs: 5000 });
     await store.put("workers/1", "here", { lease });
     expect([lease.ttlMs, lease.signal.aborted, await store.get("workers/1")]).toEqual([5000, false, "here"]);
@@ -25,7 +25,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a lock has one holder at a time, and its token increases", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     let holders = 0;
     const tokens: number[] = [];
     const work = async (each: typeof store): Promise<void> => {
@@ -42,7 +42,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a lock does not wait for data or other locks under its name", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     await store.put("reports/a", "1");
     await using lease = await store.lease();
     await store.put("reports/b", "2", { lease });
@@ -52,7 +52,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a function may end by deleting everything below its lock's name", async () => {
-    const { store } = reached;
+    const { store } = backend;
     await store.put("cleared/item", "1");
     expect(await store.lock("cleared", () => store.deleteAll("cleared/"))).toBe(2);
     expect(await store.lead("cleared", () => store.deleteAll("cleared/"))).toBe(1);
@@ -63,12 +63,12 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a function runs under a lock, and learns if it was not exclusive", async () => {
-    const { store } = reached;
+    const { store } = backend;
     expect(await store.lock("short", ({ token }) => token)).toBeGreaterThan(0);
     await expect(store.lock("short", () => Promise.reject(new Error("broken")))).rejects.toThrow("broken");
     const robbed = async ({ signal }: Lock): Promise<void> => {
       const lost = new Promise((resolve) => signal.addEventListener("abort", resolve));
-      await reached.rob("short");
+      await backend.rob("short");
       await lost;
     };
     await expect(store.lock("short", robbed, { ttlMs: 5000 })).rejects.toMatchObject({ code: "lost", outcome: "executed" });
@@ -80,7 +80,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a waiter can give up, and leaves the queue", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const lock = await store.lock("busy", { value: "me" });
     await expect(other.lock("busy", { timeoutMs: 50 })).rejects.toMatchObject({ code: "timeout", outcome: "not-executed" });
     const leave = new AbortController();
@@ -93,10 +93,10 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a lock is lost if another client revokes its lease", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const lock = await store.lock("taken", { ttlMs: 5000 });
     const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
-    await reached.rob("taken");
+    await backend.rob("taken");
     await using next = await other.lock("taken");
     expect(next.token).toBeGreaterThan(lock.token);
     await lost;
@@ -104,7 +104,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("lead returns the function's result or error, and then another candidate leads", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const tokens: number[] = [];
     const result = await store.lead("report", ({ token, signal }) => {
       tokens.push(token);
@@ -121,7 +121,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a holder learns that its key was deleted", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const lock = await store.lock("deleted", { ttlMs: 600_000 });
     const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
     await other.deleteAll("deleted/");
@@ -132,7 +132,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a leader that is deposed during its work is reelected, and runs the work again", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const rounds: string[] = [];
     await store.lead(
       "again",
@@ -140,7 +140,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
         rounds.push("begun");
         if (rounds.length > 1) return;
         const lost = new Promise((resolve) => signal.addEventListener("abort", resolve));
-        await reached.rob("again");
+        await backend.rob("again");
         await lost;
         rounds.push("lost");
       },
@@ -150,7 +150,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("lock keys are not listed as data", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const watch = store.watch("jobs/", { after: await store.revision() });
     const lock = await store.lock("jobs/lock");
     expect(await store.list("jobs/")).toEqual([]);
@@ -161,7 +161,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a holder is found among newer data keys, even ones that are named like lock keys", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     await using lease = await store.lease();
     await store.put("mixed/10", "older");
     const lock = await store.lock("mixed");
@@ -180,7 +180,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a holder's key that was rewritten without its lease blocks the lock until that lease ends", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const lock = await store.lock("rewritten");
     const [{ key } = { key: "" }] = await store.list("rewritten/", { includeLockKeys: true });
     await other.put(key, "no lease");
@@ -197,14 +197,14 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
 
   // In concurrent tests, `poll` needs the test's own `expect`: the global one loses track of the test when another one ends.
   test("timeoutMs: 0 takes a free lock, and leaves no key behind if the lock is held", async ({ expect }) => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     await using lock = await store.lock("try", { timeoutMs: 0 });
     await expect(other.lock("try", { timeoutMs: 0 })).rejects.toMatchObject({ code: "timeout", outcome: "not-executed" });
     await expect.poll(() => store.list("try/", { includeLockKeys: true })).toMatchObject([{ createRevision: lock.token }]);
   });
 
   test("options may come before the function, as in Web Locks", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const valueIn = async (name: string): Promise<string | undefined> =>
       (await store.list(`${name}/`, { includeLockKeys: true }))[0]?.value;
     expect(await store.lock("web", { value: "locked" }, () => valueIn("web"))).toBe("locked");
@@ -214,7 +214,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("lead reports an unknown outcome if it is aborted after its work has started", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const stop = new AbortController();
     const work = (): never => {
       stop.abort();
@@ -228,7 +228,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a waiter is not stranded if the holder's key is rewritten while it waits", async ({ expect }) => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const lock = await store.lock("stranded");
     const keys = async (): Promise<string[]> => (await store.list("stranded/", { includeLockKeys: true })).map(({ key }) => key);
     const [key = ""] = await keys();
@@ -242,19 +242,19 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a holder whose key was rewritten notices that its lease is revoked", async () => {
-    const { store } = reached;
+    const { store } = backend;
     // No renewal is due within the test's time limit.
     const lock = await store.lock("revoked", { ttlMs: 600_000 });
     const lost = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
     const [{ key } = { key: "" }] = await store.list("revoked/", { includeLockKeys: true });
     await store.put(key, "no lease");
-    await reached.rob("revoked");
+    await backend.rob("revoked");
     await lost;
     expect(lock.signal.reason).toMatchObject({ code: "lost" });
   });
 
   test("tryLock takes a free lock, and only one of several callers gets it", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const locks = await Promise.all([store, other, store, other].map((each) => each.tryLock("attempt")));
     const [winner, ...rest] = locks.filter((lock) => lock !== null);
     expect([winner?.name, rest]).toEqual(["attempt", []]);
@@ -266,7 +266,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("many callers on few names exclude each other, and each name's tokens increase", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const held = new Map<string, number>();
     const latest = new Map<string, number>();
     const caller = async (_: unknown, index: number): Promise<void> => {
@@ -285,7 +285,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("leader and observeLeader follow an election, and ignore data under its name", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     await store.put("election/1", "data");
     const observed = other.observeLeader("election");
     expect([await other.leader("election"), await observed.next()]).toEqual([undefined, { done: false, value: undefined }]);
@@ -307,7 +307,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a semaphore admits at most its permits, in the order of arrival", async ({ expect }) => {
-    const { store, other, calls } = reached;
+    const { store, other, calls } = backend;
     const [first, second] = [await store.semaphore("pool/a", 2), await other.semaphore("pool/a", 2)];
     await expect(store.semaphore("pool/a", 2, { timeoutMs: 0 })).rejects.toMatchObject({ code: "timeout" });
     await store.semaphore("pool", 1, { timeoutMs: 0 }, () => undefined);
@@ -324,13 +324,13 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
     await Promise.all(waiters);
     expect([admitted, second.token > first.token, second.signal.aborted]).toEqual([[0, 1, 2], true, true]);
     const lost = new Promise((resolve) => first.signal.addEventListener("abort", resolve));
-    await reached.rob("_quorate/semaphores/pool%2Fa");
+    await backend.rob("_quorate/semaphores/pool%2Fa");
     await lost;
     await expect(store.semaphore("pool/a", 0)).rejects.toMatchObject({ code: "invalidArgument" });
   });
 
   test("once runs its function in one caller, and the others wait for it", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const events: string[] = [];
     const migrate = async (): Promise<void> => {
       await store.revision();
@@ -344,7 +344,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
 
   test("an uncontended once takes two commits, also with keepMs", async () => {
     // Other tests write concurrently, so this counts the revisions of the call's own keys.
-    const { store } = reached;
+    const { store } = backend;
     await store.once("cost/first", () => undefined, { keepMs: 3_600_000 });
     for (const keepMs of [undefined, 3_600_000]) {
       const [name, after] = [`cost/${keepMs}`, await store.revision()];
@@ -362,14 +362,14 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("once runs again after an error, and after its runner has lost the lock", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     await expect(store.once("retried", () => Promise.reject(new Error("broken")))).rejects.toThrow("broken");
     let successor: Promise<boolean> | undefined;
     // The successor stands for another process, so it must not be nested in the function that loses the lock.
     const succeed = AsyncResource.bind(() => other.once("retried", () => undefined));
     const robbed = store.once("retried", async ({ signal }) => {
       const lost = new Promise((resolve) => signal.addEventListener("abort", resolve));
-      await reached.rob("_quorate/once/retried");
+      await backend.rob("_quorate/once/retried");
       successor = succeed();
       await lost;
     });
@@ -378,7 +378,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a scheduled job runs each tick in one process, and records its last run", async ({ expect }) => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const ticks: string[] = [];
     const jobs = await Promise.all(
       [...new Set([store, other])].map((each) =>
@@ -393,7 +393,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
   });
 
   test("listLocks distinguishes holders from waiters and from data", async ({ expect }) => {
-    const { store, other, calls } = reached;
+    const { store, other, calls } = backend;
     await store.put("listed/1", "data");
     const lock = await store.lock("listed", { value: "first" });
     const next = other.lock("listed", { value: "second" });
@@ -407,7 +407,7 @@ describe.concurrent.each(WAYS)("%s", (_, reach) => {
 
   // This test waits for a lease to expire, so it belongs among the concurrent tests.
   test("a key with ttlMs expires, unless it is overwritten without a TTL", async ({ expect }) => {
-    const { store } = reached;
+    const { store } = backend;
     const begin = performance.now();
     await store.put("ttl/kept", "1", { ttlMs: 2000 });
     await store.put("ttl/kept", "2");

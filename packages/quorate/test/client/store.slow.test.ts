@@ -8,18 +8,18 @@ import { keyBytes, rangeOf } from "../../src/client/data/keys.js";
 import { range } from "../../src/client/data/kv.js";
 import type { Channel } from "../../src/client/transport/channel.js";
 import { Lease } from "../../src/protocol/gen/lease_pb.js";
+import { BACKENDS, type Backend } from "./backends.js";
 import { collectWarnings } from "./warnings.js";
-import { type Reached, WAYS } from "./ways.js";
 
-describe.each(WAYS)("%s", (_, reach) => {
-  let reached: Reached;
+describe.each(BACKENDS)("%s", (_, openBackend) => {
+  let backend: Backend;
   beforeAll(async () => {
-    reached = await reach();
+    backend = await openBackend();
   });
-  afterAll(() => reached.close());
+  afterAll(() => backend.close());
 
   test("puts, reads and deletes", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const revision = await store.put("one/a", "1");
     expect(await store.get("one/a")).toBe("1");
     expect(await store.get("one/b")).toBeUndefined();
@@ -32,7 +32,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test('a name that ends in "/" selects all keys under it', async () => {
-    const { store } = reached;
+    const { store } = backend;
     for (const key of ["two/a", "two/b", "two/b/c", "twofold"]) await store.put(key, key);
     const keys = async (of: Parameters<typeof store.list>[0]): Promise<readonly string[]> =>
       (await store.list(of)).map(({ key }) => key);
@@ -46,7 +46,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a long list is complete and ordered", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const keys = Array.from({ length: 350 }, (_each, position) => `long/${String(position).padStart(4, "0")}`);
     for (let start = 0; start < keys.length; start += 50)
       await store.transact((transaction) => {
@@ -56,7 +56,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("one store can hold text, bytes and JSON values", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const settings = store.as(json<{ readonly limit: number }>());
     await settings.put("three", { limit: 5 });
     expect(await settings.get("three")).toEqual({ limit: 5 });
@@ -72,7 +72,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("compareAndSwap writes only if the value is unchanged", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const first = await store.compareAndSwap("four", 0, "1");
     expect(first).toBeGreaterThan(0);
     expect(await store.compareAndSwap("four", 0, "2")).toBeNull();
@@ -82,7 +82,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("conflicting transactions lose no update", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const add = (each: typeof store): Promise<void> =>
       each.transact(async (transaction) => {
         const count = Number((await transaction.get("five/count")) ?? 0);
@@ -96,7 +96,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a transaction that reads a range conflicts with an inserted key and with a deleted one", async () => {
-    const { store } = reached;
+    const { store } = backend;
     await store.put("six/a", "");
     for (const disturb of [() => store.put("six/b", ""), () => store.delete("six/a")]) {
       const seen: number[] = [];
@@ -110,7 +110,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("errors report the outcome of the call", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const refused = async (action: Promise<unknown>, error: object): Promise<void> => {
       await expect(action).rejects.toMatchObject(error);
     };
@@ -123,7 +123,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("an uncontended lock takes one round trip to acquire and one to release", async () => {
-    const { store } = reached;
+    const { store } = backend;
     await (await store.lock("warm-up")).release();
     const methods: string[] = [];
     const record = (trace: unknown): void => void methods.push((trace as { readonly method: string }).method);
@@ -136,7 +136,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("increments add up, and each caller gets its own value", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const before = await store.revision();
     const values = await Promise.all(
       Array.from({ length: 200 }, (_, index) => (index % 2 === 0 ? store : other).increment("count")),
@@ -147,15 +147,15 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   async function leaseOf(key: string): Promise<bigint> {
-    return (await range(reached.calls, { key: keyBytes(key) })).response.kvs[0]?.lease ?? 0n;
+    return (await range(backend.calls, { key: keyBytes(key) })).response.kvs[0]?.lease ?? 0n;
   }
 
   async function ttlSecondsOf(key: string): Promise<number> {
-    return Number((await reached.calls.rpc(Lease.method.leaseTimeToLive, { ID: await leaseOf(key) }, "read")).grantedTTL);
+    return Number((await backend.calls.rpc(Lease.method.leaseTimeToLive, { ID: await leaseOf(key) }, "read")).grantedTTL);
   }
 
   test("concurrent increments create a counter with their TTL, and later ones do not extend it", async () => {
-    const { store, other } = reached;
+    const { store, other } = backend;
     const values = await Promise.all(
       Array.from({ length: 50 }, (_, index) => (index % 2 === 0 ? store : other).increment("window", 1, { ttlMs: 100_000 })),
     );
@@ -167,14 +167,14 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("a counter without a TTL gets the first one of a batch", async () => {
-    const { store } = reached;
+    const { store } = backend;
     await store.increment("forever");
     await Promise.all([undefined, 100_000, 200_000].map((ttlMs) => store.increment("forever", 1, { ttlMs })));
     expect([await store.get("forever"), await ttlSecondsOf("forever")]).toEqual(["4", 105]);
   });
 
   test("a counter whose lease ends between an increment's read and its write is recreated with the TTL", async () => {
-    const { calls } = reached;
+    const { calls } = backend;
     let beforeWrite = async (): Promise<unknown> => null;
     const channel: Channel = {
       async unary(path, request, options) {
@@ -196,7 +196,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("an increment that cannot be applied changes nothing", async () => {
-    const { store } = reached;
+    const { store } = backend;
     await store.put("word", "many");
     await expect(store.increment("word")).rejects.toMatchObject({ code: "badValue", outcome: "not-executed" });
     await expect(store.increment("huge", 0.5)).rejects.toMatchObject({ code: "invalidArgument" });
@@ -206,7 +206,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("list and scan page through one revision, and do not count lock keys toward the limit", async () => {
-    const { store } = reached;
+    const { store } = backend;
     const keys = Array.from({ length: 250 }, (_, index) => `paged/k${String(index).padStart(3, "0")}`);
     for (const part of [keys.slice(0, 125), keys.slice(125)])
       await store.transact((transaction) => {
@@ -223,12 +223,12 @@ describe.each(WAYS)("%s", (_, reach) => {
     expect(await scanned({ startAfter: "paged/k009", limit: 2 })).toEqual(["paged/k010", "paged/k011"]);
     expect([await scanned({ startAfter: "z" }), await scanned({ startAfter: "", limit: 1 })]).toEqual([[], ["paged/k000"]]);
     expect(await scanned({}, () => store.delete("paged/k249"))).toEqual(keys);
-    const compact = async (): Promise<void> => reached.compact(await store.put("unrelated", ""));
+    const compact = async (): Promise<void> => backend.compact(await store.put("unrelated", ""));
     await expect(scanned({}, compact)).rejects.toMatchObject({ code: "compacted" });
   });
 
   test("a transaction that lists with a limit conflicts only with changes up to its last entry", async () => {
-    const { store } = reached;
+    const { store } = backend;
     for (const key of ["queue/b", "queue/c"]) await store.put(key, "");
     const firsts = async (added: string): Promise<unknown[]> => {
       const seen: unknown[] = [];
@@ -243,7 +243,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("keys with the same long TTL share a lease, and get a new one if it is revoked", async () => {
-    const { store, calls } = reached;
+    const { store, calls } = backend;
     const leaseOf = async (key: string): Promise<bigint> => {
       await store.put(key, "", { ttlMs: 86_400_000 * 30 });
       return (await range(calls, rangeOf(key))).response.kvs[0]?.lease ?? 0n;
@@ -256,7 +256,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   });
 
   test("an invalid ttlMs or limit is ignored with a warning, as in earlier releases", async () => {
-    const { store } = reached;
+    const { store } = backend;
     collectWarnings();
     await store.put("lenient/a", "1", { ttlMs: -1 });
     expect(await store.list("lenient/", { limit: -1 })).toHaveLength(1);

@@ -2,8 +2,8 @@
 import { setImmediate } from "node:timers/promises";
 import { type Change, json, type Store } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { BACKENDS, type Backend } from "./backends.js";
 import { collectWarnings } from "./warnings.js";
-import { type Reached, WAYS } from "./ways.js";
 
 /** The next changes of a watch, in a compact notation. */
 async function take(watch: AsyncGenerator<Change<string>, void>, count: number): Promise<readonly string[]> {
@@ -16,14 +16,14 @@ async function take(watch: AsyncGenerator<Change<string>, void>, count: number):
   return taken;
 }
 
-describe.each(WAYS)("%s", (_, reach) => {
-  let reached: Reached;
+describe.each(BACKENDS)("%s", (_, openBackend) => {
+  let backend: Backend;
   let store: Store;
   beforeAll(async () => {
-    reached = await reach();
-    store = reached.store;
+    backend = await openBackend();
+    store = backend.store;
   });
-  afterAll(() => reached.close());
+  afterAll(() => backend.close());
 
   test("starts with the existing keys, and continues with every change", async () => {
     await store.put("one/a", "1");
@@ -60,7 +60,7 @@ describe.each(WAYS)("%s", (_, reach) => {
   test("fails if the history was compacted", async () => {
     const revision = await store.put("four", "1");
     await store.put("four", "2");
-    await reached.compact(await store.put("four", "3"));
+    await backend.compact(await store.put("four", "3"));
     await expect(store.watch("four", { after: revision }).next()).rejects.toMatchObject({ code: "compacted", retry: "now" });
     const watch = store.watch("four");
     expect(await take(watch, 1)).toEqual(["four=3"]);
@@ -129,7 +129,7 @@ describe.each(WAYS)("%s", (_, reach) => {
     const watch = store.watch("registry/", { after: await store.revision() });
     await store.put(key, "here", { lease });
     // Once per process.
-    if (reach === WAYS[0]?.[1]) expect(warnings).toEqual([expect.stringContaining("pass includeLockKeys: true")]);
+    if (openBackend === BACKENDS[0]?.[1]) expect(warnings).toEqual([expect.stringContaining("pass includeLockKeys: true")]);
     expect(await store.list("registry/")).toEqual([]);
     expect(await store.list("registry/", { includeLockKeys: true })).toMatchObject([{ key }]);
     expect(await store.list(key)).toMatchObject([{ key }]);
@@ -193,7 +193,7 @@ describe.each(WAYS)("%s", (_, reach) => {
 
   test("a mirror starts with the current keys, and never shows part of a transaction", async () => {
     const write = (value: number): Promise<void> =>
-      reached.other.transact((transaction) => {
+      backend.other.transact((transaction) => {
         for (const key of ["mirror/a", "mirror/b"]) transaction.put(key, String(value));
       });
     await write(0);

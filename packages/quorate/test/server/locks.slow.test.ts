@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { Processes, until } from "@quorate/test-support";
 import { connect, type Store } from "quorate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startEtcd } from "../client/ways.js";
+import { startEtcd } from "../client/backends.js";
 import { type Answer, type Fields, LockClient } from "./lock-client.js";
 import { openSingle } from "./single.js";
 

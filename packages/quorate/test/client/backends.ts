@@ -17,7 +17,7 @@ import { Lease } from "../../src/protocol/gen/lease_pb.js";
 import { encodeCompactionRequest, leaseInName } from "../../src/protocol/index.js";
 import { openSingle } from "../server/single.js";
 
-export interface Reached {
+export interface Backend {
   readonly store: Store;
   /** Another client of the same cluster; the same store where there can be only one. */
   readonly other: Store;
@@ -35,7 +35,7 @@ interface Server {
   readonly close: () => Promise<void>;
 }
 
-function withOperator(store: Store, other: Store, server: Server, tls?: Certificate): Reached {
+function withOperator(store: Store, other: Store, server: Server, tls?: Certificate): Backend {
   const calls = new Calls(RemoteChannel.to([normalizeAddress(server.endpoint, tls !== undefined)], clientCredentials(tls)));
   return {
     store,
@@ -57,7 +57,7 @@ function withOperator(store: Store, other: Store, server: Server, tls?: Certific
   };
 }
 
-async function embedded(placement: Pick<StoreOptions, "shared" | "thread">): Promise<Reached> {
+async function embedded(placement: Pick<StoreOptions, "shared" | "thread">): Promise<Backend> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-store-"));
   const open = (): Promise<EmbeddedStore> =>
     openStore({ ...placement, directory, listenClient: "127.0.0.1:0", segmentBytes: 1024 * 1024 });
@@ -96,7 +96,7 @@ function etcd(program: string): (tls?: Certificate) => Promise<Server> {
   };
 }
 
-async function remote(start: (tls?: Certificate) => Promise<Server>, isSecure: boolean): Promise<Reached> {
+async function remote(start: (tls?: Certificate) => Promise<Server>, isSecure: boolean): Promise<Backend> {
   const certificates = isSecure ? new CertificateFolder() : null;
   const tls = certificates?.authority("ca").issue("all");
   const { endpoint, close } = await start(tls);
@@ -117,7 +117,7 @@ const WITH_TLS = process.env["CONTRACT_TLS"] === "1" && hasOpenssl;
 const IS_BUILT = existsSync(new URL("../../dist/embedded/quorate-worker.js", import.meta.url));
 if (!IS_BUILT) console.log("skipped: the worker thread needs npm run build");
 
-export const WAYS: readonly (readonly [string, () => Promise<Reached>])[] = [
+export const BACKENDS: readonly (readonly [string, () => Promise<Backend>])[] = [
   ["embedded", () => embedded({})],
   ...(IS_BUILT ? [["thread", () => embedded({ thread: true })] as const] : []),
   ["shared", () => embedded({ shared: true })],
