@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import type { Message, Output, Raft } from "../../src/core/index.js";
 import { BytesDisk } from "../runtime/log/bytes-disk.js";
-import { open } from "../runtime/log/log-bench.js";
+import { open } from "../runtime/log/log-harness.js";
 import { becomeLeader, broken, command, hears, settle, snapshotAt, standing, startCore } from "./one-core.js";
 
 /** A follower that has received a complete snapshot at index 3 from `b`, but has not installed it yet. */

@@ -5,7 +5,7 @@ import { submitRead } from "../../src/runtime/group/requests.js";
 import { FRAME_HEADER_BYTES, FrameDecoder, writeFrameHeader } from "../../src/runtime/wire/frame.js";
 import { StateMachineDisk, storageOn } from "../../src/sim/ports/state-machine-disk.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { ListMachine, NodeBench } from "./node-bench.js";
+import { ListMachine, NodeHarness } from "./node-harness.js";
 
 const STEPS = 5;
 
@@ -57,13 +57,13 @@ class SlowDurableList extends SlowList {
 }
 
 /** The values of a node in which the second of two commands is under way. */
-function inTheMiddle(bench: NodeBench): string[] {
+function inTheMiddle(harness: NodeHarness): string[] {
   const reported: string[] = [];
-  bench.propose(1, reported);
-  bench.clock.run();
+  harness.propose(1, reported);
+  harness.clock.run();
   expect(reported).toEqual(["done 2"]);
-  bench.propose(2, reported);
-  bench.until(() => bench.values.length >= STEPS + 2);
+  harness.propose(2, reported);
+  harness.until(() => harness.values.length >= STEPS + 2);
   expect(reported).toEqual(["done 2"]);
   return reported;
 }
@@ -78,19 +78,19 @@ describe.each([
     },
   ],
 ])("a machine %s that applies in steps", (_where, kind) => {
-  const open = (disk: BytesDisk, stateMachine: () => SlowList, snapshotLogEntries = 1000): NodeBench => {
-    const bench = new NodeBench(disk, ["a"], { stateMachine, snapshotLogEntries, trailingEntries: 0 });
-    bench.lead();
-    return bench;
+  const open = (disk: BytesDisk, stateMachine: () => SlowList, snapshotLogEntries = 1000): NodeHarness => {
+    const harness = new NodeHarness(disk, ["a"], { stateMachine, snapshotLogEntries, trailingEntries: 0 });
+    harness.lead();
+    return harness;
   };
 
   test.each(["linearizable", "stale", { atLeast: 1 }] as const)("is not read between two steps (%o)", (consistency) => {
-    const bench = open(new BytesDisk(), kind());
-    inTheMiddle(bench);
+    const harness = open(new BytesDisk(), kind());
+    inTheMiddle(harness);
     const seen: number[] = [];
-    submitRead(bench.host, consistency, undefined, (_error, machine) => seen.push(machine?.values.length ?? -1));
+    submitRead(harness.host, consistency, undefined, (_error, machine) => seen.push(machine?.values.length ?? -1));
     expect(seen).toEqual([]);
-    bench.clock.run();
+    harness.clock.run();
     expect(seen).toEqual([2 * STEPS]);
   });
 
@@ -107,14 +107,14 @@ describe.each([
       machines.push(machine);
       return machine;
     };
-    const bench = open(new BytesDisk(), stateMachine, 3);
-    inTheMiddle(bench);
+    const harness = open(new BytesDisk(), stateMachine, 3);
+    inTheMiddle(harness);
     const reported: string[] = [];
-    bench.host.openBackup("2030-01-01T00:00:00Z", (error) => reported.push(error?.message ?? "open"));
-    bench.clock.run();
+    harness.host.openBackup("2030-01-01T00:00:00Z", (error) => reported.push(error?.message ?? "open"));
+    harness.clock.run();
     expect(reported).toEqual(["open"]);
-    expect(bench.host.status()).toMatchObject({ state: "running", failure: null });
-    expect(bench.host.status().snapshotIndex).toBeGreaterThanOrEqual(3);
+    expect(harness.host.status()).toMatchObject({ state: "running", failure: null });
+    expect(harness.host.status().snapshotIndex).toBeGreaterThanOrEqual(3);
   });
 
   test("recovers its full state after its node stops between two steps", () => {
@@ -131,22 +131,22 @@ describe.each([
   });
 
   test("does not prevent its node from leading", () => {
-    const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { stateMachine: kind() });
-    bench.found();
-    bench.lead();
-    const { currentTerm: term } = bench.host.status();
+    const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"], { stateMachine: kind() });
+    harness.found();
+    harness.lead();
+    const { currentTerm: term } = harness.host.status();
     const answer = { type: "AppendEntriesResponse", term, success: true, prevLogIndex: 0, hintIndex: 0, hintTerm: 0 } as const;
-    bench.propose(1);
-    bench.clock.run();
-    bench.tell("b", { ...answer, matchIndex: bench.host.status().lastLogIndex });
-    bench.until(() => bench.values.length > 0);
-    bench.said("AppendEntries");
-    bench.propose(2);
-    bench.clock.run(2);
-    expect(bench.values.length).toBeLessThan(STEPS);
-    expect(bench.said("AppendEntries")).not.toEqual([]);
-    bench.clock.run();
-    expect(bench.values).toHaveLength(STEPS);
+    harness.propose(1);
+    harness.clock.run();
+    harness.tell("b", { ...answer, matchIndex: harness.host.status().lastLogIndex });
+    harness.until(() => harness.values.length > 0);
+    harness.said("AppendEntries");
+    harness.propose(2);
+    harness.clock.run(2);
+    expect(harness.values.length).toBeLessThan(STEPS);
+    expect(harness.said("AppendEntries")).not.toEqual([]);
+    harness.clock.run();
+    expect(harness.values).toHaveLength(STEPS);
   });
 });
 
@@ -161,13 +161,13 @@ test("a snapshot that becomes due during a long command is taken at the same ind
     }
   }
   const options = { stateMachine: () => new SeldomSlow(), snapshotLogEntries: 4, trailingEntries: 0 };
-  const bench = new NodeBench(new BytesDisk(), ["a"], options);
-  bench.lead();
-  bench.propose(9);
-  bench.until(() => bench.host.running?.runner.isBusy === true);
-  for (const value of [1, 2]) bench.propose(value);
-  bench.clock.run();
-  expect(bench.host.status()).toMatchObject({ lastApplied: 4, snapshotIndex: 4 });
+  const harness = new NodeHarness(new BytesDisk(), ["a"], options);
+  harness.lead();
+  harness.propose(9);
+  harness.until(() => harness.host.running?.runner.isBusy === true);
+  for (const value of [1, 2]) harness.propose(value);
+  harness.clock.run();
+  expect(harness.host.status()).toMatchObject({ lastApplied: 4, snapshotIndex: 4 });
 });
 
 test("a machine that wrongly mutates a command between two steps does not corrupt the frames that carry it", () => {
@@ -177,9 +177,9 @@ test("a machine that wrongly mutates a command between two steps does not corrup
       return super.applyInSteps(entries);
     }
   }
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { stateMachine: () => new Scribbler() });
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"], { stateMachine: () => new Scribbler() });
   const failures: (string | null)[] = [];
-  const { transport } = bench;
+  const { transport } = harness;
   const send = transport.send.bind(transport);
   transport.send = (peer, channel, payload) => {
     const frame = new Uint8Array(FRAME_HEADER_BYTES + payload.length);
@@ -190,20 +190,20 @@ test("a machine that wrongly mutates a command between two steps does not corrup
     failures.push(decoder.failure);
     return send(peer, channel, payload);
   };
-  bench.found();
-  bench.lead();
-  const { currentTerm: term, lastLogIndex: first } = bench.host.status();
+  harness.found();
+  harness.lead();
+  const { currentTerm: term, lastLogIndex: first } = harness.host.status();
   const answer = { type: "AppendEntriesResponse", term, success: true, prevLogIndex: 0, hintIndex: 0, hintTerm: 0 } as const;
-  for (const name of ["b", "c"]) bench.hears(name, { ...answer, matchIndex: first });
-  bench.propose(1, [], undefined, 10_000);
-  bench.clock.run();
-  bench.tell("b", { ...answer, matchIndex: first + 1 });
-  bench.until(() => bench.host.running?.runner.isBusy === true);
+  for (const name of ["b", "c"]) harness.hears(name, { ...answer, matchIndex: first });
+  harness.propose(1, [], undefined, 10_000);
+  harness.clock.run();
+  harness.tell("b", { ...answer, matchIndex: first + 1 });
+  harness.until(() => harness.host.running?.runner.isBusy === true);
   // c has not got the command, and is sent it once more.
-  bench.said("AppendEntries");
-  bench.tell("c", { ...answer, success: false, matchIndex: 0, prevLogIndex: first + 1, hintIndex: first, hintTerm: term });
-  bench.clock.run(2);
-  expect(bench.host.running?.runner.isBusy).toBe(true);
-  expect(bench.said("AppendEntries")).toContainEqual(expect.objectContaining({ entries: [expect.anything()] }));
+  harness.said("AppendEntries");
+  harness.tell("c", { ...answer, success: false, matchIndex: 0, prevLogIndex: first + 1, hintIndex: first, hintTerm: term });
+  harness.clock.run(2);
+  expect(harness.host.running?.runner.isBusy).toBe(true);
+  expect(harness.said("AppendEntries")).toContainEqual(expect.objectContaining({ entries: [expect.anything()] }));
   expect(failures.filter((failure) => failure !== null)).toEqual([]);
 });

@@ -8,7 +8,7 @@ import { compactionPoint, compactionPointForFollowers } from "../../src/runtime/
 import { NodeHost, type RaftError } from "../../src/runtime/index.js";
 import { Registers, Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "../../src/sim/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { NodeBench } from "./node-bench.js";
+import { NodeHarness } from "./node-harness.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
 test("the log that is retained after a snapshot is limited in entries and in bytes", () => {
@@ -68,8 +68,8 @@ test("the log is retained longer for a connected follower that needs it, but not
 });
 
 test("both a follower and the leader reject commands while their state machine lags too far", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxApplyLag: 3 });
-  bench.found();
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"], { maxApplyLag: 3 });
+  harness.found();
   const append = (from: number, to: number, commit: number): AppendEntries => ({
     type: "AppendEntries",
     term: 1,
@@ -84,21 +84,21 @@ test("both a follower and the leader reject commands while their state machine l
   });
   const reported: string[] = [];
   const submit = (): unknown =>
-    submitProposal(bench.host, Uint8Array.of(1), undefined, (error: RaftError | null) =>
+    submitProposal(harness.host, Uint8Array.of(1), undefined, (error: RaftError | null) =>
       reported.push(`${error?.code}, ${error?.outcome}`),
     );
   // Committed by the others; this node's own disk is slow, and nothing is applied before it is durable here.
-  bench.syncs.holds = true;
-  bench.hears("b", append(1, 4, 3));
+  harness.syncs.holds = true;
+  harness.hears("b", append(1, 4, 3));
   submit();
   expect(reported).toEqual([]);
-  bench.hears("b", append(5, 6, 6));
-  expect(bench.host.status()).toMatchObject({ commitIndex: 6, lastApplied: 0 });
+  harness.hears("b", append(5, 6, 6));
+  expect(harness.host.status()).toMatchObject({ commitIndex: 6, lastApplied: 0 });
   submit();
   expect(reported).toEqual(["overloaded, not-executed"]);
-  bench.syncs.release();
-  bench.clock.run();
-  expect(bench.host.status()).toMatchObject({ commitIndex: 6, lastApplied: 6 });
+  harness.syncs.release();
+  harness.clock.run();
+  expect(harness.host.status()).toMatchObject({ commitIndex: 6, lastApplied: 6 });
   submit();
   expect(reported.length).toBe(1);
 });
@@ -213,23 +213,23 @@ test("logs and disks stay bounded while a follower is down for an hour, and the 
 });
 
 test("reads whose request or response was lost free their slots, even without a leader change", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxPendingReads: 2 });
-  bench.found();
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"], { maxPendingReads: 2 });
+  harness.found();
   const reported: string[] = [];
   const readsWithin = (millis: number): void => {
-    submitRead(bench.host, "linearizable", millis, (error) => reported.push(error?.code ?? "look"));
+    submitRead(harness.host, "linearizable", millis, (error) => reported.push(error?.code ?? "look"));
     for (let passed = 0; passed < millis; passed += 100) {
-      bench.hears("b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
-      bench.clock.advance(100);
+      harness.hears("b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
+      harness.clock.advance(100);
     }
   };
   for (let count = 0; count < 4; count += 1) readsWithin(700);
   expect(reported).toEqual(["timeout", "timeout", "timeout", "timeout"]);
-  bench.said("ReadIndexRequest");
-  submitRead(bench.host, "linearizable", 700, (error) => reported.push(error?.code ?? "look"));
-  bench.clock.run();
-  const [asked] = bench.said("ReadIndexRequest");
+  harness.said("ReadIndexRequest");
+  submitRead(harness.host, "linearizable", 700, (error) => reported.push(error?.code ?? "look"));
+  harness.clock.run();
+  const [asked] = harness.said("ReadIndexRequest");
   if (asked?.type !== "ReadIndexRequest") throw new Error("the leader is not asked any more");
-  bench.hears("b", { type: "ReadIndexResponse", term: 1, requestId: asked.requestId, readIndex: 0 });
+  harness.hears("b", { type: "ReadIndexResponse", term: 1, requestId: asked.requestId, readIndex: 0 });
   expect(reported.at(-1)).toBe("look");
 });

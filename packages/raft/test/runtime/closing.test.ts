@@ -7,8 +7,8 @@ import { scanDirectory } from "../../src/runtime/offline/scan-directory.js";
 import type { DiskFile, DiskResult } from "../../src/runtime/ports.js";
 import { runSync } from "../../src/sim/crash-points/run-sync.js";
 import { BytesDisk, HeldDisk } from "./log/bytes-disk.js";
-import { entry as entryAt } from "./log/log-bench.js";
-import { NodeBench, POISON } from "./node-bench.js";
+import { entry as entryAt } from "./log/log-harness.js";
+import { NodeHarness, POISON } from "./node-harness.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 /** Fails on entry number `broken`, but would accept later entries. */
@@ -63,18 +63,18 @@ test("a machine that fails during a leadership transfer gets no more entries", (
 });
 
 test("a closed node leaves no timer that would keep its process alive, whatever requests it had", () => {
-  const waits = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  const follows = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+  const waits = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+  const follows = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
   follows.found();
   follows.hears("b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
-  const leads = new NodeBench(new BytesDisk(), ["a"]);
+  const leads = new NodeHarness(new BytesDisk(), ["a"]);
   leads.lead();
-  for (const bench of [waits, follows, leads]) {
+  for (const harness of [waits, follows, leads]) {
     const reported: string[] = [];
-    submitProposal(bench.host, new Uint8Array(1), 86_400_000, (error) => reported.push(error?.code ?? "done"));
-    submitRead(bench.host, { atLeast: 1000 }, 86_400_000, (error) => reported.push(error?.code ?? "done"));
-    bench.close();
-    expect([reported.length, bench.clock.timers]).toEqual([2, 0]);
+    submitProposal(harness.host, new Uint8Array(1), 86_400_000, (error) => reported.push(error?.code ?? "done"));
+    submitRead(harness.host, { atLeast: 1000 }, 86_400_000, (error) => reported.push(error?.code ?? "done"));
+    harness.close();
+    expect([reported.length, harness.clock.timers]).toEqual([2, 0]);
   }
 });
 
@@ -94,30 +94,30 @@ test.each(["taken", "received"])(
   "the directory is released only after all writes have finished, with a snapshot that is %s",
   (how) => {
     const disk = new SlowSnapshots();
-    const bench = new NodeBench(disk, how === "taken" ? ["a"] : ["a", "b", "c"], { snapshotLogEntries: 5 });
+    const harness = new NodeHarness(disk, how === "taken" ? ["a"] : ["a", "b", "c"], { snapshotLogEntries: 5 });
     if (how === "taken") {
-      bench.lead();
-      for (let value = 0; value < 5; value += 1) bench.propose(value);
-      bench.clock.run();
+      harness.lead();
+      for (let value = 0; value < 5; value += 1) harness.propose(value);
+      harness.clock.run();
     } else {
-      bench.found();
+      harness.found();
       const writer = new BodyWriter();
-      const configuration = bench.host.running?.raft.configuration ?? NO_CONFIGURATION;
+      const configuration = harness.host.running?.raft.configuration ?? NO_CONFIGURATION;
       const metadata = { lastIncludedIndex: 9, lastIncludedTerm: 1, configuration, configurationIndex: 0 };
       const data = Buffer.concat([writer.metadata(metadata), writer.end()]);
       const chunk = { type: "InstallSnapshot", term: 1, lastIncludedIndex: 9, lastIncludedTerm: 1, content: null } as const;
-      bench.hears("b", { ...chunk, offset: 0, data, done: true });
+      harness.hears("b", { ...chunk, offset: 0, data, done: true });
     }
     expect(disk.waiting.length).toBe(1);
     let isFree = false;
     let changes = 0;
-    bench.host.close(() => {
+    harness.host.close(() => {
       isFree = true;
       changes = disk.operations.length;
     });
-    bench.clock.run();
+    harness.clock.run();
     for (const sync of disk.waiting.splice(0)) sync();
-    bench.clock.run();
+    harness.clock.run();
     expect([isFree, disk.operations.slice(changes)]).toEqual([true, []]);
     expect([...disk.files.keys()].filter((path) => path.endsWith(".tmp"))).toEqual([]);
   },
@@ -146,18 +146,18 @@ class CountedFiles extends BytesDisk {
 test("closing a node while it installs a snapshot closes the snapshot too", () => {
   for (let turns = 0; turns < 12; turns += 1) {
     const disk = new CountedFiles();
-    const bench = new NodeBench(disk, ["a", "b", "c"]);
-    bench.found();
+    const harness = new NodeHarness(disk, ["a", "b", "c"]);
+    harness.found();
     const writer = new BodyWriter();
-    const configuration = bench.host.running?.raft.configuration ?? NO_CONFIGURATION;
+    const configuration = harness.host.running?.raft.configuration ?? NO_CONFIGURATION;
     const metadata = { lastIncludedIndex: 9, lastIncludedTerm: 1, configuration, configurationIndex: 0 };
     const head = writer.metadata(metadata);
     const chunks = [1, 2, 3, 4].map((value) => writer.chunk(Uint8Array.of(value)));
     const data = Buffer.concat([head, ...chunks, writer.end()]);
     const position = { lastIncludedIndex: 9, lastIncludedTerm: 1, content: null, offset: 0 } as const;
-    bench.tell("b", { type: "InstallSnapshot", term: 1, ...position, data, done: true });
-    bench.clock.run(turns);
-    bench.close();
+    harness.tell("b", { type: "InstallSnapshot", term: 1, ...position, data, done: true });
+    harness.clock.run(turns);
+    harness.close();
     expect([turns, disk.openFiles.size]).toEqual([turns, 0]);
   }
 });
@@ -195,51 +195,51 @@ test("closing a node that is already closing, or has failed, completes when its 
 });
 
 test("a node whose machine fails flushes its pending messages, and then sends nothing more", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  bench.found();
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+  harness.found();
   const calls: string[] = [];
-  const { transport } = bench;
+  const { transport } = harness;
   const close = transport.close.bind(transport);
   Object.assign(transport, {
-    flush: () => calls.push(`flush, ${bench.host.state}`),
+    flush: () => calls.push(`flush, ${harness.host.state}`),
     close: (done: () => void) => {
-      calls.push(`close, ${bench.host.state}`);
+      calls.push(`close, ${harness.host.state}`);
       close(done);
     },
   });
-  const last = bench.host.running?.raft.lastLogIndex ?? 0;
+  const last = harness.host.running?.raft.lastLogIndex ?? 0;
   const entry = (value: number) => ({ term: 5, type: "command", data: Uint8Array.of(value) });
   const append = { type: "AppendEntries", term: 5, prevLogIndex: last, prevLogTerm: 0, leases: false, leaderCommit: 0 };
-  bench.tell("b", { ...append, entries: [entry(1), entry(POISON)] } as never);
-  bench.clock.run();
+  harness.tell("b", { ...append, entries: [entry(1), entry(POISON)] } as never);
+  harness.clock.run();
   calls.length = 0;
-  bench.tell("b", { ...append, prevLogIndex: last + 2, prevLogTerm: 5, entries: [], leaderCommit: last + 2 } as never);
-  bench.clock.run();
-  expect([bench.host.state, calls]).toEqual(["failed", ["flush, running", "close, failed"]]);
+  harness.tell("b", { ...append, prevLogIndex: last + 2, prevLogTerm: 5, entries: [], leaderCommit: last + 2 } as never);
+  harness.clock.run();
+  expect([harness.host.state, calls]).toEqual(["failed", ["flush, running", "close, failed"]]);
 });
 
 test.each(["entries", "a snapshot"])("closing does not mark old entries as committed while %s should replace them", (what) => {
   const disk = new HeldDisk();
-  const bench = new NodeBench(disk, ["a", "b", "c"]);
-  bench.found();
+  const harness = new NodeHarness(disk, ["a", "b", "c"]);
+  harness.found();
   const append = { type: "AppendEntries", term: 1, prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 0, leases: false } as const;
-  bench.hears("b", { ...append, entries: [entryAt(1, 1), entryAt(2, 1), entryAt(3, 1)] });
+  harness.hears("b", { ...append, entries: [entryAt(1, 1), entryAt(2, 1), entryAt(3, 1)] });
   // The next write stays in flight, so the one after it never reaches the disk.
   disk.holds = (path) => path.startsWith("log/");
-  bench.hears("b", { ...append, prevLogIndex: 3, prevLogTerm: 1, entries: [entryAt(4, 1)] });
+  harness.hears("b", { ...append, prevLogIndex: 3, prevLogTerm: 1, entries: [entryAt(4, 1)] });
   if (what === "entries") {
-    bench.hears("c", { ...append, term: 2, entries: [entryAt(1, 2), entryAt(2, 2)], leaderCommit: 2 });
+    harness.hears("c", { ...append, term: 2, entries: [entryAt(1, 2), entryAt(2, 2)], leaderCommit: 2 });
   } else {
     const writer = new BodyWriter();
-    const configuration = bench.host.running?.raft.configuration ?? NO_CONFIGURATION;
+    const configuration = harness.host.running?.raft.configuration ?? NO_CONFIGURATION;
     const position = { lastIncludedIndex: 2, lastIncludedTerm: 2 };
     const data = Buffer.concat([writer.metadata({ ...position, configuration, configurationIndex: 0 }), writer.end()]);
-    bench.hears("c", { type: "InstallSnapshot", term: 2, ...position, content: null, offset: 0, data, done: true });
+    harness.hears("c", { type: "InstallSnapshot", term: 2, ...position, content: null, offset: 0, data, done: true });
   }
-  expect(bench.host.status().commitIndex).toBe(2);
-  bench.host.close(() => undefined);
+  expect(harness.host.status().commitIndex).toBe(2);
+  harness.host.close(() => undefined);
   disk.letGo();
-  bench.clock.run();
+  harness.clock.run();
   const { entries, hardState } = runSync(() => scanDirectory(disk));
   expect([entries.map(({ term }) => term), hardState.commitIndex]).toEqual([[1, 1, 1, 1], 0]);
 });

@@ -11,7 +11,7 @@ import { encodeSessionRequest } from "../../src/runtime/group/sessions/request.j
 import { createNodeApi } from "../../src/runtime/index.js";
 import { StateMachineDisk, storageOn } from "../../src/sim/ports/state-machine-disk.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { ListMachine, NodeBench } from "./node-bench.js";
+import { ListMachine, NodeHarness } from "./node-harness.js";
 
 /** Syncs of a machine's storage wait while `holds` is set. */
 class Syncs {
@@ -63,16 +63,16 @@ class DurableList extends ListMachine {
 const OPTIONS = { snapshotLogEntries: 5, trailingEntries: 0 };
 const sequence = (count: number): readonly number[] => Array.from({ length: count }, (_, index) => index + 1);
 
-function start(log: BytesDisk, machine: DurableList): NodeBench {
-  const bench = new NodeBench(log, ["a"], { ...OPTIONS, stateMachine: () => machine });
-  bench.lead();
-  return bench;
+function start(log: BytesDisk, machine: DurableList): NodeHarness {
+  const harness = new NodeHarness(log, ["a"], { ...OPTIONS, stateMachine: () => machine });
+  harness.lead();
+  return harness;
 }
 
-function write(bench: NodeBench, values: readonly number[]): void {
+function write(harness: NodeHarness, values: readonly number[]): void {
   for (const value of values) {
-    bench.propose(value);
-    bench.clock.run();
+    harness.propose(value);
+    harness.clock.run();
   }
 }
 
@@ -102,20 +102,20 @@ describe("a durable state machine", () => {
   test("recovers lost transactions and sessions from the log after a power loss at any step", async () => {
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const syncs = new Syncs();
-    const bench = start(log, new DurableList(disk, syncs.later));
-    const run = async <T>(on: NodeBench, promise: Promise<T>): Promise<T> => {
+    const harness = start(log, new DurableList(disk, syncs.later));
+    const run = async <T>(on: NodeHarness, promise: Promise<T>): Promise<T> => {
       for (let turn = 0; turn < 20; turn += 1) {
         on.clock.run();
         await Promise.resolve();
       }
       return promise;
     };
-    const session = await run(bench, createNodeApi(bench.host).openSession({ keepAlive: false }));
+    const session = await run(harness, createNodeApi(harness.host).openSession({ keepAlive: false }));
     let starts = 0;
     for (const value of sequence(17)) {
       syncs.holds = value % 3 !== 0;
       if (!syncs.holds) syncs.release();
-      const { index } = await run(bench, session.propose(Uint8Array.of(value)));
+      const { index } = await run(harness, session.propose(Uint8Array.of(value)));
       for (let lost = 0; lost <= disk.unsynced; lost += 1) {
         const survivor = disk.copy();
         survivor.lose(lost);
@@ -136,9 +136,9 @@ describe("a durable state machine", () => {
 
   test("stores each applied batch completely", () => {
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
-    const bench = start(log, new DurableList(disk));
-    for (const value of sequence(6)) bench.propose(value);
-    bench.clock.run();
+    const harness = start(log, new DurableList(disk));
+    for (const value of sequence(6)) harness.propose(value);
+    harness.clock.run();
     const machine = new DurableList(disk.copy());
     start(log.copy(), machine);
     expect([machine.values, machine.applied]).toEqual([sequence(6), []]);
@@ -148,12 +148,12 @@ describe("a durable state machine", () => {
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const syncs = new Syncs();
     syncs.holds = true;
-    const bench = start(log, new DurableList(disk, syncs.later));
-    write(bench, sequence(23));
-    expect(bench.host.status()).toMatchObject({ firstLogIndex: 1, snapshotIndex: 0 });
+    const harness = start(log, new DurableList(disk, syncs.later));
+    write(harness, sequence(23));
+    expect(harness.host.status()).toMatchObject({ firstLogIndex: 1, snapshotIndex: 0 });
     syncs.release();
-    bench.clock.run();
-    const { firstLogIndex, snapshotIndex } = bench.host.status();
+    harness.clock.run();
+    const { firstLogIndex, snapshotIndex } = harness.host.status();
     expect(snapshotIndex).toBeGreaterThan(4);
     expect(firstLogIndex).toBe(snapshotIndex + 1);
     // All that came after the sync was asked for may be lost, and is in the log.
@@ -171,7 +171,7 @@ describe("a durable state machine", () => {
     write(start(log, new DurableList(disk, syncs.later)), sequence(23));
     expect(disk.unsynced).toBeGreaterThan(1);
     // Killed, started again, and then the power goes.
-    const second = new NodeBench(log.copy(), ["a"], { ...OPTIONS, stateMachine: () => new DurableList(disk) });
+    const second = new NodeHarness(log.copy(), ["a"], { ...OPTIONS, stateMachine: () => new DurableList(disk) });
     // Only the no-op of the new term, which the sole voter applies at once, is not synced.
     expect(disk.unsynced).toBe(1);
     disk.lose(1);
@@ -185,9 +185,9 @@ describe("a durable state machine", () => {
     const disk = new StateMachineDisk();
     const machine = new DurableList(disk);
     machine.durable.sync = (done): void => done(new Error("EIO"));
-    const bench = start(new BytesDisk(), machine);
-    write(bench, sequence(7));
-    expect(bench.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining("EIO"), firstLogIndex: 1 });
+    const harness = start(new BytesDisk(), machine);
+    write(harness, sequence(7));
+    expect(harness.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining("EIO"), firstLogIndex: 1 });
   });
 
   test.each<[string, (storage: DurableStorage) => DurableStorage["transaction"], string]>([
@@ -210,24 +210,24 @@ describe("a durable state machine", () => {
     ],
   ])("that %s fails its node, and no command is reported as executed", (_what, transaction, failure) => {
     const machine = new DurableList(new StateMachineDisk());
-    const bench = start(new BytesDisk(), machine);
+    const harness = start(new BytesDisk(), machine);
     const reported: string[] = [];
     const { transaction: right } = machine.durable;
     machine.durable.transaction = transaction({ ...machine.durable, transaction: right });
-    bench.propose(1, reported);
-    bench.clock.run();
-    expect(bench.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining(failure) });
+    harness.propose(1, reported);
+    harness.clock.run();
+    expect(harness.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining(failure) });
     expect(reported).toEqual(["failed, unknown"]);
   });
 
   test("can be backed up when it has no snapshot file", () => {
     const log = new BytesDisk();
-    const bench = start(log, new DurableList(new StateMachineDisk()));
-    for (let value = 1; value < 5 || bench.host.status().snapshotIndex < bench.host.status().lastApplied; value += 1)
-      write(bench, [value]);
+    const harness = start(log, new DurableList(new StateMachineDisk()));
+    for (let value = 1; value < 5 || harness.host.status().snapshotIndex < harness.host.status().lastApplied; value += 1)
+      write(harness, [value]);
     expect(snapshotFiles(log)).toEqual([]);
     const reported: (string | null)[] = [];
-    bench.host.openBackup("2030-01-01T00:00:00Z", (error, source) => {
+    harness.host.openBackup("2030-01-01T00:00:00Z", (error, source) => {
       reported.push(error?.message ?? null);
       const next = (): void =>
         source?.next((failure, bytes) => {
@@ -236,7 +236,7 @@ describe("a durable state machine", () => {
         });
       next();
     });
-    bench.clock.run();
+    harness.clock.run();
     expect(reported.length).toBeGreaterThan(2);
     expect(reported.filter((each) => each !== null)).toEqual([]);
   });
@@ -247,8 +247,8 @@ describe("a durable state machine", () => {
     machine.durable.close = (): void => {
       closed += 1;
     };
-    const bench = start(new BytesDisk(), machine);
-    bench.close();
+    const harness = start(new BytesDisk(), machine);
+    harness.close();
     expect(closed).toBe(1);
   });
 });
@@ -256,9 +256,9 @@ describe("a durable state machine", () => {
 describe("storage that does not match this node is rejected and left unchanged", () => {
   function written(count: number): { readonly log: BytesDisk; readonly disk: StateMachineDisk } {
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
-    const bench = start(log, new DurableList(disk));
-    write(bench, sequence(count));
-    bench.close();
+    const harness = start(log, new DurableList(disk));
+    write(harness, sequence(count));
+    harness.close();
     return { log, disk };
   }
 
@@ -289,10 +289,10 @@ describe("storage that does not match this node is rejected and left unchanged",
   test("a machine that has applied more entries than the log has", () => {
     const log = new BytesDisk();
     const disk = new StateMachineDisk();
-    const bench = start(log, new DurableList(disk));
-    write(bench, [1]);
+    const harness = start(log, new DurableList(disk));
+    write(harness, [1]);
     const early = log.copy();
-    write(bench, [2, 3]);
+    write(harness, [2, 3]);
     refused(early, disk, "the end of the log is lost");
   });
 
@@ -315,17 +315,17 @@ describe("storage that does not match this node is rejected and left unchanged",
 
 describe("a durable machine that installs snapshots", () => {
   /** One of three. */
-  function memberWith(log: BytesDisk, machine: DurableList): NodeBench {
-    return new NodeBench(log, ["a", "b", "c"], { ...OPTIONS, stateMachine: () => machine });
+  function memberWith(log: BytesDisk, machine: DurableList): NodeHarness {
+    return new NodeHarness(log, ["a", "b", "c"], { ...OPTIONS, stateMachine: () => machine });
   }
 
   /** A snapshot's body as a leader would send it. */
   function bodyOf(values: readonly number[]): { readonly data: Uint8Array; readonly index: number } {
     const log = new BytesDisk();
-    const bench = new NodeBench(log, ["a"], OPTIONS);
-    bench.lead();
-    write(bench, values);
-    return bodyIn(log, bench);
+    const harness = new NodeHarness(log, ["a"], OPTIONS);
+    harness.lead();
+    write(harness, values);
+    return bodyIn(log, harness);
   }
 
   /** The whole of it in one message, from a leader of this term. */
@@ -341,15 +341,15 @@ describe("a durable machine that installs snapshots", () => {
   }
 
   /** The newest snapshot of a node. */
-  function bodyIn(log: BytesDisk, bench: NodeBench): { readonly data: Uint8Array; readonly index: number } {
+  function bodyIn(log: BytesDisk, harness: NodeHarness): { readonly data: Uint8Array; readonly index: number } {
     const path = snapshotFiles(log).findLast((each) => each.endsWith(".snapshot"));
     if (path === undefined) throw new Error("no snapshot was taken");
-    return { data: log.bytesOf(path).slice(4096), index: bench.host.status().snapshotIndex };
+    return { data: log.bytesOf(path).slice(4096), index: harness.host.status().snapshotIndex };
   }
 
   test.each(["in memory", "on disk"])("gains the snapshot's sessions, and drops ended ones (machine %s)", (where) => {
     const leaderLog = new BytesDisk();
-    const leader = new NodeBench(leaderLog, ["a"], OPTIONS);
+    const leader = new NodeHarness(leaderLog, ["a"], OPTIONS);
     leader.lead();
     let session: ClientSession<ListMachine> | null = null;
     openClientSession(leader.host, { keepAlive: false }, (_error, opened) => {
@@ -366,22 +366,22 @@ describe("a durable machine that installs snapshots", () => {
 
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const machine = (): DurableList | ListMachine => (where === "on disk" ? new DurableList(disk) : new ListMachine());
-    const bench = new NodeBench(log, ["a", "b", "c"], { ...OPTIONS, stateMachine: machine });
-    bench.found();
+    const harness = new NodeHarness(log, ["a", "b", "c"], { ...OPTIONS, stateMachine: machine });
+    harness.found();
     // A session of its own, at an index where the leader's snapshot has none.
     const request = encodeSessionRequest({ kind: "open", expireAfter: 1000, maxSessions: 9, maxRequests: 9, maxResultBytes: 9 });
     const stamped = new Uint8Array(8 + request.length);
     stamped.set(request, 8);
     const entry = { index: 1, term: 1, type: "session", data: stamped } as const;
-    bench.hears("b", bringing(entry));
-    const tableOf = (of: NodeBench): readonly (readonly number[])[] =>
+    harness.hears("b", bringing(entry));
+    const tableOf = (of: NodeHarness): readonly (readonly number[])[] =>
       [...(of.host.running?.runner.sessions.sessions.values() ?? [])].map(({ id, executed }) => [id, ...executed.keys()]);
-    expect(tableOf(bench)).toEqual([[1]]);
-    bench.hears("b", installing({ data, index }));
+    expect(tableOf(harness)).toEqual([[1]]);
+    harness.hears("b", installing({ data, index }));
     const expected = [[opened?.id, 2]];
     expect(tableOf(leader)).toEqual(expected);
-    expect(tableOf(bench)).toEqual(expected);
-    const again = new NodeBench(log.copy(), ["a", "b", "c"], { ...OPTIONS, stateMachine: machine });
+    expect(tableOf(harness)).toEqual(expected);
+    const again = new NodeHarness(log.copy(), ["a", "b", "c"], { ...OPTIONS, stateMachine: machine });
     expect(tableOf(again)).toEqual(expected);
     again.close();
   });
@@ -391,12 +391,12 @@ describe("a durable machine that installs snapshots", () => {
     const held = index - 1;
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
     const machine = new DurableList(disk);
-    const bench = memberWith(log, machine);
-    bench.found();
+    const harness = memberWith(log, machine);
+    harness.found();
     const entry = { index: 1, term: 1, type: "command", data: Uint8Array.of(77) } as const;
-    bench.hears("b", bringing(entry));
+    harness.hears("b", bringing(entry));
     expect(machine.values).toEqual([77]);
-    bench.tell("b", installing({ data, index }));
+    harness.tell("b", installing({ data, index }));
     // A crash in any turn: the old state, or the snapshot's if its file was finished; never a mixture.
     const seen = new Set<string>();
     for (let turn = 0; turn < 12; turn += 1) {
@@ -404,13 +404,13 @@ describe("a durable machine that installs snapshots", () => {
       const again = memberWith(log.copy(), early);
       seen.add(`${machine.values.length} ${early.values.join()}`);
       again.close();
-      bench.clock.run(1);
+      harness.clock.run(1);
     }
     const [old, whole] = ["77", sequence(held).join()];
     expect([...seen].sort()).toEqual([`1 ${whole}`, `1 ${old}`, `${held} ${whole}`].sort());
-    bench.clock.run();
+    harness.clock.run();
     expect(machine.values).toEqual(sequence(held));
-    expect(bench.host.status().lastApplied).toBe(index);
+    expect(harness.host.status().lastApplied).toBe(index);
     // And after it.
     const late = new DurableList(disk.copy());
     const after = memberWith(log.copy(), late);
@@ -424,23 +424,23 @@ describe("a durable machine that installs snapshots", () => {
     const [older, newer] = [bodyOf(sequence(49)), bodyOf(sequence(57))];
     for (let turns = 0; turns < 40; turns += 1) {
       const machine = new DurableList(new StateMachineDisk());
-      const bench = memberWith(new BytesDisk(), machine);
-      bench.found();
-      bench.tell("b", installing(older, 1));
-      bench.clock.run(turns);
-      bench.tell("c", installing(newer, 2));
-      bench.clock.run();
+      const harness = memberWith(new BytesDisk(), machine);
+      harness.found();
+      harness.tell("b", installing(older, 1));
+      harness.clock.run(turns);
+      harness.tell("c", installing(newer, 2));
+      harness.clock.run();
       expect(machine.values, `after ${turns} turns`).toEqual(sequence(newer.index - 1));
-      expect(bench.host.status()).toMatchObject({ state: "running", lastApplied: newer.index });
-      bench.close();
+      expect(harness.host.status()).toMatchObject({ state: "running", lastApplied: newer.index });
+      harness.close();
     }
   });
 
   test("keeps its log readable if a snapshot replaces uncommitted entries while its own sync completes", () => {
     const leaderLog = new BytesDisk();
-    new NodeBench(leaderLog, ["a"], OPTIONS).lead();
+    new NodeHarness(leaderLog, ["a"], OPTIONS).lead();
     const secondLog = leaderLog.copy();
-    const leader = new NodeBench(secondLog, ["a"], OPTIONS);
+    const leader = new NodeHarness(secondLog, ["a"], OPTIONS);
     leader.lead();
     write(leader, sequence(49));
     const { currentTerm: term, snapshotIndex } = leader.host.status();
@@ -448,25 +448,25 @@ describe("a durable machine that installs snapshots", () => {
     // With some of these sizes, the batch that restarts the log does not fit into the segment, and a new segment is started first.
     for (let size = 20_000; size < 65_000; size += 1000) {
       const [log, disk, syncs] = [new BytesDisk(), new StateMachineDisk(), new Syncs()];
-      const bench = memberWith(log, new DurableList(disk, syncs.later));
-      bench.found();
+      const harness = memberWith(log, new DurableList(disk, syncs.later));
+      harness.found();
       syncs.holds = true;
       const entries = Array.from({ length: 80 }, (_, position): Entry => {
         const data = new Uint8Array(position === 0 ? size : 1);
         return { index: position + 1, term: 1, type: "command", data };
       });
       const first = { prevLogIndex: 0, prevLogTerm: 0 };
-      bench.hears("b", { type: "AppendEntries", term: 1, ...first, entries, leaderCommit: 6, leases: false });
-      bench.tell("b", installing(body, term, term));
-      bench.until(() => bench.host.status().firstLogIndex > snapshotIndex);
+      harness.hears("b", { type: "AppendEntries", term: 1, ...first, entries, leaderCommit: 6, leases: false });
+      harness.tell("b", installing(body, term, term));
+      harness.until(() => harness.host.status().firstLogIndex > snapshotIndex);
       const crashes: (readonly [BytesDisk, StateMachineDisk])[] = [];
       log.before = () => {
         crashes.push([log.copy(), disk.copy()]);
         return null;
       };
       syncs.release();
-      bench.clock.run();
-      expect(bench.host.status()).toMatchObject({ state: "running", lastApplied: snapshotIndex });
+      harness.clock.run();
+      expect(harness.host.status()).toMatchObject({ state: "running", lastApplied: snapshotIndex });
       for (const [logThen, diskThen] of crashes) memberWith(logThen, new DurableList(diskThen)).close();
     }
   });
@@ -476,17 +476,17 @@ describe("a durable machine that installs snapshots", () => {
     class SlowToTell extends DurableList {
       override *snapshot(): Iterable<Uint8Array> {
         for (const chunk of super.snapshot()) {
-          bench.clock.work(10);
+          harness.clock.work(10);
           yield chunk;
         }
       }
     }
-    const bench: NodeBench = memberWith(log, new SlowToTell(new StateMachineDisk()));
-    bench.found();
-    bench.lead();
-    const { currentTerm: term } = bench.host.status();
+    const harness: NodeHarness = memberWith(log, new SlowToTell(new StateMachineDisk()));
+    harness.found();
+    harness.lead();
+    const { currentTerm: term } = harness.host.status();
     const agree = (): void => {
-      const { lastLogIndex: matchIndex } = bench.host.status();
+      const { lastLogIndex: matchIndex } = harness.host.status();
       const answer = {
         type: "AppendEntriesResponse",
         term,
@@ -496,31 +496,31 @@ describe("a durable machine that installs snapshots", () => {
         hintIndex: 0,
         hintTerm: 0,
       } as const;
-      bench.hears("b", answer);
+      harness.hears("b", answer);
     };
     agree();
     for (const value of sequence(9)) {
-      bench.propose(value);
-      bench.clock.run();
+      harness.propose(value);
+      harness.clock.run();
       agree();
     }
-    expect(bench.host.status().firstLogIndex).toBeGreaterThan(5);
+    expect(harness.host.status().firstLogIndex).toBeGreaterThan(5);
     expect(snapshotFiles(log)).toEqual([]);
     // c comes back with nothing: what it needs is asked of a file that is not there yet, and then it is.
-    bench.connect("c");
+    harness.connect("c");
     expect(snapshotFiles(log).length).toBe(1);
-    expect(bench.said("InstallSnapshot")).toEqual([]);
-    bench.hears("c", { type: "HeartbeatResponse", term, readRound: 0, grantsLease: false });
-    const [chunk] = bench.said("InstallSnapshot");
-    expect(chunk).toMatchObject({ lastIncludedIndex: bench.host.status().snapshotIndex, offset: 0, done: true });
+    expect(harness.said("InstallSnapshot")).toEqual([]);
+    harness.hears("c", { type: "HeartbeatResponse", term, readRound: 0, grantsLease: false });
+    const [chunk] = harness.said("InstallSnapshot");
+    expect(chunk).toMatchObject({ lastIncludedIndex: harness.host.status().snapshotIndex, offset: 0, done: true });
   });
 
   test("is restored from the snapshot file if a power loss left its own storage behind", () => {
     const { data, index } = bodyOf(sequence(9));
     const [log, disk] = [new BytesDisk(), new StateMachineDisk()];
-    const bench = memberWith(log, new DurableList(disk));
-    bench.found();
-    bench.hears("b", installing({ data, index }));
+    const harness = memberWith(log, new DurableList(disk));
+    harness.found();
+    harness.hears("b", installing({ data, index }));
     // All its transactions went with the power.
     const lost = new DurableList(new StateMachineDisk());
     const again = memberWith(log.copy(), lost);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { RaftError } from "../../src/runtime/api/errors.js";
 import { submitProposal, submitTransfer } from "../../src/runtime/group/requests.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { NodeBench } from "./node-bench.js";
+import { NodeHarness } from "./node-harness.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
 function submitAll(nodes: VirtualNodes, at: string, sizes: readonly number[]): readonly string[] {
@@ -53,25 +53,25 @@ test("a command that is bound to a term is appended only in that term, and is re
 });
 
 test("a follower limits forwarded commands to its window, and resumes after a refusal or a lost response", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  bench.found();
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+  harness.found();
   const heartbeat = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false } as const;
-  bench.hears("b", heartbeat);
-  bench.said("ProposeRequest");
-  for (let value = 1; value <= 40; value += 1) bench.propose(value, [], undefined, 64 * 1024);
-  bench.clock.run();
+  harness.hears("b", heartbeat);
+  harness.said("ProposeRequest");
+  for (let value = 1; value <= 40; value += 1) harness.propose(value, [], undefined, 64 * 1024);
+  harness.clock.run();
   const requests = (): number[] =>
-    bench.said("ProposeRequest").map((message) => (message.type === "ProposeRequest" ? message.requestId : 0));
+    harness.said("ProposeRequest").map((message) => (message.type === "ProposeRequest" ? message.requestId : 0));
   const first = requests();
   expect(first.length).toBe(4);
   const answer = { type: "ProposeResponse", term: 1, entryTerm: 0, firstIndex: 0, refusal: "overloaded" } as const;
-  for (const requestId of first.slice(0, 3)) bench.hears("b", { ...answer, requestId });
+  for (const requestId of first.slice(0, 3)) harness.hears("b", { ...answer, requestId });
   expect(requests().length).toBe(3);
   // The rest of the responses never comes, and the leader goes on.
   for (let beat = 0; beat < 21; beat += 1) {
-    bench.clock.advance(100);
-    bench.hears("b", heartbeat);
+    harness.clock.advance(100);
+    harness.hears("b", heartbeat);
   }
   expect(requests().length).toBe(4);
-  bench.close();
+  harness.close();
 });

@@ -8,8 +8,8 @@ import { openBackup } from "../../src/runtime/group/snapshots/online-backup.js";
 import { BodyWriter } from "../../src/runtime/group/snapshots/snapshot-body.js";
 import type { HeapReading, ReadOptions } from "../../src/runtime/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { entry } from "./log/log-bench.js";
-import { NodeBench } from "./node-bench.js";
+import { entry } from "./log/log-harness.js";
+import { NodeHarness } from "./node-harness.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 const MIB = 2 ** 20;
@@ -227,36 +227,36 @@ test("an early restore starts over if the heap stops being ample", () => {
 
 test("a follower keeps its state if the heap fills up after the log has overtaken its restore", () => {
   for (let turns = 0; turns < 8; turns += 1) {
-    const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-    bench.found();
-    Object.assign(bench.host.hostProcess.heap, { followRestore: () => () => bench.host.status().commitIndex > 0 });
-    const { configuration } = bench.host.running?.raft ?? expect.unreachable();
+    const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+    harness.found();
+    Object.assign(harness.host.hostProcess.heap, { followRestore: () => () => harness.host.status().commitIndex > 0 });
+    const { configuration } = harness.host.running?.raft ?? expect.unreachable();
     const position = { lastIncludedIndex: 2, lastIncludedTerm: 1 };
     const writer = new BodyWriter();
     const head = writer.metadata({ ...position, configuration, configurationIndex: 0 });
     const data = Buffer.concat([head, writer.chunk(Uint8Array.of(1)), writer.chunk(Uint8Array.of(2)), writer.end()]);
     const append = { type: "AppendEntries", term: 1, prevLogIndex: 0, prevLogTerm: 0, leases: false } as const;
-    bench.tell("b", { type: "InstallSnapshot", term: 1, ...position, content: null, offset: 0, data, done: true });
-    bench.clock.run(turns);
+    harness.tell("b", { type: "InstallSnapshot", term: 1, ...position, content: null, offset: 0, data, done: true });
+    harness.clock.run(turns);
     const entries = [1, 2, 3].map((index) => entry(index, 1, Uint8Array.of(index)));
-    bench.hears("b", { ...append, entries, leaderCommit: 3 });
-    bench.hears("b", { ...append, prevLogIndex: 2, prevLogTerm: 1, entries: entries.slice(2), leaderCommit: 3 });
-    expect([turns, bench.host.failure, bench.values]).toEqual([turns, null, [1, 2, 3]]);
+    harness.hears("b", { ...append, entries, leaderCommit: 3 });
+    harness.hears("b", { ...append, prevLogIndex: 2, prevLogTerm: 1, entries: entries.slice(2), leaderCommit: 3 });
+    expect([turns, harness.host.failure, harness.values]).toEqual([turns, null, [1, 2, 3]]);
   }
 });
 
 test("a campaign that is in progress ends when campaigns are suspended", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  bench.found();
-  bench.until(
-    () => bench.role === "preCandidate",
-    () => bench.clock.advance(100),
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+  harness.found();
+  harness.until(
+    () => harness.role === "preCandidate",
+    () => harness.clock.advance(100),
   );
-  bench.hears("b", { type: "RequestPreVoteResponse", term: 0, proposedTerm: 1, voteGranted: true });
-  expect(bench.role).toBe("candidate");
-  bench.host.running?.driver.feed((core, now) => core.suspendCampaigns(now, true));
-  bench.hears("b", { type: "RequestVoteResponse", term: 1, voteGranted: true });
-  expect(bench.role).toBe("follower");
+  harness.hears("b", { type: "RequestPreVoteResponse", term: 0, proposedTerm: 1, voteGranted: true });
+  expect(harness.role).toBe("candidate");
+  harness.host.running?.driver.feed((core, now) => core.suspendCampaigns(now, true));
+  harness.hears("b", { type: "RequestVoteResponse", term: 1, voteGranted: true });
+  expect(harness.role).toBe("follower");
 });
 
 /** Restarts a single node, whose state takes 2 MiB, with a gauge and with the given version of its code. */

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { type Configuration, encodeConfiguration, type MembershipChange, type Raft } from "../../src/core/index.js";
 import { MembershipWork, placeholderId } from "../../src/runtime/group/membership/membership.js";
 import { becomeLeader, settle, startCore } from "../core/one-core.js";
-import { StillClock } from "./log/log-bench.js";
+import { StillClock } from "./log/log-harness.js";
 
 const record = (id: string, name: string) => ({ id, name, address: `${name}:7000` });
 const membersChange = (part: Partial<Extract<MembershipChange, { kind: "members" }>>): MembershipChange => ({

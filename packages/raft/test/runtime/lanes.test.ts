@@ -8,7 +8,7 @@ import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { NodeBench } from "./node-bench.js";
+import { NodeHarness } from "./node-harness.js";
 
 function proposal(caller: string, bytes = 1, entryType: Proposal["entryType"] = "command"): Proposal {
   return createProposal(entryType, caller, new Uint8Array(bytes), { time: 0 }, 0, () => undefined);
@@ -121,25 +121,25 @@ test("a batch that starts with an urgent command takes no light caller's entry o
 });
 
 describe("a caller's share of the pending limit", () => {
-  function submit(bench: NodeBench, caller: string, bytes = 1): string {
+  function submit(harness: NodeHarness, caller: string, bytes = 1): string {
     let reported = "waits";
     const note = (error: RaftError | null): void => {
       reported = error === null ? "done" : `${error.code}, ${error.outcome}`;
     };
-    submitProposal(bench.host, new Uint8Array(bytes), undefined, note, caller);
+    submitProposal(harness.host, new Uint8Array(bytes), undefined, note, caller);
     return reported;
   }
 
   test("equals the capacity that is left for all other callers, in commands and in bytes", () => {
     // Nobody leads: all of it waits.
-    const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxPendingProposals: 16, maxPendingBytes: 1000 });
-    const reported = Array.from({ length: 20 }, () => submit(bench, "flood"));
+    const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"], { maxPendingProposals: 16, maxPendingBytes: 1000 });
+    const reported = Array.from({ length: 20 }, () => submit(harness, "flood"));
     expect(reported.filter((each) => each === "waits").length).toBe(9);
     expect(reported.at(-1)).toBe("overloaded, not-executed");
-    for (const caller of ["a", "b", "c"]) expect(submit(bench, caller), caller).toBe("waits");
-    expect(submit(bench, "flood")).toBe("overloaded, not-executed");
-    bench.close();
-    const bytes = new NodeBench(new BytesDisk(), ["a", "b", "c"], { maxPendingBytes: 1000 });
+    for (const caller of ["a", "b", "c"]) expect(submit(harness, caller), caller).toBe("waits");
+    expect(submit(harness, "flood")).toBe("overloaded, not-executed");
+    harness.close();
+    const bytes = new NodeHarness(new BytesDisk(), ["a", "b", "c"], { maxPendingBytes: 1000 });
     expect([submit(bytes, "flood", 400), submit(bytes, "flood", 200), submit(bytes, "flood", 1)]).toEqual([
       "waits",
       "waits",
@@ -150,15 +150,15 @@ describe("a caller's share of the pending limit", () => {
   });
 
   test("is released when its commands settle, and an unnamed caller may use the whole limit", () => {
-    const bench = new NodeBench(new BytesDisk(), ["a"], { maxPendingProposals: 4 });
+    const harness = new NodeHarness(new BytesDisk(), ["a"], { maxPendingProposals: 4 });
     for (let round = 0; round < 3; round += 1) {
-      for (let count = 0; count < 3; count += 1) expect(submit(bench, "x"), `${round}`).toBe("waits");
-      expect(submit(bench, "x")).toBe("overloaded, not-executed");
-      bench.lead();
-      bench.clock.run();
+      for (let count = 0; count < 3; count += 1) expect(submit(harness, "x"), `${round}`).toBe("waits");
+      expect(submit(harness, "x")).toBe("overloaded, not-executed");
+      harness.lead();
+      harness.clock.run();
     }
-    bench.close();
-    const unnamed = new NodeBench(new BytesDisk(), ["a", "b"], { maxPendingProposals: 4 });
+    harness.close();
+    const unnamed = new NodeHarness(new BytesDisk(), ["a", "b"], { maxPendingProposals: 4 });
     expect(Array.from({ length: 5 }, () => submit(unnamed, ""))).toEqual([
       "waits",
       "waits",

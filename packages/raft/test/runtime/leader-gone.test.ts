@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { type Entry, encodeConfiguration, NO_CONFIGURATION } from "../../src/core/index.js";
 import { memberId } from "../../src/runtime/member-id.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { NodeBench } from "./node-bench.js";
+import { NodeHarness } from "./node-harness.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
 /** The leader and the followers of a cluster that has been idle for a while. */
@@ -92,18 +92,18 @@ describe("a live leader that cannot be dialed", () => {
 });
 
 test("a leader that restarted while it was not a member is not treated as having restarted since its election", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], { leases: true });
-  bench.found();
-  const { clusterId, incarnation } = bench.handler.hello();
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"], { leases: true });
+  harness.found();
+  const { clusterId, incarnation } = harness.handler.hello();
   const incarnationOf = (name: string): bigint => (name === "a" ? incarnation : BigInt(name.charCodeAt(0)));
   const shakesHands = (boot: number): unknown =>
-    bench.handler.greet({ clusterId, name: "c", incarnation: incarnationOf("c"), boot, founders: [], version: 5 }, "accepted");
+    harness.handler.greet({ clusterId, name: "c", incarnation: incarnationOf("c"), boot, founders: [], version: 5 }, "accepted");
   const appends = (from: string, term: number, index: number, prevLogTerm: number, names: readonly string[]): void => {
     const members = names.map((name) => ({ id: memberId(name, incarnationOf(name)), name, address: `${name}:1` }));
     const voters = members.map(({ id }) => id);
     const configuration = { ...NO_CONFIGURATION, voters, members, leases: true };
     const entry: Entry = { index, term, type: "configuration", data: encodeConfiguration(configuration) };
-    bench.hears(from, {
+    harness.hears(from, {
       type: "AppendEntries",
       term,
       prevLogIndex: index - 1,
@@ -118,12 +118,12 @@ test("a leader that restarted while it was not a member is not treated as having
   shakesHands(2);
   appends("b", 1, 2, 1, ["a", "b", "c"]);
   appends("c", 2, 3, 1, ["a", "b", "c"]);
-  expect(bench.host.leader()?.name).toBe("c");
+  expect(harness.host.leader()?.name).toBe("c");
   // Its connection broke, and is made again.
   shakesHands(2);
-  bench.clock.run();
-  expect(bench.events.map(({ type }) => type)).not.toContain("leaderRestarted");
+  harness.clock.run();
+  expect(harness.events.map(({ type }) => type)).not.toContain("leaderRestarted");
   shakesHands(3);
-  bench.clock.run();
-  expect(bench.events).toContainEqual(expect.objectContaining({ type: "leaderRestarted", hadPromise: true }));
+  harness.clock.run();
+  expect(harness.events).toContainEqual(expect.objectContaining({ type: "leaderRestarted", hadPromise: true }));
 });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { CommittedEntry } from "../../src/runtime/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { ListMachine, NodeBench } from "./node-bench.js";
+import { ListMachine, NodeHarness } from "./node-harness.js";
 
 const BARRIER = 7;
 
@@ -22,26 +22,26 @@ class BarrierMachine extends ListMachine {
 
 test("a barrier causes one snapshot, and the log before it is never sent again", () => {
   const disk = new BytesDisk();
-  const start = (): NodeBench => {
-    const bench = new NodeBench(disk, ["a"], { stateMachine: () => new BarrierMachine() });
-    bench.clock.run();
-    return bench;
+  const start = (): NodeHarness => {
+    const harness = new NodeHarness(disk, ["a"], { stateMachine: () => new BarrierMachine() });
+    harness.clock.run();
+    return harness;
   };
-  const bench = start();
+  const harness = start();
   const commit = (value: number): number => {
     const reported: string[] = [];
-    bench.propose(value, reported);
-    bench.until(() => reported.length > 0);
-    bench.clock.run();
-    return bench.host.status().lastApplied;
+    harness.propose(value, reported);
+    harness.until(() => reported.length > 0);
+    harness.clock.run();
+    return harness.host.status().lastApplied;
   };
   commit(1);
-  expect(bench.host.status()).toMatchObject({ snapshotIndex: 0, firstLogIndex: 1 });
+  expect(harness.host.status()).toMatchObject({ snapshotIndex: 0, firstLogIndex: 1 });
   const index = commit(BARRIER);
   commit(2);
-  expect(bench.host.status()).toMatchObject({ snapshotIndex: index, firstLogIndex: index + 1 });
-  expect(bench.events.filter(({ type }) => type === "snapshotTaken")).toHaveLength(1);
-  bench.close();
+  expect(harness.host.status()).toMatchObject({ snapshotIndex: index, firstLogIndex: index + 1 });
+  expect(harness.events.filter(({ type }) => type === "snapshotTaken")).toHaveLength(1);
+  harness.close();
 
   expect(start().host.status().firstLogIndex).toBeGreaterThan(1);
 });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { BackupReader } from "../../src/runtime/group/snapshots/backup-file.js";
 import type { BackupSource } from "../../src/runtime/group/snapshots/online-backup.js";
 import { BytesDisk, flip } from "./log/bytes-disk.js";
-import { ListMachine, NodeBench } from "./node-bench.js";
+import { ListMachine, NodeHarness } from "./node-harness.js";
 
 /** Serializes the same state differently each time, into more bytes than one read returns. */
 class SignedList extends ListMachine {
@@ -18,31 +18,31 @@ class SignedList extends ListMachine {
 test("a backup fails if its snapshot is rewritten while it is read", () => {
   const disk = new BytesDisk();
   const options = { snapshotLogEntries: 5, trailingEntries: 0, stateMachine: () => new SignedList() };
-  const bench = new NodeBench(disk, ["a", "b", "c"], options);
-  bench.found();
-  bench.lead();
-  const { currentTerm: term } = bench.host.status();
+  const harness = new NodeHarness(disk, ["a", "b", "c"], options);
+  harness.found();
+  harness.lead();
+  const { currentTerm: term } = harness.host.status();
   const agree = (): void => {
-    const { lastLogIndex: matchIndex } = bench.host.status();
+    const { lastLogIndex: matchIndex } = harness.host.status();
     const answer = { type: "AppendEntriesResponse", term, success: true, prevLogIndex: 0, hintIndex: 0, hintTerm: 0 } as const;
-    bench.hears("b", { ...answer, matchIndex });
+    harness.hears("b", { ...answer, matchIndex });
   };
   agree();
   const writeAndAgree = (): void => {
-    bench.propose(1);
-    bench.clock.run();
+    harness.propose(1);
+    harness.clock.run();
     agree();
   };
-  bench.until(() => bench.host.status().snapshotIndex >= Math.max(10, bench.host.status().lastApplied), writeAndAgree);
+  harness.until(() => harness.host.status().snapshotIndex >= Math.max(10, harness.host.status().lastApplied), writeAndAgree);
 
   let source: BackupSource | null = null;
-  bench.host.openBackup("2030-01-01T00:00:00Z", (error, opened) => {
+  harness.host.openBackup("2030-01-01T00:00:00Z", (error, opened) => {
     expect(error).toBeNull();
     source = opened;
   });
-  bench.clock.run();
-  const round = bench.said("Heartbeat").at(-1);
-  bench.hears("b", {
+  harness.clock.run();
+  const round = harness.said("Heartbeat").at(-1);
+  harness.hears("b", {
     type: "HeartbeatResponse",
     term,
     readRound: round?.type === "Heartbeat" ? round.readRound : 0,
@@ -65,9 +65,9 @@ test("a backup fails if its snapshot is rewritten while it is read", () => {
   // The file is damaged behind what was read. A follower that is sent it makes the node notice, and write it anew.
   const path = [...disk.files.keys()].findLast((each) => each.endsWith(".snapshot")) ?? "";
   flip(disk.bytesOf(path), 100_000);
-  bench.connect("c");
-  bench.hears("c", { type: "HeartbeatResponse", term, readRound: 0, grantsLease: false });
-  expect(bench.events).toContainEqual(expect.objectContaining({ message: expect.stringContaining("a new snapshot") }));
+  harness.connect("c");
+  harness.hears("c", { type: "HeartbeatResponse", term, readRound: 0, grantsLease: false });
+  expect(harness.events).toContainEqual(expect.objectContaining({ message: expect.stringContaining("a new snapshot") }));
 
   while (next());
   expect(failures).toEqual([expect.stringContaining("take the backup again")]);
@@ -75,19 +75,19 @@ test("a backup fails if its snapshot is rewritten while it is read", () => {
 
 test("a snapshot that a backup finds corrupt is rewritten, so the next backup succeeds even without new writes", () => {
   const disk = new BytesDisk();
-  const bench = new NodeBench(disk, ["a"], { snapshotLogEntries: 5, stateMachine: () => new SignedList() });
-  bench.lead();
+  const harness = new NodeHarness(disk, ["a"], { snapshotLogEntries: 5, stateMachine: () => new SignedList() });
+  harness.lead();
   const write = (): void => {
-    bench.propose(1);
-    bench.clock.run();
+    harness.propose(1);
+    harness.clock.run();
   };
-  bench.until(() => bench.host.status().snapshotIndex >= bench.host.status().lastApplied, write);
+  harness.until(() => harness.host.status().snapshotIndex >= harness.host.status().lastApplied, write);
   const path = [...disk.files.keys()].findLast((each) => each.endsWith(".snapshot")) ?? "";
   flip(disk.bytesOf(path), 100_000);
   const backup = (): string => {
     const reader = new BackupReader();
     let failure: string | null = null;
-    bench.host.openBackup("2030-01-01T00:00:00Z", (_error, source) => {
+    harness.host.openBackup("2030-01-01T00:00:00Z", (_error, source) => {
       const next = (): void =>
         source?.next((error, bytes) => {
           failure ??= error?.message ?? null;
@@ -97,15 +97,15 @@ test("a snapshot that a backup finds corrupt is rewritten, so the next backup su
         });
       next();
     });
-    bench.clock.run();
+    harness.clock.run();
     return failure ?? `whole, up to ${reader.finish().last.index}`;
   };
   expect(backup()).toContain("take the backup again");
-  expect(backup()).toBe(`whole, up to ${bench.host.status().lastApplied}`);
+  expect(backup()).toBe(`whole, up to ${harness.host.status().lastApplied}`);
 });
 
 /** Opens a backup, and reads all of it once it is open. */
-function backUp(bench: NodeBench, isLocal: boolean): { lastIndex?: number; error?: string } {
+function backUp(harness: NodeHarness, isLocal: boolean): { lastIndex?: number; error?: string } {
   const outcome = {};
   const reader = new BackupReader();
   const read = (error: Error | null, source: BackupSource | null): void => {
@@ -116,17 +116,17 @@ function backUp(bench: NodeBench, isLocal: boolean): { lastIndex?: number; error
       read(failure, failure === null ? source : null);
     });
   };
-  bench.host.openBackup("", read, isLocal);
-  bench.clock.run();
+  harness.host.openBackup("", read, isLocal);
+  harness.clock.run();
   return outcome;
 }
 
 test("only a local backup includes an entry that is not known to be committed", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  bench.found();
-  bench.lead();
-  const { currentTerm: term, lastLogIndex: matchIndex } = bench.host.status();
-  bench.hears("b", {
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+  harness.found();
+  harness.lead();
+  const { currentTerm: term, lastLogIndex: matchIndex } = harness.host.status();
+  harness.hears("b", {
     type: "AppendEntriesResponse",
     term,
     success: true,
@@ -135,26 +135,34 @@ test("only a local backup includes an entry that is not known to be committed", 
     hintTerm: 0,
     matchIndex,
   });
-  bench.propose(1);
-  const ordinary = backUp(bench, false);
-  const round = bench.said("Heartbeat").at(-1);
+  harness.propose(1);
+  const ordinary = backUp(harness, false);
+  const round = harness.said("Heartbeat").at(-1);
   const readRound = round?.type === "Heartbeat" ? round.readRound : 0;
-  bench.hears("b", { type: "HeartbeatResponse", term, readRound, grantsLease: false });
-  expect([ordinary, backUp(bench, true)]).toEqual([{ lastIndex: matchIndex }, { lastIndex: matchIndex + 1 }]);
+  harness.hears("b", { type: "HeartbeatResponse", term, readRound, grantsLease: false });
+  expect([ordinary, backUp(harness, true)]).toEqual([{ lastIndex: matchIndex }, { lastIndex: matchIndex + 1 }]);
 });
 
 test("a member that has no entries yet refuses a local backup", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  bench.found();
-  expect(backUp(bench, true).error).toContain("has no data yet");
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+  harness.found();
+  expect(backUp(harness, true).error).toContain("has no data yet");
 });
 
 test("a member that has applied nothing takes a local backup of its log, unless it has failed", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  bench.found();
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+  harness.found();
   const entries = [{ index: 1, term: 1, type: "command", data: Uint8Array.of(1) }] as const;
-  bench.hears("b", { type: "AppendEntries", term: 1, prevLogIndex: 0, prevLogTerm: 0, entries, leaderCommit: 0, leases: false });
-  expect(backUp(bench, true)).toEqual({ lastIndex: 1 });
-  bench.host.fail("its state has diverged");
-  expect(backUp(bench, true).error).toContain("its state has diverged");
+  harness.hears("b", {
+    type: "AppendEntries",
+    term: 1,
+    prevLogIndex: 0,
+    prevLogTerm: 0,
+    entries,
+    leaderCommit: 0,
+    leases: false,
+  });
+  expect(backUp(harness, true)).toEqual({ lastIndex: 1 });
+  harness.host.fail("its state has diverged");
+  expect(backUp(harness, true).error).toContain("its state has diverged");
 });

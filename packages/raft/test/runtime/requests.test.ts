@@ -7,7 +7,7 @@ import { submitProposal, submitRead } from "../../src/runtime/group/requests.js"
 import { NodeHost, type RaftError } from "../../src/runtime/index.js";
 import { Registers, Scheduler, SeededRandom, VirtualClock, VirtualDisk, VirtualNetwork } from "../../src/sim/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { ListMachine, NodeBench } from "./node-bench.js";
+import { ListMachine, NodeHarness } from "./node-harness.js";
 
 /** A node that waits for another initial member, which never starts. */
 function memberWithoutPeers(): { readonly host: NodeHost<Registers>; readonly scheduler: Scheduler } {
@@ -64,15 +64,15 @@ test("a restarted node uses higher request IDs, so a late response to an old req
   const disk = new BytesDisk();
   const numbers: number[] = [];
   for (let life = 1; life <= 3; life += 1) {
-    const bench = new NodeBench(disk, ["a", "b", "c"]);
-    bench.found();
-    bench.hears("b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
+    const harness = new NodeHarness(disk, ["a", "b", "c"]);
+    harness.found();
+    harness.hears("b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
     for (const value of [1, 2]) {
-      bench.propose(value);
-      bench.clock.run();
+      harness.propose(value);
+      harness.clock.run();
     }
-    numbers.push(...bench.said("ProposeRequest").map((message) => (message.type === "ProposeRequest" ? message.requestId : 0)));
-    bench.close();
+    numbers.push(...harness.said("ProposeRequest").map((message) => (message.type === "ProposeRequest" ? message.requestId : 0)));
+    harness.close();
   }
   expect(numbers.length).toBe(6);
   expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b));
@@ -86,23 +86,23 @@ test("a command is copied, so its buffer can be reused, and the machine gets pla
       return super.apply(entries);
     }
   }
-  const bench = new NodeBench(new BytesDisk(), ["a"], { stateMachine: () => new Noting() });
-  bench.lead();
+  const harness = new NodeHarness(new BytesDisk(), ["a"], { stateMachine: () => new Noting() });
+  harness.lead();
   // Small ones are copied together, large ones alone.
   for (const size of [3, 100_000]) {
     const buffer = Buffer.alloc(size, 1);
-    submitProposal(bench.host, buffer, undefined, () => undefined);
+    submitProposal(harness.host, buffer, undefined, () => undefined);
     buffer.fill(9);
-    bench.clock.run();
+    harness.clock.run();
     expect(shown.at(-1)?.constructor.name).toBe("Uint8Array");
     expect(shown.at(-1)).toEqual(new Uint8Array(size).fill(1));
   }
 });
 
 test("a timeout does not scan all of ten thousand pending requests", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  bench.found();
-  const { proposals } = bench.host;
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+  harness.found();
+  const { proposals } = harness.host;
   let checks = 0;
   const expire = proposals.expire.bind(proposals);
   proposals.expire = (now) => {
@@ -111,25 +111,25 @@ test("a timeout does not scan all of ten thousand pending requests", () => {
   };
   const reported: string[] = [];
   for (let index = 0; index < 10_000; index += 1)
-    submitProposal(bench.host, new Uint8Array(1), 50 + index / 1000, (error) => reported.push(error?.code ?? "done"));
-  bench.clock.run();
-  bench.clock.advance(70);
+    submitProposal(harness.host, new Uint8Array(1), 50 + index / 1000, (error) => reported.push(error?.code ?? "done"));
+  harness.clock.run();
+  harness.clock.advance(70);
   expect(reported).toEqual(reported.map(() => "timeout"));
   expect([reported.length, proposals.count]).toEqual([10_000, 0]);
   expect(checks).toBeLessThan(100);
 });
 
 test("a long-lived signal retains no listeners for settled requests, even those that were rejected at once", async () => {
-  const bench = new NodeBench(new BytesDisk());
-  bench.lead();
-  bench.clock.run();
+  const harness = new NodeHarness(new BytesDisk());
+  harness.lead();
+  harness.clock.run();
   const listeners = new Set<() => void>();
   const signal = {
     aborted: false,
     addEventListener: (_type: "abort", listener: () => void) => void listeners.add(listener),
     removeEventListener: (_type: "abort", listener: () => void) => void listeners.delete(listener),
   };
-  const face = createNodeApi(bench.host);
+  const face = createNodeApi(harness.host);
   const asked = [
     face.transferLeadership({ signal }),
     face.membership.remove("a", { signal }),
@@ -138,21 +138,21 @@ test("a long-lived signal retains no listeners for settled requests, even those 
     face.read(({ values }) => values, { signal }),
     face.propose(new Uint8Array(1), { signal }),
   ];
-  bench.clock.run();
+  harness.clock.run();
   await Promise.allSettled(asked);
   expect(listeners.size).toBe(0);
 });
 
 test("a command's timeout starts when it is proposed, however long the program has been busy", () => {
-  const bench = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
-  bench.found();
+  const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+  harness.found();
   const reported: string[] = [];
-  bench.propose(1);
-  bench.clock.work(2000);
-  submitProposal(bench.host, Uint8Array.of(2), 1000, (error) => reported.push(error?.code ?? "done"));
-  bench.clock.run();
-  bench.clock.advance(900);
+  harness.propose(1);
+  harness.clock.work(2000);
+  submitProposal(harness.host, Uint8Array.of(2), 1000, (error) => reported.push(error?.code ?? "done"));
+  harness.clock.run();
+  harness.clock.advance(900);
   expect(reported).toEqual([]);
-  bench.clock.advance(200);
+  harness.clock.advance(200);
   expect(reported).toEqual(["timeout"]);
 });

@@ -1,16 +1,16 @@
 /** Throttling a large snapshot while commands continue. */
 import { expect, test } from "vitest";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { ListMachine, NodeBench } from "./node-bench.js";
+import { ListMachine, NodeHarness } from "./node-harness.js";
 
 const MEBIBYTE = 1024 * 1024;
 const CHUNKS = 12;
 
 /** A node whose snapshot has chunks of 1 MiB, each of which takes `millis` to produce. */
-function benchWithLargeState(
+function harnessWithLargeState(
   snapshotLogBytes: number,
   { chunks = CHUNKS, snapshotLogEntries = 3, millis = (_chunk: number): number => 2 } = {},
-): NodeBench {
+): NodeHarness {
   let work = (_chunk: number): void => undefined;
   class Large extends ListMachine {
     override *snapshot(): Generator<Uint8Array> {
@@ -21,87 +21,87 @@ function benchWithLargeState(
     }
   }
   const options = { snapshotLogEntries, snapshotLogBytes, segmentBytes: 4 * MEBIBYTE, stateMachine: () => new Large() };
-  const bench = new NodeBench(new BytesDisk(), ["a"], options);
-  work = (chunk) => bench.clock.work(millis(chunk));
-  bench.lead();
-  return bench;
+  const harness = new NodeHarness(new BytesDisk(), ["a"], options);
+  work = (chunk) => harness.clock.work(millis(chunk));
+  harness.lead();
+  return harness;
 }
 
 /** Three commands, after which a snapshot is due. */
-function propose(bench: NodeBench, bytes = 1): void {
-  for (let count = 0; count < 3; count += 1) bench.propose(1, [], undefined, bytes);
-  bench.clock.run();
+function propose(harness: NodeHarness, bytes = 1): void {
+  for (let count = 0; count < 3; count += 1) harness.propose(1, [], undefined, bytes);
+  harness.clock.run();
 }
 
-const taken = (bench: NodeBench): number => bench.events.filter(({ type }) => type === "snapshotTaken").length;
+const taken = (harness: NodeHarness): number => harness.events.filter(({ type }) => type === "snapshotTaken").length;
 
 /** Milliseconds until there is another snapshot. */
-function untilTaken(bench: NodeBench): number {
-  const before = taken(bench);
-  const begun = bench.clock.now();
-  bench.until(
-    () => taken(bench) > before,
-    () => bench.clock.advance(1),
+function untilTaken(harness: NodeHarness): number {
+  const before = taken(harness);
+  const begun = harness.clock.now();
+  harness.until(
+    () => taken(harness) > before,
+    () => harness.clock.advance(1),
   );
-  return (bench.clock.now() - begun) / 1000;
+  return (harness.clock.now() - begun) / 1000;
 }
 
 test("a snapshot is throttled, less so if the log outgrows it, and not at all if a caller waits for it", () => {
-  const bench = benchWithLargeState(16 * MEBIBYTE);
+  const harness = harnessWithLargeState(16 * MEBIBYTE);
   // That it is large is known from the one before.
-  propose(bench);
-  expect(taken(bench)).toBe(1);
+  propose(harness);
+  expect(taken(harness)).toBe(1);
 
-  propose(bench);
-  expect(taken(bench)).toBe(1);
-  const atLeisure = untilTaken(bench);
+  propose(harness);
+  expect(taken(harness)).toBe(1);
+  const atLeisure = untilTaken(harness);
   expect(atLeisure).toBeGreaterThan(3 * 2 * (CHUNKS - 1));
 
-  propose(bench);
-  for (const _ of [1, 2]) propose(bench, MEBIBYTE);
-  expect(taken(bench)).toBe(2);
-  expect(untilTaken(bench)).toBeLessThan(atLeisure * 0.8);
+  propose(harness);
+  for (const _ of [1, 2]) propose(harness, MEBIBYTE);
+  expect(taken(harness)).toBe(2);
+  expect(untilTaken(harness)).toBeLessThan(atLeisure * 0.8);
 
-  propose(bench);
-  const before = taken(bench);
-  bench.host.running?.snapshots.takeNow(() => undefined);
-  bench.clock.run();
-  expect(taken(bench)).toBeGreaterThan(before);
+  propose(harness);
+  const before = taken(harness);
+  harness.host.running?.snapshots.takeNow(() => undefined);
+  harness.clock.run();
+  expect(taken(harness)).toBeGreaterThan(before);
 });
 
 test("a snapshot is not throttled if the log must stay small, because frozen state uses memory", () => {
-  const bench = benchWithLargeState(8 * MEBIBYTE);
-  propose(bench);
-  propose(bench);
-  expect(taken(bench)).toBe(2);
+  const harness = harnessWithLargeState(8 * MEBIBYTE);
+  propose(harness);
+  propose(harness);
+  expect(taken(harness)).toBe(2);
 });
 
 /** How many bytes the log grows by until there is another snapshot, with 1 MiB every few milliseconds. */
-function growthUntilTaken(bench: NodeBench): number {
-  const before = taken(bench);
+function growthUntilTaken(harness: NodeHarness): number {
+  const before = taken(harness);
   let max = 0;
-  bench.until(
-    () => taken(bench) > before,
+  harness.until(
+    () => taken(harness) > before,
     () => {
-      max = Math.max(max, bench.host.running?.runner.bytesSinceSnapshot ?? 0);
-      bench.clock.advance(8);
-      bench.propose(1, [], undefined, MEBIBYTE);
-      bench.clock.run();
+      max = Math.max(max, harness.host.running?.runner.bytesSinceSnapshot ?? 0);
+      harness.clock.advance(8);
+      harness.propose(1, [], undefined, MEBIBYTE);
+      harness.clock.run();
     },
   );
   return max;
 }
 
 test("the log stays within its limit during a throttled snapshot, even after a slow chunk", () => {
-  const bench = benchWithLargeState(16 * MEBIBYTE, { millis: (chunk) => (chunk === 5 ? 2000 : 2) });
-  propose(bench);
-  propose(bench);
-  expect(growthUntilTaken(bench)).toBeLessThan(20 * MEBIBYTE);
+  const harness = harnessWithLargeState(16 * MEBIBYTE, { millis: (chunk) => (chunk === 5 ? 2000 : 2) });
+  propose(harness);
+  propose(harness);
+  expect(growthUntilTaken(harness)).toBeLessThan(20 * MEBIBYTE);
 });
 
 test("the log's growth stays bounded even if the state is much larger than expected", () => {
-  const bench = benchWithLargeState(16 * MEBIBYTE, { chunks: 40, snapshotLogEntries: 1000 });
-  for (let count = 0; count < 6; count += 1) propose(bench, MEBIBYTE);
-  expect(taken(bench)).toBe(0);
-  expect(growthUntilTaken(bench)).toBeLessThan(20 * MEBIBYTE);
+  const harness = harnessWithLargeState(16 * MEBIBYTE, { chunks: 40, snapshotLogEntries: 1000 });
+  for (let count = 0; count < 6; count += 1) propose(harness, MEBIBYTE);
+  expect(taken(harness)).toBe(0);
+  expect(growthUntilTaken(harness)).toBeLessThan(20 * MEBIBYTE);
 });

@@ -2,19 +2,19 @@
 import { afterEach, expect, test } from "vitest";
 import { createNodeApi, type RaftNode } from "../../src/runtime/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { type ListMachine, NodeBench } from "./node-bench.js";
+import { type ListMachine, NodeHarness } from "./node-harness.js";
 
 type Request = (node: RaftNode<ListMachine>) => Promise<unknown>;
 
-const benches: NodeBench[] = [];
+const harnesses: NodeHarness[] = [];
 afterEach(() => {
-  for (const bench of benches.splice(0)) bench.close();
+  for (const harness of harnesses.splice(0)) harness.close();
 });
 
-function open(initialMembers: readonly string[]): { readonly bench: NodeBench; readonly node: RaftNode<ListMachine> } {
-  const bench = new NodeBench(new BytesDisk(), initialMembers);
-  benches.push(bench);
-  return { bench, node: createNodeApi(bench.host) };
+function open(initialMembers: readonly string[]): { readonly harness: NodeHarness; readonly node: RaftNode<ListMachine> } {
+  const harness = new NodeHarness(new BytesDisk(), initialMembers);
+  harnesses.push(harness);
+  return { harness, node: createNodeApi(harness.host) };
 }
 
 /** The stack of the error with which the request fails while `meanwhile` happens. */
@@ -56,14 +56,14 @@ const late: Readonly<Record<string, Request>> = {
 };
 
 test.each(Object.entries(late))("the stack of a timeout in %s names the line that awaits it", async (name, request) => {
-  const { bench, node } = open(["a", "b", "c"]);
-  const stack = await stackOf(request(node), () => bench.clock.advance(100));
+  const { harness, node } = open(["a", "b", "c"]);
+  const stack = await stackOf(request(node), () => harness.clock.advance(100));
   expect(stack).toMatch(/^RaftError: timeoutMs elapsed/);
   expect(stack).toMatch(lineIn(name));
 });
 
 test("when a node closes, each caller's error has its own stack", async () => {
-  const { bench, node } = open(["a", "b", "c"]);
+  const { harness, node } = open(["a", "b", "c"]);
   async function first(): Promise<void> {
     await node.propose(ONE);
   }
@@ -72,7 +72,7 @@ test("when a node closes, each caller's error has its own stack", async () => {
   }
   const stacks = Promise.all([stackOf(first()), stackOf(second())]);
   await Promise.resolve();
-  bench.close();
+  harness.close();
   const [one, other] = await stacks;
   expect(one).toMatch(lineIn("first"));
   expect(one).not.toMatch(lineIn("second"));
@@ -81,18 +81,18 @@ test("when a node closes, each caller's error has its own stack", async () => {
 });
 
 test("the stack of a failed session command names the caller, however deep in the library it failed", async () => {
-  const { bench, node } = open(["a"]);
-  bench.lead();
+  const { harness, node } = open(["a"]);
+  harness.lead();
   const opening = node.openSession({ keepAlive: false });
-  bench.clock.run();
+  harness.clock.run();
   const session = await opening;
   async function inSession(): Promise<void> {
     await session.propose(ONE, { timeoutMs: 50 });
   }
-  bench.syncs.holds = true;
-  const stack = await stackOf(inSession(), () => bench.clock.advance(100));
-  bench.syncs.release();
-  bench.clock.run();
+  harness.syncs.holds = true;
+  const stack = await stackOf(inSession(), () => harness.clock.advance(100));
+  harness.syncs.release();
+  harness.clock.run();
   expect(stack).toMatch(lineIn("inSession"));
 });
 
@@ -113,8 +113,8 @@ test.each(Object.entries(refused))(
 );
 
 test("an error that a query throws reaches the caller unchanged, and null is a valid result", async () => {
-  const { bench, node } = open(["a"]);
-  bench.lead();
+  const { harness, node } = open(["a"]);
+  harness.lead();
   const thrown = new Error("mine");
   const reads = Promise.allSettled([
     node.read(() => {
@@ -123,7 +123,7 @@ test("an error that a query throws reaches the caller unchanged, and null is a v
     node.read(() => null),
     node.read(() => undefined),
   ]);
-  bench.clock.run();
+  harness.clock.run();
   const [mine, empty, missing] = await reads;
   expect(mine).toEqual({ status: "rejected", reason: thrown });
   expect([empty, missing]).toEqual([

@@ -10,16 +10,16 @@ import type { MembershipProgress, PeerHello } from "../../src/runtime/index.js";
 import { memberId, memberName } from "../../src/runtime/member-id.js";
 import { encodeNote } from "../../src/runtime/wire/payload.js";
 import { BytesDisk } from "./log/bytes-disk.js";
-import { NodeBench } from "./node-bench.js";
+import { NodeHarness } from "./node-harness.js";
 
-let bench: NodeBench;
+let harness: NodeHarness;
 beforeEach(() => {
-  bench = new NodeBench(new BytesDisk());
-  bench.lead();
+  harness = new NodeHarness(new BytesDisk());
+  harness.lead();
 });
 
 function hello(name: string, incarnation: bigint): PeerHello {
-  return { clusterId: bench.handler.hello().clusterId, name, incarnation, boot: 1, founders: [], version: 5 };
+  return { clusterId: harness.handler.hello().clusterId, name, incarnation, boot: 1, founders: [], version: 5 };
 }
 
 /** Runs a membership change as far as it can proceed without help from other nodes. */
@@ -27,25 +27,25 @@ function change(
   wanted: Parameters<typeof submitChange>[1],
   onProgress: ((progress: MembershipProgress) => void) | null = null,
 ): void {
-  submitChange(bench.host, wanted, { expectedIndex: null, timeoutMs: undefined, onProgress, untilCommitted: false }, () => {});
-  bench.clock.run();
+  submitChange(harness.host, wanted, { expectedIndex: null, timeoutMs: undefined, onProgress, untilCommitted: false }, () => {});
+  harness.clock.run();
 }
 
-const hearsAt = (at: NodeBench, from: PeerHello, payload: Uint8Array): void => {
+const hearsAt = (at: NodeHarness, from: PeerHello, payload: Uint8Array): void => {
   at.handler.received(from, "main", payload);
   at.clock.run();
 };
-const hears = (from: PeerHello, payload: Uint8Array): void => hearsAt(bench, from, payload);
+const hears = (from: PeerHello, payload: Uint8Array): void => hearsAt(harness, from, payload);
 const dialled = (as: string, found: PeerHello): void => {
-  bench.handler.opened(as, "main", found);
-  bench.clock.run();
+  harness.handler.opened(as, "main", found);
+  harness.clock.run();
 };
 const log = (lastIndex: number, wasMember = lastIndex > 0): Uint8Array =>
   encodeNote(0, {
     kind: "peerLog",
     peerLog: { lastIndex, lastTerm: lastIndex > 0 ? 1 : 0, recovering: false, priority: 0, wasMember },
   });
-const members = (): readonly string[] => bench.host.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+const members = (): readonly string[] => harness.host.running?.raft.configuration.members.map(({ id }) => id) ?? [];
 
 describe("a member that was added by its address alone", () => {
   beforeEach(() => {
@@ -71,11 +71,11 @@ describe("a member that was added by its address alone", () => {
   test("is not bound to a node whose directory is from an earlier membership", () => {
     const d = hello("d", 4n);
     dialled("d:1", d);
-    expect(bench.transport.told).toEqual([]);
+    expect(harness.transport.told).toEqual([]);
     hears(d, log(7));
     expect(members().filter(isPlaceholder)).toHaveLength(1);
     expect(members()).not.toContain(memberId("d", 4n));
-    expect(bench.events.filter(({ type }) => type === "warning")).toEqual([
+    expect(harness.events.filter(({ type }) => type === "warning")).toEqual([
       {
         type: "warning",
         message: expect.stringMatching(/^d at d:1 cannot join: its directory holds the log of a former member/),
@@ -85,8 +85,8 @@ describe("a member that was added by its address alone", () => {
 });
 
 test("a removed member is not readmitted on its report from before it joined, even after log compaction", () => {
-  bench = new NodeBench(new BytesDisk(), ["a"], { snapshotLogEntries: 4, trailingEntries: 0 });
-  bench.lead();
+  harness = new NodeHarness(new BytesDisk(), ["a"], { snapshotLogEntries: 4, trailingEntries: 0 });
+  harness.lead();
   const d = hello("d", 4n);
   const id = memberId("d", 4n);
   change({ kind: "members", addLearners: [{ address: "d:1" }] });
@@ -94,12 +94,12 @@ test("a removed member is not readmitted on its report from before it joined, ev
   hears(d, log(0));
   expect(members()).toContain(id);
   change({ kind: "members", remove: ["d"] });
-  const { configurationIndex = 0 } = bench.host.running?.raft ?? {};
-  bench.until(
-    () => (bench.host.running?.raft.logStart.index ?? 0) > configurationIndex,
+  const { configurationIndex = 0 } = harness.host.running?.raft ?? {};
+  harness.until(
+    () => (harness.host.running?.raft.logStart.index ?? 0) > configurationIndex,
     () => {
-      bench.propose(1);
-      bench.clock.advance(100);
+      harness.propose(1);
+      harness.clock.advance(100);
     },
   );
   change({ kind: "members", addLearners: [{ address: "d:1" }] });
@@ -107,7 +107,7 @@ test("a removed member is not readmitted on its report from before it joined, ev
   expect(members()).not.toContain(id);
   hears(d, log(1));
   expect(members()).not.toContain(id);
-  expect(bench.events.at(-1)).toMatchObject({ message: expect.stringMatching(/^d at d:1 cannot join: /) });
+  expect(harness.events.at(-1)).toMatchObject({ message: expect.stringMatching(/^d at d:1 cannot join: /) });
 });
 
 test("the progress of adding a voter explains why it cannot join, and omits unrelated learners", () => {
@@ -125,13 +125,13 @@ test("the progress of adding a voter explains why it cannot join, and omits unre
 
 test("a node that announces its address is dialed back, so that it can get responses", () => {
   const d = hello("d", 4n);
-  expect(bench.handler.greet(d, "accepted")).toBeNull();
+  expect(harness.handler.greet(d, "accepted")).toBeNull();
   hears(d, encodeNote(0, { kind: "address", address: "d:1" }));
-  expect(bench.transport.peers).toContainEqual({ name: "d", address: "d:1" });
+  expect(harness.transport.peers).toContainEqual({ name: "d", address: "d:1" });
 });
 
 test("an initial member that has moved is dialed back, even if it connected before bootstrap completed", () => {
-  const bootstrapping = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+  const bootstrapping = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
   const [b, c] = ["b", "c"].map(
     (name): PeerHello => ({
       ...bootstrapping.handler.hello(),
@@ -154,7 +154,7 @@ test("an initial member that has moved is dialed back, even if it connected befo
 });
 
 test("an initial member that lost its disk causes a warning, but a node that joins in its place does not", () => {
-  const bootstrapping = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+  const bootstrapping = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
   const warnings = (): number => bootstrapping.events.filter(({ type }) => type === "warning").length;
   const b = (incarnation: bigint, isInitialMember: boolean): PeerHello => ({
     ...bootstrapping.handler.hello(),
@@ -171,7 +171,7 @@ test("an initial member that lost its disk causes a warning, but a node that joi
 });
 
 test("a member that has moved is dialed at its new address indefinitely, because a learner never connects first", () => {
-  const three = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+  const three = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
   three.found();
   const life = (boot: number): PeerHello => ({
     ...three.handler.hello(),
@@ -199,52 +199,52 @@ test("a member that has moved is dialed at its new address indefinitely, because
 
 test("a non-member that connects is told which configuration excludes it", () => {
   dialled("d", hello("d", 4n));
-  expect(bench.transport.told).toEqual([{ peer: "d", configurationIndex: 0 }]);
-  bench.handler.closed("d", "main", "nobody dials it any more", false);
+  expect(harness.transport.told).toEqual([{ peer: "d", configurationIndex: 0 }]);
+  harness.handler.closed("d", "main", "nobody dials it any more", false);
   change({ kind: "members", addLearners: [{ name: "e", address: "e:1", incarnation: "0000000000000005" }] });
-  const { configurationIndex } = bench.host.running?.raft ?? {};
+  const { configurationIndex } = harness.host.running?.raft ?? {};
   dialled("e", hello("e", 5n));
-  expect(bench.transport.told).toHaveLength(1);
+  expect(harness.transport.told).toHaveLength(1);
   // Another life of the same name is no member.
   dialled("e", hello("e", 6n));
-  expect(bench.transport.told.at(-1)).toEqual({ peer: "e", configurationIndex });
+  expect(harness.transport.told.at(-1)).toEqual({ peer: "e", configurationIndex });
 });
 
 test("a connected member is told at once when its removal commits, because the leader may have left too", () => {
   change({ kind: "members", addLearners: [{ name: "e", address: "e:1", incarnation: "0000000000000005" }] });
   dialled("e", hello("e", 5n));
-  expect(bench.transport.told).toEqual([]);
+  expect(harness.transport.told).toEqual([]);
   change({ kind: "members", remove: ["e"] });
-  const { configurationIndex } = bench.host.running?.raft ?? {};
-  expect(bench.transport.told).toEqual([{ peer: "e", configurationIndex }]);
+  const { configurationIndex } = harness.host.running?.raft ?? {};
+  expect(harness.transport.told).toEqual([{ peer: "e", configurationIndex }]);
 });
 
 test("a member accepts a removal notice only for a configuration at least as new as its own", () => {
   change({ kind: "members", addLearners: [{ name: "e", address: "e:1", incarnation: "0000000000000005" }] });
-  const { configurationIndex = 0 } = bench.host.running?.raft ?? {};
+  const { configurationIndex = 0 } = harness.host.running?.raft ?? {};
   hears(hello("e", 5n), encodeNote(0, { kind: "notAMember", configurationIndex: configurationIndex - 1 }));
-  expect(bench.host.state).toBe("running");
-  bench.clock.advance(1000);
-  expect(bench.host.state).toBe("running");
+  expect(harness.host.state).toBe("running");
+  harness.clock.advance(1000);
+  expect(harness.host.state).toBe("running");
   hears(hello("e", 5n), encodeNote(0, { kind: "notAMember", configurationIndex }));
   // What it said last must be read by the others before the connections end.
-  bench.clock.advance(2 * bench.options.heartbeatIntervalMs);
-  expect([bench.host.state, bench.transport.closed]).toEqual(["running", false]);
-  bench.clock.advance(2 * bench.options.heartbeatIntervalMs);
-  expect([bench.host.state, bench.transport.closed]).toEqual(["removed", true]);
+  harness.clock.advance(2 * harness.options.heartbeatIntervalMs);
+  expect([harness.host.state, harness.transport.closed]).toEqual(["running", false]);
+  harness.clock.advance(2 * harness.options.heartbeatIntervalMs);
+  expect([harness.host.state, harness.transport.closed]).toEqual(["removed", true]);
 });
 
 test("a sole voter that bootstrapped a duplicate of an existing cluster stops acknowledging once a peer says so", () => {
   const reported: string[] = [];
-  bench.propose(1, reported);
-  bench.clock.run();
+  harness.propose(1, reported);
+  harness.clock.run();
   expect(reported).toHaveLength(1);
   hears(hello("e", 5n), encodeNote(0, { kind: "notAMember", configurationIndex: 9 }));
-  bench.propose(2, reported);
-  bench.clock.advance(2 * bench.options.heartbeatIntervalMs);
-  expect([bench.host.state, bench.role]).toEqual(["running", "follower"]);
+  harness.propose(2, reported);
+  harness.clock.advance(2 * harness.options.heartbeatIntervalMs);
+  expect([harness.host.state, harness.role]).toEqual(["running", "follower"]);
   expect(reported).toHaveLength(1);
-  bench.clock.advance(2 * bench.options.heartbeatIntervalMs);
+  harness.clock.advance(2 * harness.options.heartbeatIntervalMs);
   expect(reported.at(-1)).toBe("removed, not-executed");
 });
 
@@ -254,7 +254,7 @@ describe("restarting a node that joined", () => {
     return encodeConfiguration({ voters: [...names], votersOutgoing: [], learners: [], leases: false, staged: null, members });
   };
   const join = { join: true, address: "a:1" };
-  const append = (at: NodeBench, index: number, data: Uint8Array): void => {
+  const append = (at: NodeHarness, index: number, data: Uint8Array): void => {
     const entries = [{ index, term: 3, type: "configuration" as const, data }];
     const prevLogTerm = index > 1 ? 3 : 0;
     at.hears("b", {
@@ -270,11 +270,11 @@ describe("restarting a node that joined", () => {
 
   test("a removed member remembers its removal, although its log does not record it", () => {
     const disk = new BytesDisk();
-    const first = new NodeBench(disk, ["b"], join);
+    const first = new NodeHarness(disk, ["b"], join);
     const own = memberId("a", first.handler.hello().incarnation);
     append(first, 1, of(own, "b#0000000000000062"));
     first.close();
-    const second = new NodeBench(disk, ["b"], { ...join, snapshotLogEntries: 4, trailingEntries: 0 });
+    const second = new NodeHarness(disk, ["b"], { ...join, snapshotLogEntries: 4, trailingEntries: 0 });
     append(second, 2, of("b#0000000000000062"));
     const entries = [3, 4, 5, 6, 7, 8].map((index) => ({ index, term: 3, type: "command" as const, data: Uint8Array.of(index) }));
     second.hears("b", {
@@ -288,7 +288,7 @@ describe("restarting a node that joined", () => {
     });
     expect(second.host.status().firstLogIndex).toBeGreaterThan(2);
     second.close();
-    const third = new NodeBench(disk, ["b"], join);
+    const third = new NodeHarness(disk, ["b"], join);
     expect([third.host.state, third.host.running?.raft.wasCommittedMember]).toEqual(["joining", false]);
     hearsAt(third, hello("b", 98n), encodeNote(0, { kind: "notAMember", configurationIndex: 2 }));
     third.clock.advance(1000);
@@ -297,14 +297,14 @@ describe("restarting a node that joined", () => {
 
   test("a member whose log lost its own addition ignores a removal notice from a lagging peer", () => {
     const disk = new BytesDisk();
-    const first = new NodeBench(disk, ["b"], join);
+    const first = new NodeHarness(disk, ["b"], join);
     const own = memberId("a", first.handler.hello().incarnation);
     append(first, 1, of("b#0000000000000062"));
     // The power goes when the note of it is on the disk, and the entry is not yet; a damaged log comes to the same.
     const survivor = disk.copy();
     append(first, 2, of(own, "b#0000000000000062"));
     survivor.files.set("identity", disk.copy().files.get("identity") ?? new Uint8Array());
-    const second = new NodeBench(survivor, ["b"], join);
+    const second = new NodeHarness(survivor, ["b"], join);
     expect(second.host.state).toBe("joining");
     // b was started anew as well, and does not know yet that more than its first entry is committed.
     hearsAt(second, hello("b", 98n), encodeNote(0, { kind: "notAMember", configurationIndex: 1 }));
@@ -316,7 +316,7 @@ describe("restarting a node that joined", () => {
   });
 
   test("a node that was never a member keeps waiting", () => {
-    const waits = new NodeBench(new BytesDisk(), ["b"], join);
+    const waits = new NodeHarness(new BytesDisk(), ["b"], join);
     append(waits, 1, of("b#0000000000000062"));
     hearsAt(waits, hello("b", 98n), encodeNote(0, { kind: "notAMember", configurationIndex: 1 }));
     waits.clock.advance(1000);
@@ -328,7 +328,7 @@ describe("a sole initial member that lost its disk and is rejoining", () => {
   /** It has heard a leader, and nothing yet that says who the members are. */
   const begun = (): BytesDisk => {
     const disk = new BytesDisk();
-    const joins = new NodeBench(disk, ["a"], { join: true, address: "a:1" });
+    const joins = new NodeHarness(disk, ["a"], { join: true, address: "a:1" });
     const entries = [{ index: 1, term: 3, type: "noop" as const, data: new Uint8Array() }];
     const append = { prevLogIndex: 0, prevLogTerm: 0, entries, leaderCommit: 0, leases: false };
     joins.hears("b", { type: "AppendEntries", term: 3, ...append });
@@ -338,14 +338,14 @@ describe("a sole initial member that lost its disk and is rejoining", () => {
   };
 
   test("does not bootstrap a new cluster when it is restarted without join", () => {
-    const again = new NodeBench(begun());
+    const again = new NodeHarness(begun());
     again.clock.advance(10_000);
     expect(again.host.status()).toMatchObject({ state: "joining", role: "follower", currentTerm: 3, voters: [] });
   });
 
   test("does not bootstrap even if a power loss left only its identity file's record of the membership", () => {
     const disk = new BytesDisk();
-    const joins = new NodeBench(disk, ["a"], { join: true, address: "a:1" });
+    const joins = new NodeHarness(disk, ["a"], { join: true, address: "a:1" });
     const survivor = disk.copy();
     const id = memberId("a", joins.handler.hello().incarnation);
     const members = [{ id, name: "a", address: "a:1" }];
@@ -361,30 +361,30 @@ describe("a sole initial member that lost its disk and is rejoining", () => {
       leases: false,
     });
     survivor.files.set("identity", disk.copy().files.get("identity") ?? new Uint8Array());
-    const again = new NodeBench(survivor);
+    const again = new NodeHarness(survivor);
     again.clock.advance(10_000);
     expect(again.host.status()).toMatchObject({ state: "joining", role: "follower", voters: [] });
   });
 
   test("may still bootstrap if it has never heard from a peer, because join was a mistake", () => {
     const disk = new BytesDisk();
-    new NodeBench(disk, ["a"], { join: true, address: "a:1" }).close();
-    const again = new NodeBench(disk);
+    new NodeHarness(disk, ["a"], { join: true, address: "a:1" }).close();
+    const again = new NodeHarness(disk);
     again.lead();
     again.close();
     // … and is an initial member's from then on.
-    const third = new NodeBench(disk);
+    const third = new NodeHarness(disk);
     third.lead();
     expect(third.host.status().voters).toEqual(["a"]);
   });
 });
 
 test("a member ignores a non-member that has a different committed configuration at the same index", () => {
-  const configurationIndex = bench.host.running?.raft.memberAt ?? -1;
+  const configurationIndex = harness.host.running?.raft.memberAt ?? -1;
   hears(hello("imported-elsewhere", 4n), encodeNote(0, { kind: "notAMember", configurationIndex }));
-  bench.clock.advance(1000);
-  expect(bench.host.state).toBe("running");
+  harness.clock.advance(1000);
+  expect(harness.host.state).toBe("running");
   hears(hello("newer", 5n), encodeNote(0, { kind: "notAMember", configurationIndex: configurationIndex + 100 }));
-  bench.clock.advance(1000);
-  expect(bench.host.state).toBe("removed");
+  harness.clock.advance(1000);
+  expect(harness.host.state).toBe("removed");
 });

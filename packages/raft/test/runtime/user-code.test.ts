@@ -7,7 +7,7 @@ import type { RaftError } from "../../src/runtime/api/errors.js";
 import type { CommittedEntry } from "../../src/runtime/api/state-machine.js";
 import { submitProposal, submitRead } from "../../src/runtime/group/requests.js";
 import { BytesDisk, flip } from "./log/bytes-disk.js";
-import { ListMachine, NodeBench, POISON } from "./node-bench.js";
+import { ListMachine, NodeHarness, POISON } from "./node-harness.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 /** A machine whose snapshots fail on demand. */
@@ -22,39 +22,39 @@ class Unfrozen extends ListMachine {
 
 test("a machine that cannot be frozen for a backup stops its node, and fails the backup and all pending requests", () => {
   const machine = new Unfrozen();
-  const bench = new NodeBench(new BytesDisk(), ["a"], { stateMachine: () => machine });
-  bench.lead();
-  bench.propose(1);
-  bench.clock.run();
+  const harness = new NodeHarness(new BytesDisk(), ["a"], { stateMachine: () => machine });
+  harness.lead();
+  harness.propose(1);
+  harness.clock.run();
   machine.isBroken = true;
   const reported: string[] = [];
-  bench.host.openBackup("2030-01-01T00:00:00Z", (error) => reported.push(`backup: ${error?.message}`));
-  submitRead(bench.host, "linearizable", undefined, (error) => reported.push(`read: ${error?.code ?? "answered"}`));
-  bench.clock.run();
-  expect(bench.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining("too many keys") });
+  harness.host.openBackup("2030-01-01T00:00:00Z", (error) => reported.push(`backup: ${error?.message}`));
+  submitRead(harness.host, "linearizable", undefined, (error) => reported.push(`read: ${error?.code ?? "answered"}`));
+  harness.clock.run();
+  expect(harness.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining("too many keys") });
   expect(reported.sort()).toEqual([expect.stringContaining("backup: "), expect.stringContaining("read: ")]);
 });
 
 test("a machine that cannot be frozen to replace a corrupt snapshot stops its node", () => {
   const disk = new BytesDisk();
   const machine = new Unfrozen();
-  const bench = new NodeBench(disk, ["a"], { snapshotLogEntries: 5, stateMachine: () => machine });
-  bench.lead();
+  const harness = new NodeHarness(disk, ["a"], { snapshotLogEntries: 5, stateMachine: () => machine });
+  harness.lead();
   const write = (): void => {
-    bench.propose(1);
-    bench.clock.run();
+    harness.propose(1);
+    harness.clock.run();
   };
-  bench.until(() => bench.host.status().snapshotIndex >= Math.max(5, bench.host.status().lastApplied), write);
+  harness.until(() => harness.host.status().snapshotIndex >= Math.max(5, harness.host.status().lastApplied), write);
   machine.isBroken = true;
   const path = [...disk.files.keys()].findLast((each) => each.endsWith(".snapshot")) ?? "";
   flip(disk.bytesOf(path), 4096 + 50);
   const reported: string[] = [];
-  bench.host.openBackup("2030-01-01T00:00:00Z", (_error, source) => {
+  harness.host.openBackup("2030-01-01T00:00:00Z", (_error, source) => {
     source?.next(() => source.next((error) => reported.push(error?.message ?? "read")));
   });
-  bench.clock.run();
+  harness.clock.run();
   expect(reported).toEqual([expect.stringContaining("take the backup again")]);
-  expect(bench.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining("too many keys") });
+  expect(harness.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining("too many keys") });
 });
 
 test("a factory that returns no machine for the leader's snapshot stops its node", () => {
@@ -98,15 +98,15 @@ test("an oversized snapshot chunk causes a warning, and the node continues witho
 /** What the caller of a command hears when `apply` does this with it. */
 function heardOf(apply: (this: ListMachine, entries: readonly CommittedEntry[]) => unknown, commands = 1): RaftError | null {
   const stateMachine = (): ListMachine => Object.assign(new ListMachine(), { apply });
-  const bench = new NodeBench(new BytesDisk(), ["a"], { stateMachine });
-  bench.lead();
+  const harness = new NodeHarness(new BytesDisk(), ["a"], { stateMachine });
+  harness.lead();
   const received: (RaftError | null)[] = [];
   for (let each = 0; each < commands; each += 1)
-    submitProposal(bench.host, Uint8Array.of(7, 8, 9), undefined, (error) => received.push(error));
-  bench.clock.run();
-  expect(bench.host.status().state).toBe("failed");
+    submitProposal(harness.host, Uint8Array.of(7, 8, 9), undefined, (error) => received.push(error));
+  harness.clock.run();
+  expect(harness.host.status().state).toBe("failed");
   expect(received).toHaveLength(commands);
-  expect(bench.host.status().failure).toContain("restart every member");
+  expect(harness.host.status().failure).toContain("restart every member");
   return received[0] ?? null;
 }
 
@@ -154,12 +154,12 @@ describe("an apply method", () => {
 
   test("that is faulty fails every start until it is fixed, and then every entry is applied", () => {
     const disk = new BytesDisk();
-    const bench = new NodeBench(disk);
-    bench.lead();
-    bench.propose(POISON);
-    bench.propose(3);
-    bench.clock.run();
-    expect(bench.host.status().state).toBe("failed");
+    const harness = new NodeHarness(disk);
+    harness.lead();
+    harness.propose(POISON);
+    harness.propose(3);
+    harness.clock.run();
+    expect(harness.host.status().state).toBe("failed");
     const corrected = (): ListMachine =>
       Object.assign(new ListMachine(), {
         apply(this: ListMachine, entries: readonly CommittedEntry[]) {
@@ -167,8 +167,8 @@ describe("an apply method", () => {
           return entries.map(() => undefined);
         },
       });
-    bench.close();
-    const again = new NodeBench(disk, ["a"], { stateMachine: corrected });
+    harness.close();
+    const again = new NodeHarness(disk, ["a"], { stateMachine: corrected });
     again.lead();
     expect(again.values).toEqual([POISON, 3]);
   });
@@ -180,10 +180,10 @@ test.each<[string, unknown, string]>([
   ["texts", ["all"], 'snapshot yielded the string "all" as a chunk: each chunk must be a Uint8Array'],
 ])("a snapshot of %s stops the node with an explanation", (_what, returned, message) => {
   const stateMachine = (): ListMachine => Object.assign(new ListMachine(), { snapshot: () => returned });
-  const bench = new NodeBench(new BytesDisk(), ["a"], { stateMachine, snapshotLogEntries: 2 });
-  bench.lead();
-  bench.propose(1);
-  bench.propose(2);
-  bench.clock.run();
-  expect(bench.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining(message) });
+  const harness = new NodeHarness(new BytesDisk(), ["a"], { stateMachine, snapshotLogEntries: 2 });
+  harness.lead();
+  harness.propose(1);
+  harness.propose(2);
+  harness.clock.run();
+  expect(harness.host.status()).toMatchObject({ state: "failed", failure: expect.stringContaining(message) });
 });

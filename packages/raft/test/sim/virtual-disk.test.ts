@@ -5,7 +5,7 @@ import { Scheduler, SeededRandom, VirtualDisk } from "../../src/sim/index.js";
 
 const SECTOR = 512;
 
-class Bench {
+class Harness {
   readonly scheduler = new Scheduler();
   readonly chance: SeededRandom;
   readonly virtualDisk: VirtualDisk;
@@ -63,11 +63,11 @@ const filled = (length: number, value: number): Uint8Array => new Uint8Array(len
 test("synced data survives every power loss; other data is kept or lost sector by sector", () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= 60; seed += 1) {
-    const bench = new Bench(seed);
-    const file = bench.settled("f", filled(3 * SECTOR, 1));
-    bench.do((done) => file.write(SECTOR, filled(2 * SECTOR, 2), done));
-    bench.virtualDisk.powerLoss(bench.chance);
-    const bytes = bench.content("f") ?? new Uint8Array(0);
+    const harness = new Harness(seed);
+    const file = harness.settled("f", filled(3 * SECTOR, 1));
+    harness.do((done) => file.write(SECTOR, filled(2 * SECTOR, 2), done));
+    harness.virtualDisk.powerLoss(harness.chance);
+    const bytes = harness.content("f") ?? new Uint8Array(0);
     expect(bytes.slice(0, SECTOR)).toEqual(filled(SECTOR, 1));
     outcomes.add(`${bytes[SECTOR]}${bytes[2 * SECTOR]}`);
   }
@@ -77,11 +77,11 @@ test("synced data survives every power loss; other data is kept or lost sector b
 test("a write may be torn in the middle of a sector", () => {
   let torn = 0;
   for (let seed = 1; seed <= 40; seed += 1) {
-    const bench = new Bench(seed);
-    const file = bench.settled("f", filled(SECTOR, 1));
-    bench.do((done) => file.write(0, filled(SECTOR, 2), done));
-    bench.virtualDisk.powerLoss(bench.chance, { keepPerMille: 0, torn: true, garbles: false });
-    const bytes = bench.content("f") ?? new Uint8Array(0);
+    const harness = new Harness(seed);
+    const file = harness.settled("f", filled(SECTOR, 1));
+    harness.do((done) => file.write(0, filled(SECTOR, 2), done));
+    harness.virtualDisk.powerLoss(harness.chance, { keepPerMille: 0, torn: true, garbles: false });
+    const bytes = harness.content("f") ?? new Uint8Array(0);
     const cut = bytes.indexOf(1);
     if (cut > 0 && bytes.slice(cut).every((byte) => byte === 1)) torn += 1;
   }
@@ -91,17 +91,17 @@ test("a write may be torn in the middle of a sector", () => {
 test("a failed sync leaves the cache unchanged, and a later successful sync does not cover the dropped sectors", () => {
   let lost = 0;
   for (let seed = 1; seed <= 40; seed += 1) {
-    const bench = new Bench(seed);
-    const file = bench.settled("f", filled(4 * SECTOR, 1));
-    bench.do((done) => file.write(0, filled(4 * SECTOR, 2), done));
-    bench.virtualDisk.faults.failingSyncs = 1;
-    expect(bench.do((done) => file.sync(done))).toBe("EIO");
-    expect(bench.do((done) => file.sync(done))).toBe(null);
-    expect(bench.content("f")).toEqual(filled(4 * SECTOR, 2));
-    bench.virtualDisk.powerLoss(bench.chance, { keepPerMille: 1000, torn: false, garbles: false });
-    if (bench.content("f")?.includes(1) === true) lost += 1;
+    const harness = new Harness(seed);
+    const file = harness.settled("f", filled(4 * SECTOR, 1));
+    harness.do((done) => file.write(0, filled(4 * SECTOR, 2), done));
+    harness.virtualDisk.faults.failingSyncs = 1;
+    expect(harness.do((done) => file.sync(done))).toBe("EIO");
+    expect(harness.do((done) => file.sync(done))).toBe(null);
+    expect(harness.content("f")).toEqual(filled(4 * SECTOR, 2));
+    harness.virtualDisk.powerLoss(harness.chance, { keepPerMille: 1000, torn: false, garbles: false });
+    if (harness.content("f")?.includes(1) === true) lost += 1;
     // Once written again, the data is durable as usual.
-    const again = new Bench(seed);
+    const again = new Harness(seed);
     const other = again.settled("f", filled(SECTOR, 1));
     again.do((done) => other.write(0, filled(SECTOR, 2), done));
     again.virtualDisk.faults.failingSyncs = 1;
@@ -117,40 +117,40 @@ test("a failed sync leaves the cache unchanged, and a later successful sync does
 test("unsynced directory changes may be lost, but are never reordered", () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= 40; seed += 1) {
-    const bench = new Bench(seed);
-    bench.settled("a", filled(1, 1));
-    bench.do((done) => bench.disk.rename("a", "b", done));
-    bench.create("c");
-    bench.virtualDisk.powerLoss(bench.chance);
-    outcomes.add(bench.virtualDisk.paths.join(""));
+    const harness = new Harness(seed);
+    harness.settled("a", filled(1, 1));
+    harness.do((done) => harness.disk.rename("a", "b", done));
+    harness.create("c");
+    harness.virtualDisk.powerLoss(harness.chance);
+    outcomes.add(harness.virtualDisk.paths.join(""));
   }
   expect([...outcomes].sort()).toEqual(["a", "b", "bc"]);
 });
 
 test("a killed process loses no completed write, and gets no more callbacks", () => {
-  const bench = new Bench();
-  const file = bench.settled("f", filled(1, 1));
+  const harness = new Harness();
+  const file = harness.settled("f", filled(1, 1));
   let called = false;
   file.write(0, filled(1, 2), () => {
     called = true;
   });
-  bench.virtualDisk.kill();
-  bench.scheduler.runUntil(() => false, 1_000_000);
+  harness.virtualDisk.kill();
+  harness.scheduler.runUntil(() => false, 1_000_000);
   expect(called).toBe(false);
-  expect(bench.content("f")).toEqual(filled(1, 2));
+  expect(harness.content("f")).toEqual(filled(1, 2));
 });
 
 test("a full disk rejects writes and new files, and a short read returns fewer bytes", () => {
-  const bench = new Bench();
-  const file = bench.settled("f", filled(100, 1));
-  bench.virtualDisk.faults.full = true;
-  expect(bench.do((done) => file.write(0, filled(100, 2), done))).toBe("ENOSPC");
-  expect(bench.do((done) => bench.disk.open("g", "create", (error) => done(error)))).toBe("ENOSPC");
-  bench.virtualDisk.repair();
-  expect(bench.do((done) => file.write(0, filled(100, 3), done))).toBe(null);
-  bench.virtualDisk.faults.shortReads = 1;
-  expect(bench.get<Uint8Array>((done) => file.read(0, 100, done)).length).toBeLessThan(100);
-  expect(bench.get<Uint8Array>((done) => file.read(0, 100, done)).length).toBe(100);
+  const harness = new Harness();
+  const file = harness.settled("f", filled(100, 1));
+  harness.virtualDisk.faults.full = true;
+  expect(harness.do((done) => file.write(0, filled(100, 2), done))).toBe("ENOSPC");
+  expect(harness.do((done) => harness.disk.open("g", "create", (error) => done(error)))).toBe("ENOSPC");
+  harness.virtualDisk.repair();
+  expect(harness.do((done) => file.write(0, filled(100, 3), done))).toBe(null);
+  harness.virtualDisk.faults.shortReads = 1;
+  expect(harness.get<Uint8Array>((done) => file.read(0, 100, done)).length).toBeLessThan(100);
+  expect(harness.get<Uint8Array>((done) => file.read(0, 100, done)).length).toBe(100);
 });
 
 test("a synchronous disk completes a write before the call returns, and a sync too if the node may block", () => {

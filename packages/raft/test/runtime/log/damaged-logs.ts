@@ -6,7 +6,7 @@ import type { Entry } from "../../../src/core/index.js";
 import { RecordType, RecordWriter } from "../../../src/runtime/log/record.js";
 import { decodeSegmentHeader, segmentPath } from "../../../src/runtime/log/segment.js";
 import { BytesDisk, flip } from "./bytes-disk.js";
-import { entry, open, SECTOR, state, threeBatches } from "./log-bench.js";
+import { entry, open, SECTOR, state, threeBatches } from "./log-harness.js";
 
 export interface DamagedLog {
   /** Its row in docs/internals/disk-faults.md. */

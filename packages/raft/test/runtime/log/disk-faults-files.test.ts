@@ -6,7 +6,7 @@ import type { Disk, DiskFile } from "../../../src/runtime/ports.js";
 import { type Identity, readIdentity, writeIdentity } from "../../../src/runtime/process/identity.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { BytesDisk, methodsOf } from "./bytes-disk.js";
-import { OWNER } from "./log-bench.js";
+import { OWNER } from "./log-harness.js";
 
 const IDENTITY: Identity = { ...OWNER, boot: 3, founders: [{ name: "b", incarnation: 5n }], joined: null };
 const REMEDY = /Remove this member from the cluster, move its directory aside, and add the member again with an empty directory/;

@@ -21,7 +21,7 @@ import {
   THREE,
   terms,
   threeBatches,
-} from "./log-bench.js";
+} from "./log-harness.js";
 
 const WHOLE = "1:1 2:1 3:1 4:2 5:2";
 

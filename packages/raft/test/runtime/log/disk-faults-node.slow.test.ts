@@ -12,7 +12,7 @@ import { imagesOf } from "../../../src/sim/crash-points/images.js";
 import { type Pace, RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { BytesDisk } from "./bytes-disk.js";
-import { entry, OWNER, open, state } from "./log-bench.js";
+import { entry, OWNER, open, state } from "./log-harness.js";
 import { type Past, pastOf, VirtualCluster } from "./virtual-cluster.js";
 
 const REMEDY = /Remove this member from the cluster, move its directory aside, and add the member again with an empty directory/;

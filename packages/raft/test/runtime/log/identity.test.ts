@@ -4,7 +4,7 @@ import { ByteReader } from "../../../src/core/bytes.js";
 import { type Identity, readIdentity, writeIdentity } from "../../../src/runtime/process/identity.js";
 import { runTask } from "../../../src/runtime/task.js";
 import { BytesDisk } from "./bytes-disk.js";
-import { OWNER } from "./log-bench.js";
+import { OWNER } from "./log-harness.js";
 
 const IDENTITY: Identity = { ...OWNER, boot: 3, founders: [{ name: "b", incarnation: 7n }], joined: null };
 const COPY_BYTES = 4096;

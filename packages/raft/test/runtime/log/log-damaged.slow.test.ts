@@ -10,7 +10,7 @@ import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { damage, live } from "../offline/damaged-histories.js";
 import type { BytesDisk } from "./bytes-disk.js";
-import { EMPTY, OWNER, SEGMENT_BYTES, StillClock } from "./log-bench.js";
+import { EMPTY, OWNER, SEGMENT_BYTES, StillClock } from "./log-harness.js";
 
 const SEEDS = 400;
 

@@ -8,7 +8,7 @@ import type { WriteAheadLog } from "../../../src/runtime/log/write-ahead-log.js"
 import { type Disk, DiskError } from "../../../src/runtime/ports.js";
 import { runTask } from "../../../src/runtime/task.js";
 import { BytesDisk, HeldDisk } from "./bytes-disk.js";
-import { entry, OWNER, SEGMENT_BYTES, StillClock, state, terms } from "./log-bench.js";
+import { entry, OWNER, SEGMENT_BYTES, StillClock, state, terms } from "./log-harness.js";
 
 const NOTHING = { onDurable: () => undefined, onError: () => undefined };
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { LogDamage } from "../../../src/runtime/log/recovery.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";
 import { BytesDisk } from "./bytes-disk.js";
-import { entry, honest, type Opened, open, refused, state, THREE, type Verdict } from "./log-bench.js";
+import { entry, honest, type Opened, open, refused, state, THREE, type Verdict } from "./log-harness.js";
 
 /** The offset of the first batch in a segment whose header takes one block. */
 const FIRST_BATCH = 4096;

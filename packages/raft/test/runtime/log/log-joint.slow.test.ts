@@ -12,7 +12,7 @@ import { imagesOf } from "../../../src/sim/crash-points/images.js";
 import { RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { BytesDisk, flipEntry } from "./bytes-disk.js";
-import { entry, OWNER, open, SEGMENT_BYTES, state } from "./log-bench.js";
+import { entry, OWNER, open, SEGMENT_BYTES, state } from "./log-harness.js";
 
 const COMMIT_FILE = "log/001fffffffffffff.segment";
 const COUNT = 14;

@@ -14,7 +14,7 @@ import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { damage, live } from "../offline/damaged-histories.js";
 import type { BytesDisk } from "./bytes-disk.js";
 import { type DamagedLog, damageOf, LOGS, type Log } from "./damaged-logs.js";
-import { EMPTY, OWNER, SEGMENT_BYTES } from "./log-bench.js";
+import { EMPTY, OWNER, SEGMENT_BYTES } from "./log-harness.js";
 
 type Verdict = "whole" | "torn" | "damaged";
 

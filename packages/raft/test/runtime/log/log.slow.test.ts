@@ -28,7 +28,7 @@ import {
   terms,
   threeBatches,
   type Verdict,
-} from "./log-bench.js";
+} from "./log-harness.js";
 
 /** A digest of the whole recovered state, which is quick to compare. */
 const digest = ({ hardState, start, entries }: RecoveredGroup): string =>

@@ -11,7 +11,7 @@ import { runTask } from "../../../src/runtime/task.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { BytesDisk } from "./bytes-disk.js";
-import { OWNER } from "./log-bench.js";
+import { OWNER } from "./log-harness.js";
 
 const CHUNKS = [1, 2, 3].map((filling) => new Uint8Array(1000).fill(filling));
 /** The owner's block before the body. */

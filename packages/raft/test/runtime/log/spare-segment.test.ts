@@ -4,7 +4,7 @@ import { SpareSegment } from "../../../src/runtime/log/spare-segment.js";
 import { runTask, type Task } from "../../../src/runtime/task.js";
 import { STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { BytesDisk } from "./bytes-disk.js";
-import { entry, type Opened, open, StillClock, state } from "./log-bench.js";
+import { entry, type Opened, open, StillClock, state } from "./log-harness.js";
 
 const SIZE = 3 * 4096;
 

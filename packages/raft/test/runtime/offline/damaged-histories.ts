@@ -6,7 +6,7 @@ import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import type { SeededRandom } from "../../../src/sim/ports/random.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { BytesDisk } from "../log/bytes-disk.js";
-import { entry, OWNER, open, state } from "../log/log-bench.js";
+import { entry, OWNER, open, state } from "../log/log-harness.js";
 
 const FIRST_BATCH = 4096;
 

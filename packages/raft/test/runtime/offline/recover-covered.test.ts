@@ -8,7 +8,7 @@ import { stateOf } from "../../../src/runtime/offline/source-state.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { configurationOf } from "../../core/golden-cluster.js";
 import { BytesDisk } from "../log/bytes-disk.js";
-import { entry, OWNER, open, state } from "../log/log-bench.js";
+import { entry, OWNER, open, state } from "../log/log-harness.js";
 
 const NEW: RecoveryRequest = { name: "d", address: "d:7000", token: "", dropAfter: null };
 

@@ -16,7 +16,7 @@ import { RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { BytesDisk, flip, flipEntry } from "../log/bytes-disk.js";
-import { entry, OWNER, open as openLogOf, SEGMENT_BYTES, state } from "../log/log-bench.js";
+import { entry, OWNER, open as openLogOf, SEGMENT_BYTES, state } from "../log/log-harness.js";
 import { type Past, pastOf, VirtualCluster } from "../log/virtual-cluster.js";
 
 const NEW: RecoveryRequest = { name: "d", address: "d:7000", token: "", dropAfter: null };

@@ -5,7 +5,7 @@ import { segmentPath } from "../../../src/runtime/log/segment.js";
 import { type ScannedLog, scanLog } from "../../../src/runtime/offline/scan-log.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";
 import { BytesDisk, flip } from "../log/bytes-disk.js";
-import { entry, OWNER, open, state, threeBatches } from "../log/log-bench.js";
+import { entry, OWNER, open, state, threeBatches } from "../log/log-harness.js";
 
 const scan = (disk: BytesDisk): ScannedLog => runSync(() => scanLog(disk, OWNER, () => true));
 

@@ -5,28 +5,28 @@ import type { Entry, ProposeRequest } from "../../../../src/core/index.js";
 import { ClientSession, openClientSession } from "../../../../src/runtime/group/sessions/client-session.js";
 import { createNodeApi, type ProposeResult, type RaftError, type RaftNodeOptions } from "../../../../src/runtime/index.js";
 import { BytesDisk } from "../../log/bytes-disk.js";
-import { type ListMachine, NodeBench } from "../../node-bench.js";
+import { type ListMachine, NodeHarness } from "../../node-harness.js";
 
 type Options = Partial<RaftNodeOptions<ListMachine>>;
 
 /** A follower of b, whose messages the test supplies. */
 class Follower {
-  readonly bench: NodeBench;
+  readonly harness: NodeHarness;
   readonly told: string[] = [];
   /** The log as the leader has it. */
   readonly #log: Entry[] = [{ index: 1, term: 1, type: "noop", data: new Uint8Array(0) }];
   #ledFor = 0;
 
   constructor(options: Options = {}) {
-    this.bench = new NodeBench(new BytesDisk(), ["a", "b", "c"], options);
-    this.bench.found();
+    this.harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"], options);
+    this.harness.found();
     this.#replicate(0);
   }
 
   /** What the node has handed on since the last look. */
   handedOn(): readonly ProposeRequest[] {
-    this.bench.clock.run();
-    return this.bench.said("ProposeRequest") as readonly ProposeRequest[];
+    this.harness.clock.run();
+    return this.harness.said("ProposeRequest") as readonly ProposeRequest[];
   }
 
   /** The leader appends them, commits, and says where they stand, unless that message is lost. */
@@ -41,7 +41,14 @@ class Follower {
         this.#log.push({ index: this.#log.length + 1, term: 1, type: entryType, data: data.finish() });
       }
       if (answers)
-        this.bench.tell("b", { type: "ProposeResponse", term: 1, requestId, firstIndex: from + 1, entryTerm: 1, refusal: null });
+        this.harness.tell("b", {
+          type: "ProposeResponse",
+          term: 1,
+          requestId,
+          firstIndex: from + 1,
+          entryTerm: 1,
+          refusal: null,
+        });
       this.#replicate(from);
     }
   }
@@ -52,7 +59,7 @@ class Follower {
   }
 
   #replicate(from: number): void {
-    this.bench.hears("b", {
+    this.harness.hears("b", {
       type: "AppendEntries",
       term: 1,
       prevLogIndex: from,
@@ -66,14 +73,14 @@ class Follower {
   /** The leader is heard all the time. */
   passes(millis: number): void {
     for (let passed = 0; passed < millis; passed += 100) {
-      this.bench.clock.advance(100);
-      this.bench.hears("b", { type: "Heartbeat", term: 1, leaderCommit: this.#log.length, readRound: 0, leases: false });
+      this.harness.clock.advance(100);
+      this.harness.hears("b", { type: "Heartbeat", term: 1, leaderCommit: this.#log.length, readRound: 0, leases: false });
     }
   }
 
   opens(options: Parameters<typeof openClientSession>[1] = {}): ClientSession<ListMachine> {
     const opened: (ClientSession<ListMachine> | RaftError | null)[] = [];
-    openClientSession(this.bench.host, { keepAlive: false, ...options }, (error, session) => opened.push(session ?? error));
+    openClientSession(this.harness.host, { keepAlive: false, ...options }, (error, session) => opened.push(session ?? error));
     this.serves();
     const [session] = opened;
     if (!(session instanceof ClientSession)) throw session ?? new Error("it is not open yet");
@@ -96,16 +103,16 @@ describe("a command in a session", () => {
     follower.proposes(session, 7);
     const first = follower.handedOn();
     follower.appends(first, { answers: false });
-    expect(follower.bench.values).toEqual([7]);
+    expect(follower.harness.values).toEqual([7]);
     expect(follower.told).toEqual([]);
     follower.passes(2100);
     const again = follower.handedOn();
     expect(again.map(({ commands }) => commands)).toEqual(first.map(({ commands }) => commands));
     expect(again[0]?.requestId).not.toBe(first[0]?.requestId);
     follower.appends(again);
-    expect(follower.bench.values).toEqual([7]);
+    expect(follower.harness.values).toEqual([7]);
     expect(follower.told).toEqual(["7: 1 at 3"]);
-    expect(follower.bench.host.status().sessions).toMatchObject({ open: 1, answeredAgain: 1, answeredAcrossTerms: 0 });
+    expect(follower.harness.host.status().sessions).toMatchObject({ open: 1, answeredAgain: 1, answeredAcrossTerms: 0 });
   });
 
   test("that times out is unknown if any node may have it, and not executed otherwise", () => {
@@ -115,7 +122,7 @@ describe("a command in a session", () => {
     follower.handedOn();
     follower.passes(1100);
     expect(follower.told).toEqual(["7: timeout, unknown"]);
-    const silent = new NodeBench(new BytesDisk(), ["a", "b", "c"]);
+    const silent = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
     const reported: string[] = [];
     openClientSession(silent.host, { timeoutMs: 300 }, (error) => reported.push(`${error?.code}, ${error?.outcome}`));
     silent.clock.advance(400);
@@ -131,7 +138,7 @@ describe("a command in a session", () => {
     // The repetition is refused, certainly not executed; the first one was.
     const [again] = follower.handedOn();
     if (again === undefined) throw new Error("it was not repeated");
-    follower.bench.hears("b", {
+    follower.harness.hears("b", {
       type: "ProposeResponse",
       term: 1,
       requestId: again.requestId,
@@ -146,22 +153,22 @@ describe("a command in a session", () => {
 
   test("keeps its unknown outcome if a later attempt is shed", () => {
     const follower = new Follower();
-    const { proposals, clock } = follower.bench.host;
+    const { proposals, clock } = follower.harness.host;
     follower.proposes(follower.opens(), 7);
     follower.appends(follower.handedOn(), { answers: false });
     // Without a leader, the next attempt stays in the queue.
-    follower.bench.clock.advance(3000);
+    follower.harness.clock.advance(3000);
     proposals.shed([...proposals.waiting], clock.now());
-    expect([follower.bench.values, follower.told]).toEqual([[7], ["7: timeout, unknown"]]);
+    expect([follower.harness.values, follower.told]).toEqual([[7], ["7: timeout, unknown"]]);
   });
 
   test("is not forwarded in one request with a plain command", () => {
     const follower = new Follower();
     const session = follower.opens();
-    follower.bench.propose(6, follower.told);
+    follower.harness.propose(6, follower.told);
     follower.proposes(session, 7);
     follower.serves();
-    expect([follower.bench.values, follower.told]).toEqual([
+    expect([follower.harness.values, follower.told]).toEqual([
       [6, 7],
       ["done 3", "7: 2 at 4"],
     ]);
@@ -172,7 +179,7 @@ describe("a command in a session", () => {
     const session = follower.opens();
     follower.proposes(session, 7);
     const [request] = follower.handedOn();
-    follower.bench.hears("b", {
+    follower.harness.hears("b", {
       type: "ProposeResponse",
       term: 1,
       requestId: request?.requestId ?? 0,
@@ -192,12 +199,12 @@ describe("a command in a session", () => {
     expect(follower.told).toEqual(["3: overloaded, not-executed"]);
     follower.serves();
     expect(follower.told.slice(1)).toEqual(["1: 1 at 3", "2: 2 at 4"]);
-    const { executed, lowestWaiting } = follower.bench.host.running?.runner.sessions.sessions.get(session.id) ?? {};
+    const { executed, lowestWaiting } = follower.harness.host.running?.runner.sessions.sessions.get(session.id) ?? {};
     expect([executed?.size, lowestWaiting]).toEqual([2, 1]);
     follower.proposes(session, 4);
     follower.serves();
     expect(session.nextSequence).toBe(4);
-    expect([executed?.size, follower.bench.host.running?.runner.sessions.sessions.get(session.id)?.lowestWaiting]).toEqual([
+    expect([executed?.size, follower.harness.host.running?.runner.sessions.sessions.get(session.id)?.lowestWaiting]).toEqual([
       1, 3,
     ]);
   });
@@ -219,7 +226,7 @@ describe("a command in a session", () => {
     const session = follower.opens();
     follower.proposes(session, 7);
     const [request] = follower.handedOn();
-    follower.bench.hears("b", {
+    follower.harness.hears("b", {
       type: "ProposeResponse",
       term: 1,
       requestId: request?.requestId ?? 0,
@@ -229,10 +236,10 @@ describe("a command in a session", () => {
     });
     // Its place was covered by a snapshot, as far as this node can tell: it asks again, after a pause.
     expect(follower.told).toEqual([]);
-    expect(follower.bench.host.whenStopped.size).toBe(1);
-    follower.bench.close();
+    expect(follower.harness.host.whenStopped.size).toBe(1);
+    follower.harness.close();
     expect(follower.told).toEqual(["7: closed, unknown"]);
-    expect(follower.bench.host.whenStopped.size).toBe(0);
+    expect(follower.harness.host.whenStopped.size).toBe(0);
   });
 
   test("that is too large is rejected before it gets a sequence number", () => {
@@ -267,7 +274,7 @@ describe("a command in a session", () => {
     follower.passes(2100);
     follower.serves();
     expect(follower.told).toEqual(["7: resultUnavailable, executed"]);
-    expect(follower.bench.values).toEqual([7]);
+    expect(follower.harness.values).toEqual([7]);
   });
 });
 
@@ -298,8 +305,8 @@ describe("a session", () => {
     follower.proposes(session, 2);
     expect(follower.told[1]).toBe("2: sessionExpired, not-executed");
     expect(follower.handedOn()).toEqual([]);
-    expect(follower.bench.values).toEqual([]);
-    expect(follower.bench.host.status().sessions).toMatchObject({ open: 0, expired: 1 });
+    expect(follower.harness.values).toEqual([]);
+    expect(follower.harness.host.status().sessions).toMatchObject({ open: 0, expired: 1 });
   });
 
   test("that expires between two attempts of a command leaves its outcome unknown", () => {
@@ -310,7 +317,7 @@ describe("a session", () => {
     follower.passes(2100);
     follower.appends(follower.handedOn(), { after: 2100 });
     expect(follower.told).toEqual(["1: sessionExpired, unknown"]);
-    expect(follower.bench.values).toEqual([1]);
+    expect(follower.harness.values).toEqual([1]);
   });
 
   test("sends keep-alives while idle, and stops when it or its node is closed", () => {
@@ -321,26 +328,26 @@ describe("a session", () => {
     expect(alive).toBeGreaterThanOrEqual(2);
     session.close(undefined, () => undefined);
     follower.serves();
-    expect(follower.bench.host.status().sessions.open).toBe(0);
+    expect(follower.harness.host.status().sessions.open).toBe(0);
     follower.passes(3000);
     expect(follower.handedOn()).toEqual([]);
     follower.opens({ expireAfterMs: 2000, keepAlive: true });
-    expect(follower.bench.host.whenStopped.size).toBe(1);
-    follower.bench.close();
-    expect(follower.bench.host.whenStopped.size).toBe(0);
+    expect(follower.harness.host.whenStopped.size).toBe(1);
+    follower.harness.close();
+    expect(follower.harness.host.whenStopped.size).toBe(0);
   });
 
   test("keeps itself alive whatever its expiry time", () => {
     const weekMs = 604_800_000;
-    const bench = new NodeBench(new BytesDisk(), ["a"], { heartbeatIntervalMs: 60_000, electionTimeoutMs: 600_000 });
-    bench.lead();
+    const harness = new NodeHarness(new BytesDisk(), ["a"], { heartbeatIntervalMs: 60_000, electionTimeoutMs: 600_000 });
+    harness.lead();
     const sessions: (ClientSession<ListMachine> | null)[] = [];
-    openClientSession(bench.host, { expireAfterMs: weekMs }, (_error, session) => sessions.push(session));
-    bench.clock.run();
-    bench.clock.advance(2 * weekMs);
+    openClientSession(harness.host, { expireAfterMs: weekMs }, (_error, session) => sessions.push(session));
+    harness.clock.run();
+    harness.clock.advance(2 * weekMs);
     const reported: string[] = [];
     sessions[0]?.propose(Uint8Array.of(1), undefined, (error) => reported.push(error?.code ?? "done"));
-    bench.clock.run();
+    harness.clock.run();
     expect(reported).toEqual(["done"]);
   });
 
@@ -371,7 +378,7 @@ describe("a session", () => {
     for (const value of [2, 3, 4]) follower.proposes(resumed, value);
     follower.serves();
     expect(told).toEqual(["2: 2 at 4", "3: 3 at 5", "4: 4 at 9"]);
-    expect(follower.bench.values).toEqual([1, 2, 3, 4]);
+    expect(follower.harness.values).toEqual([1, 2, 3, 4]);
   });
 
   test("that expires after a client restart reports unknown for commands that the earlier client may have sent", () => {
@@ -386,7 +393,7 @@ describe("a session", () => {
     follower.appends(follower.handedOn(), { after: 501 });
     follower.proposes(resumed, 2);
     expect(follower.told).toEqual(["1: sessionExpired, unknown", "2: sessionExpired, unknown"]);
-    expect(follower.bench.values).toEqual([1]);
+    expect(follower.harness.values).toEqual([1]);
     const error = { code: "sessionExpired", outcome: "unknown" };
     expect(() => follower.opens({ resume: { id: session.id, nextSequence: from } })).toThrow(expect.objectContaining(error));
   });
@@ -419,7 +426,7 @@ describe("a session", () => {
     follower.proposes(resumed, 1);
     follower.serves();
     expect(follower.told.at(-1)).toBe("1: resultUnavailable, unknown");
-    expect(follower.bench.values).toEqual([1, 2]);
+    expect(follower.harness.values).toEqual([1, 2]);
   });
 
   test("cannot be resumed if it does not exist, and invalid requests are not sent", () => {
@@ -439,15 +446,15 @@ describe("a session", () => {
 
 test("sessions work through a node's promise API, and survive its restart", async () => {
   const disk = new BytesDisk();
-  const run = async <T>(bench: NodeBench, promise: Promise<T>): Promise<T> => {
+  const run = async <T>(harness: NodeHarness, promise: Promise<T>): Promise<T> => {
     for (let turn = 0; turn < 20; turn += 1) {
-      bench.clock.run();
+      harness.clock.run();
       await Promise.resolve();
     }
     return promise;
   };
   const options = { snapshotLogEntries: 4, trailingEntries: 0 };
-  const first = new NodeBench(disk, ["a"], options);
+  const first = new NodeHarness(disk, ["a"], options);
   first.lead();
   const face = createNodeApi(first.host);
   const session = await run(first, face.openSession());
@@ -461,7 +468,7 @@ test("sessions work through a node's promise API, and survive its restart", asyn
   ]);
   expect([session.id, session.nextSequence, session.expireAfterMs]).toEqual([2, 5, 60_000]);
   first.close();
-  const second = new NodeBench(disk, ["a"], options);
+  const second = new NodeHarness(disk, ["a"], options);
   second.lead();
   expect(second.host.running?.raft.snapshot.lastIncludedIndex).toBeGreaterThan(0);
   const again = await run(second, createNodeApi(second.host).openSession({ resume: { id: session.id, nextSequence: 4 } }));

@@ -198,7 +198,7 @@ class HeldDisk {
   }
 }
 
-export class NodeBench {
+export class NodeHarness {
   readonly clock = new HandClock();
   readonly transport = new PlayedTransport();
   readonly syncs = new HeldDisk();
