@@ -165,7 +165,7 @@ export function logWarning(node: object, message: string): boolean {
  * the background.
  */
 export function reclaimSpace(node: RaftNode<StateMachine>, stateBytes: number): void {
-  GROUPS.get(node)?.running?.snapshots.trimming.request(stateBytes);
+  GROUPS.get(node)?.running?.snapshots.earlySnapshots.request(stateBytes);
 }
 
 /** @internal Like `node.readiness()`, but does not start the background check, which would keep an idle group awake for good. */
