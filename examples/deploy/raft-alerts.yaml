@@ -103,6 +103,7 @@ groups:
 
       # For daily backups. A member forgets its last backup when it restarts, so the rule looks at the history of all members. A new
       # cluster or group has 26 hours for its first backup. The last line exempts a host's own registry, which has no backups.
+      # A member knows only that it has sent a backup, not that the file was stored: also alert on your backup job's exit code.
       - alert: QuorateRaftBackupStale
         expr: |
           group by (job, group) (quorate_raft_up)

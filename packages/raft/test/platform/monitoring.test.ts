@@ -240,7 +240,7 @@ test("a replica logs its own messages and its node's events, and has metrics bef
   expect(lines).toContainEqual(expect.stringMatching(/^zone is .* ignored/));
 });
 
-test("only a complete backup is reported, and a restarted node reports none", async () => {
+test("only a complete backup with a quorum is reported, and a restarted node reports none", async () => {
   const options = (await optionsOf("a"))();
   let node = await closedLater(openRaftNode(options));
   const reported = () => parse(node.metrics()).get('last_backup_timestamp_seconds{member="a"}');
@@ -248,13 +248,11 @@ test("only a complete backup is reported, and a restarted node reports none", as
   const abandoned = node.backup();
   await abandoned.next();
   await abandoned.return?.();
+  await writeBackupFile(join(root, "local.backup"), node.backup({ local: true }));
   expect(reported()).toBeUndefined();
-  for (const [local, seconds] of [
-    [false, 2e9],
-    [true, 3e9],
-  ] as const) {
+  for (const seconds of [2e9, 3e9]) {
     vi.spyOn(Date, "now").mockReturnValue(seconds * 1000);
-    await writeBackupFile(join(root, `${seconds}.backup`), node.backup({ local }));
+    await writeBackupFile(join(root, `${seconds}.backup`), node.backup());
     expect(reported()).toBe(seconds);
   }
   await node.close();

@@ -53,7 +53,7 @@ export interface GroupProcess extends ProcessServices {
   /** @deprecated Use `seeds`. */
   places: readonly PeerAddress[];
   readonly diskShortage: string | null;
-  /** True if the `onEvent` listeners of its groups write to the application's logger. */
+  /** @internal True if the `onEvent` listeners of its groups write to the application's logger. */
   hasLogger?: boolean;
   storageOf(group: StoredGroup): Task<NodeStorage>;
   giveUpDirectory(group: Group, done: () => void): void;
@@ -123,7 +123,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   failure: string | null = null;
   /** The thrown value, if an exception caused the failure. */
   failureCause: unknown = undefined;
-  /** When a backup was last read to its end, in Unix seconds. It is not stored, so it is null after a restart. */
+  /** @internal When a backup was last read to its end, in Unix seconds. It is not stored, so it is null after a restart. */
   lastBackupAt: number | null = null;
   /** Null until the group has started. */
   #started: StartedGroup<Machine> | null = null;
@@ -370,7 +370,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.warning(recovering);
   }
 
-  /** Reports an event to the status, the metrics and the listeners. It starts no work. */
+  /** Reports an event to the status, the metrics and the listeners. It starts no work: see `handleEvent`. */
   publish(event: NodeEvent): void {
     if (event.type === "warning" && this.leader() === null)
       this.#obstacles = [...this.#obstacles.filter((each) => each !== event.message), event.message].slice(-MAX_OBSTACLES);
@@ -380,7 +380,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.events.publish(event);
   }
 
-  /** Publishes an event of the core, or the restore of a snapshot, and starts the work that follows from it. */
+  /** @internal Publishes an event of the core, or the restore of a snapshot, and starts the work that follows from it. */
   handleEvent(event: NodeEvent): void {
     const started = this.#started;
     if (started === null) return this.publish(event);

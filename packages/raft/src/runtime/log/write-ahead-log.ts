@@ -59,8 +59,8 @@ export interface LogCounters {
  *                 v
  *               failed
  *
- * - `writing`: a batch is being written and synced.
- * - `awaitingSegment`: the next segment is being started.
+ * - `writing`: a batch is being written and synced. One that exceeds a segment creates its own segments in this state.
+ * - `awaitingSegment`: the write waits until the spare segment has become the active one.
  * - `awaitingSpace`: the disk is full, and a timer repeats the last step. Closing the log in this state fails the write.
  * - `failed`: nothing is ever written again.
  *

@@ -28,7 +28,8 @@ type Source = RequestTarget & Pick<GroupContext, "hostProcess" | "storage"> & { 
 
 export function openBackup(group: Source, takenAt: string, opened: Opened, isLocal: boolean): void {
   const completed = (): void => {
-    group.lastBackupAt = group.clock.unixSeconds?.() ?? null;
+    // A local backup of an isolated member can be arbitrarily old, so it must not silence an alert.
+    if (!isLocal) group.lastBackupAt = group.clock.unixSeconds?.() ?? null;
   };
   const begin = (error: Error | null): void => {
     const { storage, running, options, hostProcess } = group;
