@@ -5,7 +5,7 @@
 //   saves    whether to store what the case has made
 //   swaps    whether to swap the operands of a comparison
 //   now      the time, or undefined to read the clock
-/* oxlint-disable typescript/no-unsafe-argument, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return */
+/* oxlint-disable typescript/no-unsafe-argument, typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return */
 "use strict";
 const { inspect, isDeepStrictEqual } = require("node:util");
 const Ajv = require("ajv");

@@ -115,7 +115,7 @@ export const MEMBERS: readonly Mutant[] = [
       id: "MB60",
       title: "an initial member that is started with join forgets the initial configuration",
       find: "storage.joined || (!isInitial",
-      replace: "storage.joined || this.options.join || (!isInitial",
+      replace: "storage.joined || this.#options.join || (!isInitial",
       caughtBy: { file: "runtime/join" },
     },
     {
