@@ -1,5 +1,5 @@
 /**
- * The four ports are the runtime's only sources of nondeterminism.
+ * The five ports are the runtime's only sources of nondeterminism.
  *
  * They use callbacks. A callback is called exactly once, either *before the call returns* or at any later time. There are no
  * promises, so a virtual implementation can stop between any two effects, and replay a run from a seed. The real ports are in
@@ -22,6 +22,8 @@ export interface Clock {
   now(): Micros;
   /** The calendar date and time in ISO 8601. It only labels backups, which have no date if the method is absent. */
   date?(): string;
+  /** The same time in whole seconds since 1970. Only the metric of the last backup uses it, and is absent without it. */
+  unixSeconds?(): number;
   /** Calls back once when `now() >= at`, never before the call returns. */
   setTimer(at: Micros, callback: () => void): TimerHandle;
   clearTimer(handle: TimerHandle): void;
@@ -292,7 +294,7 @@ export interface HeapGauge {
   close(): void;
 }
 
-/** The four ports through which a node performs all I/O. */
+/** The five ports through which a node performs all I/O. */
 export interface Ports {
   readonly clock: Clock;
   readonly random: Random;

@@ -43,9 +43,10 @@ import { type ClientSession, openClientSession } from "../group/sessions/client-
 import { relayCommand } from "../group/sessions/relay.js";
 import type { BackupSource } from "../group/snapshots/online-backup.js";
 import { metricsOf } from "../group/status/metrics.js";
+import { probeReadiness } from "../group/status/readiness.js";
 
 const NO_OPTIONS: ProposeOptions = {};
-const GROUPS = new WeakMap<object, Pick<Group, "running">>();
+const GROUPS = new WeakMap<object, Group>();
 
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
@@ -126,6 +127,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     status: () => node.status(),
     metrics: () => metricsOf([node]),
     readiness,
+    failed: failureOf(node),
     events: (options) => node.events.listen(options),
     close,
     [Symbol.asyncDispose]: () => close(),
@@ -134,12 +136,43 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   return api;
 }
 
+/** Does not wait until the directory is released, because a disk that has failed may never respond. */
+function failureOf(node: Group): Promise<RaftError> {
+  return new Promise((resolve) => {
+    const stopped = (): void => {
+      if (node.failure === null) return;
+      const code = node.state === "removed" ? "removed" : "failed";
+      resolve(new RaftError(code, node.failure, { outcome: "not-executed", retry: "elsewhere", cause: node.failureCause }));
+    };
+    if (node.hasStopped) stopped();
+    else node.whenStopped.add(stopped);
+  });
+}
+
+/**
+ * @internal Writes a warning to a node's logger, and returns false if there is none. The warning is not published, because a node
+ * without a leader would report it as the reason why it cannot serve.
+ */
+export function logWarning(node: object, message: string): boolean {
+  const group = GROUPS.get(node);
+  if (group?.hostProcess.hasLogger !== true) return false;
+  group.onEvent?.({ type: "warning", message });
+  return true;
+}
+
 /**
  * @internal Tells a node that its state has about `stateBytes`. If that is below half of its newest snapshot, it frees the space in
  * the background.
  */
 export function reclaimSpace(node: RaftNode<StateMachine>, stateBytes: number): void {
-  GROUPS.get(node)?.running?.snapshots.trimming.request(stateBytes);
+  GROUPS.get(node)?.running?.snapshots.earlySnapshots.request(stateBytes);
+}
+
+/** @internal Like `node.readiness()`, but does not start the background check, which would keep an idle group awake for good. */
+export async function checkReadinessOnce(node: RaftNode<StateMachine>, timeoutMs: number): Promise<NodeReadiness> {
+  const group = GROUPS.get(node);
+  if (group === undefined || group.isReady !== null) return node.readiness();
+  return new Promise((resolve) => probeReadiness(group, timeoutMs, (reason) => resolve({ ready: reason === null, reason })));
 }
 
 function converted<Options extends object>(node: Group, call: keyof typeof NODE_CALL_OPTIONS, options: Options): Options {
