@@ -260,14 +260,15 @@ test("only a complete backup with a quorum is reported, and a restarted node rep
   expect(reported()).toBeUndefined();
 });
 
-describe.each(["node", "group"])("a failing event handler of a %s", (kind) => {
+describe.each(["node", "wrapped node", "group"])("a failing event handler of a %s", (kind) => {
   test.each(["the logger", "a process warning"])("is reported only through %s", async (target) => {
     const emitWarning = vi.spyOn(process, "emitWarning").mockReturnValue();
     const logger = new Recorder();
     const options = { ...(await optionsOf("a"))(), stateMachine: mailer, ...(target === "the logger" && { logger }) };
-    const node = await (kind === "node"
-      ? closedLater(openRaftNode(options))
-      : (await closedLater(openRaftHost(options))).createGroup("one"));
+    const original = await (kind === "group"
+      ? (await closedLater(openRaftHost(options))).createGroup("one")
+      : closedLater(openRaftNode(options)));
+    const node = kind === "wrapped node" ? new Proxy({ ...original }, {}) : original;
     opened.push(mailer.handle(node, { mail: () => Promise.reject(new Error("the mailbox is full")) }));
     await mailer.client(node).send();
     const reports = () =>

@@ -47,6 +47,8 @@ import { probeReadiness } from "../group/status/readiness.js";
 
 const NO_OPTIONS: ProposeOptions = {};
 const GROUPS = new WeakMap<object, Group>();
+/** Unlike an entry in `GROUPS`, a property survives when a program wraps its node in a proxy or spreads it into another object. */
+const LOG_WARNING = Symbol("logWarning");
 
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
@@ -133,7 +135,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     [Symbol.asyncDispose]: () => close(),
   };
   GROUPS.set(api, node);
-  return api;
+  return Object.assign(api, { [LOG_WARNING]: (message: string) => warnThroughLogger(node, message) });
 }
 
 /** Does not wait until the directory is released, because a disk that has failed may never respond. */
@@ -154,8 +156,11 @@ function failureOf(node: Group): Promise<RaftError> {
  * without a leader would report it as the reason why it cannot serve.
  */
 export function logWarning(node: object, message: string): boolean {
-  const group = GROUPS.get(node);
-  if (group?.hostProcess.hasLogger !== true) return false;
+  return (node as { [LOG_WARNING]?: (message: string) => boolean })[LOG_WARNING]?.(message) ?? false;
+}
+
+function warnThroughLogger(group: Group, message: string): boolean {
+  if (group.hostProcess.hasLogger !== true) return false;
   group.onEvent?.({ type: "warning", message });
   return true;
 }
