@@ -70,6 +70,11 @@ test("a node is inspected and backed up, with and without a quorum", async () =>
   expect(await run("status --data a")).toMatch(/^0 .*not ready: .*not connected/s);
   expect(await run("backup --data a whole")).toMatch(/^1 .*pass --local.*no backup was written/);
   expect(existsSync(join(cwd, "whole"))).toBe(false);
+  await until(
+    () => a.status().warnings.join().includes("cannot be reached"),
+    () => "the warning about the lost quorum",
+  );
+  expect((await run("status --data a")).match(/cannot be reached/g)).toHaveLength(1);
   expect(await run("backup --local --data a --keep 1 hourly")).toMatch(/^2 .*remove --keep/);
   expect(await run("backup --local --data a running")).toMatch(/^0 /);
   await a.close();
@@ -130,6 +135,7 @@ test("on a host, --group selects a group", async () => {
   expect(await run(`member replace --remove b --add ${addressOf("c")} --group orders --data a`)).toMatch(/^0 .*voters a, c$/s);
   expect(await run("member remove b --data a")).toMatch(/^1 .*\\u009b.*without a quorum.*--force/);
   expect(await run("member remove b --force --data a")).toMatch(/^0 .*voters a, c$/s);
+  expect(await run("status --data a")).toMatch(/hosts that were removed \(b\).*quorate member remove --group/);
 
   await a.close();
   for (const name of ["orders", ODD]) expect(await run(`backup a --group ${name} --keep 1 final`)).toMatch(/^0 /);

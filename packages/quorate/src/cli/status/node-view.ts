@@ -28,7 +28,9 @@ export function renderNodeStatus(report: NodeReport): string[] {
   return [
     ...table(HEADINGS, [[...cells.map(String), ready ? "yes" : "no"]]),
     ...(ready ? [] : [`not ready: ${reason}`]),
-    ...warningsOf(report).map((warning) => `${endpoint} says: ${warning}`),
+    ...warningsOf(report)
+      .filter((warning) => warning !== reason)
+      .map((warning) => `${endpoint} says: ${warning}`),
     ...(machine === undefined ? [] : [machineLine(machine)]),
     "",
     ...renderMembers(viewOf(status, peerTls)),

@@ -17,7 +17,7 @@ export const SCALE_ADVICE =
 const QUORUM_LOST = `Discovery lists new replicas, but too few voters for a quorum. ${SCALE_ADVICE}. If their disks are permanently lost`;
 export const RECOVERY_ADVICE = `${QUORUM_LOST}, run \`quorate recover --in-place\` on the replica with the latest data, before you stop it (docs/guides/discovery.md)`;
 /** The command cannot read an on-disk state machine's storage. */
-export const ON_DISK_RECOVERY_ADVICE = `${QUORUM_LOST}, save node.backup({ local: true }) on the replica with the latest data, before you stop it, and restore that backup (docs/guides/disaster.md)`;
+export const ON_DISK_RECOVERY_ADVICE = `${QUORUM_LOST}, run quorate backup --local or save node.backup({ local: true }) on the replica with the latest data, before you stop it, and restore that backup (docs/guides/disaster.md)`;
 
 /** The replica with the lowest name proposes at once. The others wait this many election timeouts or more, to avoid duels. */
 const DEFERENCE_TIMEOUTS = 2;

@@ -58,7 +58,7 @@ export function* checkNotSwapping(disk: Disk): Task<void> {
 }
 
 const LOCAL_BACKUP =
-  "with the member running, save node.backup({ local: true }), which needs no quorum, and restore that backup (docs/guides/disaster.md)";
+  "with the member running, run quorate backup --local or save node.backup({ local: true }), which needs no quorum, and restore that backup (docs/guides/disaster.md)";
 
 /** Throws a Refusal unless the scan is of one group, whose whole state is in the directory. */
 export function checkSource(found: ScannedDirectory): void {

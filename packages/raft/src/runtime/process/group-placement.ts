@@ -80,6 +80,6 @@ export class GroupPlacement implements Placement {
     const affected = groups.filter((group) => formerHostsOf(group).length > 0);
     if (affected.length === 0) return null;
     const former = [...new Set(affected.flatMap(formerHostsOf).map(memberName))].join(", ");
-    return `the voters of ${groupsText(affected.map(({ name }) => name))} include hosts that were removed (${former}): remove them through host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
+    return `the voters of ${groupsText(affected.map(({ name }) => name))} include hosts that were removed (${former}): remove them with quorate member remove --group or host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
   }
 }
