@@ -1,7 +1,7 @@
 /**
  * The service's configuration. The defaults run the members a, b and c on one machine.
  *
- *   DATA            the parent of each member's data directory (./data)
+ *   DATA            the parent of each member's data directory (./data). For member a, run quorate with --data data/a
  *   CLUSTER         the initial members, as in a=10.0.0.1:7400,b=10.0.0.2:7400,c=10.0.0.3:7400
  *   CLUSTER_TOKEN   the token of a restored or recovered cluster
  *   JOIN            1 on a member that is added later, and on all members after a restore
