@@ -73,7 +73,9 @@ function write(
       ? admit(backend, request, context, takesSpace)
       : barrier.then(() => admit(backend, request, context, takesSpace));
   if (admitted === null && !backend.order.isWaiting(context.caller)) return propose(backend, kind, request, context);
-  return backend.order.after(context.caller, admitted, () => propose(backend, kind, request, context));
+  return backend.order.after(context.caller, admitted, timeoutOf(context), (timeoutMs) =>
+    propose(backend, kind, request, context, timeoutMs),
+  );
 }
 
 function admit(backend: Backend, request: Uint8Array, context: CallContext, takesSpace: boolean): Promise<void> | null {

@@ -131,6 +131,7 @@ export async function propose(
   kind: CommandKind,
   request: Uint8Array,
   context: CallContext,
+  remainingMs = REQUEST_TIMEOUT_MS,
 ): Promise<Uint8Array> {
   let applied: { readonly result: Uint8Array; readonly term: number };
   const { session } = context;
@@ -141,7 +142,7 @@ export async function propose(
     const caller = laneOf(kind, context);
     applied = await backend.node.propose(command, {
       caller,
-      timeoutMs: writeTimeoutOf(backend, context, request.length),
+      timeoutMs: Math.min(remainingMs, writeTimeoutOf(backend, context, request.length)),
       session,
     });
   } catch (error) {

@@ -3,6 +3,7 @@
  * deletion would otherwise pass a put of the same key. Other connections do not wait, and can still free space.
  */
 import type { Caller } from "../transport/context.js";
+import { TOO_MANY_REQUESTS } from "./errors.js";
 
 export class WriteOrder {
   /** For each caller with a waiting write: resolves when all its writes so far have been proposed or refused. */
@@ -12,11 +13,21 @@ export class WriteOrder {
     return this.#tails.has(caller);
   }
 
-  /** Calls `propose` once the write is admitted, and the caller's earlier writes have gone ahead. */
-  after<Result>(caller: Caller, admitted: Promise<unknown> | null, propose: () => Promise<Result>): Promise<Result> {
+  /** Calls `propose` with the time that remains once the write is admitted, and the caller's earlier writes have gone ahead. */
+  after<Result>(
+    caller: Caller,
+    admitted: Promise<unknown> | null,
+    timeoutMs: number,
+    propose: (remainingMs: number) => Promise<Result>,
+  ): Promise<Result> {
+    const deadline = performance.now() + timeoutMs;
     const earlier = this.#tails.get(caller);
     const ready = Promise.all([earlier, admitted]);
-    const result = ready.then(propose);
+    const result = ready.then(() => {
+      const remainingMs = Math.ceil(deadline - performance.now());
+      if (remainingMs <= 0) throw TOO_MANY_REQUESTS;
+      return propose(remainingMs);
+    });
     const tail: Promise<unknown> = Promise.allSettled([earlier, ready]).then(
       () => this.#tails.get(caller) === tail && this.#tails.delete(caller),
     );

@@ -40,7 +40,10 @@ test.each(["pending", "aborted"])("a release gets no priority while an unawaited
   const abort = new AbortController();
   const put = store.put("a", "1", { signal: abort.signal }).catch(() => undefined);
   await expect.poll(() => lanesOf("put")).toHaveLength(1);
-  if (state === "aborted") await Promise.all([put, abort.abort()]);
+  if (state === "aborted") {
+    abort.abort();
+    await put;
+  }
   await lock.release();
   proceed();
   expect(lanesOf("txn").at(-1)).toBe("");

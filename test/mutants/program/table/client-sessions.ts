@@ -36,8 +36,8 @@ export const CLIENT_SESSIONS: readonly Mutant[] = [
     {
       id: "CS04",
       title: "the server proposes a write without its session",
-      find: "{ caller, timeoutMs: writeTimeoutOf(backend, context, request.length), session }",
-      replace: "{ caller, timeoutMs: writeTimeoutOf(backend, context, request.length) }",
+      find: "request.length)), session }",
+      replace: "request.length)) }",
     },
   ]),
 ];

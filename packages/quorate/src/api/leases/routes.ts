@@ -75,7 +75,9 @@ async function revoke(backend: Backend, bytes: Uint8Array, context: CallContext)
   const admitted = backend.leases.mayExist(timeoutOf(context)).then((mayExist) => {
     if (!mayExist) throw faultError(LEASE_NOT_FOUND);
   });
-  return backend.order.after(context.caller, admitted, () => propose(backend, "leaseRevoke", encodeLeaseIds([id]), context));
+  return backend.order.after(context.caller, admitted, timeoutOf(context), (timeoutMs) =>
+    propose(backend, "leaseRevoke", encodeLeaseIds([id]), context, timeoutMs),
+  );
 }
 
 async function timeToLive(backend: Backend, bytes: Uint8Array, context: CallContext): Promise<Reply> {
