@@ -77,7 +77,7 @@ test("after any samples, at least one command may be in flight", () => {
 });
 
 test.each([11, 12])("the cost of running a command is shared only in protocol 12 (peer: %i)", (version) => {
-  const send = vi.fn();
+  const send = vi.fn<() => void>();
   const peers = {
     send,
     helloOf: () => ({ version }),

@@ -107,3 +107,10 @@ test.each([[["a"]], [THREE]])(
     expect(host.blocker).toBeNull();
   },
 );
+
+test("a leader is never said to be catching up with the leader", () => {
+  const nodes = new VirtualNodes(THREE);
+  const leader = nodes.lead();
+  for (const name of THREE) if (name !== leader) nodes.kill(name);
+  expect(nodes.node(leader).host.readiness.blocker).toMatch(/^the member leads, but its reads do not complete/);
+});

@@ -1,7 +1,7 @@
 /** Which waiting commands are shed, at 100 commands per second and a timeout of 5 s. */
 import { expect, test } from "vitest";
 import { URGENT_CALLER } from "../../src/runtime/api/node-call-options.js";
-import { chooseShed, hopelessTimeout } from "../../src/runtime/group/admission/shedding.js";
+import { chooseShed, forecast } from "../../src/runtime/group/admission/shedding.js";
 import { createProposal, KEEP_ALIVE_CALLER } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 import type { RaftError } from "../../src/runtime/index.js";
@@ -21,7 +21,7 @@ function queueOf(...groups: Waiting[]) {
         ),
       );
   const shed = (): number => {
-    proposals.missedTimeout = hopelessTimeout(proposals, 0, PACE, 0);
+    proposals.missedTimeout = forecast(proposals, 0, PACE, 0, 0).missedTimeout;
     const chosen = chooseShed(proposals, PACE, 0, 0);
     proposals.shed(chosen);
     return chosen.length;
@@ -57,9 +57,9 @@ test.each([URGENT_CALLER, KEEP_ALIVE_CALLER])("%s is never shed", (caller) => {
   expect(queueOf([1000, 4.5, caller]).shed()).toBe(0);
 });
 
-test("shedding starts at half of the timeout, and then leaves what fits into the remaining time", () => {
-  expect(queueOf([700, 2.4]).shed()).toBe(0);
-  expect(queueOf([1, 2.6], [699, 1.25]).shed()).toBe(700 - 375);
+test("shedding starts at three quarters of the timeout, and then leaves what fits into the remaining time", () => {
+  expect(queueOf([700, 3.7]).shed()).toBe(0);
+  expect(queueOf([1, 3.8], [699, 1.25]).shed()).toBe(700 - 375);
 });
 
 test("the failures of impatient callers do not affect patient ones", () => {
@@ -67,5 +67,5 @@ test("the failures of impatient callers do not affect patient ones", () => {
 });
 
 test("a command is not shed for the patient ones behind it", () => {
-  expect(queueOf([100, 3], [2000, 3, "", 60]).shed()).toBe(0);
+  expect(queueOf([100, 4], [2000, 4, "", 60]).shed()).toBe(0);
 });

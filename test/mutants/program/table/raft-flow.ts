@@ -52,7 +52,7 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV03",
       title: "commands are shed from a backlog that fits their timeout",
-      find: "* pace > timeout)",
+      find: "* pace > timeoutOf(proposal))",
       replace: "* pace > 0)",
     },
   ]),

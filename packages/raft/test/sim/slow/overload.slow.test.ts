@@ -77,7 +77,7 @@ testScenarios<Overload>(overload, {
   "very slow disks": { diskMs: 700 },
   "an election": { during: ({ leader }) => leader.stepDown(), elects: true },
   "five members": { members: 5 },
-  "five groups": { groups: [..."12345"] },
+  "five groups": { groups: "12345".split("") },
   "quick commands": { capacity: 2000 },
   "slow commands": { capacity: 10 },
   "mixed costs": { before: slowEvery(10) },
@@ -92,7 +92,7 @@ testScenarios<Overload>(overload, {
   },
   "a busy application": { commandMicros: 2500, before: ({ cluster }) => cluster.shareThreads(20, 8) },
   "a full link": { ...CROWDED_LINK, bytes: 10_000 },
-  "ten groups on a slow link": { groups: [..."0123456789"], mbit: 2, roundTripMs: 20, commandMicros: 0, bytes: 2000 },
+  "ten groups on a slow link": { groups: "0123456789".split(""), mbit: 2, roundTripMs: 20, commandMicros: 0, bytes: 2000 },
   // The speed of a link shows only once it is full.
   "large changes": { ...CROWDED_LINK, onsetSeconds: 4, changeBytes: 10_000, kinds: ["versioned"] },
   "apply without steps": { kinds: ["blocking"] },

@@ -6,6 +6,7 @@ import { Calls } from "./slow-cluster.js";
 
 const FAR_AND_CHEAP = { roundTripMs: 300, commandMicros: 0 };
 const HAND_WRITTEN = ["classic", "blocking"] as const;
+const FIXED_COST = { batchMicros: 100_000, commandMicros: 1, via: [0], isCold: true, kinds: HAND_WRITTEN };
 
 function steady(share: number, seconds = 20): Script {
   return ({ load, capacity }) => load.offer(share * capacity, seconds);
@@ -98,6 +99,22 @@ testScenarios(failsNothing, {
     commandMicros: 1,
     kinds: HAND_WRITTEN,
     steps: [burst(3000), steady(8, 5)],
+  },
+  "a fixed cost after equal batches": { ...FIXED_COST, steps: [...Array<Script>(20).fill(burst(16)), burst(3000)] },
+  "a fixed cost after single calls": {
+    ...FIXED_COST,
+    timeoutMs: 1000,
+    steps: [...Array<Script>(20).fill(burst(1)), burst(2000)],
+  },
+  "costly commands ahead of cheap ones": {
+    via: [0],
+    isCold: true,
+    steps: [({ cluster }) => (cluster.costOf = (nth) => (nth <= 32 ? 95_000 : 0)), burst(2), burst(2000)],
+  },
+  "a cheap burst long after costly commands": {
+    roundTripMs: 300,
+    via: [1],
+    steps: [steady(0.8, 5), ({ cluster }) => cluster.run(600_000), cost(0), burst(1000, 700)],
   },
   "a fixed cost beside costly commands": { batchMicros: 30_000, kinds: HAND_WRITTEN, steps: [steady(0.85)] },
   "a busy application": { commandMicros: 2500, steps: [({ cluster }) => cluster.shareThreads(20, 8), steady(0.6)] },

@@ -8,7 +8,7 @@ import type { Proposals } from "../proposals/proposals.js";
 import { ByteWindow } from "./byte-window.js";
 import { CommandLimit } from "./command-limit.js";
 import { type Flight, Flights } from "./flights.js";
-import { chooseShed, hopelessTimeout } from "./shedding.js";
+import { chooseShed, forecast } from "./shedding.js";
 import type { WorkMeter } from "./work-meter.js";
 
 export const MAX_BATCH_BYTES = 1024 * 1024;
@@ -33,6 +33,7 @@ export class Admission {
   window: ByteWindow;
   #term: Term = 0;
   #limit = Number.POSITIVE_INFINITY;
+  #timeLeft = 1;
   #scannedAt: Micros = Number.NEGATIVE_INFINITY;
 
   constructor(parts: AdmissionParts) {
@@ -66,16 +67,21 @@ export class Admission {
 
   /** This runs before any batch is taken, because shedding calls back into callers, who may abandon or add other commands. */
   beginTurn(): void {
-    const { raft, proposals, meter, electionMicros } = this.#parts;
+    const { raft, clock, proposals, meter, electionMicros } = this.#parts;
     if (this.#term !== raft.currentTerm) {
       this.#term = raft.currentTerm;
       this.flights = new Flights();
       this.window = new ByteWindow(electionMicros);
       meter.newTerm();
     }
-    if (proposals.count > 0) this.#limit = this.#commandLimit.for(proposals.typicalTimeout, proposals.missedTimeout > 0);
-    if (proposals.count <= this.#limit) proposals.missedTimeout = 0;
-    else if (raft.leaderId !== null) this.#shed();
+    if (proposals.count > 0) {
+      meter.active(clock.now());
+      this.#limit = this.#commandLimit.for(proposals.typicalTimeout, proposals.missedTimeout > 0, this.#timeLeft);
+    }
+    if (proposals.count <= this.#limit) {
+      proposals.missedTimeout = 0;
+      this.#timeLeft = 1;
+    } else if (raft.leaderId !== null) this.#shed();
   }
 
   #shed(): void {
@@ -85,8 +91,10 @@ export class Admission {
     this.#scannedAt = now;
     const { cost, share, latestShare, commitWait } = meter;
     // A wrong guess would fail calls that could have succeeded, so only the best pace can prove an overload.
-    const hopeless = hopelessTimeout(proposals, this.flights.commands, cost.proven / Math.max(share, latestShare), now);
-    proposals.missedTimeout = Math.max(proposals.missedTimeout, hopeless);
+    const pace = cost.proven / Math.max(share, latestShare);
+    const { missedTimeout, timeLeft } = forecast(proposals, this.flights.commands, pace, commitWait, now);
+    proposals.missedTimeout = missedTimeout;
+    this.#timeLeft = timeLeft;
     if (proposals.missedTimeout > 0) proposals.shed(chooseShed(proposals, cost.mean / share, commitWait, now));
   }
 

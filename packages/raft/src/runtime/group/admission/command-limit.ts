@@ -28,11 +28,14 @@ export class CommandLimit {
     this.#maxBudget = 3 * maxUnloadedOf(electionMicros);
   }
 
-  /** Until calls fail, doubt about the cost favors sending. */
-  for(timeout: Micros, isOverloaded: boolean): number {
+  /**
+   * Until calls fail, doubt about the cost favors sending. `timeLeft` is the share of the timeout that remains for the next command.
+   * It shrinks the budget while a backlog ages, so that the commands sent before shedding starts still finish in time.
+   */
+  for(timeout: Micros, isOverloaded: boolean, timeLeft = 1): number {
     const { cost, share } = this.#meter;
     const micros = isOverloaded ? cost.mean : likely(cost);
-    return Math.ceil(Math.max(1, this.#budget(timeout) * share * this.#scale) / micros);
+    return Math.ceil(Math.max(1, this.#budget(timeout, timeLeft) * share * this.#scale) / micros);
   }
 
   /** Called once per round, because only a batch that was sent after the last correction shows its effect. */
@@ -42,8 +45,8 @@ export class CommandLimit {
   }
 
   /** Lease renewals and reads wait for the commands in flight, so the budget is capped however patient the callers are. */
-  #budget(timeout: Micros): Micros {
+  #budget(timeout: Micros, timeLeft = 1): Micros {
     const commitWait = Math.min(this.#meter.commitWait, timeout);
-    return Math.min(commitWait + FLIGHT_SHARE * (timeout - commitWait), this.#maxBudget);
+    return Math.min(commitWait + FLIGHT_SHARE * timeLeft * (timeout - commitWait), this.#maxBudget);
   }
 }

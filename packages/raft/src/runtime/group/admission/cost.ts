@@ -1,4 +1,4 @@
-/** Estimates from recent samples of work. They change only when a sample is added, so they outlast an idle period. */
+/** Estimates from recent samples of work. They change only when a sample is added, so they outlast an election. */
 import type { Micros } from "../../../core/types.js";
 
 /** A batch with less work than this is not split. */
@@ -36,7 +36,7 @@ export class CostEstimate {
   #period = { entries: 0, micros: 0, expected: 0, start: Number.NEGATIVE_INFINITY };
   #previousMean = 0;
 
-  /** Takes over another member's estimate, until the next period ends. */
+  /** Replaces the estimate, until the next period ends. */
   adopt(cost: Cost): void {
     this.cost = cost;
     this.#previousMean = cost.proven;

@@ -2,10 +2,10 @@
  * Chooses the waiting commands that are not worth starting (rule: start nothing that cannot finish). Beyond the capacity, the front of
  * a queue is always about to time out, so without this rule, every command would be executed just after its caller had given up.
  *
- *   overload: a call has timed out, or one has waited for half of its timeout and the backlog still exceeds a whole one
+ *   overload: a call has timed out, or one has only a quarter of its timeout left and the backlog still exceeds a whole one
  *   shed:     under overload, waited > a quarter of the timeout, and backlog > time left
  *
- * For example, at 10 ms per command and a timeout of 5 s, 700 commands are pending when the oldest has waited for 2.5 s, so some must
+ * For example, at 10 ms per command and a timeout of 5 s, 700 commands are pending when the oldest has waited for 3.75 s, so some must
  * fail. From then on, those that have waited for 1.25 s are shed, oldest first, until the rest fit into the 3.75 s that remain.
  * The overload ends when all pending commands fit in flight.
  */
@@ -15,23 +15,32 @@ import type { Proposals } from "../proposals/proposals.js";
 
 const WAITING_SHARE = 0.25;
 
+interface Forecast {
+  /** The longest timeout whose callers are overloaded, or 0. */
+  readonly missedTimeout: Micros;
+  /** While an overload is only suspected: the share of its time that the oldest command has left. Otherwise 1. */
+  readonly timeLeft: number;
+}
+
 /**
- * The longest timeout that a waiting command cannot meet, or 0. `pace` is the time per command of this member. It may have been
- * measured on an earlier load, so the first half of the timeout is left for correcting it.
+ * `pace` is the time per command of this member. The waiting commands may be cheaper than those that it was measured on, so most of
+ * the timeout is left for correcting it.
  */
-export function hopelessTimeout({ waiting, count }: Proposals, inFlight: number, pace: Micros, now: Micros): Micros {
-  let [hopeless, halfOver] = [0, 0];
+export function forecast(proposals: Proposals, inFlight: number, pace: Micros, commitWait: Micros, now: Micros): Forecast {
+  const { waiting, count, missedTimeout } = proposals;
+  let [timeout, waited] = [0, 0];
   let caller: string | null = null;
   let [lanesAhead, ahead] = [0, 0];
   for (const proposal of waiting) {
     // Lanes take turns, so each command of a lane can wait for one of every lane.
     ahead = proposal.caller === caller ? ahead + waiting.size : inFlight + lanesAhead++;
     caller = proposal.caller;
-    const timeout = timeoutOf(proposal);
-    if (Math.min(ahead, count) * pace > timeout) hopeless = Math.max(hopeless, timeout);
-    if (now - startOf(proposal) > timeout / 2) halfOver = Math.max(halfOver, timeout);
+    if (Math.min(ahead, count) * pace > timeoutOf(proposal)) timeout = Math.max(timeout, timeoutOf(proposal));
+    waited = Math.max(waited, now - startOf(proposal));
   }
-  return Math.min(hopeless, halfOver);
+  if (timeout <= missedTimeout) return { missedTimeout, timeLeft: 1 };
+  const timeLeft = 1 - waited / Math.max(1, timeout - commitWait);
+  return timeLeft < WAITING_SHARE ? { missedTimeout: timeout, timeLeft: 1 } : { missedTimeout, timeLeft };
 }
 
 /** Callers with more patience than `proposals.missedTimeout` are not overloaded, and lose nothing. */

@@ -18,6 +18,7 @@ import type { Flight } from "./flights.js";
 const SLOW_MICROS_PER_BYTE = 4;
 /** The share of the time that may be lost by splitting a backlog into batches. */
 const MAX_OVERHEAD = 0.1;
+const IDLE_MICROS = 10_000_000;
 
 export class WorkMeter {
   readonly #raft: Raft;
@@ -27,6 +28,8 @@ export class WorkMeter {
   readonly #link = new CostEstimate();
   /** A follower takes its cost from the leader. */
   readonly run = new CostEstimate();
+  #activeAt: Micros = 0;
+  #batches = 0;
   #entries = 0;
   /** The totals when the current round began. A round is the flight of one batch, and rounds do not overlap. */
   #round: { readonly start: Micros; readonly entries: number; readonly bytes: number } | null = null;
@@ -66,16 +69,26 @@ export class WorkMeter {
 
   /**
    * How many entries of a backlog to apply at once. Their callers get their results together, and reads wait until then. `gap` is
-   * the time that other code has taken since the previous batch, which each further split would cost again. The square root makes
-   * the sizes vary, without which a fixed cost could not be told from the cost of the entries.
+   * the time that other code has taken since the previous batch, which each further split would cost again. Every second batch is twice
+   * as large, because with equal sizes a fixed cost could not be told from the cost of the entries. The square root bounds
+   * the number of splits until then.
    */
   batchSize(backlog: number, gap: Micros): number {
     const micros = Math.max(BATCH_MICROS, (this.#fixed.micros + gap) / MAX_OVERHEAD);
-    return Math.ceil(Math.max(micros / likely(this.#apply.cost), Math.sqrt(backlog)));
+    return Math.ceil(Math.max(micros / likely(this.#apply.cost), Math.sqrt(backlog))) * (1 + (this.#batches % 2));
+  }
+
+  /** Called while there is work. The load that follows an idle period may be another one, so its cost must be proven again. */
+  active(now: Micros): void {
+    if (now - this.#activeAt > IDLE_MICROS)
+      for (const estimate of [this.#apply, this.run, this.#link]) estimate.adopt({ ...estimate.cost, proven: 0 });
+    this.#activeAt = now;
   }
 
   applied(entries: readonly Entry[], start: Micros, now: Micros): void {
     for (const { data } of entries) this.#host.appliedBytes += data.length;
+    this.active(start);
+    this.#batches++;
     this.#entries += entries.length;
     this.#fixed.add(entries.length, now - start, now);
     this.#apply.add(entries.length, Math.max(0, now - start - this.#fixed.micros), now);
