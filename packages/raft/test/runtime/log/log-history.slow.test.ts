@@ -84,7 +84,7 @@ describe("an intact record is valid only at its own position in its own log", ()
 
 describe("a log that is reset", () => {
   /** Five entries of term 1, all of which go when the log begins anew after 3/2. */
-  function begunAnew(): { readonly disk: BytesDisk; readonly log: Opened } {
+  function restarted(): { readonly disk: BytesDisk; readonly log: Opened } {
     const disk = new BytesDisk();
     const log = open(disk);
     log.append(
@@ -96,14 +96,14 @@ describe("a log that is reset", () => {
   }
 
   test("drops the entries after its new start if a snapshot conflicts with them", () => {
-    const { disk, log } = begunAnew();
+    const { disk, log } = restarted();
     expect(open(disk.copy()).found).toEqual({ hardState: state(2), start: { index: 3, term: 2 }, entries: [] });
     log.append(state(2), [entry(4, 2)]);
     expect(open(disk).found.entries).toEqual([entry(4, 2)]);
   });
 
   test("records its new end in the header of the next segment", () => {
-    const { disk, log } = begunAnew();
+    const { disk, log } = restarted();
     const large = new Uint8Array(61 * 1024).fill(1);
     log.append(state(2), [entry(4, 2, large)]);
     expect(disk.files.has(segmentPath(2))).toBe(true);
