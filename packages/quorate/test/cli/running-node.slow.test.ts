@@ -150,13 +150,14 @@ test("a replica says what it waits for, and is not recovered while it has a lead
   expect(readdirSync(join(cwd, "a")).sort()).toEqual(["lock.0", "lock.1", "replica"]);
   for (const command of ["status", "member list", "backup file"])
     expect(await run(`${command} --data a`)).toMatch(/^1 .*the replica is not serving yet: /);
-  await using _b = await open("b");
+  await using b = await open("b");
   await add(await a.ready);
   expect(await run("status --data a")).toMatch(/^0 .* yes\n/s);
   expect(await run("member wait --data a")).toMatch(/^0 .*done/s);
   expect(await run("backup --data a file")).toMatch(/^0 /);
   expect(await countIn("file")).toBe(1);
   expect(await run("recover a --in-place --yes")).toMatch(/^1 .*has a leader, so a recovery would split it/s);
+  expect(await run(`member remove ${(await b.ready).status().id} --data a`)).toMatch(/^0 .*done/s);
 });
 
 test("a store that restarts without a quorum gives a local backup, and opens no additional socket", async () => {
