@@ -20,8 +20,8 @@ function queueOf(...groups: Waiting[]) {
           errors.push(error),
         ),
       );
-  const shed = (): number => {
-    proposals.missedTimeout = forecast(proposals, 0, PACE, 0, 0).missedTimeout;
+  const shed = (ledSeconds = 60): number => {
+    proposals.missedTimeout = forecast(proposals, 0, PACE, 0, ledSeconds * 1e6, 0).missedTimeout;
     const chosen = chooseShed(proposals, PACE, 0, 0);
     proposals.shed(chosen);
     return chosen.length;
@@ -68,4 +68,19 @@ test("the failures of impatient callers do not affect patient ones", () => {
 
 test("a command is not shed for the patient ones behind it", () => {
   expect(queueOf([100, 4], [2000, 4, "", 60]).shed()).toBe(0);
+});
+
+test("the age of a patient command does not count against later ones", () => {
+  expect(queueOf([100, 5, "", 30], [2000, 1.5]).shed()).toBe(0);
+});
+
+test("time without a leader does not start the shedding", () => {
+  expect(queueOf([2000, 4]).shed(0.2)).toBe(0);
+});
+
+test("an overload ends with the last pending command", () => {
+  const proposals = new Proposals();
+  proposals.missedTimeout = 5e6;
+  proposals.add(createProposal("command", "", Uint8Array.of(1), { time: 0 }, 5e6, () => undefined));
+  expect(proposals.missedTimeout).toBe(0);
 });

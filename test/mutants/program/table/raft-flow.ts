@@ -76,7 +76,7 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV06",
       title: "commands are started although they cannot finish",
-      find: "else if (raft.leaderId !== null) this.#shed();",
+      find: "else this.#shed();",
       replace: "",
       caughtBy: { file: "sim/slow/overload", test: "twice the capacity" },
     },

@@ -51,6 +51,13 @@ const importBehind: Script = ({ cluster, leader, load }) => {
   expect(patient.finish()).toBe(0);
 };
 
+const smallBurstLater: Script = ({ cluster, leader, follower }) => {
+  new OpenLoad(cluster, [leader], {}).offer(1, 30);
+  const hurried = new OpenLoad(cluster, [follower], { timeoutMs: 1000 });
+  hurried.burst(1000);
+  expect(hurried.finish()).toBe(0);
+};
+
 function failsNothing({ steps, ...given }: Scenario & { readonly steps: readonly Script[] }): void {
   const world = setUp(given);
   for (const step of steps) step(world);
@@ -115,6 +122,13 @@ testScenarios(failsNothing, {
     roundTripMs: 300,
     via: [1],
     steps: [steady(0.8, 5), ({ cluster }) => cluster.run(600_000), cost(0), burst(1000, 700)],
+  },
+  "small commands long after large ones, while another member writes": {
+    ...CROWDED_LINK,
+    roundTripMs: 300,
+    bytes: 100_000,
+    via: [1],
+    steps: [burst(15), burst(20), smallBurstLater],
   },
   "a fixed cost beside costly commands": { batchMicros: 30_000, kinds: HAND_WRITTEN, steps: [steady(0.85)] },
   "a busy application": { commandMicros: 2500, steps: [({ cluster }) => cluster.shareThreads(20, 8), steady(0.6)] },

@@ -34,6 +34,7 @@ export class Admission {
   #term: Term = 0;
   #limit = Number.POSITIVE_INFINITY;
   #timeLeft = 1;
+  #leaderlessAt: Micros = Number.NEGATIVE_INFINITY;
   #scannedAt: Micros = Number.NEGATIVE_INFINITY;
 
   constructor(parts: AdmissionParts) {
@@ -81,7 +82,8 @@ export class Admission {
     if (proposals.count <= this.#limit) {
       proposals.missedTimeout = 0;
       this.#timeLeft = 1;
-    } else if (raft.leaderId !== null) this.#shed();
+    } else if (raft.leaderId === null) this.#leaderlessAt = clock.now();
+    else this.#shed();
   }
 
   #shed(): void {
@@ -92,7 +94,14 @@ export class Admission {
     const { cost, share, latestShare, commitWait } = meter;
     // A wrong guess would fail calls that could have succeeded, so only the best pace can prove an overload.
     const pace = cost.proven / Math.max(share, latestShare);
-    const { missedTimeout, timeLeft } = forecast(proposals, this.flights.commands, pace, commitWait, now);
+    const { missedTimeout, timeLeft } = forecast(
+      proposals,
+      this.flights.commands,
+      pace,
+      commitWait,
+      now - this.#leaderlessAt,
+      now,
+    );
     proposals.missedTimeout = missedTimeout;
     this.#timeLeft = timeLeft;
     if (proposals.missedTimeout > 0) proposals.shed(chooseShed(proposals, cost.mean / share, commitWait, now));

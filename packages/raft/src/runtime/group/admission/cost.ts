@@ -1,10 +1,11 @@
-/** Estimates from recent samples of work. They change only when a sample is added, so they outlast an election. */
+/** Estimates from recent samples of work. They do not decay while commands wait, so they outlast an election. */
 import type { Micros } from "../../../core/types.js";
 
 /** A batch with less work than this is not split. */
 export const BATCH_MICROS = 100_000;
 const HALF_LIFE_MICROS = 2_000_000;
 const PERIOD_MICROS = 100_000;
+const IDLE_MICROS = 10_000_000;
 
 /** The weight that a sample has after this time. It only approximates a power of two, whose last digit depends on the engine. */
 export function weightAfter(micros: Micros): number {
@@ -35,6 +36,13 @@ export class CostEstimate {
   #micros = 0;
   #period = { entries: 0, micros: 0, expected: 0, start: Number.NEGATIVE_INFINITY };
   #previousMean = 0;
+  #activeAt: Micros = 0;
+
+  /** Called while there is work. The load that follows an idle period may be another one, so its cost must be proven again. */
+  active(now: Micros): void {
+    if (now - this.#activeAt > IDLE_MICROS) this.adopt({ mean: this.cost.mean, proven: 0 });
+    this.#activeAt = now;
+  }
 
   /** Replaces the estimate, until the next period ends. */
   adopt(cost: Cost): void {

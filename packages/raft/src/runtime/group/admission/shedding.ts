@@ -24,11 +24,18 @@ interface Forecast {
 
 /**
  * `pace` is the time per command of this member. The waiting commands may be cheaper than those that it was measured on, so most of
- * the timeout is left for correcting it.
+ * the timeout is left for correcting it. That takes a leader, which has been known for `led`.
  */
-export function forecast(proposals: Proposals, inFlight: number, pace: Micros, commitWait: Micros, now: Micros): Forecast {
+export function forecast(
+  proposals: Proposals,
+  inFlight: number,
+  pace: Micros,
+  commitWait: Micros,
+  led: Micros,
+  now: Micros,
+): Forecast {
   const { waiting, count, missedTimeout } = proposals;
-  let [timeout, waited] = [0, 0];
+  let timeout = 0;
   let caller: string | null = null;
   let [lanesAhead, ahead] = [0, 0];
   for (const proposal of waiting) {
@@ -36,11 +43,15 @@ export function forecast(proposals: Proposals, inFlight: number, pace: Micros, c
     ahead = proposal.caller === caller ? ahead + waiting.size : inFlight + lanesAhead++;
     caller = proposal.caller;
     if (Math.min(ahead, count) * pace > timeoutOf(proposal)) timeout = Math.max(timeout, timeoutOf(proposal));
-    waited = Math.max(waited, now - startOf(proposal));
   }
   if (timeout <= missedTimeout) return { missedTimeout, timeLeft: 1 };
-  const timeLeft = 1 - waited / Math.max(1, timeout - commitWait);
-  return timeLeft < WAITING_SHARE ? { missedTimeout: timeout, timeLeft: 1 } : { missedTimeout, timeLeft };
+  const leftAfter = (waited: Micros, of: Micros): number => Math.max(0, 1 - waited / Math.max(1, of - commitWait));
+  let timeLeft = 1;
+  // Neither an old call with a longer timeout nor a late one with a shorter timeout shows that time is running out.
+  for (const proposal of waiting)
+    timeLeft = Math.min(timeLeft, leftAfter(now - startOf(proposal), Math.max(timeout, timeoutOf(proposal))));
+  const isOverloaded = Math.max(timeLeft, leftAfter(led, timeout)) < WAITING_SHARE;
+  return isOverloaded ? { missedTimeout: timeout, timeLeft: 1 } : { missedTimeout, timeLeft };
 }
 
 /** Callers with more patience than `proposals.missedTimeout` are not overloaded, and lose nothing. */

@@ -18,7 +18,6 @@ import type { Flight } from "./flights.js";
 const SLOW_MICROS_PER_BYTE = 4;
 /** The share of the time that may be lost by splitting a backlog into batches. */
 const MAX_OVERHEAD = 0.1;
-const IDLE_MICROS = 10_000_000;
 
 export class WorkMeter {
   readonly #raft: Raft;
@@ -28,7 +27,6 @@ export class WorkMeter {
   readonly #link = new CostEstimate();
   /** A follower takes its cost from the leader. */
   readonly run = new CostEstimate();
-  #activeAt: Micros = 0;
   #batches = 0;
   #entries = 0;
   /** The totals when the current round began. A round is the flight of one batch, and rounds do not overlap. */
@@ -78,16 +76,17 @@ export class WorkMeter {
     return Math.ceil(Math.max(micros / likely(this.#apply.cost), Math.sqrt(backlog))) * (1 + (this.#batches % 2));
   }
 
-  /** Called while there is work. The load that follows an idle period may be another one, so its cost must be proven again. */
+  /** Called while this member has commands of its own, which alone measure its links. */
   active(now: Micros): void {
-    if (now - this.#activeAt > IDLE_MICROS)
-      for (const estimate of [this.#apply, this.run, this.#link]) estimate.adopt({ ...estimate.cost, proven: 0 });
-    this.#activeAt = now;
+    this.#apply.active(now);
+    this.run.active(now);
+    this.#link.active(now);
   }
 
   applied(entries: readonly Entry[], start: Micros, now: Micros): void {
     for (const { data } of entries) this.#host.appliedBytes += data.length;
-    this.active(start);
+    this.#apply.active(start);
+    this.run.active(start);
     this.#batches++;
     this.#entries += entries.length;
     this.#fixed.add(entries.length, now - start, now);
