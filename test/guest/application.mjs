@@ -42,6 +42,8 @@ const server = createServer((_request, response) => {
     (error) => response.end(String(problems.push(String(error)))),
   );
 });
+// On a busy machine, closing an idle connection would race with the runner's next request.
+server.keepAliveTimeout = 0;
 await once(server.listen(0, "127.0.0.1"), "listening");
 
 /** Tells the runner that a phase has ended, and waits until it starts the next. @param {object} message */
