@@ -18,7 +18,7 @@ import { MEMBERSHIP, oneByOne, rolledBack, throughJoint } from "./membership-tra
 import { around, check, damagingPlan, simulatedTrace, stormyPlan, type Trace } from "./traces.js";
 import { View } from "./view.js";
 
-const seeds = Number(process.env["REFERENCE_SEEDS"] ?? 4);
+const seeds = Number(process.env["REFERENCE_SEEDS"] ?? 10);
 const firstSeed = Number(process.env["REFERENCE_FIRST_SEED"] ?? 1);
 
 describe("the reference model and the core", () => {
