@@ -55,7 +55,8 @@ async function start(kind, load, heap) {
   const execArgv = heap === "default" ? FLAGS : [...FLAGS, `--max-old-space-size=${heap}`];
   const child = fork(new URL("application.mjs", import.meta.url), [JSON.stringify(job)], { execArgv });
   children.add(child);
-  const exited = once(child, "exit").finally(() => children.delete(child));
+  // "exit" can be emitted before the last message has been read.
+  const exited = once(child, "close").finally(() => children.delete(child));
   /** @template Result @param {Promise<Result>} phase @param {string} what */
   const within = (phase, what, ms = PHASE_MS) =>
     Promise.race([
