@@ -90,6 +90,15 @@ testScenarios<Overload>(overload, {
       cluster.costOf = () => 8000;
     },
   },
+  "ten times, after thousands of cheap commands": {
+    factor: 10,
+    commandMicros: 10,
+    before({ cluster, load }) {
+      load.offer(5000, 3);
+      load.finish();
+      cluster.costOf = () => 8000;
+    },
+  },
   "a busy application": { commandMicros: 2500, before: ({ cluster }) => cluster.shareThreads(20, 8) },
   "a full link": { ...CROWDED_LINK, bytes: 10_000 },
   "ten groups on a slow link": { groups: "0123456789".split(""), mbit: 2, roundTripMs: 20, commandMicros: 0, bytes: 2000 },

@@ -85,6 +85,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
   readonly executed = new Map<string, number>();
   /** The processor time of a member's nth command. */
   costOf: (nth: number, name: string) => number;
+  batchMicros: number;
   readonly #setting: Setting;
   readonly #links: LinkCapacity;
 
@@ -93,6 +94,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
     const { members, mbit, sharesUplink = false, roundTripMs, syncMs, groups } = setting;
     this.#setting = setting;
     this.costOf = () => setting.commandMicros ?? 0;
+    this.batchMicros = setting.batchMicros ?? 0;
     this.names = ["a", "b", "c", "d", "e"].slice(0, members);
     this.groups = groups ?? [""];
     const rate = mbit * 125_000;
@@ -112,7 +114,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
   }
 
   start(name: string): void {
-    const { groups, isVersioned = false, stateBytes = 0, commandMicros = 0, batchMicros = 0, isBlocking = false } = this.#setting;
+    const { groups, isVersioned = false, stateBytes = 0, commandMicros = 0, isBlocking = false } = this.#setting;
     const process = this.at(name);
     const ports = this.boot(process, this.seed * 1000);
     const spend = this.#processorOf(process.clock);
@@ -122,9 +124,10 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
       this.executed.set(name, nth);
       spend(this.costOf(nth, name));
     };
+    const beginBatch = (): void => spend(this.batchMicros);
     const inSteps: Pick<StateMachine, "applyInSteps"> = {
       *applyInSteps(entries) {
-        spend(batchMicros);
+        beginBatch();
         for (let count = 0, since = process.clock.now(); count < entries.length; count += 1) {
           work();
           if (process.clock.now() - since < 10_000) continue;
@@ -136,7 +139,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
     };
     const sink = (): StateMachine => ({
       apply(entries) {
-        spend(batchMicros);
+        beginBatch();
         return entries.map(work);
       },
       ...(commandMicros > 0 && !isBlocking && inSteps),

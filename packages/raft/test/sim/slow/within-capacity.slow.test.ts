@@ -113,6 +113,12 @@ testScenarios(failsNothing, {
     timeoutMs: 1000,
     steps: [...Array<Script>(20).fill(burst(1)), burst(2000)],
   },
+  "a fixed cost that has just appeared": {
+    ...FIXED_COST,
+    batchMicros: 0,
+    timeoutMs: 1000,
+    steps: [steady(2, 3), ({ cluster }) => (cluster.batchMicros = 100_000), ...Array<Script>(5).fill(burst(1)), burst(2000)],
+  },
   "costly commands ahead of cheap ones": {
     via: [0],
     isCold: true,

@@ -7,6 +7,7 @@ import type { Proposal } from "../proposals/proposal.js";
 import type { Proposals } from "../proposals/proposals.js";
 import { ByteWindow } from "./byte-window.js";
 import { CommandLimit } from "./command-limit.js";
+import { lowest } from "./cost.js";
 import { type Flight, Flights } from "./flights.js";
 import { chooseShed, forecast } from "./shedding.js";
 import type { WorkMeter } from "./work-meter.js";
@@ -93,7 +94,7 @@ export class Admission {
     this.#scannedAt = now;
     const { cost, share, latestShare, commitWait } = meter;
     // A wrong guess would fail calls that could have succeeded, so only the best pace can prove an overload.
-    const pace = cost.proven / Math.max(share, latestShare);
+    const pace = lowest(cost) / Math.max(share, latestShare);
     const { missedTimeout, timeLeft } = forecast(
       proposals,
       this.flights.commands,

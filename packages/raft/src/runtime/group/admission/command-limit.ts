@@ -11,7 +11,7 @@
  */
 import type { Micros } from "../../../core/types.js";
 import { maxUnloadedOf } from "./byte-window.js";
-import { likely } from "./cost.js";
+import { highest, likely } from "./cost.js";
 import type { WorkMeter } from "./work-meter.js";
 
 const FLIGHT_SHARE = 0.3;
@@ -34,7 +34,7 @@ export class CommandLimit {
    */
   for(timeout: Micros, isOverloaded: boolean, timeLeft = 1): number {
     const { cost, share } = this.#meter;
-    const micros = isOverloaded ? cost.mean : likely(cost);
+    const micros = isOverloaded ? highest(cost) : likely(cost);
     return Math.ceil(Math.max(1, this.#budget(timeout, timeLeft) * share * this.#scale) / micros);
   }
 

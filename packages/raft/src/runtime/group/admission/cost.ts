@@ -22,13 +22,16 @@ export interface Cost {
 
 export const FREE: Cost = { mean: 0, proven: 0 };
 
-/** Costs vary within a load. A fall by more than this factor means that the load has changed, and that the mean is outdated. */
+/** Costs vary within a load. A change by more than this factor means that the load has changed. */
 const MAX_VARIATION = 4;
 
-/** The mean, unless it is outdated or rests on a single period. */
+/** The mean lags behind a change of the load, so the last two periods bound it from both sides. */
 export function likely({ mean, proven }: Cost): number {
-  return Math.min(mean, MAX_VARIATION * proven);
+  return Math.min(Math.max(mean, proven), MAX_VARIATION * proven);
 }
+
+export const lowest = ({ mean, proven }: Cost): number => Math.min(mean, proven);
+export const highest = ({ mean, proven }: Cost): number => Math.max(mean, proven);
 
 export class CostEstimate {
   cost = FREE;
@@ -37,6 +40,11 @@ export class CostEstimate {
   #period = { entries: 0, micros: 0, expected: 0, start: Number.NEGATIVE_INFINITY };
   #previousMean = 0;
   #activeAt: Micros = 0;
+
+  /** Counts the last period even without proof. Batches are sized by this, so that the next one soon confirms or refutes it. */
+  get suspected(): number {
+    return Math.max(likely(this.cost), this.#previousMean);
+  }
 
   /** Called while there is work. The load that follows an idle period may be another one, so its cost must be proven again. */
   active(now: Micros): void {
@@ -58,13 +66,13 @@ export class CostEstimate {
     const period = this.#period;
     period.entries += entries;
     period.micros += micros;
-    const isFull = period.micros >= PERIOD_MICROS || period.entries * this.cost.mean >= period.expected;
+    const isFull = period.micros >= PERIOD_MICROS || period.entries * highest(this.cost) >= period.expected;
     if (period.entries === 0 || (!isFull && now - period.start < HALF_LIFE_MICROS)) return;
     const weight = weightAfter(now - period.start);
     this.#entries = weight * this.#entries + period.entries;
     this.#micros = weight * this.#micros + period.micros;
     const [mean, periodMean] = [this.#micros / this.#entries, period.micros / period.entries];
-    this.cost = { mean, proven: Math.min(mean, periodMean, this.#previousMean) };
+    this.cost = { mean, proven: Math.min(periodMean, this.#previousMean) };
     this.#previousMean = periodMean;
     this.#period = { entries: 0, micros: 0, expected: Math.max(PERIOD_MICROS, MAX_VARIATION * period.micros), start: now };
   }
@@ -73,17 +81,24 @@ export class CostEstimate {
 /** Batches of nearly one size say nothing about the slope. This is the least variance of their sizes, relative to the squared mean. */
 const MIN_VARIANCE = 0.05;
 
+const noBatches = () => ({ batches: 0, n: 0, nn: 0, t: 0, nt: 0 });
+
 /** The time that a batch takes whatever its size: the intercept of a least-squares line through the recent batches. */
 export class FixedCostEstimate {
   micros: Micros = 0;
   #at: Micros = 0;
   /** Weighted sums over the batches, where `n` is a batch's number of entries and `t` is its time. */
-  readonly #sums = { batches: 0, n: 0, nn: 0, t: 0, nt: 0 };
+  #sums = noBatches();
 
   add(entries: number, micros: Micros, now: Micros): void {
     const weight = weightAfter(now - this.#at);
     const sums = this.#sums;
     this.#at = now;
+    // Neither a fixed cost nor a cost per entry explains this batch, so it is a pause or a new load. No line fits across that.
+    if (sums.batches > 0 && micros > MAX_VARIATION * sums.t * Math.max(1 / sums.batches, entries / sums.n)) {
+      this.#sums = noBatches();
+      return;
+    }
     sums.batches = weight * sums.batches + 1;
     sums.n = weight * sums.n + entries;
     sums.nn = weight * sums.nn + entries * entries;

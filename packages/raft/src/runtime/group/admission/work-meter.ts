@@ -11,7 +11,7 @@
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, Micros } from "../../../core/types.js";
 import type { ProcessServices } from "../context.js";
-import { BATCH_MICROS, type Cost, CostEstimate, FixedCostEstimate, likely, weightAfter } from "./cost.js";
+import { BATCH_MICROS, type Cost, CostEstimate, FixedCostEstimate, weightAfter } from "./cost.js";
 import type { Flight } from "./flights.js";
 
 /** A link of 2 Mbit/s. A delay that the bytes cannot explain even there has another cause, which fewer commands would not remove. */
@@ -73,7 +73,7 @@ export class WorkMeter {
    */
   batchSize(backlog: number, gap: Micros): number {
     const micros = Math.max(BATCH_MICROS, (this.#fixed.micros + gap) / MAX_OVERHEAD);
-    return Math.ceil(Math.max(micros / likely(this.#apply.cost), Math.sqrt(backlog))) * (1 + (this.#batches % 2));
+    return Math.ceil(Math.max(micros / this.#apply.suspected, Math.sqrt(backlog))) * (1 + (this.#batches % 2));
   }
 
   /** Called while this member has commands of its own, which alone measure its links. */
