@@ -132,6 +132,7 @@ test("on a host, --group selects a group", async () => {
 
   expect(await run(`member add ${addressOf("c")} --data a`)).toMatch(/^0 .*voters a, b, c$/s);
   expect(await run("status --data c")).toMatch(/orders +not a member/);
+  expect(await run("backup --data c --group orders outside.backup")).toMatch(/^1 .*use a host that is a member of the group/);
   expect(await run(`member replace --remove b --add ${addressOf("c")} --group orders --data a`)).toMatch(/^0 .*voters a, c$/s);
   expect(await run("member remove b --data a")).toMatch(/^1 .*\\u009b.*without a quorum.*--force/);
   expect(await run("member remove b --force --data a")).toMatch(/^0 .*voters a, c$/s);

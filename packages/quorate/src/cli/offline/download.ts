@@ -53,7 +53,8 @@ export async function download<T>(
       return await save({ endpoint, format, chunks: chunks() });
     } catch (error) {
       if (!(error instanceof CallError || error instanceof RaftError)) throw error;
-      const hint = error.code === "timeout" ? " (if the cluster has lost its quorum, pass --local)" : "";
+      const doubt = connection.group === undefined ? "if the cluster" : "use a host that is a member of the group; if the group";
+      const hint = error.code === "timeout" ? ` (${doubt} has lost its quorum, pass --local)` : "";
       failures.push(`${endpoint}: ${describeCallFailure(error)}${hint}`);
     }
   }
