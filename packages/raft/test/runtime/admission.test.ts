@@ -96,3 +96,9 @@ test.each([11, 12])("the cost of running a command is shared only in protocol 12
   notes.sending("b");
   expect(run.cost).toBe(version === 12 ? cost : FREE);
 });
+
+test("a flush in every second batch counts as a fixed cost", () => {
+  const estimate = new FixedCostEstimate();
+  for (let batch = 0; batch < 30; batch += 1) estimate.add(1 + (batch % 3), batch % 2 === 0 ? 1000 : 250_000, batch * 125_000);
+  expect(estimate.micros).toBeGreaterThan(80_000);
+});

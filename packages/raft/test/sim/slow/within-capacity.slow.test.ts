@@ -23,6 +23,10 @@ function cost(micros: number): Script {
   return ({ cluster }) => (cluster.costOf = () => micros);
 }
 
+function fixedCost(micros: number): Script {
+  return ({ cluster }) => (cluster.batchMicros = micros);
+}
+
 function pauseFollower(ms: number): Script {
   return ({ cluster }) => cluster.at(cluster.roles()[1]).spend(1000 * ms);
 }
@@ -117,7 +121,14 @@ testScenarios(failsNothing, {
     ...FIXED_COST,
     batchMicros: 0,
     timeoutMs: 1000,
-    steps: [steady(2, 3), ({ cluster }) => (cluster.batchMicros = 100_000), ...Array<Script>(5).fill(burst(1)), burst(2000)],
+    steps: [steady(2, 3), fixedCost(100_000), ...Array<Script>(5).fill(burst(1)), burst(2000)],
+  },
+  "a fixed cost that appears on slow disks and long links": {
+    roundTripMs: 300,
+    diskMs: 300,
+    commandMicros: 10,
+    kinds: ["blocking"],
+    steps: [burst(500), fixedCost(250_000), burst(1), burst(1), burst(2000)],
   },
   "costly commands ahead of cheap ones": {
     via: [0],

@@ -6,6 +6,8 @@ export const BATCH_MICROS = 100_000;
 const HALF_LIFE_MICROS = 2_000_000;
 const PERIOD_MICROS = 100_000;
 const IDLE_MICROS = 10_000_000;
+/** A period with so few entries is more likely a pause or a fixed cost than a costly load. */
+const FEW_ENTRIES = 4;
 
 /** The weight that a sample has after this time. It only approximates a power of two, whose last digit depends on the engine. */
 export function weightAfter(micros: Micros): number {
@@ -39,11 +41,12 @@ export class CostEstimate {
   #micros = 0;
   #period = { entries: 0, micros: 0, expected: 0, start: Number.NEGATIVE_INFINITY };
   #previousMean = 0;
+  #previousEntries = 0;
   #activeAt: Micros = 0;
 
   /** Counts the last period even without proof. Batches are sized by this, so that the next one soon confirms or refutes it. */
   get suspected(): number {
-    return Math.max(likely(this.cost), this.#previousMean);
+    return Math.max(likely(this.cost), this.#previousEntries > FEW_ENTRIES ? this.#previousMean : 0);
   }
 
   /** Called while there is work. The load that follows an idle period may be another one, so its cost must be proven again. */
@@ -74,6 +77,7 @@ export class CostEstimate {
     const [mean, periodMean] = [this.#micros / this.#entries, period.micros / period.entries];
     this.cost = { mean, proven: Math.min(periodMean, this.#previousMean) };
     this.#previousMean = periodMean;
+    this.#previousEntries = period.entries;
     this.#period = { entries: 0, micros: 0, expected: Math.max(PERIOD_MICROS, MAX_VARIATION * period.micros), start: now };
   }
 }
@@ -81,24 +85,19 @@ export class CostEstimate {
 /** Batches of nearly one size say nothing about the slope. This is the least variance of their sizes, relative to the squared mean. */
 const MIN_VARIANCE = 0.05;
 
-const noBatches = () => ({ batches: 0, n: 0, nn: 0, t: 0, nt: 0 });
-
 /** The time that a batch takes whatever its size: the intercept of a least-squares line through the recent batches. */
 export class FixedCostEstimate {
   micros: Micros = 0;
   #at: Micros = 0;
   /** Weighted sums over the batches, where `n` is a batch's number of entries and `t` is its time. */
-  #sums = noBatches();
+  readonly #sums = { batches: 0, n: 0, nn: 0, t: 0, nt: 0 };
 
   add(entries: number, micros: Micros, now: Micros): void {
-    const weight = weightAfter(now - this.#at);
     const sums = this.#sums;
+    // A batch that neither a fixed cost nor a cost per entry explains starts a new line, because no line fits across two loads.
+    const isNewLoad = sums.n > 0 && micros > MAX_VARIATION * sums.t * Math.max(1 / sums.batches, entries / sums.n);
+    const weight = isNewLoad ? 0 : weightAfter(now - this.#at);
     this.#at = now;
-    // Neither a fixed cost nor a cost per entry explains this batch, so it is a pause or a new load. No line fits across that.
-    if (sums.batches > 0 && micros > MAX_VARIATION * sums.t * Math.max(1 / sums.batches, entries / sums.n)) {
-      this.#sums = noBatches();
-      return;
-    }
     sums.batches = weight * sums.batches + 1;
     sums.n = weight * sums.n + entries;
     sums.nn = weight * sums.nn + entries * entries;
