@@ -4,6 +4,7 @@ import { readdirSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import timersModule from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { getHeapCodeStatistics } from "node:v8";
 
 const MIB = 2 ** 20;
 
@@ -80,7 +81,9 @@ export async function retained() {
     globalThis.gc?.();
   }
   const { heapUsed, arrayBuffers } = process.memoryUsage();
+  const code = getHeapCodeStatistics();
+  const dataBytes = heapUsed - code.code_and_metadata_size - code.bytecode_and_metadata_size;
   tick = { at: performance.now(), cpuMs: cpuMs() };
   longestBlockMs = 0;
-  return { heapMib: heapUsed / MIB, buffersMib: arrayBuffers / MIB };
+  return { heapMib: heapUsed / MIB, heapDataMib: dataBytes / MIB, buffersMib: arrayBuffers / MIB };
 }

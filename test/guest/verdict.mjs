@@ -8,8 +8,8 @@ const MAX_ADDED = { residentMib: 100, descriptors: 40, cpuPercent: 20, blockMs: 
 const FULL_LOG_MIB = 256;
 /** The growth that is noise: a segment or a snapshot in progress, calls in flight, compiled code and the allocator. */
 const MAX_GROWTH = { residentMib: 25, heapMib: 5, buffersMib: 10, descriptors: 2, timers: 4, listeners: 2, cpuPercent: 3 };
-/** Compiled code and caches stay after `close`. */
-const MAX_LEFT = { heapMib: 10, buffersMib: 4, descriptors: 0, timers: 0, listeners: 0 };
+/** Modules that were loaded on demand stay after `close`. So does compiled code, whose size depends on the optimizer. */
+const MAX_LEFT = { heapDataMib: 6, buffersMib: 4, descriptors: 0, timers: 0, listeners: 0 };
 
 /** @param {Samples} samples */
 function summarize(samples) {
