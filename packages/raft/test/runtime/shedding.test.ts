@@ -10,6 +10,9 @@ const PACE = 10_000;
 
 type Waiting = readonly [count: number, waitedSeconds: number, caller?: string, timeoutSeconds?: number];
 
+/** A command that has just arrived, and could use the capacity that shedding frees. */
+const NEW: Waiting = [1, 0];
+
 function queueOf(...groups: Waiting[]) {
   const proposals = new Proposals();
   const errors: (RaftError | null)[] = [];
@@ -37,7 +40,7 @@ test("a shed command is reported as not executed, and can no longer be sent", ()
 });
 
 test("a command that was forwarded is never shed", () => {
-  const { proposals, shed } = queueOf([1000, 4.5]);
+  const { proposals, shed } = queueOf([999, 4.5], NEW);
   const sent = proposals.takeWaiting(10, 10);
   proposals.forwarded(1, sent, "leader", "1 leader", 0);
   expect(shed()).toBe(950);
@@ -46,7 +49,14 @@ test("a command that was forwarded is never shed", () => {
 });
 
 test("nothing is shed from a backlog that fits the timeout", () => {
-  expect(queueOf([400, 4.5]).shed()).toBe(0);
+  expect(queueOf([400, 4.5], NEW).shed()).toBe(0);
+});
+
+test("nothing is shed from a burst unless a younger command is waiting", () => {
+  const { proposals, shed } = queueOf([1000, 4.5], [1, 0, URGENT_CALLER]);
+  expect(shed()).toBe(0);
+  proposals.missedTimeout = 5e6;
+  expect(shed()).toBe(0);
 });
 
 test("a modest caller is not shed for the backlog of another", () => {
@@ -54,16 +64,16 @@ test("a modest caller is not shed for the backlog of another", () => {
 });
 
 test.each([URGENT_CALLER, KEEP_ALIVE_CALLER])("%s is never shed", (caller) => {
-  expect(queueOf([1000, 4.5, caller]).shed()).toBe(0);
+  expect(queueOf([1000, 4.5, caller], NEW).shed()).toBe(0);
 });
 
 test("shedding starts at three quarters of the timeout, and then leaves what fits into the remaining time", () => {
-  expect(queueOf([700, 3.7]).shed()).toBe(0);
-  expect(queueOf([1, 3.8], [699, 1.25]).shed()).toBe(700 - 375);
+  expect(queueOf([699, 3.7], NEW).shed()).toBe(0);
+  expect(queueOf([1, 3.8], [698, 1.25], NEW).shed()).toBe(700 - 375);
 });
 
 test("the failures of impatient callers do not affect patient ones", () => {
-  expect(queueOf([400, 3], [1, 0.9, "", 1]).shed()).toBe(1);
+  expect(queueOf([400, 3], [1, 0.9, "", 1], NEW).shed()).toBe(1);
 });
 
 test("a command is not shed for the patient ones behind it", () => {
@@ -71,11 +81,11 @@ test("a command is not shed for the patient ones behind it", () => {
 });
 
 test("the age of a patient command does not count against later ones", () => {
-  expect(queueOf([100, 5, "", 30], [2000, 1.5]).shed()).toBe(0);
+  expect(queueOf([100, 5, "", 30], [2000, 1.5], NEW).shed()).toBe(0);
 });
 
 test("time without a leader does not start the shedding", () => {
-  expect(queueOf([2000, 4]).shed(0.2)).toBe(0);
+  expect(queueOf([2000, 4], NEW).shed(0.2)).toBe(0);
 });
 
 test("an overload ends with the last pending command", () => {

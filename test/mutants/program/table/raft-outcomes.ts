@@ -39,8 +39,8 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU05",
       title: "a light caller's command joins a batch of another entry type",
-      find: "BATCH_BYTES, batch[0]?.entryType, this.#limit)",
-      replace: "BATCH_BYTES, undefined, this.#limit)",
+      find: "BATCH_BYTES, batch[0]?.entryType, this.#limit,",
+      replace: "BATCH_BYTES, undefined, this.#limit,",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/table.ts", "machine/pipeline", [

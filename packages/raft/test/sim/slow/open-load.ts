@@ -5,7 +5,7 @@ import type { NodeHost, RaftError, StateMachine } from "../../../src/runtime/ind
 import type { SlowCluster } from "./slow-cluster.js";
 
 export interface LoadShape {
-  readonly callers?: "one caller" | "many callers" | "sessions";
+  readonly callers?: "one caller" | "100 tenants" | "many callers" | "sessions";
   readonly bytes?: number;
   /** The calls use several timeouts in turn. */
   readonly timeoutMs?: number | readonly number[];
@@ -35,7 +35,10 @@ export class OpenLoad {
     this.#cluster = cluster;
     this.targets = [...nodes.keys()];
     const command = cluster.command(bytes);
-    const caller = (): string => (callers === "many callers" ? `caller ${this.#sent}` : "");
+    const caller = (): string => {
+      if (callers === "100 tenants") return `tenant ${this.#sent % 100}`;
+      return callers === "many callers" ? `caller ${this.#sent}` : "";
+    };
     for (const node of nodes) {
       const sessions = callers === "sessions" ? this.#openSessions(node) : [];
       this.#senders.push((done) => {

@@ -124,6 +124,18 @@ test.each([false, true])("a burst that needs most of the timeout succeeds after 
   expect(load.finish()).toBe(failed);
 });
 
+test("light callers cannot fill the pipeline with commands that time out", () => {
+  const { cluster, follower, load } = setUp({ roundTripMs: 80, commandMicros: 0, via: [1], isCold: true });
+  load.burst(100);
+  load.finish();
+  cluster.costOf = () => 33_000;
+  const tenants = new OpenLoad(cluster, [follower], { callers: "100 tenants", bytes: 1040, timeoutMs: 2500 });
+  tenants.offer(300, 20);
+  const { executed, unknown } = tenants.offer(300, 20);
+  expect(executed).toBeGreaterThan(0.7 * 600);
+  expect(unknown / executed).toBeLessThan(0.05);
+});
+
 test("shedding ends after a stall, although the disks remain slower than before", () => {
   const { cluster, load } = setUp({ commandMicros: 0, timeoutMs: 1500 });
   const offer = (syncMs: number, seconds: number): void => {

@@ -3,7 +3,8 @@ import type { Raft } from "../../../core/raft.js";
 import type { Micros, Term } from "../../../core/types.js";
 import type { Clock } from "../../ports.js";
 import { CONGESTED } from "../outcomes.js";
-import type { Proposal } from "../proposals/proposal.js";
+import { lightAllowance } from "../proposals/fairness.js";
+import { isUrgent, type Proposal } from "../proposals/proposal.js";
 import type { Proposals } from "../proposals/proposals.js";
 import { ByteWindow } from "./byte-window.js";
 import { CommandLimit } from "./command-limit.js";
@@ -50,7 +51,17 @@ export class Admission {
     if (!proposals.hasWaiting) return false;
     if (this.flights.newest === null) return true;
     const isOpen = this.#availableCommands > 0 && this.window.available(this.flights, clock.now()) > 0;
-    return isOpen || proposals.fairness.hasLight(this.#limit);
+    return isOpen || this.#hasLight;
+  }
+
+  /** Commands in flight outlast callers that time out, so the callers' pending commands alone do not bound the bypass. */
+  get #availableLight(): number {
+    return Math.max(0, Math.ceil(lightAllowance(this.#limit)) - this.flights.lightCommands);
+  }
+
+  get #hasLight(): boolean {
+    const { fairness } = this.#parts.proposals;
+    return this.#availableLight > 0 ? fairness.hasLight(this.#limit) : fairness.hasUrgent;
   }
 
   /** Explains a timeout if commands are queueing although they complete. Null otherwise. */
@@ -115,13 +126,18 @@ export class Admission {
     const available = Math.min(this.window.available(this.flights, now), maxBytes, MAX_BATCH_BYTES);
     const count = Math.min(this.#availableCommands, fairness.hasUrgent ? maxCount - URGENT_COUNT : maxCount);
     // The window can have closed since it was found open, because time has passed, but a batch must not be empty.
-    const takesAny = (available > 0 && count > 0) || !fairness.hasLight(this.#limit);
+    const takesAny = (available > 0 && count > 0) || !this.#hasLight;
     let batch = takesAny ? proposals.takeWaiting(Math.max(1, count), available) : [];
     let bytes = 0;
     for (const { command } of batch) bytes += command.length;
-    if (batch.length < maxCount && proposals.hasWaiting && fairness.hasLight(this.#limit))
-      batch = batch.concat(fairness.takeLight(maxCount - batch.length, MAX_BATCH_BYTES, batch[0]?.entryType, this.#limit));
-    this.flights.sent(id, batch.length, bytes, now);
+    let lightCommands = 0;
+    if (batch.length < maxCount && proposals.hasWaiting && this.#hasLight) {
+      const space = maxCount - batch.length;
+      const light = fairness.takeLight(space, MAX_BATCH_BYTES, batch[0]?.entryType, this.#limit, this.#availableLight);
+      for (const { caller } of light) if (!isUrgent(caller)) lightCommands += 1;
+      batch = batch.concat(light);
+    }
+    this.flights.sent(id, batch.length, bytes, now, lightCommands);
     meter.sent(now);
     return batch;
   }

@@ -7,6 +7,8 @@ import type { Index, Micros } from "../../../core/types.js";
 
 export interface Flight {
   readonly commands: number;
+  /** How many of the commands have bypassed the limits without being urgent. */
+  readonly lightCommands: number;
   /** Excludes the commands of light callers. */
   readonly bytes: number;
   readonly bytesAhead: number;
@@ -25,16 +27,27 @@ export class Flights {
   newest: Flight | null = null;
   bytes = 0;
   commands = 0;
+  lightCommands = 0;
   /** When a batch last completed. */
   completedAt: Micros = Number.NEGATIVE_INFINITY;
 
-  sent(id: number, commands: number, bytes: number, now: Micros): void {
+  sent(id: number, commands: number, bytes: number, now: Micros, lightCommands = 0): void {
     if (this.#flights.has(id)) invariant(false, "the admission window counts each batch once", `batch ${id} was sent twice`);
     if (this.newest === null) this.#busySince = now;
     const since = Math.max(this.#busySince, this.completedAt);
-    this.newest = { commands, bytes, bytesAhead: this.bytes, sentAt: now, since, lastIndex: null, isInDoubt: false };
+    this.newest = {
+      commands,
+      lightCommands,
+      bytes,
+      bytesAhead: this.bytes,
+      sentAt: now,
+      since,
+      lastIndex: null,
+      isInDoubt: false,
+    };
     this.#flights.set(id, this.newest);
     this.commands += commands;
+    this.lightCommands += lightCommands;
     this.bytes += bytes;
   }
 
@@ -55,6 +68,7 @@ export class Flights {
     if (flight === this.newest) this.newest = [...this.#flights.values()].at(-1) ?? null;
     if (!flight.isInDoubt) this.bytes -= flight.bytes;
     this.commands -= flight.commands;
+    this.lightCommands -= flight.lightCommands;
     if (this.newest === null && (this.bytes !== 0 || this.commands !== 0))
       invariant(false, "the admission window counts each batch once", `${this.commands} commands, ${this.bytes} bytes remain`);
   }

@@ -3,7 +3,7 @@
  * a queue is always about to time out, so without this rule, every command would be executed just after its caller had given up.
  *
  *   overload: a call has timed out, or one has only a quarter of its timeout left and the backlog still exceeds a whole one
- *   shed:     under overload, waited > a quarter of the timeout, and backlog > time left
+ *   shed:     under overload, waited > a quarter of the timeout, backlog > time left, and a younger command is waiting
  *
  * For example, at 10 ms per command and a timeout of 5 s, 700 commands are pending when the oldest has waited for 3.75 s, so some must
  * fail. From then on, those that have waited for 1.25 s are shed, oldest first, until the rest fit into the 3.75 s that remain.
@@ -50,13 +50,24 @@ export function forecast(
   // Neither an old call with a longer timeout nor a late one with a shorter timeout shows that time is running out.
   for (const proposal of waiting)
     timeLeft = Math.min(timeLeft, leftAfter(now - startOf(proposal), Math.max(timeout, timeoutOf(proposal))));
-  const isOverloaded = Math.max(timeLeft, leftAfter(led, timeout)) < WAITING_SHARE;
+  const isOverloaded = Math.max(timeLeft, leftAfter(led, timeout)) < WAITING_SHARE && hasYoung(proposals, now);
   return isOverloaded ? { missedTimeout: timeout, timeLeft: 1 } : { missedTimeout, timeLeft };
+}
+
+/**
+ * Shedding only passes capacity to younger commands. If there are none, as in a single burst, it helps nobody, and the rest of the
+ * backlog may yet turn out to be cheap.
+ */
+function hasYoung({ waiting }: Proposals, now: Micros): boolean {
+  for (const proposal of waiting)
+    if (!isUrgent(proposal.caller) && now - startOf(proposal) < WAITING_SHARE * timeoutOf(proposal)) return true;
+  return false;
 }
 
 /** Callers with more patience than `proposals.missedTimeout` are not overloaded, and lose nothing. */
 export function chooseShed(proposals: Proposals, pace: Micros, commitWait: Micros, now: Micros): Proposal[] {
   const shed: Proposal[] = [];
+  if (!hasYoung(proposals, now)) return shed;
   for (const proposal of proposals.waiting) {
     if (isUrgent(proposal.caller)) continue;
     const timeout = timeoutOf(proposal);

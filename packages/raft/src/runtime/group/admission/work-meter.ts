@@ -36,8 +36,6 @@ export class WorkMeter {
   #own = 0;
   #probe: { readonly index: Index; readonly since: Micros } | null = null;
   #storeMicros: Micros = 0;
-  /** How long the last round may have queued on links. That is work, and must not also count as commit wait. */
-  #linkMicros: Micros = 0;
   /** This member's share of the entries in the last round. */
   latestShare = 1;
 
@@ -53,10 +51,7 @@ export class WorkMeter {
 
   /** The time that a command takes whatever the load: for disks, for round trips, and for the fixed cost of its batch. */
   get commitWait(): Micros {
-    return Math.max(
-      this.#storeMicros - this.#linkMicros + this.#fixed.micros,
-      Number.isFinite(this.#lowestLatency) ? this.#lowestLatency : 0,
-    );
+    return Math.max(this.#storeMicros + this.#fixed.micros, Number.isFinite(this.#lowestLatency) ? this.#lowestLatency : 0);
   }
 
   /** A member keeps its recent share of the entries, and can always claim an equal one. */
@@ -111,8 +106,8 @@ export class WorkMeter {
     this.#lowestLatency = Math.min(this.#lowestLatency, now - sentAt);
     if (round === null || sentAt < round.start) return false;
     const slowMicros = (this.#host.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
-    this.#linkMicros = Math.min(now - sentAt - this.#lowestLatency, slowMicros);
-    this.#link.add(this.#entries - round.entries, this.#linkMicros, now);
+    const linkMicros = Math.min(now - sentAt - this.#lowestLatency, slowMicros);
+    this.#link.add(this.#entries - round.entries, linkMicros, now);
     const recent = this.#recent;
     const weight = weightAfter(now - recent.at);
     recent.own = weight * recent.own + this.#own;

@@ -4,7 +4,8 @@
  *   light: pending bytes ≤ min(8 KiB, 128 KiB / callers), and pending commands ≤ max(limit / 4, 8) / small callers
  *
  * For example, with a limit of 80 commands, and one small named caller beside the unnamed one, each is light with up to 10 commands.
- * Urgent callers are light up to 128 KiB. All other callers take turns (lanes.ts).
+ * While 20 commands that have passed in this way are in flight, only urgent callers can, who are light up to 128 KiB.
+ * All other callers take turns (lanes.ts).
  */
 import { URGENT_CALLER } from "../../api/node-call-options.js";
 import type { Lanes } from "./lanes.js";
@@ -23,6 +24,11 @@ const MIN_LIGHT_COMMANDS = 8;
 const bitLength = (bytes: number): number => 32 - Math.clz32(bytes);
 const URGENT_CALLERS = [URGENT_CALLER, KEEP_ALIVE_CALLER];
 const NOTHING: Held = { count: 0, bytes: 0 };
+
+/** How many commands of light callers may be in flight beyond the limit. Urgent ones do not count. */
+export function lightAllowance(commandLimit: number): number {
+  return Math.max(commandLimit / 4, MIN_LIGHT_COMMANDS);
+}
 
 export class Fairness {
   readonly #waiting: Lanes;
@@ -93,7 +99,7 @@ export class Fairness {
 
   /** Only small callers share the allowance, so that many heavy callers cannot close the bypass. */
   #lightCount(commandLimit: number): number {
-    return Math.max(commandLimit / 4, MIN_LIGHT_COMMANDS) / (this.#smallCallers + 1);
+    return lightAllowance(commandLimit) / (this.#smallCallers + 1);
   }
 
   #isLight(caller: string, commandLimit: number): boolean {
@@ -120,13 +126,14 @@ export class Fairness {
     maxBytes: number,
     entryType?: Proposal["entryType"],
     commandLimit = Number.POSITIVE_INFINITY,
+    maxNonUrgent = maxCount,
   ): Proposal[] {
     let type = entryType;
     const accepts = (first: Proposal): boolean =>
       (type ?? first.entryType) === first.entryType && this.#isLight(first.caller, commandLimit);
-    if (!this.hasUrgent) return this.#waiting.take(maxCount, maxBytes, accepts);
+    if (!this.hasUrgent) return this.#waiting.take(Math.min(maxCount, maxNonUrgent), maxBytes, accepts);
     const urgent = this.#waiting.take(maxCount, maxBytes, (first) => isUrgent(first.caller) && accepts(first));
     type ??= urgent[0]?.entryType;
-    return urgent.concat(this.#waiting.take(maxCount - urgent.length, maxBytes, accepts));
+    return urgent.concat(this.#waiting.take(Math.min(maxCount - urgent.length, maxNonUrgent), maxBytes, accepts));
   }
 }
