@@ -2,6 +2,9 @@
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
+/** The version of etcd that the benchmarks compare with. */
+export const ETCD = "3.7.5";
+
 /** Returns the path of the program, or null if it cannot be built. The script has then printed the reason. */
 export function buildProgram(
   script: "build-etcd.mjs" | "build-go-load.mjs" | "build-go-raft.mjs",

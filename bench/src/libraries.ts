@@ -1,20 +1,14 @@
 /** `npm run bench -- libraries`: synced commits per second of the library, compared with hashicorp/raft and Dragonboat in one run. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { buildPackages, buildProgram } from "./built-programs.js";
+import { buildPackages } from "./built-programs.js";
 import { openCluster } from "./embedded/cluster.js";
 import type { MachineName } from "./embedded/messages.js";
-import { BenchFailure } from "./failure.js";
-import { type LoadedCluster, openGoCluster, type Workload } from "./libraries/go-cluster.js";
+import { buildGoMember, type LoadedCluster, openGoCluster, PEERS, type Workload } from "./libraries/go-cluster.js";
 import { count } from "./markdown.js";
 import { runBench, type Where } from "./one-table.js";
 import { median } from "./statistics.js";
 
-const VERSIONS = { hashicorp: "1.7.3", wal: "0.4.0", dragonboat: "3.3.8" };
-const PEERS = [
-  { name: "hashicorp", title: `hashicorp/raft ${VERSIONS.hashicorp} with raft-wal ${VERSIONS.wal}` },
-  { name: "dragonboat", title: `Dragonboat ${VERSIONS.dragonboat}` },
-] as const;
 const IN_FLIGHT = [1, 64, 1024];
 const READS_IN_FLIGHT = 64;
 const PAYLOAD_BYTES = 256;
@@ -41,8 +35,7 @@ interface Table {
 }
 
 function tablesFor({ execArgv }: Where, roundTrips: readonly number[]): readonly Table[] {
-  const program = buildProgram("build-go-raft.mjs", Object.values(VERSIONS).join());
-  if (program === null) throw new BenchFailure("the other libraries could not be built: install Go");
+  const program = buildGoMember();
   const library = new URL("../../@quorate/raft/dist/index.js", buildPackages()).href;
   return roundTrips.flatMap((roundTripMs) => {
     const ours = (title: string, machine: MachineName): Library => ({

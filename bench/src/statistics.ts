@@ -1,5 +1,7 @@
 /** Medians of runs, and a histogram of latencies that costs a few nanoseconds a sample and is right to 1 %. */
 
+export type Percentiles = readonly [p50: number, p90: number, p99: number, p999: number];
+
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = sorted.length >> 1;

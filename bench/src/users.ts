@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { buildPackages, buildProgram } from "./built-programs.js";
+import { buildPackages, buildProgram, ETCD } from "./built-programs.js";
 import { BenchFailure } from "./failure.js";
 import { checkDirectory } from "./file-system.js";
 import { describeRun, machineFacts } from "./machine-facts.js";
@@ -20,7 +20,6 @@ import type { Setup, System } from "./users/workload.js";
 const WORKLOADS = [...NODE_CLIENTS, FRESH_PUTS, RESTARTS, IDLE, DISK_USE, CATCH_UP, PACED];
 const ROWS = WORKLOADS.flatMap(({ rows }) => rows);
 const PEERS = ["etcd", "redis", "postgres"] as const;
-const ETCD = "3.7.5";
 
 const HELP = `Usage: npm run bench -- users [options]
 

@@ -7,6 +7,7 @@ const BENCHMARKS = {
     program: "bench/dist/users.js",
   },
   libraries: { about: "the library's commits, compared with hashicorp/raft and Dragonboat", program: "bench/dist/libraries.js" },
+  steady: { about: "latency at a fixed rate of writes, compared with those libraries and etcd", program: "bench/dist/steady.js" },
   against: { about: "CPU time per commit, compared with an older revision", program: "bench/dist/against.js" },
   calls: { about: "JavaScript function calls per put; fails above a limit", program: "bench/dist/calls.js" },
   failover: { about: "how long writes pause after the leader is killed, compared with etcd", program: "bench/dist/failover.js" },

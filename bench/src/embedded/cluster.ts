@@ -5,6 +5,7 @@ import type { PeerTlsOptions } from "@quorate/raft";
 import { openLinks } from "../delayed-links.js";
 import { BenchFailure } from "../failure.js";
 import { ForkedNode } from "../forked-node.js";
+import type { Percentiles } from "../statistics.js";
 import type { Answer, LoadResult, MachineName, Order, ReadOrder, ReadResult } from "./messages.js";
 
 const MEMBER = new URL("./member.js", import.meta.url);
@@ -23,7 +24,14 @@ export interface LoadSettings {
   readonly measureMs: number;
 }
 
-export interface EmbeddedCluster {
+export interface PacedCluster {
+  pids(): readonly number[];
+  /** Writes at a fixed rate, and returns the latency in milliseconds. */
+  pace(perSecond: number, seconds: number): Promise<Percentiles>;
+  close(): Promise<void>;
+}
+
+export interface EmbeddedCluster extends PacedCluster {
   load(outstanding: number, settings: LoadSettings): Promise<LoadResult>;
   /** Reads on the leader, or on a follower. */
   read(where: "leader" | "follower", order: Omit<ReadOrder, "type" | "pids">): Promise<ReadResult>;
@@ -31,7 +39,6 @@ export interface EmbeddedCluster {
   fill(entries: number, payloadBytes: number, outstanding?: number): Promise<number>;
   /** Kill -9 of a follower, and how long it takes from its start until it answers a linearizable read: with how many commands it has applied. */
   restartFollower(): Promise<{ readonly ms: number; readonly entries: number }>;
-  close(): Promise<void>;
 }
 
 export interface ClusterSettings {
@@ -45,6 +52,8 @@ export interface ClusterSettings {
   readonly library?: string;
   /** Default "counter". */
   readonly machine?: MachineName;
+  /** The size of the versioned wallets. */
+  readonly accounts?: number;
   /** The round-trip time that is added between members. Default 0. */
   readonly roundTripMs?: number;
   /** Members speak TLS with each other. */
@@ -72,6 +81,12 @@ export async function openCluster(directory: string, settings: ClusterSettings =
     throw error;
   }
   return {
+    pids: () => members.map(({ pid }) => pid),
+    async pace(perSecond, seconds) {
+      const { percentilesMs } = await (await leaderOf(members)).ask({ type: "pace", perSecond, seconds }, "paced");
+      await allEqual(members);
+      return percentilesMs;
+    },
     load: (outstanding, how) => load(members, outstanding, how),
     read: (where, order) => read(members, where, order),
     async fill(entries, payloadBytes, outstanding = FILLING) {

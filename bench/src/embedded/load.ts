@@ -4,7 +4,7 @@
  * `Buffer.from`.
  */
 import { cpuSecondsOf } from "../process-cpu.js";
-import { Histogram } from "../statistics.js";
+import { Histogram, type Percentiles } from "../statistics.js";
 import type { FillOrder, LoadOrder, LoadResult } from "./messages.js";
 import type { TallyNode } from "./tally-node.js";
 
@@ -52,6 +52,28 @@ export async function fill({ propose }: TallyNode, { outstanding, entries, paylo
   await load.run(Math.min(outstanding, entries), entries);
   const { user, system } = process.cpuUsage(before);
   return user + system;
+}
+
+/** Times each command from when it was due, because a blocked event loop also delays the calls. */
+export async function runPaced({ propose }: TallyNode, perSecond: number, seconds: number): Promise<Percentiles> {
+  const latencies = new Histogram();
+  const command = new Uint8Array(4);
+  const failures: unknown[] = [];
+  // The first command may have to wait for the initial state.
+  await propose(command);
+  const start = performance.now();
+  for (let sent = 0; latencies.count < perSecond * seconds; await pause(1)) {
+    if (failures.length > 0) throw failures[0];
+    for (; sent < perSecond * Math.min(seconds, (performance.now() - start) / 1000); sent += 1) {
+      const due = start + (1000 * sent) / perSecond;
+      propose(command).then(
+        () => latencies.add((performance.now() - due) * 1000),
+        (error: unknown) => failures.push(error),
+      );
+    }
+  }
+  const ms = (share: number): number => latencies.quantile(share) / 1000;
+  return [ms(0.5), ms(0.9), ms(0.99), ms(0.999)];
 }
 
 class Load {

@@ -1,5 +1,5 @@
 /** One of the three processes: a node, and the load if this one leads. It does what its parent orders, one thing at a time. */
-import { fill, runLoad } from "./load.js";
+import { fill, runLoad, runPaced } from "./load.js";
 import type { Answer, Order } from "./messages.js";
 import { runReads } from "./reads.js";
 import { openTallyNode, type TallyNode } from "./tally-node.js";
@@ -20,6 +20,8 @@ async function obey(order: Order): Promise<void> {
     answer({ type: "loaded", result: await runLoad(member, order) });
   } else if (order.type === "read") {
     answer({ type: "read", result: await runReads(member.node, order) });
+  } else if (order.type === "pace") {
+    answer({ type: "paced", percentilesMs: await runPaced(member, order.perSecond, order.seconds) });
   } else if (order.type === "fill") {
     answer({ type: "filled", cpuMicros: await fill(member, order) });
   } else if (order.type === "serve") {

@@ -1,5 +1,6 @@
 /** What the benchmark's parent and its three members say to each other, over the channel that `fork` opens. */
 import type { Founder, PeerTlsOptions } from "@quorate/raft";
+import type { Percentiles } from "../statistics.js";
 
 export type MachineName = "counter" | "wallets" | "versioned wallets";
 
@@ -17,6 +18,8 @@ export interface OpenOrder {
   readonly library?: string;
   /** Default "counter". */
   readonly machine?: MachineName;
+  /** The size of the versioned wallets. */
+  readonly accounts?: number;
   /** Members speak TLS with each other. */
   readonly tls?: PeerTlsOptions;
 }
@@ -56,6 +59,7 @@ export type Order =
   | LoadOrder
   | ReadOrder
   | FillOrder
+  | { readonly type: "pace"; readonly perSecond: number; readonly seconds: number }
   /** Answered once a linearizable read is. */
   | { readonly type: "serve" }
   | { readonly type: "report" }
@@ -97,5 +101,6 @@ export type Answer =
   | { readonly type: "read"; readonly result: ReadResult }
   /** CPU time of the leader's process for all of them. */
   | { readonly type: "filled"; readonly cpuMicros: number }
+  | { readonly type: "paced"; readonly percentilesMs: Percentiles }
   | { readonly type: "serves"; readonly entries: number }
   | { readonly type: "failed"; readonly message: string };

@@ -20,12 +20,12 @@ export async function openTallyNode(order: OpenOrder): Promise<TallyNode> {
   const limits = keepsLog ? { snapshotLogEntries: 1e9, snapshotLogBytes: 2 ** 36 } : {};
   const options = { id, cluster, listenAddress, directory, leases, ...limits, ...(tls === undefined ? {} : { tls }) };
   if (order.machine === "versioned wallets") {
-    const machine = defineMachine({ version: 1, strict: true, initial: initialWallets(), commands: { transfer } });
+    const machine = defineMachine({ version: 1, strict: true, initial: initialWallets(order.accounts), commands: { transfer } });
     const node = await openRaftNode({ ...options, stateMachine: machine });
     const client = machine.client(node);
     return {
       node,
-      propose: () => client.transfer(randomTransfer()),
+      propose: () => client.transfer(randomTransfer(order.accounts)),
       read: () => client.read((state) => state.accounts.get(randomAccount())),
       tally: (asked) => client.read(tallyOf, asked),
     };

@@ -2,7 +2,7 @@
 import type { CommittedEntry, StateMachine } from "@quorate/raft";
 import type { Tally } from "./tally-machine.js";
 
-const ACCOUNTS = 10_000;
+export const ACCOUNTS = 10_000;
 
 interface Account {
   balance: number;
@@ -21,20 +21,20 @@ interface Wallets {
   journal: Transfer[];
 }
 
-export function initialWallets(): Wallets {
-  const accounts = Array.from({ length: ACCOUNTS }, (_, index): [string, Account] => [
+export function initialWallets(count = ACCOUNTS): Wallets {
+  const accounts = Array.from({ length: count }, (_, index): [string, Account] => [
     `account-${index}`,
     { balance: 1e9, updatedAt: 0 },
   ]);
   return { accounts: new Map(accounts), journal: [] };
 }
 
-export function randomAccount(): string {
-  return `account-${Math.floor(Math.random() * ACCOUNTS)}`;
+export function randomAccount(count = ACCOUNTS): string {
+  return `account-${Math.floor(Math.random() * count)}`;
 }
 
-export function randomTransfer(): Transfer {
-  return { from: randomAccount(), to: randomAccount(), amount: 5, at: Date.now() };
+export function randomTransfer(count = ACCOUNTS): Transfer {
+  return { from: randomAccount(count), to: randomAccount(count), amount: 5, at: Date.now() };
 }
 
 /** Returns the sender's new balance. */

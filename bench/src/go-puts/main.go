@@ -1,7 +1,7 @@
 // Writes distinct 32-byte keys through etcd's Go client, with one connection per caller up to CONNECTIONS, and every member as an
 // endpoint. Each request writes KEYS_PER_REQUEST keys; more than one are sent as a transaction. Stops after REQUESTS requests or
-// SECONDS seconds, and prints the number of requests, the elapsed seconds and the median latency in milliseconds as JSON. If
-// PER_SECOND is not 0, each caller sends at most that many requests per second.
+// SECONDS seconds, and prints the number of requests, the elapsed seconds and some percentiles of the latency as JSON. If
+// PER_SECOND is not 0, the callers together start that many requests per second, at equal intervals.
 //
 //	go-puts ENDPOINTS CONNECTIONS CALLERS REQUESTS SECONDS VALUE_BYTES KEYS_PER_REQUEST PER_SECOND
 package main
@@ -80,13 +80,17 @@ func main() {
 		all.Add(1)
 		go func() {
 			defer all.Done()
-			for started.Add(1) <= int64(requests) && time.Since(begun) < time.Duration(seconds)*time.Second {
+			for time.Since(begun) < time.Duration(seconds)*time.Second {
+				number := started.Add(1)
+				if number > int64(requests) {
+					return
+				}
+				time.Sleep(time.Duration(number-1)*interval - time.Since(begun))
 				sent := time.Now()
 				if err := write(clients[caller%connections], keys, value); err != nil {
 					log.Fatal(err)
 				}
 				byCaller[caller] = append(byCaller[caller], time.Since(sent))
-				time.Sleep(interval - time.Since(sent))
 			}
 		}()
 	}
@@ -94,6 +98,7 @@ func main() {
 	elapsed := time.Since(begun)
 	latencies := slices.Concat(byCaller...)
 	slices.Sort(latencies)
-	median := latencies[len(latencies)/2].Seconds() * 1000
-	fmt.Printf(`{"requests":%d,"seconds":%f,"medianMs":%f}`+"\n", len(latencies), elapsed.Seconds(), median)
+	ms := func(perMille int) float64 { return latencies[len(latencies)*perMille/1000].Seconds() * 1000 }
+	fmt.Printf(`{"requests":%d,"seconds":%f,"percentilesMs":[%f,%f,%f,%f]}`+"\n",
+		len(latencies), elapsed.Seconds(), ms(500), ms(900), ms(990), ms(999))
 }

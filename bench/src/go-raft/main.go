@@ -1,9 +1,10 @@
 // One member of a three-process cluster on hashicorp/raft or Dragonboat. Every write is synced.
 //
-//	go-raft hashicorp|dragonboat counter|wallets INDEX DIRECTORY LISTEN_ADDRESS ADDRESS,ADDRESS,ADDRESS
+//	go-raft hashicorp|dragonboat counter|wallets INDEX DIRECTORY LISTEN_ADDRESS ADDRESS,ADDRESS,ADDRESS ACCOUNTS
 //
-// For each line "IN_FLIGHT BYTES WARM_UP_MS MEASURE_MS" on standard input, the leader runs that load and prints its commits per
-// second. Other members print 0. The process exits when its input closes.
+// For each line "IN_FLIGHT BYTES WARM_UP_MS MEASURE_MS PER_SECOND" on standard input, the leader runs that load and prints its
+// commits per second. If PER_SECOND is not 0, it keeps that rate instead, and prints percentiles of the latency. Other members
+// print 0. The process exits when its input closes.
 package main
 
 import (
@@ -16,6 +17,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -57,7 +59,7 @@ type counter struct{ count uint64 }
 func (c *counter) newCommand(bytes int) []byte { return make([]byte, bytes) }
 func (c *counter) apply([]byte) uint64         { c.count++; return 0 }
 
-const accounts = 10_000
+var accounts = must(strconv.Atoi(os.Args[7]))
 
 type account struct{ balance, updatedAt int64 }
 
@@ -204,6 +206,27 @@ func commitsPerSecond(leader member, load workload, inFlight, bytes int, warmUp,
 	return rate
 }
 
+// percentilesAt times each command from when it was due, and returns p50, p90, p99 and p99.9 in milliseconds.
+func percentilesAt(leader member, load workload, perSecond int, measure time.Duration) []float64 {
+	latencies := make([]float64, int(measure.Seconds())*perSecond)
+	var calls sync.WaitGroup
+	start := time.Now()
+	for index := range latencies {
+		due := start.Add(time.Duration(index) * time.Second / time.Duration(perSecond))
+		time.Sleep(time.Until(due))
+		calls.Add(1)
+		go func() {
+			defer calls.Done()
+			check(leader.propose(load.newCommand(0)))
+			latencies[index] = time.Since(due).Seconds() * 1000
+		}()
+	}
+	calls.Wait()
+	slices.Sort(latencies)
+	at := func(perMille int) float64 { return latencies[len(latencies)*perMille/1000] }
+	return []float64{at(500), at(900), at(990), at(999)}
+}
+
 func main() {
 	open := map[string]func(machine, int, string, string, []string) member{"hashicorp": openHashicorp, "dragonboat": openDragonboat}[os.Args[1]]
 	state := machine{&counter{}}
@@ -213,15 +236,18 @@ func main() {
 	check(os.MkdirAll(os.Args[4], 0o700))
 	self := open(state, must(strconv.Atoi(os.Args[3])), os.Args[4], os.Args[5], strings.Split(os.Args[6], ","))
 	for {
-		var inFlight, bytes int
+		var inFlight, bytes, perSecond int
 		var warmUpMs, measureMs time.Duration
-		if _, err := fmt.Scan(&inFlight, &bytes, &warmUpMs, &measureMs); err != nil {
+		if _, err := fmt.Scan(&inFlight, &bytes, &warmUpMs, &measureMs, &perSecond); err != nil {
 			return
 		}
-		rate := 0.0
-		if self.isLeader() {
-			rate = commitsPerSecond(self, state, inFlight, bytes, warmUpMs*time.Millisecond, measureMs*time.Millisecond)
+		switch {
+		case !self.isLeader():
+			fmt.Println(0)
+		case perSecond > 0:
+			fmt.Println(string(must(json.Marshal(percentilesAt(self, state, perSecond, measureMs*time.Millisecond)))))
+		default:
+			fmt.Println(commitsPerSecond(self, state, inFlight, bytes, warmUpMs*time.Millisecond, measureMs*time.Millisecond))
 		}
-		fmt.Println(rate)
 	}
 }

@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { BenchFailure } from "../failure.js";
 import type { ServerCluster } from "../grpc/servers.js";
+import type { Percentiles } from "../statistics.js";
 import { megabytesOf, openCluster, type Row, SERVERS, type Setup, startCpuClock, type Workload } from "./workload.js";
 
 export interface Puts {
@@ -13,17 +14,17 @@ export interface Puts {
   readonly seconds?: number;
   readonly valueBytes?: number;
   readonly keysPerRequest?: number;
-  /** The maximum rate of each caller. Default: no limit. */
+  /** The rate of all callers together. Default: no limit. */
   readonly perSecond?: number;
 }
 
 interface PutsDone {
   readonly requests: number;
   readonly seconds: number;
-  readonly medianMs: number;
+  readonly percentilesMs: Percentiles;
 }
 
-export async function runPuts({ ports, kind }: ServerCluster, setup: Setup, puts: Puts): Promise<PutsDone> {
+export async function runPuts({ ports, kind }: ServerCluster, setup: Pick<Setup, "goPuts">, puts: Puts): Promise<PutsDone> {
   const { connections, callers, requests = 1e9, seconds = 600, valueBytes = 256, keysPerRequest = 1, perSecond = 0 } = puts;
   const endpoints = ports.map((port) => `127.0.0.1:${port}`).join();
   const words = [endpoints, connections, callers, requests, seconds, valueBytes, keysPerRequest, perSecond].map(String);

@@ -16,8 +16,8 @@ async function measure(id: string, clusters: readonly ServerCluster[], setup: Se
   for (let round = 0; round < setup.rounds; round += 1) {
     for (const cluster of clusters) {
       const cpu = startCpuClock((await cluster.leader()).pids);
-      const { medianMs, requests } = await runPuts(cluster, setup, LOAD);
-      setup.record(id, cluster.kind, { value: medianMs, serverMicros: cpu() / requests });
+      const { percentilesMs, requests } = await runPuts(cluster, setup, LOAD);
+      setup.record(id, cluster.kind, { value: percentilesMs[0], serverMicros: cpu() / requests });
     }
   }
 }
