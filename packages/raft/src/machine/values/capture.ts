@@ -1,6 +1,9 @@
 /**
  * The state at one moment, which can be read in small slices while commands continue to change it. It is copy-on-write: before a
  * container changes for the first time, the capture keeps the list of its members.
+ *
+ * The copies of records are not created by literals. A slice outlives a collection while its snapshot pauses, from which V8 can
+ * conclude that everything from that literal is long-lived (pretenuring). The rest of the state would be copied into the old space.
  */
 import { unguarded } from "./read-only.js";
 import { localized } from "./realms.js";
@@ -63,7 +66,7 @@ export class Capture {
     for (let index = 0; index < (keys ?? values ?? []).length; index += 1) {
       const key = keys === null ? String(index) : keys[index];
       const copy = this.copy(values?.[index], depth + 1);
-      if (copy !== TOO_LARGE) members.push([key, copy]);
+      if (copy !== TOO_LARGE) members.push(Array.of(key, copy) as [unknown, unknown]);
       weight += this.#weight + weightOf(key);
       if (weight < SLICE_WEIGHT) continue;
       this.#onSlice?.(kindOfCopy(container) as Kind, members);
@@ -89,6 +92,7 @@ export class Capture {
     // Do not list a large container only to count its members.
     const count = known === undefined ? sizeOf(value, kind) : (known.keys ?? known.values ?? []).length;
     if (this.#weight + count > SLICE_WEIGHT) return this.#tooLarge();
+    if (kind === "array") return this.#copyArray(known?.values ?? (value as unknown[]), depth);
     const { keys, values } = known ?? contentsOf(value);
     const copy = emptyLike(value);
     for (let index = 0; index < (keys ?? values ?? []).length; index += 1) {
@@ -97,9 +101,17 @@ export class Capture {
       this.#weight += weightOf(key) - 1;
       if (this.#weight > SLICE_WEIGHT) return this.#tooLarge();
       if (kind === "object") setOwn(copy, key as string, member);
-      else if (kind === "array") (copy as unknown[]).push(member);
       else if (kind === "map") (copy as Map<unknown, unknown>).set(key, member);
       else (copy as Set<unknown>).add(key);
+    }
+    return copy;
+  }
+
+  #copyArray(array: readonly unknown[], depth: number): unknown {
+    const copy = Array.from(array);
+    for (let index = 0; index < copy.length; index += 1) {
+      copy[index] = this.#copy(copy[index], depth + 1);
+      if (this.#weight > SLICE_WEIGHT) return this.#tooLarge();
     }
     return copy;
   }

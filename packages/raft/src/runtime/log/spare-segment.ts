@@ -44,6 +44,8 @@ export class SpareSegment {
   #batchBytes = 0;
   /** The current or last fill: the file size, the bytes done, and `#usedRatio` when it started. */
   #filling = { size: 0, at: 0, firstPart: 0 };
+  /** Reused, because V8 starts a major collection whenever buffers have grown by some tens of megabytes. */
+  #zeros = new Uint8Array(0);
   #isStopped = false;
   readonly #onSlice: (() => void) | undefined;
 
@@ -136,7 +138,6 @@ export class SpareSegment {
   *#fillWithZeros(size: number): Task<Spare> {
     const file = (yield* this.#takeUsed(size)) ?? (yield* createEmpty(this.#disk, SPARE_PATH));
     try {
-      const zeros = new Uint8Array(Math.min(URGENT_SLICE_BYTES, size));
       this.#filling = { size, at: 0, firstPart: this.#usedRatio };
       this.#pace.begin();
       for (let at = 0, end = 0; at < size; at = end) {
@@ -144,7 +145,8 @@ export class SpareSegment {
         const slice = Math.min(aligned(wanted, SLICE_BYTES), URGENT_SLICE_BYTES);
         end = Math.min(size, at + slice);
         this.#filling.at = end;
-        yield* perform((done) => file.write(at, zeros.subarray(0, end - at), done, true));
+        if (this.#zeros.length < end - at) this.#zeros = new Uint8Array(end - at);
+        yield* perform((done) => file.write(at, this.#zeros.subarray(0, end - at), done, true));
         yield* perform((done) => file.sync(done));
         this.#onSlice?.();
         yield* perform((done) => this.#pace.rest(() => done(null)));
