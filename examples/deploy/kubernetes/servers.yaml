@@ -92,6 +92,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
+          # At least ten times the quota, plus 1 GiB. The quota is about a quarter of the memory limit.
           requests: { storage: 8Gi }
 ---
 # Discovery. It must list pods before they are ready, because they become ready only after they have found each other.

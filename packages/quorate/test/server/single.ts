@@ -9,6 +9,7 @@ import { openServer, type QuorateServer, type ServerOptions } from "../../src/se
 export interface Single {
   readonly server: QuorateServer;
   readonly port: number;
+  readonly directory: string;
   /** The initial members. */
   readonly cluster: readonly { readonly name: string; readonly address: string }[];
   readonly close: () => Promise<void>;
@@ -46,7 +47,7 @@ export async function openSingle(
     await server.close();
     rmSync(directory, { recursive: true, force: true });
   };
-  return { server, port, cluster, close };
+  return { server, port, directory, cluster, close };
 }
 
 /**

@@ -129,6 +129,8 @@ export interface Disk {
   waitForDescriptors?(isOn: boolean): void;
   /** Describes a shortage in this process that is delaying operations, and the remedy. Null if none is known. */
   shortage?(): string | null;
+  /** Reports the space that is available on the volume. Without it, a node keeps its log as short as on a nearly full disk. */
+  freeBytes?(callback: DiskResult<number>): void;
   unlock(callback: DiskCallback): void;
 }
 

@@ -14,6 +14,7 @@
  *   request                               asks for a snapshot, as a backup does
  *   sending on, sending off               starts or ends a transfer to a follower
  *   migrating on, migrating off           whether the next entries leave a migration incomplete
+ *   disk steady 500                       prints the limit of the log on disk, at this load and with this much free space
  *   wait 1                                lets time pass
  */
 import {
@@ -22,6 +23,8 @@ import {
   decideRequest,
   isThrottled,
   type Limits,
+  type Load,
+  maxLogOnDisk,
   mayWait,
   mustCompactToBarrier,
   type Observation,
@@ -94,6 +97,7 @@ class Node {
     else if (command === "request") this.#request();
     else if (command === "sending") seen.isSending = first === "on";
     else if (command === "migrating") seen.isMigrating = first === "on";
+    else if (command === "disk") this.#limitOnDisk(first as Load, Number(second) * MEBIBYTE);
     else if (command === "wait") seen.sinceFailure += Number(first) * SECOND;
     else throw new Error(`unknown command: ${command}`);
     this.#review();
@@ -115,6 +119,11 @@ class Node {
       this.output.push(`applies up to ${seen.applied}`);
       this.#consider();
     }
+  }
+
+  #limitOnDisk(load: Load, freeBytes: number): void {
+    const limits = { ...this.#limits, maxTrailingBytes: 64 * MEBIBYTE, segmentBytes: 64 * MEBIBYTE };
+    this.output.push(`trims beyond ${maxLogOnDisk(limits, this.#seen.snapshotBytes, load, freeBytes) / MEBIBYTE} MiB`);
   }
 
   #consider(): void {

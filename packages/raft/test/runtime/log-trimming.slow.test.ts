@@ -1,8 +1,9 @@
-/** The on-disk log of a small state is trimmed to stay in proportion, unless that would slow down a busy node. */
+/** The on-disk log is trimmed to stay in proportion to the state, at any load. */
 import { describe, expect, test } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { submitProposal } from "../../src/runtime/group/requests.js";
 import { SeededRandom } from "../../src/sim/ports/random.js";
+import { StateMachineDisk, storageOn } from "../../src/sim/ports/state-machine-disk.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 const MEBIBYTE = 1024 * 1024;
@@ -22,7 +23,7 @@ function commit(world: VirtualNodes, name: string, count: number, bytes = 1): vo
 }
 
 function bytesOnDisk(world: VirtualNodes, name: string): number {
-  return [...world.node(name).virtualDisk.files.values()].reduce((sum, { length }) => sum + length, 0);
+  return world.node(name).virtualDisk.usedBytes;
 }
 
 function snapshotsTaken(world: VirtualNodes, name: string): number {
@@ -104,6 +105,84 @@ test("a state that has shrunk frees its snapshots on request, even if one is bei
   expect(world.node("a").virtualDisk.paths.filter((path) => path.endsWith(".snapshot"))).toHaveLength(2);
   world.kill("a");
   expect(countAfterRestart(world, "a")).toBe(3);
+});
+
+describe("the directory, while commands arrive one at a time", () => {
+  /** A member with a snapshot of this many MiB. `write` returns the peak size of its directory in MiB. */
+  function memberWith(mebibytes: number, options = {}, names = ["a"]) {
+    class Padded extends Tally {
+      override snapshot(): Iterable<Uint8Array> {
+        return Array<Uint8Array>(mebibytes).fill(new Uint8Array(MEBIBYTE).fill(this.count));
+      }
+    }
+    const world = new VirtualNodes(names, { ...DEFAULT_SEGMENTS, stateMachine: () => new Padded(), ...options });
+    const leader = world.lead();
+    for (const { host } of world.nodes) host.running?.snapshots.take();
+    world.run(20_000);
+    const write = (count: number, { pauseMs = 1, bytes = 1 } = {}): number => {
+      let peak = 0;
+      for (let done = 0; done < count; done += 1) {
+        commit(world, leader, 1, bytes);
+        world.run(pauseMs);
+        peak = Math.max(peak, ...names.map((name) => bytesOnDisk(world, name)));
+      }
+      return peak / MEBIBYTE;
+    };
+    return { world, write, trims: () => snapshotsTaken(world, leader) - 1 };
+  }
+
+  test("stays in proportion to the state, with few snapshots", () => {
+    const { world, write, trims } = memberWith(4);
+    expect(write(15_000)).toBeLessThan(7 * 4 + 24);
+    expect(trims()).toBe(2);
+    world.kill("a");
+    expect(countAfterRestart(world, "a")).toBe(15_000 & 255);
+  });
+
+  test.each([
+    [10, 10_000],
+    [66, 24_000],
+  ])("fits a volume of four times a state of %d MiB, plus 16 MiB", (mebibytes, commands) => {
+    const { world, write, trims } = memberWith(mebibytes);
+    world.node("a").virtualDisk.capacity = (4 * mebibytes + 16) * MEBIBYTE;
+    expect(write(commands)).toBeLessThan(4 * mebibytes + 16);
+    expect(trims()).toBeGreaterThan(0);
+  });
+
+  test("fits a small volume even if the node is busy", () => {
+    const { world, trims } = memberWith(1);
+    const { host, virtualDisk } = world.node("a");
+    virtualDisk.capacity = 60 * MEBIBYTE;
+    for (let batch = 0; batch < 16_000; batch += 1) {
+      for (let count = 0; count < 5; count += 1) submitProposal(host, Uint8Array.of(1), 5000, () => undefined);
+      commit(world, "a", 1);
+      expect(virtualDisk.usedBytes).toBeLessThan(virtualDisk.capacity);
+    }
+    expect(trims()).toBeGreaterThan(0);
+  });
+
+  test("does not keep growing while a voter waits for its turn", () => {
+    const { world, write } = memberWith(8, {}, ["a", "b", "c", "d", "e"]);
+    for (const { virtualDisk } of world.nodes) virtualDisk.capacity = 64 * MEBIBYTE;
+    expect(write(400, { bytes: 100_000, pauseMs: 10 })).toBeLessThan(64);
+  });
+
+  test("of an on-disk state machine holds 4 KiB for each entry since its last sync", () => {
+    class OnDisk extends Tally {
+      readonly durable = storageOn(
+        new StateMachineDisk(),
+        { chunks: () => [], fill() {}, beginRestore() {} },
+        { later: (_delay, body) => body(), syncMicros: 0 },
+      );
+    }
+    const { write } = memberWith(0, {
+      stateMachine: () => new OnDisk(),
+      snapshotLogEntries: 3000,
+      trailingEntries: 300,
+      segmentBytes: 2 * MEBIBYTE,
+    });
+    expect(write(12_000)).toBeLessThan((3300 * 4) / 1024 + 4 * 2);
+  });
 });
 
 describe("the log of a small state", () => {

@@ -240,6 +240,11 @@ export function createDisk(directory: string): Disk {
       waitsForDescriptors = isOn;
     },
     shortage: () => (starved > 0 ? NO_DESCRIPTORS : fileCalls.isPoolFull ? POOL_FULL : null),
+    freeBytes(callback) {
+      fileCalls.run("statfs", [location], (error, stats) =>
+        error === null ? callback(null, stats.bavail * stats.bsize) : callback(diskError(error, "statfs", location), null),
+      );
+    },
     open(path, mode, callback) {
       withDescriptor<number>(
         () => !isRefused(callback),

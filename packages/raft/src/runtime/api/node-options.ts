@@ -165,7 +165,7 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
   readonly snapshotLogEntries?: number;
   /**
    * The number of entries to keep after a snapshot has covered them, so that a slightly lagging follower can catch up from the
-   * log. A small state that takes an early snapshot to save disk space keeps them only in memory, unless this is above its
+   * log. A node that takes an early snapshot to save disk space keeps them only in memory, unless this is above its
    * default. 0 to 1,000,000,000, default 10,000.
    */
   readonly trailingEntries?: number;
@@ -201,6 +201,6 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    * because it may be the only node whose log is recent enough to win.
    */
   readonly priority?: number;
-  /** The size of a log segment file. Segments are smaller while the log is short. 64 KiB to 1 GiB, default 64 MiB. */
+  /** The size of a log segment file. Segments are smaller while the log is short or grows slowly. 64 KiB to 1 GiB, default 64 MiB. */
   readonly segmentBytes?: number;
 }

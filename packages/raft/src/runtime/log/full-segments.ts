@@ -53,6 +53,11 @@ export class FullSegments {
     return this.#segments.reduce((sum, { size }) => sum + size, 0);
   }
 
+  /** The size of the oldest segment that `isNeeded`, and of all later ones. */
+  bytesFrom(isNeeded: (segment: Segment) => boolean): number {
+    return this.#segments.reduce((sum, segment) => (sum > 0 || isNeeded(segment) ? sum + segment.size : 0), 0);
+  }
+
   /** Renames the oldest segments, which are no longer read, so that they are preserved instead of removed. */
   *quarantine(count: number): Task<void> {
     for (const { path } of this.#segments.splice(0, count))

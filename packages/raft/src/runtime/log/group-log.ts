@@ -35,8 +35,8 @@ export interface GroupLog {
   shrink(): void;
   /** Records that the entries on disk are committed up to `index`. It is written when the whole log closes. */
   commitAtClose?(index: Index): void;
-  /** The size of all segments. Null if other groups share them. */
-  readonly bytesOnDisk: number | null;
+  /** The size of all segments. If other groups share them, only from the oldest with entries that this one has not released. */
+  readonly bytesOnDisk: number;
   /** When the oldest batch that is not yet durable was queued. Null if there is none. */
   readonly oldestUnfinishedSince: Micros | null;
   /** When the disk last completed work that the queued batches were waiting for. */

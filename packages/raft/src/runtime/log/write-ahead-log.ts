@@ -43,6 +43,10 @@ const FIRST_BYTES = 256 * 1024;
 const GROWTH = 4;
 /** The segment size of a small log. Each new segment costs two syncs, so smaller ones would slow down writes. */
 const SMALL_BYTES = 2 * 1024 * 1024;
+/** A segment that lasts this long need not be any larger, because its two syncs no longer matter. */
+const SEGMENT_MICROS = 2_000_000;
+/** However slowly a log grows, each segment is at least this share of it, which bounds the number of files. */
+const MIN_SEGMENT_SHARE = 1 / 64;
 
 export interface LogCounters {
   syncs: number;
@@ -107,6 +111,9 @@ export class WriteAheadLog {
   readonly #full: FullSegments;
   readonly counters: LogCounters = { syncs: 0, batches: 0, entries: 0, bytes: 0 };
   #active: ActiveSegment | null = null;
+  #activeSince: Micros = 0;
+  /** The rate at which the previous segment was written. */
+  #bytesPerMicro = Number.POSITIVE_INFINITY;
   #nextId: number;
   #sequence: number;
   #checksum: number;
@@ -179,7 +186,9 @@ export class WriteAheadLog {
     state.handler = handler;
     state.reported = 0;
     const oldest = (): Micros | null => [...this.#writing, ...this.#queue].find((each) => each.group === group)?.since ?? null;
-    const bytesOnDisk = (): number | null => (this.#options.manyGroups === true ? null : this.#bytes);
+    const isUnreleased = (segment: Segment): boolean =>
+      this.#needs(group, segment) && (segment.highest.get(group) ?? 0) > state.start.index;
+    const bytesOnDisk = (): number => (this.#options.manyGroups === true ? this.#full.bytesFrom(isUnreleased) : this.#bytes);
     const progressedAt = (): Micros => this.#progressedAt;
     return {
       append: (batch) => {
@@ -512,12 +521,15 @@ export class WriteAheadLog {
     const newest = written.at(-1);
     if (newest === undefined) throw new Error("there is nothing to write");
     const { segment, from, end } = newest;
+    const now = this.#options.clock.now();
     if (before !== null) {
+      this.#bytesPerMicro = before.position / Math.max(1, now - this.#activeSince);
       yield* perform((done) => before.file.close(done));
       this.#full.add([before]);
     }
     this.#full.add(written.slice(0, -1).map((each) => each.segment));
     this.#active = segment;
+    this.#activeSince = now;
     this.#nextId = end.id;
     this.#sequence = end.sequence;
     this.#checksum = end.checksum;
@@ -543,7 +555,20 @@ export class WriteAheadLog {
     // Powers of two keep the sizes stable, so that obsolete segments can be recycled.
     let size = bytes >= segmentBytes ? segmentBytes : SMALL_BYTES;
     while (2 * size <= bytes / 4) size *= 2;
-    return Math.min(segmentBytes, GROWTH * this.#active.size, Math.max(size, this.#active.size));
+    return Math.min(segmentBytes, GROWTH * this.#active.size, Math.max(size, this.#active.size), this.#sufficientSize);
+  }
+
+  /**
+   * Allocating or removing a large file delays the log's syncs, and a trim discards what was preallocated, so only a log that is
+   * written quickly gets large segments. So does a shared log, whose headers list every group.
+   */
+  get #sufficientSize(): number {
+    const { segmentBytes, manyGroups } = this.#options;
+    if (manyGroups === true) return segmentBytes;
+    const wanted = Math.max(this.#bytesPerMicro * SEGMENT_MICROS, this.#bytes * MIN_SEGMENT_SHARE);
+    let size = SMALL_BYTES;
+    while (size < Math.min(wanted, segmentBytes)) size *= 2;
+    return size;
   }
 
   /** Prepares the next segment before the current one is full. */

@@ -103,6 +103,8 @@ export class VirtualDisk {
   faults: DiskFaults = { ...NO_FAULTS };
   /** True while the directory is deleted or renamed. As in POSIX, open files keep working. */
   isDetached = false;
+  /** For tests: the size of the volume, from which the free space is reported. Only `faults.full` makes writes fail. */
+  capacity = Number.POSITIVE_INFINITY;
   /** How many operations were requested. */
   operations = 0;
 
@@ -113,6 +115,10 @@ export class VirtualDisk {
   /** The files as a reader of the whole disk would find them now. */
   get files(): ReadonlyMap<string, Uint8Array> {
     return new Map([...this.#names].map(([path, content]) => [path, content.all()]));
+  }
+
+  get usedBytes(): number {
+    return [...this.#names.values()].reduce((sum, { length }) => sum + length, 0);
   }
 
   get paths(): readonly string[] {
@@ -293,6 +299,7 @@ export class VirtualDisk {
 
     return {
       location,
+      freeBytes: (done) => done(null, this.faults.full ? 0 : this.capacity - this.usedBytes),
       ...(canDetach && { checkLock }),
       open: (path, mode, done: DiskResult<DiskFile>) => {
         let file: DiskFile | null = null;

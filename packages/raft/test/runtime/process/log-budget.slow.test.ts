@@ -66,6 +66,24 @@ test("every host stays within the budget, and no follower needs a snapshot", () 
   expect(count("snapshotTaken", "a")).toBeLessThan((600 * COMMAND_BYTES) / ((0.75 * BUDGET) / (GROUPS.length + 1)));
 });
 
+test.each([1, 4])("the padding of small batches is bounded on disk (busy groups: %d)", (busy) => {
+  const { world, count } = hosts(["a"], { segmentBytes: 1024 * KIB, stateMachine: () => new Large() });
+  const groups = GROUPS.slice(0, busy);
+  let peak = 0;
+  for (let value = 1; value <= 12_000; value += 1) {
+    world.write("a", groups[value % busy] ?? "", value);
+    peak = Math.max(peak, world.at("a").virtualDisk.usedBytes);
+  }
+  // The slack is 16 MiB with these options, and the batches take 47 MiB.
+  expect(peak).toBeLessThan((20 * 1024 + 7 * GROUPS.length * 220) * KIB);
+  expect(count("snapshotTaken")).toBeLessThanOrEqual(GROUPS.length + 2 * busy);
+  const before = GROUPS.map((group) => world.read("a", group));
+  world.losePower("a", new SeededRandom(busy, 1));
+  world.start("a");
+  world.run(5000);
+  expect(GROUPS.map((group) => world.read("a", group))).toEqual(before);
+});
+
 test("a host within the budget takes no early snapshot", () => {
   const { write, count } = hosts(["a"]);
   write(6);

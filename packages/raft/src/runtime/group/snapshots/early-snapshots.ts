@@ -1,28 +1,23 @@
 /**
- * Decides when a small state takes a snapshot early, to keep its log on disk in proportion. The usual thresholds count entries and
- * their bytes, but a batch takes at least 4 KiB of a segment. Commands that arrive one at a time would therefore fill hundreds of
- * megabytes, all of which a restart has to read.
- *
- * Trimming must not cost throughput. A busy node does not trim, a node under moderate load does so at a limited rate, and an idle
- * node catches up.
+ * Keeps the log on disk in proportion to the state (rule 9 of snapshot-policy.ts). It observes the load and the free space, on which
+ * the limit depends, and then *trims* the log: it takes a snapshot, stores it twice, and removes the segments that it covers.
+ * log-share.ts does this for the groups of a host.
  *
  * A node cannot tell that a state has shrunk without writing it. A state machine's owner that knows can request a trim.
  */
 import type { Micros } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
+import { Pace } from "../../pace.js";
 import type { TimerHandle } from "../../ports.js";
 import { asksForLongLog } from "./follower-retention.js";
 import type { LogCompaction } from "./log-compaction.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
+import { type Load, maxLogOnDisk, type Observation, overdueLogOnDisk, PAUSE_FACTOR } from "./snapshot-policy.js";
 
-type Parts = Pick<SnapshotParts, "group" | "log" | "raft" | "runner">;
-type Work = Pick<Snapshotter, "isStopped" | "isWriting" | "observe">;
+type Parts = Pick<SnapshotParts, "files" | "group" | "log" | "raft" | "runner">;
+type Work = Pick<Snapshotter, "hurry" | "isStopped" | "isWriting" | "observe">;
 
 const MEBIBYTE = 1024 * 1024;
-/** The log on disk may exceed the snapshot by this much. */
-const SLACK_BYTES = 8 * MEBIBYTE;
-/** A larger state keeps to the usual thresholds, so that all members have the same snapshots and can resume a long transfer. */
-const MAX_STATE_BYTES = 64 * MEBIBYTE;
 /** The load is watched for this long before each decision. */
 const WATCH_MICROS = 500_000;
 /** A node that applies more than this while it is watched is busy. */
@@ -30,49 +25,76 @@ const BUSY_BYTES = MEBIBYTE;
 const BUSY_ENTRIES = 2500;
 /** A shorter pause between two bursts of writes does not trigger trimming, because the next burst would regrow the log at once. */
 const CALM_MICROS = 1_500_000;
-/** Unless it is idle, a node trims at most 4 MB of state per second, which takes a few percent of a core. */
-const BYTES_PER_MICRO = 4;
 
 export class EarlySnapshots {
   readonly #parts: Parts;
   readonly #work: Work;
   readonly #compaction: LogCompaction;
+  readonly #copyPace: Pace;
   readonly #isEnabled: boolean;
   #isTrimming = false;
   #timer: TimerHandle | null = null;
-  #trimmedAt: Micros;
+  /** While the log is too long: the size at which the snapshot in progress is hurried. */
+  #overdueBytes: number | null = null;
+  /** The last reading. A disk that cannot report its free space may have none. */
+  #freeBytes = 0;
   #busyAt: Micros = Number.NEGATIVE_INFINITY;
   /** The applied index when the last attempt began. */
   #trimmedIndex = -1;
   #requestTimer: TimerHandle | null = null;
 
   constructor(parts: Parts, work: Work, compaction: LogCompaction) {
-    const { options, clock } = parts.group;
+    const { options, clock, hostProcess } = parts.group;
     this.#parts = parts;
     this.#work = work;
     this.#compaction = compaction;
-    this.#isEnabled = parts.runner.durable === null && !asksForLongLog(options);
-    this.#trimmedAt = clock.now();
+    this.#copyPace = new Pace(clock, PAUSE_FACTOR, () => this.#isOverdue || work.isStopped);
+    this.#isEnabled = parts.runner.durable === null && hostProcess.logBudgets === null && !asksForLongLog(options);
     this.review();
   }
 
-  /** Trims the log if it is too long, once that is affordable. */
+  /** Called whenever the log has gained a segment. */
   review(): void {
-    if (this.#timer !== null || !this.#isTooLong()) return;
-    const { clock } = this.#parts.group;
+    const { group, files } = this.#parts;
+    if (this.#isOverdue) this.#work.hurry();
+    if (this.#timer !== null || !this.#mayBeTooLong()) return;
     const before = this.#work.observe();
-    this.#timer = clock.setTimer(clock.now() + WATCH_MICROS, () => {
-      this.#timer = null;
-      if (!this.#isTooLong()) return;
-      const { applied, bytes, snapshotBytes, isMigrating } = this.#work.observe();
-      // The growth is negative if a regular snapshot has begun meanwhile.
-      const [entries, growth] = [applied - before.applied, bytes - before.bytes];
-      if (entries > BUSY_ENTRIES || growth > BUSY_BYTES || (entries > 0 && growth < 0)) this.#busyAt = clock.now();
-      const hasTime = (clock.now() - this.#trimmedAt) * BYTES_PER_MICRO >= snapshotBytes + bytes;
-      const isAffordable = clock.now() - this.#busyAt >= CALM_MICROS && (entries === 0 || hasTime);
-      const mayBeMigrating = isMigrating || (entries === 0 && this.#expectsMigration());
-      if (!isAffordable || mayBeMigrating || !this.#begin()) this.review();
+    files.freeBytes((bytes) => {
+      this.#freeBytes = bytes;
     });
+    this.#timer = group.clock.setTimer(group.clock.now() + WATCH_MICROS, () => {
+      this.#timer = null;
+      this.#decide(before);
+    });
+  }
+
+  get #isOverdue(): boolean {
+    return this.#overdueBytes !== null && this.#parts.log.bytesOnDisk > this.#overdueBytes;
+  }
+
+  #decide(before: Observation): void {
+    const { group, log } = this.#parts;
+    const seen = this.#work.observe();
+    const load = this.#loadBetween(before, seen);
+    const limit = maxLogOnDisk(group.options, seen.snapshotBytes, load, this.#freeBytes);
+    if (!this.#mayBeTooLong() || log.bytesOnDisk <= limit) {
+      this.#overdueBytes = null;
+      // The limit falls with the load, so an idle node has nothing more to wait for.
+      if (load !== "idle") this.review();
+      return;
+    }
+    this.#overdueBytes ??= overdueLogOnDisk(log.bytesOnDisk);
+    const mayBeMigrating = seen.isMigrating || (seen.applied === before.applied && this.#expectsMigration());
+    if (mayBeMigrating || !this.#begin()) this.review();
+  }
+
+  #loadBetween(before: Observation, after: Observation): Load {
+    const now = this.#parts.group.clock.now();
+    // The growth is negative if a regular snapshot has begun meanwhile.
+    const [entries, growth] = [after.applied - before.applied, after.bytes - before.bytes];
+    if (entries > BUSY_ENTRIES || growth > BUSY_BYTES || (entries > 0 && growth < 0)) this.#busyAt = now;
+    if (now - this.#busyAt < CALM_MICROS) return "busy";
+    return entries > 0 ? "steady" : "idle";
   }
 
   /** Trims if the state, which has about `stateBytes`, is below half of the newest snapshot. It waits for work that is in the way. */
@@ -94,27 +116,30 @@ export class EarlySnapshots {
     return executor != null && executor.status().stateVersion < executor.code.allowed;
   }
 
-  #isTooLong(): boolean {
+  /** Whether the log exceeds the lowest limit. */
+  #mayBeTooLong(): boolean {
+    const { group, log } = this.#parts;
     const { applied, snapshotBytes } = this.#work.observe();
     // If trimming has not helped, for example because the disk is full, wait for new entries.
     if (!this.#isEnabled || this.#isTrimming || this.#work.isStopped || applied === this.#trimmedIndex) return false;
-    return snapshotBytes <= MAX_STATE_BYTES && (this.#parts.log.bytesOnDisk ?? 0) > snapshotBytes + SLACK_BYTES;
+    return log.bytesOnDisk > maxLogOnDisk(group.options, snapshotBytes, "idle", 0);
   }
 
   #begin(): boolean {
-    const { group, raft } = this.#parts;
+    const { log, raft } = this.#parts;
     this.#isTrimming = true;
-    const hasBegun = this.#compaction.trim(() => {
+    const hasBegun = this.#compaction.trim((hasFailed) => {
       this.#isTrimming = false;
-    });
-    if (hasBegun) {
-      this.#trimmedAt = group.clock.now();
-      this.#trimmedIndex = raft.lastApplied;
-    } else this.#isTrimming = false;
+      this.#overdueBytes = null;
+      if (!hasFailed) log.shrink();
+    }, this.#copyPace);
+    if (hasBegun) this.#trimmedIndex = raft.lastApplied;
+    else this.#isTrimming = false;
     return hasBegun;
   }
 
   stop(): void {
+    this.#copyPace.hurry();
     for (const timer of [this.#timer, this.#requestTimer]) if (timer !== null) this.#parts.group.clock.clearTimer(timer);
     this.#timer = null;
     this.#requestTimer = null;

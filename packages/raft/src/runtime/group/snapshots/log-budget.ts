@@ -31,12 +31,21 @@ export interface LogHolder {
 export interface LogBudgets {
   readonly inMemory: LogBudget;
   readonly onlyOnDisk: LogBudget;
+  /** The groups that retain more segments than `maxSharedLogOnDisk` allows. It tolerates no excess, and only schedules them. */
+  readonly segments: LogBudget;
+  /** The total size of the groups' newest snapshots. */
+  snapshotBytes: number;
 }
 
 export function createLogBudgets(clock: Clock, options: NodeOptions): LogBudgets | null {
   if (asksForLongLog(options)) return null;
   const limit = options.snapshotLogBytes + options.maxTrailingBytes;
-  return { inMemory: new LogBudget(clock, limit), onlyOnDisk: new LogBudget(clock, limit) };
+  return {
+    inMemory: new LogBudget(clock, limit),
+    onlyOnDisk: new LogBudget(clock, limit),
+    segments: new LogBudget(clock, 0),
+    snapshotBytes: 0,
+  };
 }
 
 class LogBudget {

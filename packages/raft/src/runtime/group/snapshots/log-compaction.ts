@@ -5,6 +5,7 @@
  */
 import { InvariantViolation, invariant } from "../../../core/invariants.js";
 import type { Index, LogPosition, Micros } from "../../../core/types.js";
+import type { Pace } from "../../pace.js";
 import { compactionPointForFollowers, logFootprint } from "./follower-retention.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
@@ -87,26 +88,26 @@ export class LogCompaction {
   }
 
   /**
-   * Drops the log on disk up to a new snapshot. The trailing entries stay in memory, so a follower that restarts needs no snapshot.
+   * Releases the log on disk up to a new snapshot. The trailing entries stay in memory, so a restarted follower needs no snapshot.
    * Returns false, and does not call `done`, if other work is in the way.
    */
-  trim(done: () => void): boolean {
+  trim(done: (hasFailed: boolean) => void, copyPace?: Pace): boolean {
     const work = this.#work;
-    const { raft, runner, log } = this.#parts;
+    const { raft, runner } = this.#parts;
     if (work.isWriting() || this.#abortCopy !== null || runner.isBusy || runner.isRestoring) return false;
-    const copy = (error: Error | null): void => {
-      if (work.isStopped || error !== null || this.#abortCopy !== null) return done();
-      this.#ensureTwoSnapshots(raft.snapshot.lastIncludedIndex, (older) => {
-        if (older === null) return done();
-        this.#compact(() => {
-          // Beyond the durable index, the disk may still hold entries that a queued write is about to replace.
-          const index = Math.min(older, raft.snapshot.lastIncludedIndex, raft.durableIndex);
-          const term = raft.termAt(index);
-          if (term !== null) this.release({ index, term });
-          log.shrink();
-          done();
-        });
+    const release = (older: Index | null): void => {
+      if (older === null) return done(true);
+      this.#compact(() => {
+        // Beyond the durable index, the disk may still hold entries that a queued write is about to replace.
+        const index = Math.min(older, raft.snapshot.lastIncludedIndex, raft.durableIndex);
+        const term = raft.termAt(index);
+        if (term !== null) this.release({ index, term });
+        done(false);
       });
+    };
+    const copy = (error: Error | null): void => {
+      if (work.isStopped || error !== null || this.#abortCopy !== null) return done(true);
+      this.#ensureTwoSnapshots(raft.snapshot.lastIncludedIndex, release, copyPace);
     };
     if (raft.lastApplied > raft.snapshot.lastIncludedIndex) work.take(copy);
     else copy(null);
@@ -164,10 +165,10 @@ export class LogCompaction {
   }
 
   /** Reports the last index of the older file, or null after a failure. */
-  #ensureTwoSnapshots(start: Index, done: (older: Index | null, isCopied: boolean) => void): void {
+  #ensureTwoSnapshots(start: Index, done: (older: Index | null, isCopied: boolean) => void, pace?: Pace): void {
     const work = this.#work;
     let isOver = false;
-    const giveUp = this.#parts.files.secure(start, (error, older) => {
+    const secured = (error: Error | null, older: Index): void => {
       const isCopied = this.#abortCopy !== null;
       isOver = true;
       this.#abortCopy = null;
@@ -177,7 +178,9 @@ export class LogCompaction {
       this.#parts.group.warning(`a second copy of the newest snapshot could not be written: ${error.message}`);
       if (!work.isWriting()) work.take();
       done(null, false);
-    });
+    };
+    pace?.begin();
+    const giveUp = this.#parts.files.secure(start, secured, pace && ((_bytes, next) => pace.rest(next)));
     if (!isOver) this.#abortCopy = giveUp;
   }
 }

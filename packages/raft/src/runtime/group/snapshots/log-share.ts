@@ -10,8 +10,9 @@ import type { LogBudgets, LogHolder } from "./log-budget.js";
 import type { LogCompaction } from "./log-compaction.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
+import { maxSharedLogOnDisk } from "./snapshot-policy.js";
 
-type Parts = Pick<SnapshotParts, "driver" | "files" | "group" | "peers" | "raft" | "runner">;
+type Parts = Pick<SnapshotParts, "driver" | "files" | "group" | "log" | "peers" | "raft" | "runner">;
 type Work = Pick<Snapshotter, "isStopped" | "observe" | "sync" | "take">;
 
 /** The part of its log that a group keeps in any case, for a follower that lags under the next leader. */
@@ -29,6 +30,10 @@ export class LogShare {
     excess: () => Math.max(0, this.#compaction.unreleasedBytes - this.#snapshotBytes),
     reduce: (done) => this.#mayStart && this.#compaction.releaseCompacted(this.#ending(done)),
   };
+  readonly #segments: LogHolder = { excess: () => this.#excessSegmentBytes, reduce: (done) => this.#trim(done) };
+  #trimmedIndex: Index = 0;
+  /** This group's part of `LogBudgets.snapshotBytes`. */
+  #countedBytes = 0;
   #retryAt: Micros = 0;
 
   constructor(parts: Parts, work: Work, compaction: LogCompaction, budgets: LogBudgets) {
@@ -43,15 +48,43 @@ export class LogShare {
     if (!this.#work.isStopped) this.#budgets.inMemory.update(this.#inMemory);
   }
 
-  /** Called when the group starts, and whenever entries were compacted or released. */
+  /** Called when the group starts, when the log has gained a segment, and whenever entries were compacted or released. */
   report(): void {
+    if (this.#work.isStopped) return;
     this.reportGrowth();
-    if (!this.#work.isStopped) this.#budgets.onlyOnDisk.update(this.#onDisk);
+    this.#countSnapshot(this.#snapshotBytes);
+    this.#budgets.onlyOnDisk.update(this.#onDisk);
+    this.#budgets.segments.update(this.#segments);
   }
 
   stop(): void {
+    this.#countSnapshot(0);
     this.#budgets.inMemory.remove(this.#inMemory);
     this.#budgets.onlyOnDisk.remove(this.#onDisk);
+    this.#budgets.segments.remove(this.#segments);
+  }
+
+  #countSnapshot(bytes: number): void {
+    this.#budgets.snapshotBytes += bytes - this.#countedBytes;
+    this.#countedBytes = bytes;
+  }
+
+  get #excessSegmentBytes(): number {
+    const { group, log, raft, runner } = this.#parts;
+    // Entries that are not committed survive a trim, so another one can help only after more have been applied.
+    if (runner.durable !== null || raft.lastApplied === this.#trimmedIndex) return 0;
+    return Math.max(0, log.bytesOnDisk - maxSharedLogOnDisk(group.options, this.#budgets.snapshotBytes));
+  }
+
+  #trim(done: () => void): boolean {
+    // The limit may have risen since the last report, for example while the other groups were starting.
+    this.#budgets.segments.update(this.#segments);
+    if (this.#excessSegmentBytes === 0 || !this.#mayStart || !this.#maySnapshot) return false;
+    const index = this.#parts.raft.lastApplied;
+    return this.#compaction.trim((hasFailed) => {
+      if (!hasFailed) this.#trimmedIndex = index;
+      this.#ending(done)(hasFailed);
+    });
   }
 
   get #snapshotBytes(): number {
@@ -72,6 +105,12 @@ export class LogShare {
     return !isBusy && group.clock.now() >= this.#retryAt;
   }
 
+  /** A snapshot is followed by the usual compaction, which must not overtake a follower either. */
+  get #maySnapshot(): boolean {
+    const { group, raft } = this.#parts;
+    return this.#neededIndex >= compactionPoint(raft, raft.lastApplied, group.options);
+  }
+
   #ending(done: () => void): (hasFailed: boolean) => void {
     return (hasFailed) => {
       if (hasFailed) this.#retryAt = this.#parts.group.clock.now() + RETRY_MICROS;
@@ -82,15 +121,13 @@ export class LogShare {
   /** Gives up the oldest entries, after taking a snapshot if the last one does not cover them. */
   #reduceInMemory(done: () => void): boolean {
     const work = this.#work;
-    const { group, raft, runner } = this.#parts;
+    const { raft, runner } = this.#parts;
     if (!this.#mayStart) return false;
     const covered = raft.snapshot.lastIncludedIndex;
-    // A snapshot is followed by the usual compaction, which must not overtake a follower either.
-    const maySnapshot = (): boolean => this.#neededIndex >= compactionPoint(raft, raft.lastApplied, group.options);
-    if (runner.durable !== null) return raft.lastApplied > covered && maySnapshot() && work.sync(done);
+    if (runner.durable !== null) return raft.lastApplied > covered && this.#maySnapshot && work.sync(done);
     const start = raft.logStart.index;
     const keptBytes = KEPT_SHARE * logFootprint(raft);
-    if (this.#compact(keptBytes) > covered && maySnapshot()) {
+    if (this.#compact(keptBytes) > covered && this.#maySnapshot) {
       work.take((error) => {
         if (error === null) this.#compact(keptBytes);
         this.#ending(done)(error !== null);

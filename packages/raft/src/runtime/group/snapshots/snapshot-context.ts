@@ -35,6 +35,7 @@ export interface Snapshotter {
   observe(): Observation;
   isWriting(writer?: object | null): boolean;
   take(done?: (error: Error | null) => void): void;
+  hurry(): void;
   sync(done?: () => void): boolean;
   releaseState(): void;
   orFail<T>(body: () => T, what?: string): T | null;

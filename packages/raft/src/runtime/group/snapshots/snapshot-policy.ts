@@ -16,6 +16,9 @@
  *    rank from the configuration, and estimates the same duration from the size. A poor estimate only makes the turns overlap.
  * 8. A large snapshot waits, within a bound, for the last part of a migration. It would save a state that is about to be replaced,
  *    and slow down the migration, for which every command is waiting.
+ * 9. A snapshot is also due when the log *on disk* exceeds a slack plus a multiple of the last snapshot. Every batch takes at least
+ *    4 KiB, so commands that arrive one at a time would fill gigabytes before rule 1 applies. Members differ in their batches, so
+ *    these *early* snapshots are an exception to rule 2.
  */
 import type { Entry, Index, Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";
@@ -35,9 +38,20 @@ const MAX_TOGETHER_BYTES = 4 * MEBIBYTE;
 const STAGGERED_BYTES = 8 * MEBIBYTE;
 /** A cautious estimate of how fast a throttled snapshot is written: 8 MB per second. */
 const BYTES_PER_MICRO = 8;
+/** A throttled snapshot pauses this many times as long as it works. */
+export const PAUSE_FACTOR = 3;
 const MAX_TURN_MICROS = 30_000_000;
+/** Keeps a tiny state from taking a snapshot for every segment. */
+const SLACK_BYTES = 8 * MEBIBYTE;
+/** An early snapshot is stored twice, so at this multiple, snapshots write half as many bytes as the log that they free. */
+const LOG_MULTIPLE = 4;
+/** A larger state takes so long to write that the idle period may be over by then. */
+const MAX_IDLE_STATE_BYTES = 64 * MEBIBYTE;
 
 export type Limits = Pick<NodeOptions, "snapshotLogEntries" | "snapshotLogBytes" | "maxSnapshotLogBytes" | "electionTimeoutMs">;
+
+export type DiskLimits = Pick<NodeOptions, "snapshotLogBytes" | "maxTrailingBytes" | "segmentBytes">;
+export type Load = "idle" | "steady" | "busy";
 
 /** The progress of the snapshot file that is being written. */
 export interface Writing {
@@ -81,6 +95,34 @@ export function decide(limits: Limits, seen: Observation): "nothing" | "take" | 
   if (!seen.isOnDisk) return "take";
   const isOverdue = seen.entries >= MAX_WAITS * limits.snapshotLogEntries || seen.bytes >= MAX_WAITS * limits.snapshotLogBytes;
   return isOverdue || (seen.writing === null && !seen.isSending) ? "sync" : "nothing";
+}
+
+/**
+ * The size of the log on disk beyond which an early snapshot is due. The lowest limit applies if the snapshot delays nobody, or if
+ * the disk could not hold the usual log once more, which leaves space for the snapshot and for the writes that arrive meanwhile.
+ */
+export function maxLogOnDisk(limits: DiskLimits, snapshotBytes: number, load: Load, freeBytes: number): number {
+  const usual = (load === "busy" ? busySlack(limits) : SLACK_BYTES) + LOG_MULTIPLE * snapshotBytes;
+  const isCheap = load === "idle" && snapshotBytes <= MAX_IDLE_STATE_BYTES;
+  return isCheap || freeBytes < usual ? SLACK_BYTES + snapshotBytes : usual;
+}
+
+/**
+ * The same limit for the log of a host, given the size of all its snapshots. The slack is larger, so that rarely written groups
+ * can first rewrite their few entries (log/full-segments.ts), which is cheaper than a snapshot of each.
+ */
+export function maxSharedLogOnDisk(limits: DiskLimits, snapshotBytes: number): number {
+  return 2 * busySlack(limits) + LOG_MULTIPLE * snapshotBytes;
+}
+
+/** Rule 1 keeps a log of full batches below this size, so early snapshots do not lower the peak throughput. */
+function busySlack({ snapshotLogBytes, maxTrailingBytes, segmentBytes }: DiskLimits): number {
+  return Math.max(SLACK_BYTES, 2 * (snapshotLogBytes + maxTrailingBytes + segmentBytes));
+}
+
+/** The size of the log at which an early snapshot that became due at `dueBytes` stops waiting and pausing. */
+export function overdueLogOnDisk(dueBytes: number): number {
+  return 1.5 * dueBytes;
 }
 
 /** How to serve a request for a snapshot file. After `wait`, the request is decided again when the current snapshot ends. */

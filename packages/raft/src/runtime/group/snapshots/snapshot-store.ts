@@ -291,9 +291,9 @@ export class SnapshotStore {
 
   /**
    * Ensures that two snapshot files cover the log up to `start`, by copying the newest one if necessary. Reports the last index of
-   * the older file. Returns a function that aborts the operation.
+   * the older file. `rest` throttles the copy. Returns a function that aborts the operation.
    */
-  secure(start: Index, done: (error: Error | null, older: Index) => void): () => void {
+  secure(start: Index, done: (error: Error | null, older: Index) => void, rest?: Rest): () => void {
     const older = this.#stored.at(-2)?.position.index ?? 0;
     const newest = this.#stored.at(-1);
     if (newest === undefined || start <= older) {
@@ -305,14 +305,15 @@ export class SnapshotStore {
     this.#use(path, 1);
     const copy = (finished: (error: Error | null) => void): void => {
       const draft = this.#newDraft("copying");
-      const copyChunk = (input: Uint8Array): Task<void> => {
+      const copyChunk = function* (input: Uint8Array): Task<void> {
         if (!isWanted) throw new Error("this copy is no longer needed");
-        return draft.write(input);
+        yield* draft.write(input);
+        if (rest !== undefined) yield* perform((next) => rest(input.length, () => next(null)));
       };
-      draft.run(() => eachChunk(this.#disk, path, copyChunk), ignore);
+      draft.run(() => eachChunk(this.#disk, path, copyChunk, { begin: readSpaces }), ignore);
       // Use whichever of the two names is free. The original may have been set aside as corrupt.
       const free = path === this.#pathOf(position) ? this.#copyPathOf(position) : this.#pathOf(position);
-      this.#finish(draft, position, free, table?.content ?? null, finished);
+      this.#finish(draft, position, free, table?.content ?? null, finished, { rest });
     };
     this.#copying.run(
       function* () {
@@ -355,6 +356,13 @@ export class SnapshotStore {
   #find(position: LogPosition): Stored | null {
     // If there are two copies, prefer the one that was verified at startup.
     return this.#stored.findLast(({ position: { index, term } }) => index === position.index && term === position.term) ?? null;
+  }
+
+  /** Reports the free space on the disk, unless it is unknown. */
+  freeBytes(done: (bytes: number) => void): void {
+    this.#disk.freeBytes?.((_error, bytes) => {
+      if (bytes !== null) done(bytes);
+    });
   }
 
   /** The length of a snapshot's body, or 0 if it is unknown. */

@@ -25,7 +25,15 @@ import { LogShare } from "./log-share.js";
 import { type ReadChunk, readingAhead } from "./read-ahead.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
-import { countUntilDue, decide, decideRequest, isThrottled, mustCompactToBarrier, type Observation } from "./snapshot-policy.js";
+import {
+  countUntilDue,
+  decide,
+  decideRequest,
+  isThrottled,
+  mustCompactToBarrier,
+  type Observation,
+  PAUSE_FACTOR,
+} from "./snapshot-policy.js";
 import { createTakeover, type Takeover } from "./snapshot-takeover.js";
 import { SnapshotWriter } from "./snapshot-writer.js";
 
@@ -50,7 +58,7 @@ export class SnapshotWork implements Snapshotter {
   constructor(parts: SnapshotParts) {
     const { group, raft, files } = parts;
     this.parts = parts;
-    this.pace = new Pace(group.clock, 3, () => !isThrottled(group.options, this.observe()));
+    this.pace = new Pace(group.clock, PAUSE_FACTOR, () => !isThrottled(group.options, this.observe()));
     this.compaction = new LogCompaction(parts, this, () => this.share?.report());
     const { logBudgets } = group.hostProcess;
     this.share = logBudgets === null ? null : new LogShare(parts, this, this.compaction, logBudgets);
@@ -106,6 +114,12 @@ export class SnapshotWork implements Snapshotter {
     else if (action === "sync") this.sync();
     else if (action === "hurry") this.pace.hurry();
     this.share?.reportGrowth();
+  }
+
+  /** Called whenever the log has gained a segment. */
+  reviewLogOnDisk(): void {
+    if (this.share === null) this.earlySnapshots.review();
+    else this.share.report();
   }
 
   /** Reports the position of a snapshot that covers every applied entry, taking a new one if necessary. */
@@ -171,6 +185,11 @@ export class SnapshotWork implements Snapshotter {
     if (done === undefined) return;
     if (this.#writer === null) done(this.#nothingToTake());
     else this.#writer.waiting.push(done);
+  }
+
+  /** Writes the rest of a snapshot in progress without waiting or pausing. */
+  hurry(): void {
+    this.#writer?.hurry();
   }
 
   /** Gives up a snapshot in progress, because it keeps a dropped state in memory. */
