@@ -117,7 +117,11 @@ await runBench({
       for (let round = 0; round < rounds; round += 1)
         for (const { system, records, samples } of rows) {
           const cluster = await system.open(directory, records);
-          samples.push(await measureOnce(cluster, perSecond, seconds).finally(() => cluster.close()));
+          try {
+            samples.push(await measureOnce(cluster, perSecond, seconds));
+          } finally {
+            await cluster.close();
+          }
           rmSync(directory, { recursive: true, force: true });
           process.stderr.write(`${system.title}, ${count(records)} records: ${cellsOf(samples.slice(-1)).join(", ")}\n`);
         }

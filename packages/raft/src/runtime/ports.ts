@@ -129,7 +129,7 @@ export interface Disk {
   waitForDescriptors?(isOn: boolean): void;
   /** Describes a shortage in this process that is delaying operations, and the remedy. Null if none is known. */
   shortage?(): string | null;
-  /** Reports the space that is available on the volume. Without it, a node keeps its log as short as on a nearly full disk. */
+  /** Reports the space that is available on the volume. Without it, a small state keeps a shorter log, and takes more snapshots. */
   freeBytes?(callback: DiskResult<number>): void;
   unlock(callback: DiskCallback): void;
 }

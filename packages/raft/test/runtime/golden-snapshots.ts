@@ -14,7 +14,7 @@
  *   request                               asks for a snapshot, as a backup does
  *   sending on, sending off               starts or ends a transfer to a follower
  *   migrating on, migrating off           whether the next entries leave a migration incomplete
- *   disk steady 500                       prints the limit of the log on disk, at this load and with this much free space
+ *   disk steady 500                       prints the limit of the log on disk, at this load, if the volume is full at this size
  *   wait 1                                lets time pass
  */
 import {
@@ -121,9 +121,9 @@ class Node {
     }
   }
 
-  #limitOnDisk(load: Load, freeBytes: number): void {
+  #limitOnDisk(load: Load, volumeBytes: number): void {
     const limits = { ...this.#limits, maxTrailingBytes: 64 * MEBIBYTE, segmentBytes: 64 * MEBIBYTE };
-    this.output.push(`trims beyond ${maxLogOnDisk(limits, this.#seen.snapshotBytes, load, freeBytes) / MEBIBYTE} MiB`);
+    this.output.push(`trims beyond ${maxLogOnDisk(limits, this.#seen.snapshotBytes, load, volumeBytes || null) / MEBIBYTE} MiB`);
   }
 
   #consider(): void {

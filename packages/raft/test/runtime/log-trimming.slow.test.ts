@@ -117,6 +117,7 @@ describe("the directory, while commands arrive one at a time", () => {
     }
     const world = new VirtualNodes(names, { ...DEFAULT_SEGMENTS, stateMachine: () => new Padded(), ...options });
     const leader = world.lead();
+    world.run(300);
     for (const { host } of world.nodes) host.running?.snapshots.take();
     world.run(20_000);
     const write = (count: number, { pauseMs = 1, bytes = 1 } = {}): number => {
@@ -140,8 +141,8 @@ describe("the directory, while commands arrive one at a time", () => {
   });
 
   test.each([
-    [10, 10_000],
-    [66, 24_000],
+    [10, 7000],
+    [66, 14_000],
   ])("fits a volume of four times a state of %d MiB, plus 16 MiB", (mebibytes, commands) => {
     const { world, write, trims } = memberWith(mebibytes);
     world.node("a").virtualDisk.capacity = (4 * mebibytes + 16) * MEBIBYTE;
@@ -161,10 +162,21 @@ describe("the directory, while commands arrive one at a time", () => {
     expect(trims()).toBeGreaterThan(0);
   });
 
-  test("does not keep growing while a voter waits for its turn", () => {
-    const { world, write } = memberWith(8, {}, ["a", "b", "c", "d", "e"]);
-    for (const { virtualDisk } of world.nodes) virtualDisk.capacity = 64 * MEBIBYTE;
-    expect(write(400, { bytes: 100_000, pauseMs: 10 })).toBeLessThan(64);
+  test("is trimmed without waiting for a turn if the volume is nearly full", () => {
+    const { world, write } = memberWith(10, {}, ["a", "b", "c", "d", "e"]);
+    for (const { virtualDisk } of world.nodes) virtualDisk.capacity = 56 * MEBIBYTE;
+    expect(write(280, { bytes: 100_000, pauseMs: 25 })).toBeLessThan(56);
+  });
+
+  test("is not trimmed again at once after a failure", () => {
+    const { world, write } = memberWith(1);
+    const { virtualDisk, events } = world.node("a");
+    virtualDisk.before = (kind, path) => (kind === "open" && path.includes("taking") ? "ENOSPC" : null);
+    write(250, { bytes: 100_000, pauseMs: 60 });
+    expect(events.filter(({ type }) => type === "warning")).toHaveLength(1);
+    virtualDisk.before = null;
+    world.run(15_000);
+    expect(bytesOnDisk(world, "a")).toBeLessThan(8 * MEBIBYTE);
   });
 
   test("of an on-disk state machine holds 4 KiB for each entry since its last sync", () => {

@@ -84,6 +84,19 @@ test.each([1, 4])("the padding of small batches is bounded on disk (busy groups:
   expect(GROUPS.map((group) => world.read("a", group))).toEqual(before);
 });
 
+test("rarely written on-disk groups do not retain the segments of a busy group", () => {
+  const { world } = hosts(["a"], {
+    segmentBytes: 1024 * KIB,
+    stateMachine: (name) => (name === "g0" ? new Ledger() : new OnDisk()),
+  });
+  for (let value = 1; value <= 500; value += 1) {
+    world.write("a", "g0", value, 64 * KIB);
+    for (const group of ["g1", "g2"]) world.write("a", group, value);
+    world.run(10);
+    expect(world.at("a").virtualDisk.usedBytes).toBeLessThan(22 * 1024 * KIB);
+  }
+});
+
 test("a host within the budget takes no early snapshot", () => {
   const { write, count } = hosts(["a"]);
   write(6);

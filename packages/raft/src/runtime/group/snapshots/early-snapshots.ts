@@ -12,7 +12,15 @@ import type { TimerHandle } from "../../ports.js";
 import { asksForLongLog } from "./follower-retention.js";
 import type { LogCompaction } from "./log-compaction.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
-import { type Load, maxLogOnDisk, type Observation, overdueLogOnDisk, PAUSE_FACTOR } from "./snapshot-policy.js";
+import {
+  type Load,
+  maxLogOnDisk,
+  minLogOnDisk,
+  type Observation,
+  overdueLogOnDisk,
+  PAUSE_FACTOR,
+  RETRY_MICROS,
+} from "./snapshot-policy.js";
 
 type Parts = Pick<SnapshotParts, "files" | "group" | "log" | "raft" | "runner">;
 type Work = Pick<Snapshotter, "hurry" | "isStopped" | "isWriting" | "observe">;
@@ -36,8 +44,9 @@ export class EarlySnapshots {
   #timer: TimerHandle | null = null;
   /** While the log is too long: the size at which the snapshot in progress is hurried. */
   #overdueBytes: number | null = null;
-  /** The last reading. A disk that cannot report its free space may have none. */
-  #freeBytes = 0;
+  /** The last reading, or null if the disk does not report its free space. */
+  #freeBytes: number | null = null;
+  #retryAt: Micros = 0;
   #busyAt: Micros = Number.NEGATIVE_INFINITY;
   /** The applied index when the last attempt began. */
   #trimmedIndex = -1;
@@ -76,16 +85,18 @@ export class EarlySnapshots {
     const { group, log } = this.#parts;
     const seen = this.#work.observe();
     const load = this.#loadBetween(before, seen);
-    const limit = maxLogOnDisk(group.options, seen.snapshotBytes, load, this.#freeBytes);
+    const volumeBytes = this.#freeBytes === null ? null : this.#freeBytes + log.bytesOnDisk;
+    const limit = maxLogOnDisk(group.options, seen.snapshotBytes, load, volumeBytes);
     if (!this.#mayBeTooLong() || log.bytesOnDisk <= limit) {
       this.#overdueBytes = null;
       // The limit falls with the load, so an idle node has nothing more to wait for.
       if (load !== "idle") this.review();
       return;
     }
-    this.#overdueBytes ??= overdueLogOnDisk(log.bytesOnDisk);
+    this.#overdueBytes ??= overdueLogOnDisk(log.bytesOnDisk, seen.snapshotBytes, this.#freeBytes);
     const mayBeMigrating = seen.isMigrating || (seen.applied === before.applied && this.#expectsMigration());
-    if (mayBeMigrating || !this.#begin()) this.review();
+    if (!mayBeMigrating && group.clock.now() >= this.#retryAt) this.#begin();
+    this.review();
   }
 
   #loadBetween(before: Observation, after: Observation): Load {
@@ -116,22 +127,21 @@ export class EarlySnapshots {
     return executor != null && executor.status().stateVersion < executor.code.allowed;
   }
 
-  /** Whether the log exceeds the lowest limit. */
   #mayBeTooLong(): boolean {
-    const { group, log } = this.#parts;
     const { applied, snapshotBytes } = this.#work.observe();
     // If trimming has not helped, for example because the disk is full, wait for new entries.
     if (!this.#isEnabled || this.#isTrimming || this.#work.isStopped || applied === this.#trimmedIndex) return false;
-    return log.bytesOnDisk > maxLogOnDisk(group.options, snapshotBytes, "idle", 0);
+    return this.#parts.log.bytesOnDisk > minLogOnDisk(snapshotBytes);
   }
 
   #begin(): boolean {
-    const { log, raft } = this.#parts;
+    const { group, log, raft } = this.#parts;
     this.#isTrimming = true;
     const hasBegun = this.#compaction.trim((hasFailed) => {
       this.#isTrimming = false;
       this.#overdueBytes = null;
-      if (!hasFailed) log.shrink();
+      if (hasFailed) this.#retryAt = group.clock.now() + RETRY_MICROS;
+      else log.shrink();
     }, this.#copyPace);
     if (hasBegun) this.#trimmedIndex = raft.lastApplied;
     else this.#isTrimming = false;

@@ -33,7 +33,7 @@ export interface LogBudgets {
   readonly onlyOnDisk: LogBudget;
   /** The groups that retain more segments than `maxSharedLogOnDisk` allows. It tolerates no excess, and only schedules them. */
   readonly segments: LogBudget;
-  /** The total size of the groups' newest snapshots. */
+  /** The total size of the groups' newest snapshots. For an on-disk state, the entries that it would rewrite count instead. */
   snapshotBytes: number;
 }
 

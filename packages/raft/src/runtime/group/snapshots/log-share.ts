@@ -10,15 +10,13 @@ import type { LogBudgets, LogHolder } from "./log-budget.js";
 import type { LogCompaction } from "./log-compaction.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
-import { maxSharedLogOnDisk } from "./snapshot-policy.js";
+import { maxSharedLogOnDisk, RETRY_MICROS } from "./snapshot-policy.js";
 
 type Parts = Pick<SnapshotParts, "driver" | "files" | "group" | "log" | "peers" | "raft" | "runner">;
 type Work = Pick<Snapshotter, "isStopped" | "observe" | "sync" | "take">;
 
 /** The part of its log that a group keeps in any case, for a follower that lags under the next leader. */
 const KEPT_SHARE = 1 / 8;
-/** The wait after a file could not be written, for example on a full disk. */
-const RETRY_MICROS: Micros = 10_000_000;
 
 export class LogShare {
   readonly #parts: Parts;
@@ -31,7 +29,7 @@ export class LogShare {
     reduce: (done) => this.#mayStart && this.#compaction.releaseCompacted(this.#ending(done)),
   };
   readonly #segments: LogHolder = { excess: () => this.#excessSegmentBytes, reduce: (done) => this.#trim(done) };
-  #trimmedIndex: Index = 0;
+  #trimmedIndex: Index | null = null;
   /** This group's part of `LogBudgets.snapshotBytes`. */
   #countedBytes = 0;
   #retryAt: Micros = 0;
@@ -52,7 +50,8 @@ export class LogShare {
   report(): void {
     if (this.#work.isStopped) return;
     this.reportGrowth();
-    this.#countSnapshot(this.#snapshotBytes);
+    const { raft, runner } = this.#parts;
+    this.#countSnapshot(runner.durable === null ? this.#snapshotBytes : logFootprint(raft));
     this.#budgets.onlyOnDisk.update(this.#onDisk);
     this.#budgets.segments.update(this.#segments);
   }
@@ -70,17 +69,25 @@ export class LogShare {
   }
 
   get #excessSegmentBytes(): number {
-    const { group, log, raft, runner } = this.#parts;
+    const { group, log, raft } = this.#parts;
     // Entries that are not committed survive a trim, so another one can help only after more have been applied.
-    if (runner.durable !== null || raft.lastApplied === this.#trimmedIndex) return 0;
+    if (raft.lastApplied === this.#trimmedIndex) return 0;
     return Math.max(0, log.bytesOnDisk - maxSharedLogOnDisk(group.options, this.#budgets.snapshotBytes));
   }
 
+  /** Frees the old segments. An on-disk state keeps its trailing entries, so it rewrites them without their padding instead. */
   #trim(done: () => void): boolean {
+    const { raft, runner } = this.#parts;
     // The limit may have risen since the last report, for example while the other groups were starting.
     this.#budgets.segments.update(this.#segments);
-    if (this.#excessSegmentBytes === 0 || !this.#mayStart || !this.#maySnapshot) return false;
-    const index = this.#parts.raft.lastApplied;
+    if (this.#excessSegmentBytes === 0 || !raft.isLogStartDurable) return false;
+    if (runner.durable !== null) {
+      this.#compaction.freeLog();
+      done();
+      return true;
+    }
+    if (!this.#mayStart || !this.#maySnapshot) return false;
+    const index = raft.lastApplied;
     return this.#compaction.trim((hasFailed) => {
       if (!hasFailed) this.#trimmedIndex = index;
       this.#ending(done)(hasFailed);

@@ -38,15 +38,17 @@ const MAX_TOGETHER_BYTES = 4 * MEBIBYTE;
 const STAGGERED_BYTES = 8 * MEBIBYTE;
 /** A cautious estimate of how fast a throttled snapshot is written: 8 MB per second. */
 const BYTES_PER_MICRO = 8;
+const MAX_TURN_MICROS = 30_000_000;
 /** A throttled snapshot pauses this many times as long as it works. */
 export const PAUSE_FACTOR = 3;
-const MAX_TURN_MICROS = 30_000_000;
+/** The wait after a file could not be written, for example on a full disk, before an optional snapshot is tried again. */
+export const RETRY_MICROS: Micros = 10_000_000;
 /** Keeps a tiny state from taking a snapshot for every segment. */
 const SLACK_BYTES = 8 * MEBIBYTE;
 /** An early snapshot is stored twice, so at this multiple, snapshots write half as many bytes as the log that they free. */
 const LOG_MULTIPLE = 4;
-/** A larger state takes so long to write that the idle period may be over by then. */
-const MAX_IDLE_STATE_BYTES = 64 * MEBIBYTE;
+/** A state up to this size is cheap enough to keep a log of only its own size while it is idle, or if the free space is unknown. */
+const MAX_FRUGAL_STATE_BYTES = 64 * MEBIBYTE;
 
 export type Limits = Pick<NodeOptions, "snapshotLogEntries" | "snapshotLogBytes" | "maxSnapshotLogBytes" | "electionTimeoutMs">;
 
@@ -98,13 +100,19 @@ export function decide(limits: Limits, seen: Observation): "nothing" | "take" | 
 }
 
 /**
- * The size of the log on disk beyond which an early snapshot is due. The lowest limit applies if the snapshot delays nobody, or if
- * the disk could not hold the usual log once more, which leaves space for the snapshot and for the writes that arrive meanwhile.
+ * The size of the log on disk beyond which an early snapshot is due. `volumeBytes` is the size at which the log would fill the volume,
+ * or null if that is unknown. The snapshot must fit too, and half of the rest is left for the writes that arrive meanwhile.
  */
-export function maxLogOnDisk(limits: DiskLimits, snapshotBytes: number, load: Load, freeBytes: number): number {
-  const usual = (load === "busy" ? busySlack(limits) : SLACK_BYTES) + LOG_MULTIPLE * snapshotBytes;
-  const isCheap = load === "idle" && snapshotBytes <= MAX_IDLE_STATE_BYTES;
-  return isCheap || freeBytes < usual ? SLACK_BYTES + snapshotBytes : usual;
+export function maxLogOnDisk(limits: DiskLimits, snapshotBytes: number, load: Load, volumeBytes: number | null): number {
+  const isFrugal = snapshotBytes <= MAX_FRUGAL_STATE_BYTES && (load === "idle" || volumeBytes === null);
+  const wanted = (load === "busy" ? busySlack(limits) : SLACK_BYTES) + (isFrugal ? 1 : LOG_MULTIPLE) * snapshotBytes;
+  if (volumeBytes === null) return wanted;
+  return Math.max(Math.min(wanted, (volumeBytes - snapshotBytes) / 2), minLogOnDisk(snapshotBytes));
+}
+
+/** A shorter log is never worth an early snapshot, however full the volume is. */
+export function minLogOnDisk(snapshotBytes: number): number {
+  return SLACK_BYTES + snapshotBytes / LOG_MULTIPLE;
 }
 
 /**
@@ -121,8 +129,10 @@ function busySlack({ snapshotLogBytes, maxTrailingBytes, segmentBytes }: DiskLim
 }
 
 /** The size of the log at which an early snapshot that became due at `dueBytes` stops waiting and pausing. */
-export function overdueLogOnDisk(dueBytes: number): number {
-  return 1.5 * dueBytes;
+export function overdueLogOnDisk(dueBytes: number, snapshotBytes: number, freeBytes: number | null): number {
+  // A log that fills the volume leaves no space for the snapshot that would shorten it.
+  const isNearlyFull = freeBytes !== null && freeBytes < 2 * (snapshotBytes + SLACK_BYTES);
+  return isNearlyFull ? 0 : 1.5 * dueBytes;
 }
 
 /** How to serve a request for a snapshot file. After `wait`, the request is decided again when the current snapshot ends. */

@@ -358,10 +358,11 @@ export class SnapshotStore {
     return this.#stored.findLast(({ position: { index, term } }) => index === position.index && term === position.term) ?? null;
   }
 
-  /** Reports the free space on the disk, unless it is unknown. */
+  /** Reports the free space on the disk, unless it is unknown. Space for a missing second snapshot counts as used. */
   freeBytes(done: (bytes: number) => void): void {
     this.#disk.freeBytes?.((_error, bytes) => {
-      if (bytes !== null) done(bytes);
+      const reserved = this.#stored.length === 1 ? (this.#stored[0]?.table?.content.length ?? 0) : 0;
+      if (bytes !== null) done(bytes - reserved);
     });
   }
 
