@@ -25,6 +25,7 @@ const QUICK = [
 const ISOLATED = [
   "packages/quorate/test/cli/client-warnings.test.ts",
   "packages/quorate/test/cli/guard.test.ts",
+  "packages/quorate/test/cli/overlapping-writers.test.ts",
   "packages/quorate/test/cli/status.test.ts",
   "packages/quorate/test/server/client-port.test.ts",
   "packages/quorate/test/server/fault-log.test.ts",

@@ -4,7 +4,7 @@
  */
 export { matchAcrossCopies } from "./core/error-identity.js";
 export { describeCommand } from "./machine/versioned/entries.js";
-export { sampleData } from "./offline.js";
+export { publishFile, sampleData } from "./offline.js";
 // The main entry point also loads `defineMachine`, which a server does not need.
 export { openRaftNode } from "./open.js";
 export { MAX_CONTROL_CONNECTIONS } from "./platform/control/control-socket.js";

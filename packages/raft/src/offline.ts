@@ -36,6 +36,8 @@ import {
   withProgress,
   writeBackup,
 } from "./runtime/index.js";
+import type { Fill } from "./runtime/offline/backup.js";
+import { publish } from "./runtime/offline/new-file.js";
 
 export {
   type BackupSummary,
@@ -116,8 +118,9 @@ export function backUpDirectory(
 ): Promise<DirectoryBackup> {
   const { disk, name } = locateFile(file);
   const takenAt = new Date().toISOString();
+  const nonce = createRandom().nextUint32();
   return promised(() =>
-    backUpOnDisk(observed(createDisk(directory), options), observed(disk, options), name, { uncommitted, takenAt, group }),
+    backUpOnDisk(observed(createDisk(directory), options), observed(disk, options), name, { uncommitted, takenAt, group, nonce }),
   );
 }
 
@@ -135,15 +138,20 @@ export function writeBackupFile(
 ): Promise<BackupSummary> {
   const { disk, name } = locateFile(file);
   const iterator = parts[Symbol.asyncIterator]();
-  return promised(() =>
-    writeBackup(observed(disk, options), name, function* (put) {
-      for (;;) {
-        const part = yield* awaited(() => iterator.next());
-        if (part.done === true) return;
-        yield* put(part.value);
-      }
-    }),
-  );
+  const fill: Fill = function* (put) {
+    for (;;) {
+      const part = yield* awaited(() => iterator.next());
+      if (part.done === true) return;
+      yield* put(part.value);
+    }
+  };
+  return promised(() => writeBackup(observed(disk, options), name, fill, createRandom().nextUint32()));
+}
+
+/** @internal Durably renames a file within its folder. Resolves with false, and changes nothing, if `file` exists. */
+export function publishFile(temporary: string, file: string): Promise<boolean> {
+  const { disk, name } = locateFile(file);
+  return promised(() => publish(disk, locateFile(temporary).name, name));
 }
 
 /** Reads and verifies a backup. Rejects with a `Refusal` if the file is not a backup, or is damaged or incomplete. */

@@ -1,5 +1,5 @@
 /** `quorate backup --keep`. */
-import { copyFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { freePorts, Processes } from "@quorate/test-support";
 import { openStore } from "quorate";
@@ -67,4 +67,19 @@ test("counts the backups of all members, but not those from before the cluster l
   const ofLostData = await backUpNewCluster([1, 0]);
   const current = await backUpNewCluster([0, 1, 0, 1]);
   expect(readdirSync(folder).sort()).toEqual([...ofLostData, ...current.slice(-2)]);
+});
+
+test("deletes only its own series' abandoned temporary files, even if the backup then fails", async () => {
+  const folder = processes.folder();
+  const end = "20200101T000000.000Z.backup";
+  const abandoned = [`shop-${end}.part`, `shop-${end}.0123abcd.part`];
+  const others = [`shop-1-${end}.0123abcd.part`, `shop-${end}.gz.part`, "shop.part", `shop-${end}`];
+  const recent = `shop-${end}.ffffffff.part`;
+  for (const name of [...abandoned, ...others, recent]) {
+    const modified = new Date(Date.now() - (name === recent ? 23 : 25) * 3_600_000);
+    writeFileSync(join(folder, name), "");
+    utimesSync(join(folder, name), modified, modified);
+  }
+  await expect(backUp(processes.folder(), join(folder, "shop"))).rejects.toThrow("no backup was written");
+  expect(readdirSync(folder).sort()).toEqual([...others, recent].sort());
 });

@@ -110,6 +110,8 @@ export interface Disk {
   /** Creates a directory and its parents. Succeeds if it already exists. */
   makeDirectory(path: string, callback: DiskCallback): void;
   rename(from: string, to: string, callback: DiskCallback): void;
+  /** @internal Creates a hard link, for backups and exports. Fails if `to` exists. */
+  link?(from: string, to: string, callback: DiskCallback): void;
   remove(path: string, callback: DiskCallback): void;
   syncDirectory(path: string, callback: DiskCallback): void;
   /**

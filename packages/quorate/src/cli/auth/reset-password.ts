@@ -1,4 +1,5 @@
 /** `quorate reset-password`: asks a member to set a new root password at its next start. */
+import { randomBytes } from "node:crypto";
 import { existsSync, lchownSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "@quorate/raft/core";
@@ -17,9 +18,9 @@ export async function resetPassword({ directory, password }: ResetPasswordSettin
   if (await holdsCustomMachine(directory)) throw notTheStore(directory, "it has no root password");
   const hashed = await hash(await readNewPassword("root", password, host), DEFAULT_AUTH_SETTINGS.bcryptCost);
   const file = passwordResetFile(directory);
-  const draft = `${file}.tmp`;
+  // With a shared name, this run could rename the unfinished file of a concurrent one.
+  const draft = `${file}.${randomBytes(4).toString("hex")}.tmp`;
   try {
-    rmSync(draft, { force: true });
     // Exclusive, so that a symbolic link in the directory cannot redirect the write.
     writeFileSync(draft, hashed, { mode: 0o600, flag: "wx" });
     // Under sudo, the member's own account must still be able to read the file.
@@ -27,6 +28,7 @@ export async function resetPassword({ directory, password }: ResetPasswordSettin
     if (process.geteuid?.() === 0) lchownSync(draft, uid, gid);
     renameSync(draft, file);
   } catch (error) {
+    if (existsSync(draft)) rmSync(draft);
     const reason = errorMessage(error);
     throw new CommandFailure(`cannot write ${file} (${reason}): run this command as the owner of the directory`);
   }

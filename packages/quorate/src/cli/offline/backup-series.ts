@@ -1,11 +1,20 @@
 /** `quorate backup --keep`: a series of backups named `<prefix>-<time>.backup`, of which only the newest are kept. */
 import { createReadStream } from "node:fs";
-import { readdir, stat, unlink } from "node:fs/promises";
+import { lstat, readdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type BackupHead, BackupReader, hexadecimal } from "@quorate/raft/internal";
 import { CommandFailure } from "../failure.js";
 
 const SUFFIX = /-\d{8}T\d{6}\.\d{3}Z\.backup$/;
+/** Up to 0.9.0, temporary files had no number. */
+const TEMPORARY = /(\.[\da-f]{8})?\.part$/;
+/**
+ * A file's writer may be on another machine, so only its age shows that it is abandoned. A backup gives up after a minute without
+ * data. The rest is a margin for slow volumes, paused processes and wrong clocks.
+ */
+const ABANDONED_MS = 24 * 3_600_000;
+
+const seriesOf = (name: string): string | null => (SUFFIX.test(name) ? name.replace(SUFFIX, "") : null);
 
 /**
  * The names sort by time. If the prefix is a directory, such as a mounted volume, the series belongs in it and not beside it.
@@ -17,10 +26,30 @@ export async function nextInSeries(prefix: string, group?: string): Promise<stri
   return `${series}-${new Date().toISOString().replaceAll(/[-:]/g, "")}.backup`;
 }
 
+/** Deletes the temporary files that killed runs have left in the series of `next`, and resolves with them. It never rejects. */
+export async function deleteAbandoned(next: string, warn: (message: string) => void): Promise<string[]> {
+  const [folder, series] = [dirname(next), seriesOf(basename(next))];
+  const deleted: string[] = [];
+  // If the folder is unusable, the backup itself reports why.
+  for (const name of await readdir(folder).catch(() => [])) {
+    if (!TEMPORARY.test(name) || seriesOf(name.replace(TEMPORARY, "")) !== series) continue;
+    const file = join(folder, name);
+    try {
+      const stats = await lstat(file);
+      if (!stats.isFile() || Date.now() - stats.mtimeMs < ABANDONED_MS) continue;
+      await unlink(file);
+      deleted.push(file);
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code !== "ENOENT") warn(`the temporary file ${file} cannot be deleted (${code}): check its owner and permissions`);
+    }
+  }
+  return deleted;
+}
+
 /** Deletes the predecessors of a verified backup, except for the newest `keep - 1`. Resolves with the deleted files. */
 export async function deleteOlder(newest: string, head: BackupHead, keep: number): Promise<string[]> {
   const [folder, newestName] = [dirname(newest), basename(newest)];
-  const seriesOf = (name: string): string | null => (SUFFIX.test(name) ? name.replace(SUFFIX, "") : null);
   const older = (await readdir(folder, { withFileTypes: true }))
     .filter((entry) => entry.isFile() && seriesOf(entry.name) === seriesOf(newestName) && entry.name < newestName)
     .map(({ name }) => join(folder, name))

@@ -1,9 +1,10 @@
 /** Reads and writes etcd's snapshot files: a bbolt database, followed by its SHA-256 hash. */
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, lstatSync, readSync } from "node:fs";
-import { type FileHandle, link, open, rename, rm } from "node:fs/promises";
+import { type FileHandle, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { setImmediate } from "node:timers/promises";
+import { publishFile } from "@quorate/raft/internal";
 import { SHA256_BYTES } from "../../api/maintenance/etcd-snapshot.js";
 import { BoltReader, EtcdSnapshotError, type Imported, importingFromEtcd } from "../../store/etcd-snapshot/index.js";
 import { CommandFailure } from "../failure.js";
@@ -86,9 +87,12 @@ async function verifyHash(file: FileHandle, path: string, size: number, progress
     throw new EtcdSnapshotError("is corrupt (its SHA-256 hash does not match): copy it again, or take a new snapshot");
 }
 
+function alreadyExists(path: string): CommandFailure {
+  return new CommandFailure(`${path} already exists: an export never overwrites a file; choose another name`);
+}
+
 export function refuseExisting(path: string): void {
-  if (lstatSync(path, { throwIfNoEntry: false }) !== undefined)
-    throw new CommandFailure(`${path} already exists: an export never overwrites a file; choose another name`);
+  if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) throw alreadyExists(path);
   if (!existsSync(dirname(path))) throw new CommandFailure(`the directory ${dirname(path)} does not exist: create it first`);
 }
 
@@ -114,7 +118,7 @@ export async function writeEtcdSnapshot(path: string, chunks: AsyncIterable<Chun
     } finally {
       await file.close();
     }
-    await publish(temporary, path);
+    if (!(await publishFile(temporary, path))) throw alreadyExists(path);
     return bytes;
   } catch (error) {
     if (error instanceof EtcdSnapshotError)
@@ -123,22 +127,5 @@ export async function writeEtcdSnapshot(path: string, chunks: AsyncIterable<Chun
     throw error instanceof Error && "syscall" in error ? Object.assign(error, { path }) : error;
   } finally {
     await rm(temporary, { force: true });
-  }
-}
-
-/** Unlike a rename, a link fails if the name was taken in the meantime. Some file systems have no links. */
-async function publish(temporary: string, path: string): Promise<void> {
-  try {
-    await link(temporary, path);
-  } catch {
-    refuseExisting(path);
-    await rename(temporary, path);
-  }
-  if (process.platform === "win32") return;
-  const folder = await open(dirname(path), "r");
-  try {
-    await folder.sync();
-  } finally {
-    await folder.close();
   }
 }

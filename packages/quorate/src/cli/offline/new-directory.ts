@@ -3,6 +3,7 @@ import { existsSync, rmdirSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { locateFile } from "@quorate/raft/internal";
+import { DiskError } from "@quorate/raft/runtime";
 import { TOKEN_FILE } from "../../embedded/single-member.js";
 
 /**
@@ -15,6 +16,8 @@ export async function intoNewDirectory<T>(directory: string, fill: () => Promise
   try {
     return await fill();
   } catch (error) {
+    // The process that holds the lock may be about to fill the folders.
+    if (error instanceof DiskError && error.reason === "directoryLocked") throw error;
     for (const path of missing) removeIfEmpty(path);
     throw error;
   }

@@ -28,7 +28,7 @@ import { hasLiveNode, hasLiveSocket } from "../../embedded/attach.js";
 import { FIRST_NAME, NO_ADDRESS } from "../../embedded/single-member.js";
 import { CommandFailure, type ExitCode, isExpected, messageOf, usage } from "../failure.js";
 import { printable } from "../output/table.js";
-import { deleteOlder, nextInSeries, readHead } from "./backup-series.js";
+import { deleteAbandoned, deleteOlder, nextInSeries, readHead } from "./backup-series.js";
 import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
 import { blobsOf, download } from "./download.js";
 import { backupFacts, type CreatedCluster, clusterFacts, verifyFacts } from "./facts.js";
@@ -140,6 +140,8 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
     host.warn(`--uncommitted is ignored, because a member is running in ${source}: pass --local instead`);
   const uncommitted = command.uncommitted || command.local === true;
   const file = keep === undefined ? command.file : await nextInSeries(command.file, group);
+  // This comes first, because those files may occupy the space that the backup needs.
+  const abandoned = keep === undefined ? undefined : await deleteAbandoned(file, host.warn);
   const { leftOut, ...backup } = isServer(command)
     ? { ...(await backUpServer(command, file, host)), leftOut: undefined }
     : await withProgress(host, ({ onProgress }) => backUpDirectory(source, file, { uncommitted, group, onProgress }));
@@ -150,8 +152,8 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
     );
   // The new file has been synced, read back and verified by now.
   const deleted = keep === undefined ? undefined : await deleteOlder(file, backup.head, keep);
-  for (const each of deleted ?? []) lines.push(`deleted: ${each}`);
-  report(host, command, lines, { ...backupFacts(file, backup), leftOut, deleted });
+  for (const each of [...(abandoned ?? []), ...(deleted ?? [])]) lines.push(`deleted: ${each}`);
+  report(host, command, lines, { ...backupFacts(file, backup), leftOut, deleted, abandoned });
   return 0;
 }
 

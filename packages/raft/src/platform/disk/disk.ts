@@ -307,7 +307,9 @@ export function createDisk(directory: string): Disk {
 /** Splits a file path into a Disk for its directory and a file name, so that Disk-based functions can work on a single file. */
 export function locateFile(file: string): { readonly disk: Disk; readonly name: string } {
   const path = resolve(file);
-  return { disk: createDisk(dirname(path)), name: basename(path) };
+  const at = (name: string): string => join(dirname(path), name);
+  const link: Disk["link"] = (from, to, callback) => fileCalls.run("link", [at(from), at(to)], ended("link", at(to), callback));
+  return { disk: { ...createDisk(dirname(path)), link }, name: basename(path) };
 }
 
 /** Runs a rename or a removal. */

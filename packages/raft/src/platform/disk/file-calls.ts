@@ -39,6 +39,7 @@ interface Calls {
   readdir(path: string): string[];
   mkdir(path: string, options: { readonly mode: number }): void;
   rename(from: string, to: string): void;
+  link(from: string, to: string): void;
   unlink(path: string): void;
 }
 

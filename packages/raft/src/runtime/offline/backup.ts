@@ -7,10 +7,10 @@ import { type BackupContent, BackupReader, type BackupSummary, BackupWriter } fr
 import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
 import { ifThere, readExactly, sizeOf, withFile } from "../log/read.js";
-import { renameDurably, writeSynced } from "../log/replace-file.js";
 import type { Disk, Ports } from "../ports.js";
 import { perform, type Task } from "../task.js";
 import { createFresh, lockedFresh, type SourceState } from "./fresh-directory.js";
+import { createTemporary, publish } from "./new-file.js";
 import { Refusal, refusalOf } from "./refusal.js";
 import { rewritten, type StateRewrite } from "./rewrite.js";
 import { lookingAt, newestIntact, type ScannedDirectory, scanDirectory } from "./scan-directory.js";
@@ -35,6 +35,8 @@ export interface BackupOptions {
   readonly takenAt: string;
   /** The name of one of a host's groups. */
   readonly group?: string | undefined;
+  /** See `writeBackup`. */
+  readonly nonce?: number;
 }
 
 /** The result of `backUpDirectory`. */
@@ -47,15 +49,15 @@ export interface DirectoryBackup extends BackupSummary {
 export function* backUpDirectory(disk: Disk, target: Disk, path: string, options: BackupOptions): Task<DirectoryBackup> {
   return yield* lookingAt(disk, function* () {
     const { owner, state, leftOut } = yield* stateInDirectory(disk, options);
-    const summary = yield* writeBackup(target, path, function* (put) {
+    const fill: Fill = function* (put) {
       const writer = new BackupWriter();
       const snapshot = state.snapshot?.position ?? { index: 0, term: 0 };
       yield* put(writer.head({ ...owner, takenAt: options.takenAt, snapshot, term: state.term }));
       if (state.snapshot !== null) yield* state.snapshot.body((bytes) => put(writer.snapshot(bytes)));
       for (const entry of state.entries) yield* put(writer.entry(entry));
       yield* put(writer.end(state.last));
-    });
-    return { ...summary, leftOut };
+    };
+    return { ...(yield* writeBackup(target, path, fill, options.nonce)), leftOut };
   });
 }
 
@@ -91,25 +93,31 @@ function checkComplete(found: ScannedDirectory, committed: Index, { uncommitted 
   );
 }
 
-/** @internal Writes the bytes from `fill` to a temporary file, syncs and verifies it, and then renames it to `path`. */
-export function* writeBackup(
-  target: Disk,
-  path: string,
-  fill: (put: (bytes: Uint8Array) => Task<void>) => Task<void>,
-): Task<BackupSummary> {
-  const part = `${path}.part`;
-  if ((yield* ifThere(withFile(target, path, sizeOf))) !== null)
-    throw new Refusal(`${target.location}/${path} already exists: a backup never overwrites a file; choose another name`);
+/** @internal Passes the bytes of a backup to `put`, in order. */
+export type Fill = (put: (bytes: Uint8Array) => Task<void>) => Task<void>;
+
+/**
+ * Writes the bytes from `fill` to a temporary file of its own, syncs and verifies it, and then renames it to `path`. With a random
+ * `nonce`, no other run takes the temporary name, even if somebody deletes the file.
+ * @internal
+ */
+export function* writeBackup(target: Disk, path: string, fill: Fill, nonce = 0): Task<BackupSummary> {
+  const exists = `${target.location}/${path} already exists: a backup never overwrites a file; choose another name`;
+  if ((yield* ifThere(withFile(target, path, sizeOf))) !== null) throw new Refusal(exists);
+  const { name: part, file } = yield* createTemporary(target, path, nonce);
   try {
-    yield* writeSynced(target, part, function* (file) {
+    try {
       let at = 0;
       yield* fill(function* (bytes) {
         yield* perform((done) => file.write(at, bytes, done));
         at += bytes.length;
       });
-    });
+      yield* perform((done) => file.sync(done));
+    } finally {
+      yield* perform((done) => file.close(done));
+    }
     const summary = yield* readBackup(target, part);
-    yield* renameDurably(target, part, path);
+    if (!(yield* publish(target, part, path))) throw new Refusal(exists);
     return summary;
   } catch (error) {
     yield* perform((done) => target.remove(part, () => done(null)));
