@@ -3,7 +3,7 @@
  * entry point can change in any release.
  */
 export { matchAcrossCopies } from "./core/error-identity.js";
-export { describeCommand } from "./machine/versioned/entries.js";
+export { describeCommand, listChanges } from "./machine/versioned/entries.js";
 export { publishFile, sampleData } from "./offline.js";
 // The main entry point also loads `defineMachine`, which a server does not need.
 export { openRaftNode } from "./open.js";

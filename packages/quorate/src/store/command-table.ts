@@ -2,7 +2,8 @@
  * One row for each command of the log: from which feature version it takes effect, who may propose it, and how tools describe it.
  * The compiler requires a row here, and a handler in machine.ts, for every `CommandKind`.
  */
-import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
+import type { RequestOp } from "../protocol/kv/messages.js";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -20,7 +21,7 @@ import { decodeStartRevision } from "./cluster/start-revision.js";
 import { CommandKind } from "./commands.js";
 import { decodeLeaseExpiry, decodeLeaseGrant, decodeLeaseIds } from "./leases/commands.js";
 
-/** Both functions get the whole command, and throw a ProtobufError if it is malformed. */
+/** The functions get the whole command, and throw a ProtobufError if it is malformed. */
 interface CommandRow {
   /** The cluster version from which the command takes effect. */
   readonly version: number;
@@ -28,6 +29,8 @@ interface CommandRow {
   readonly access: (access: Access, command: Uint8Array) => Verdict;
   /** One line for `quorate log inspect`. */
   readonly describe: (command: Uint8Array) => string;
+  /** The writes to keys that the command names, for `log inspect --changes`. */
+  readonly writes?: (command: Uint8Array) => string[] | null;
 }
 
 /** For commands that only members propose. No request of a client leads to them directly. */
@@ -42,11 +45,13 @@ const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
       const { key, value, lease } = decodePutRequest(command, 1);
       return `put ${quoted(key)} = ${quoted(value)}${lease === 0n ? "" : ` with lease ${leaseText(lease)}`}`;
     },
+    writes: (command) => writesOf({ kind: "put", request: decodePutRequest(command, 1) }),
   },
   deleteRange: {
     version: FeatureVersion.base,
     access: (access, command) => access.deleteRange(decodeDeleteRangeRequest(command, 1)),
     describe: (command) => `delete ${rangeText(decodeDeleteRangeRequest(command, 1))}`,
+    writes: (command) => writesOf({ kind: "deleteRange", request: decodeDeleteRangeRequest(command, 1) }),
   },
   txn: {
     version: FeatureVersion.base,
@@ -55,6 +60,7 @@ const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
       const { compare, success, failure } = decodeTxnRequest(command, 1);
       return `txn: ${compare.length} compared, then ${success.length} operations, else ${failure.length}`;
     },
+    writes: (command) => writesOf({ kind: "txn", request: decodeTxnRequest(command, 1) }),
   },
   compact: {
     version: FeatureVersion.base,
@@ -109,6 +115,7 @@ const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
       const inner = commandText(command.subarray(start));
       return identity.user === "" ? inner : `${inner} as ${quoted(encodeUtf8Lossy(identity.user))}`;
     },
+    writes: (command) => commandWrites(command.subarray(decodeOnBehalfOf(command).start)),
   },
   auth: { version: FeatureVersion.auth, access: root, describe: authText },
 };
@@ -135,6 +142,32 @@ export function commandText(command: Uint8Array): string {
   const row = ROWS.get(command[0]);
   if (row === undefined) throw new ProtobufError("the command is of an unknown kind");
   return row.describe(command);
+}
+
+/** Returns null if the command names no keys. Throws a ProtobufError if it is malformed. */
+export function commandWrites(command: Uint8Array): string[] | null {
+  return ROWS.get(command[0])?.writes?.(command) ?? null;
+}
+
+/** The log does not record which branch of a transaction ran, so both are listed. */
+function writesOf(op: RequestOp): string[] {
+  if (op.kind === "put") {
+    const { key, value, ignoreValue } = op.request;
+    return [`put ${wholeKey(key)}${ignoreValue ? "" : ` = ${quoted(value)}`}`];
+  }
+  if (op.kind === "deleteRange") {
+    const { key, rangeEnd } = op.request;
+    return [`delete ${wholeKey(key)}${rangeEnd.length === 0 ? "" : ` to ${wholeKey(rangeEnd)}`}`];
+  }
+  if (op.kind !== "txn") return [];
+  const branch = (word: string, ops: readonly RequestOp[]): string[] => ops.flatMap(writesOf).map((text) => `${word} ${text}`);
+  return [...branch("then", op.request.success), ...branch("else", op.request.failure)];
+}
+
+/** A key in UTF-8 stays text, so that a search finds it. */
+function wholeKey(key: Uint8Array): string {
+  const text = decodeUtf8(key);
+  return text === null ? quoted(key, key.length) : JSON.stringify(text);
 }
 
 /** Never shows a hash. */
@@ -172,9 +205,9 @@ function leaseText(lease: bigint): string {
 const MAX_SHOWN_BYTES = 60;
 
 /** Quotes and truncates the bytes. Unprintable bytes are escaped as \xhh. */
-export function quoted(bytes: Uint8Array): string {
+export function quoted(bytes: Uint8Array, maxBytes = MAX_SHOWN_BYTES): string {
   let text = "";
-  for (const byte of bytes.subarray(0, MAX_SHOWN_BYTES))
+  for (const byte of bytes.subarray(0, maxBytes))
     text += byte >= 0x20 && byte < 0x7f && byte !== 0x22 ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`;
-  return bytes.length > MAX_SHOWN_BYTES ? `"${text}…" (${bytes.length} bytes)` : `"${text}"`;
+  return bytes.length > maxBytes ? `"${text}…" (${bytes.length} bytes)` : `"${text}"`;
 }

@@ -14,7 +14,7 @@ export {
 } from "./cluster/feature-version.js";
 export type { ClusterRecord } from "./cluster/records.js";
 export { startRevisionCommand } from "./cluster/start-revision.js";
-export { commandText, quoted } from "./command-table.js";
+export { commandText, commandWrites, quoted } from "./command-table.js";
 export {
   CLIENT_URL_LIMIT_BYTES,
   CLIENT_URLS_LIMIT,

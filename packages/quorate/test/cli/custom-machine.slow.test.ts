@@ -1,9 +1,10 @@
 /** The offline commands on the backups and directories of programs that have their own state machines. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { defineMachine, openRaftNode, type StateMachine, writeBackupFile } from "@quorate/raft";
+import { defineMachine, inspectDirectory, openRaftNode, type StateMachine, writeBackupFile } from "@quorate/raft";
 import { CLI, freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { inspectJson } from "../../src/cli/offline/log-view.js";
 
 const BUMP = ["--bump-revision", "1000", "--mark-compacted"];
 const ODD_NAME = "réserver\u001b[2J";
@@ -49,6 +50,11 @@ describe.each([
     const { code, out } = await quorate("log", "inspect", directory);
     expect(code).toBe(0);
     expect(out).toContain(`command       ${says}`);
+  });
+
+  it("log inspect recognizes a backup, and says what to do with it", async () => {
+    const { code, errors } = await quorate("log", "inspect", backup);
+    expect([code, errors]).toEqual([2, expect.stringMatching(/is a backup, .*backup --check.*quorate restore/)]);
   });
 
   it("store commands fail, and write nothing", async () => {
@@ -102,4 +108,34 @@ it("log inspect shows what a versioned machine's command changed", async () => {
   const { code, out } = await quorate("log", "inspect", directory);
   expect(code).toBe(0);
   expect(out).toContain("command       write (state.notes.first = 'réserver\\x1B[2J')");
+});
+
+it("log inspect lists every change in full, or warns that the JSON is too large", async () => {
+  const directory = processes.folder();
+  const keys = Array.from({ length: 8 }, (_, index) => `${"k".repeat(100)}${index}`);
+  const stock = defineMachine({
+    version: 1,
+    initial: new Map<string, object>(),
+    commands: {
+      fill(state) {
+        for (const key of keys) state.set(key, [[[[key]]]]);
+      },
+    },
+  });
+  const cluster = [{ name: "a", address: `127.0.0.1:${(await freePorts(1))[0]}` }];
+  const node = await openRaftNode({ id: "a", cluster, directory, stateMachine: stock });
+  await (await node.openSession()).propose(stock.prepare("fill").command);
+  await node.close();
+  const changes = keys.map((key) => `state.${key} = [ [ [ [ '${key}' ] ] ] ]`);
+  const entryIn = (json: string) =>
+    (JSON.parse(json) as { entries: { index: number; says: string }[] }).entries.find(({ says }) => says.includes("and 3 more"));
+  const entry = entryIn((await quorate("log", "inspect", directory, "--json")).out);
+  expect(entry).toMatchObject({ type: "session", changes });
+  const { out } = await quorate("log", "inspect", directory, "--changes");
+  expect(out.replaceAll(/ +/g, " ")).toContain(changes.map((change) => ` ${entry?.index} change ${change}`).join("\n"));
+
+  const [range, warnings] = [{ from: 1, to: 100 }, [] as string[]];
+  const limited = inspectJson(await inspectDirectory(directory, range), range, true, (text) => warnings.push(text), 1000);
+  expect(entryIn(limited)).toMatchObject({ changes: null });
+  expect(warnings).toEqual([expect.stringContaining(`omits the changes from entry ${entry?.index} on`)]);
 });

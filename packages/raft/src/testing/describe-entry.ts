@@ -2,6 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { decodeConfiguration } from "../core/membership/configuration-codec.js";
 import type { Entry } from "../core/types.js";
+import { isPartEntry } from "../machine/classic/versioned-markers.js";
 import { splitCommand } from "../machine/values/messages.js";
 import { describeCommand } from "../machine/versioned/entries.js";
 import { decodeSessionEntry } from "../runtime/group/sessions/request.js";
@@ -27,7 +28,8 @@ function contentOf({ type, data }: Entry): string {
 }
 
 function commandText(data: Uint8Array): string {
-  const call = splitCommand(data);
+  // A part of a whole state has the form of a call, but neither a readable name nor arguments.
+  const call = isPartEntry(data) ? null : splitCommand(data);
   return call === null ? (describeCommand(data) ?? bytesText(data)) : `${call.name} ${bytesText(call.args)}`;
 }
 

@@ -47,7 +47,13 @@ export interface NewClusterArgs extends LeaseOptions {
 
 /** With `json`, the command prints JSON instead of text. */
 export type OfflineCommand = { readonly json?: boolean } & (
-  | { readonly kind: "inspect"; readonly directory: string; readonly range: EntryRange; readonly group?: string }
+  | {
+      readonly kind: "inspect";
+      readonly directory: string;
+      readonly range: EntryRange;
+      readonly group?: string;
+      readonly changes?: true;
+    }
   | { readonly kind: "verify"; readonly directory: string }
   | ({ readonly kind: "backup"; readonly keep?: number; readonly local?: true } & Source)
   | ImportCommand
@@ -126,6 +132,13 @@ export function addOffline(program: Command, take: Take): void {
   addExport(program, take);
 }
 
+interface InspectArgs extends JsonArgs {
+  readonly from?: string;
+  readonly to?: string;
+  readonly group?: string;
+  readonly changes?: true;
+}
+
 function addInspect(log: Command, take: Take): void {
   log
     .command("inspect")
@@ -133,21 +146,24 @@ function addInspect(log: Command, take: Take): void {
     .argument("<directory>", "the data directory")
     .option("--from <index>", "the first entry to list (default: list the last 20 entries)")
     .option("--to <index>", "the last entry to list")
+    .option("--changes", "print every change of each entry on its own line; --json always includes them")
     .option("--group <name>", GROUP_OPTION)
     .option("--json", JSON_OPTION)
     .addHelpText("after", notes(LOG_EXITS))
-    .action(
-      (
-        directory: string,
-        args: { readonly from?: string; readonly to?: string; readonly group?: string; readonly json?: true },
-      ) => {
-        const from = args.from === undefined ? null : parseWhole("--from", args.from, 1);
-        const to = args.to === undefined ? Number.MAX_SAFE_INTEGER : parseWhole("--to", args.to, 1);
-        if (from !== null && from > to) throw usage(`--from is ${from} and --to is ${to}: --from must not be greater than --to`);
-        const range = { from: from ?? (args.to === undefined ? -20 : 1), to };
-        return take({ kind: "inspect", directory, range, json: args.json === true, ...groupOf(args) });
-      },
-    );
+    .action((directory: string, args: InspectArgs) => {
+      const from = args.from === undefined ? null : parseWhole("--from", args.from, 1);
+      const to = args.to === undefined ? Number.MAX_SAFE_INTEGER : parseWhole("--to", args.to, 1);
+      if (from !== null && from > to) throw usage(`--from is ${from} and --to is ${to}: --from must not be greater than --to`);
+      const range = { from: from ?? (args.to === undefined ? -20 : 1), to };
+      return take({
+        kind: "inspect",
+        directory,
+        range,
+        json: args.json === true,
+        ...(args.changes && { changes: true }),
+        ...groupOf(args),
+      });
+    });
 }
 
 interface BackupArgs extends JsonArgs, SourceArgs {

@@ -1,9 +1,9 @@
 /** Formats log entries as human-readable text. */
 
 import { type Configuration, decodeConfiguration } from "@quorate/raft/core";
-import { decodeSessionEntry, describeCommand } from "@quorate/raft/internal";
+import { decodeSessionEntry, describeCommand, listChanges } from "@quorate/raft/internal";
 import { ProtobufError } from "../../protocol/index.js";
-import { commandText, quoted } from "../../store/index.js";
+import { commandText, commandWrites, quoted } from "../../store/index.js";
 import { printable } from "../output/table.js";
 
 export interface EntryContent {
@@ -24,6 +24,14 @@ export function entryText({ type, data }: EntryContent, isCustom: boolean): stri
   return storeCommandText(data) ?? `a command of kind ${data[0] ?? "(empty)"} that this version cannot read`;
 }
 
+/** Every change that an entry lists. Null if it has no readable list, although it may still change the state. */
+export function entryChanges({ type, data }: EntryContent, isCustom: boolean): readonly string[] | null {
+  if (data === null) return null;
+  if (type === "command") return isCustom ? listChanges(data) : unlessMalformed(() => commandWrites(data));
+  const request = type === "session" ? decodeSessionEntry(data) : null;
+  return request?.kind === "command" ? entryChanges({ type: "command", data: request.command }, isCustom) : null;
+}
+
 /** The name of a `defineMachine` command, or the bytes of any other. */
 function customText(command: Uint8Array): string {
   const name = describeCommand(command);
@@ -32,8 +40,12 @@ function customText(command: Uint8Array): string {
 
 /** Returns null if the bytes are not a command of the store. */
 export function storeCommandText(command: Uint8Array): string | null {
+  return unlessMalformed(() => commandText(command));
+}
+
+function unlessMalformed<T>(read: () => T): T | null {
   try {
-    return commandText(command);
+    return read();
   } catch (error) {
     if (error instanceof ProtobufError) return null;
     throw error;

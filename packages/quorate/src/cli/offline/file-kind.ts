@@ -1,5 +1,6 @@
 /** Recognizes what a user has passed as an input file, so that the wrong kind gets a specific error. */
-import { closeSync, openSync, readSync, statSync } from "node:fs";
+import { closeSync, existsSync, openSync, readSync, statSync } from "node:fs";
+import { Refusal } from "@quorate/raft";
 import { isBoltFile } from "../../store/etcd-snapshot/index.js";
 import { CommandFailure } from "../failure.js";
 
@@ -46,4 +47,16 @@ export function refuseUnlessBackup(path: string): void {
   };
   const problem = problems[kind];
   if (problem !== undefined) throw new CommandFailure(`${path} ${problem}`);
+}
+
+/** Throws if a backup was passed in place of a data directory. */
+export function refuseBackupAsDirectory(path: string): void {
+  if (!existsSync(path)) return;
+  const problems: Problems = {
+    backup:
+      "is a backup, not a data directory: verify it with quorate backup --check, or create a directory from it with quorate restore",
+    etcd: "is an etcd snapshot, not a data directory: create a directory from it with quorate import",
+  };
+  const problem = problems[kindOf(path)];
+  if (problem !== undefined) throw new Refusal(`${path} ${problem}`);
 }

@@ -5,7 +5,7 @@ import { hexadecimal, incarnationText, worstOf } from "@quorate/raft/internal";
 import type { ExitCode } from "../failure.js";
 import { printable, printableJson } from "../output/table.js";
 import type { EntryRange } from "./commands.js";
-import { configurationText, entryText } from "./entry-text.js";
+import { configurationText, entryChanges, entryText } from "./entry-text.js";
 
 const WORDS: Readonly<Record<Finding["degree"], string>> = { note: "note", torn: "torn", doubtful: "DOUBTFUL", damage: "DAMAGE" };
 
@@ -48,9 +48,8 @@ export function verifyLines(found: ScannedDirectory): readonly string[] {
   return [...lines, `${location}: ${verdicts[worstOf(findings)]} (${holds})`];
 }
 
-/** `range`: the entries to list. */
-export function inspectLines(found: ScannedDirectory, range: EntryRange, isCustom: boolean): readonly string[] {
-  const { identity, owner, founders, hardState, start, last, segments, snapshots, configurations, entries } = found;
+function directoryLines(found: ScannedDirectory): readonly string[] {
+  const { identity, owner, founders, hardState, start, last, segments, snapshots, configurations } = found;
   const lines = [`data directory   ${found.location}`];
   if (owner === null) lines.push("identity         none: no node has ever started here");
   else {
@@ -80,22 +79,53 @@ export function inspectLines(found: ScannedDirectory, range: EntryRange, isCusto
   for (const group of found.groups) lines.push(`group            ${groupText(group)}`);
   if (found.blocked !== null) lines.push(`start forbidden  ${found.blocked}`);
   for (const finding of found.findings) lines.push(findingLine(finding));
-  lines.push("", `${"index".padStart(10)} ${"term".padStart(6)} ${"bytes".padStart(8)}  type`);
-  const listed = entries.filter(({ index }) => index >= range.from && index <= range.to);
-  for (const entry of listed) {
-    const words = entry.type === null ? "its content cannot be read" : entryText(entry, isCustom);
-    const type = entry.type ?? "LOST";
-    lines.push(
-      `${String(entry.index).padStart(10)} ${String(entry.term).padStart(6)} ${String(entry.bytes).padStart(8)}  ${words === "" ? type : `${type.padEnd(13)} ${words}`}`,
-    );
-  }
-  if (listed.length < entries.length)
-    lines.push(`${listed.length} of ${entries.length} entries; choose others with --from and --to`);
   return lines;
 }
 
+/** `range`: the entries to list. */
+export function* inspectLines(
+  found: ScannedDirectory,
+  range: EntryRange,
+  isCustom: boolean,
+  withChanges: boolean,
+): Iterable<string> {
+  const { entries } = found;
+  const row = (index: number | string, term: number | string, bytes: number | string, type: string, words = ""): string =>
+    `${String(index).padStart(10)} ${String(term).padStart(6)} ${String(bytes).padStart(8)}  ${words === "" ? type : `${type.padEnd(13)} ${words}`}`;
+  yield* [...directoryLines(found), "", row("index", "term", "bytes", "type")];
+  const listed = entries.filter(({ index }) => index >= range.from && index <= range.to);
+  for (const entry of listed) {
+    const { index, term, bytes, type } = entry;
+    yield row(index, term, bytes, type ?? "LOST", type === null ? "its content cannot be read" : entryText(entry, isCustom));
+    // Each line repeats the index, so that the output of grep identifies the entry.
+    if (withChanges)
+      for (const change of entryChanges(entry, isCustom) ?? []) yield row(index, "", "", "change", printable(change));
+  }
+  if (listed.length < entries.length) yield `${listed.length} of ${entries.length} entries; choose others with --from and --to`;
+}
+
+/** The JSON is a single string, which V8 limits to about 512 million characters. */
+const MAX_CHANGES_LENGTH = 128_000_000;
+
 /** The same as one line of JSON. */
-export function inspectJson(found: ScannedDirectory, range: EntryRange, isCustom: boolean): string {
+export function inspectJson(
+  found: ScannedDirectory,
+  range: EntryRange,
+  isCustom: boolean,
+  warn: (message: string) => void,
+  maxChangesLength = MAX_CHANGES_LENGTH,
+): string {
+  let length = 0;
+  const changesOf = (entry: ScannedDirectory["entries"][number]): readonly string[] | null => {
+    if (length > maxChangesLength) return null;
+    const changes = entryChanges(entry, isCustom);
+    for (const change of changes ?? []) length += change.length;
+    if (length <= maxChangesLength) return changes;
+    warn(
+      `the JSON is too large, so it omits the changes from entry ${entry.index} on: use --changes instead of --json, or narrow the range with --from and --to`,
+    );
+    return null;
+  };
   const { owner, identity, founders, hardState, start, last, segments, snapshots, configurations, findings, endIsLost, blocked } =
     found;
   return printableJson({
@@ -123,6 +153,7 @@ export function inspectJson(found: ScannedDirectory, range: EntryRange, isCustom
         type: entry.type,
         bytes: entry.bytes,
         says: entryText(entry, isCustom),
+        changes: changesOf(entry),
       })),
   });
 }

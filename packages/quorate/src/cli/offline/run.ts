@@ -32,7 +32,7 @@ import { deleteAbandoned, deleteOlder, nextInSeries, readHead } from "./backup-s
 import { type NewClusterArgs, type OfflineCommand, STANDARD_OUTPUT } from "./commands.js";
 import { blobsOf, download } from "./download.js";
 import { backupFacts, type CreatedCluster, clusterFacts, verifyFacts } from "./facts.js";
-import { refuseUnlessBackup } from "./file-kind.js";
+import { refuseBackupAsDirectory, refuseUnlessBackup } from "./file-kind.js";
 import { type OfflineHost, report } from "./host.js";
 import { refuseIfLed } from "./leader-check.js";
 import { exitCodeOf, inspectJson, inspectLines, verifyLines } from "./log-view.js";
@@ -86,19 +86,24 @@ async function attachedIfLive<Reading extends Source>(command: Reading): Promise
   return { ...command, endpoints: [source], directory: source };
 }
 
-async function inspect({ directory, range, json, group }: Command<"inspect">, { print }: OfflineHost): Promise<ExitCode> {
+async function inspect(
+  { directory, range, json, group, changes }: Command<"inspect">,
+  { print, warn }: OfflineHost,
+): Promise<ExitCode> {
+  refuseBackupAsDirectory(directory);
   const everything = { from: 1, to: Number.MAX_SAFE_INTEGER };
   const found = someNodes(await inspectDirectory(directory, range.from > 0 ? range : everything, group));
   // By default, the last entries.
   const from = range.from > 0 ? range.from : found.last.index + range.from + 1;
   const listed = { from, to: range.to };
   const isCustom = group !== undefined || (await holdsCustomMachine(directory));
-  if (json === true) print(inspectJson(found, listed, isCustom));
-  else for (const line of inspectLines(found, listed, isCustom)) print(line);
+  if (json === true) print(inspectJson(found, listed, isCustom, warn));
+  else for (const line of inspectLines(found, listed, isCustom, changes === true)) print(line);
   return exitCodeOf(found);
 }
 
 async function verify(command: Command<"verify">, host: OfflineHost): Promise<ExitCode> {
+  refuseBackupAsDirectory(command.directory);
   const found = someNodes(await inspectDirectory(command.directory));
   report(host, command, verifyLines(found), verifyFacts(found));
   return exitCodeOf(found);
@@ -257,6 +262,7 @@ function createdLine(directory: string, { clusterId, incarnation }: CreatedClust
 
 async function recover(command: Command<"recover">, host: OfflineHost): Promise<ExitCode> {
   const { directory, into, dropAfter, json = false } = command;
+  refuseBackupAsDirectory(directory);
   const cluster = clusterOf(command.cluster);
   const request = { ...cluster, dropAfter };
   const plan = await planRecovery(directory, request);

@@ -12,7 +12,7 @@ import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { writeChanges } from "../values/json-writer.js";
 import { splitCommand } from "../values/messages.js";
 import { decode, type Member, roundTrip } from "../values/round-trip.js";
-import { describeChanges } from "./describe-changes.js";
+import { BRIEF, COMPLETE, describeChanges } from "./describe-changes.js";
 
 export interface Link {
   readonly base: number;
@@ -201,6 +201,14 @@ export function describeCommand(data: Uint8Array): string | null {
   return described.ok ? described.value : null;
 }
 
+/** Describes each of an entry's changes in full. Returns null if the entry has no list of changes that the default codec can read. */
+export function listChanges(data: Uint8Array): string[] | null {
+  const effects = decoding(() => decodeEffects(data));
+  if (!effects.ok || effects.value === null) return null;
+  const { changes } = effects.value;
+  return changes.length === 0 ? [] : describeChanges(() => decodeChanges(defaultCodec, changes), COMPLETE);
+}
+
 function describeEffects({ result, changes, steps }: Effects): string {
   const outcome = [undefined, "rejected", "failed", "refused"][result[0] ?? 0];
   const described = steps.map((step) => {
@@ -209,7 +217,7 @@ function describeEffects({ result, changes, steps }: Effects): string {
     if (step.kind === "add") return step.backlog === "timers" ? "sets a timer" : "emits an event";
     return step.backlog === "timers" ? "removes a timer" : "acknowledges an event";
   });
-  const edits = describeChanges(() => decodeChanges(defaultCodec, changes));
-  const changed = changes.length === 0 ? [] : [edits ?? `${changes.length} bytes of changes`];
+  const edits = describeChanges(() => decodeChanges(defaultCodec, changes), BRIEF);
+  const changed = changes.length === 0 ? [] : (edits ?? [`${changes.length} bytes of changes`]);
   return outcome ?? ([...changed, ...new Set(described)].join(", ") || "no changes");
 }
