@@ -14,6 +14,39 @@ groups:
           summary: The member at {{ $labels.instance }} cannot be scraped.
           description: Restart its process. If you have removed the member, remove its target too.
 
+      # This rule works even if the member's target has disappeared. It uses the leader's view, because followers send each other
+      # too little to notice a hung process. A host's groups share its connections.
+      - alert: QuorateRaftMemberUnreachable
+        expr: |
+          max by (job, peer) (
+            quorate_raft_peer_connected{group=""} and ignoring (peer, role) quorate_raft_role{role="leader"} == 1
+          ) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The leader of {{ $labels.job }} cannot reach member {{ $labels.peer }}.
+          description: Start the member, or repair its network. If it is permanently lost, replace it. See docs/guides/membership.md.
+
+      # Usually only the leader reports an alarm, so these two rules ignore which replica does.
+      - alert: QuorateRaftReducedRedundancy
+        expr: max by (job) (quorate_raft_replica_alarms{type="reducedRedundancy"}) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.job }} has fewer available voters than its `voters` option asks for.
+          description: Start more replicas, or lower `voters`.
+
+      - alert: QuorateRaftReplicaConflict
+        expr: max by (job, type) (quorate_raft_replica_alarms{type=~"secondCluster|copiedDirectory"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Replicas of {{ $labels.job }} report the alarm {{ $labels.type }}.
+          description: Their logs name the replicas, which may hold different data, so back up both sides. See docs/guides/discovery.md.
+
       # The other rules are silent without their metrics. This one also fires for a week after you remove a cluster.
       - alert: QuorateRaftMetricsMissing
         expr: |
@@ -109,7 +142,7 @@ groups:
           group by (job, group) (quorate_raft_up)
           and group by (job, group) (last_over_time(quorate_raft_up[1d] offset 26h))
           unless time() - max by (job, group) (max_over_time(quorate_raft_last_backup_timestamp_seconds[26h])) < 26 * 3600
-          unless group by (job) (quorate_raft_up{group!=""})
+          unless group by (job) (quorate_raft_groups or quorate_raft_up{group!=""})
         for: 10m
         labels:
           severity: warning

@@ -1,19 +1,11 @@
 /** Prometheus evaluates the alerting rules for nodes, replicas and hosts. */
-import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { Processes } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
-
-const RULES = fileURLToPath(new URL("../deploy/raft-alerts.yaml", import.meta.url));
-const missing = spawnSync("promtool", ["--version"]).status !== 0;
-if (missing) console.log("promtool is not installed (Debian: prometheus)");
+import { missing, type Series, testRules } from "./promtool.js";
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
-type Series = { series: string; values: string };
 /** For each time, all alerts that have fired until then. */
 type Case = [string, Series[], Record<string, string[]>];
 
@@ -29,15 +21,7 @@ const scrapes = (job: string, values: string): Series => ({ series: `up{job="${j
 const commands = (outcome: string, values: string) => member("a", { commands_total: values }, `,outcome="${outcome}"`);
 
 function evaluate(interval: string, series: Series[], expected: Case[2]) {
-  const checks = Object.entries(expected).map(([time, alerts]) => ({
-    expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[7d]))',
-    eval_time: time,
-    exp_samples: alerts.map((name) => ({ labels: `{alertname="QuorateRaft${name}"}`, value: 1 })),
-  }));
-  const file = join(processes.folder(), "test.yaml");
-  const tests = [{ interval, input_series: series, promql_expr_test: checks }];
-  writeFileSync(file, JSON.stringify({ rule_files: [RULES], evaluation_interval: interval, tests }));
-  return spawnSync("promtool", ["test", "rules", file], { encoding: "utf8" });
+  return testRules(processes.folder(), 'last_over_time(ALERTS{alertstate="firing"}[7d])', interval, series, expected);
 }
 
 const AGE = "machine_oldest_event_age_seconds";
@@ -50,6 +34,9 @@ test.skipIf(missing).each<Case>([
       ...a({ ready: "1x9 0 1x50", has_leader: "1x9 0 1x50", warnings: "0x9 1 0x50", leader_changes_total: "1x9 3 1 3 5x50" }),
       ...commands("unknown", "0x9 2 4 6x50"),
       scrapes("shop", "1x10 0 1x50"),
+      ...member("a", { role: "1x60" }, ',role="leader"'),
+      ...member("a", { peer_connected: "1x9 0 0 0 1x50" }, ',peer="b"'),
+      ...member("a", { replica_alarms: "_x9 1x8 stale" }, ',type="reducedRedundancy"'),
     ],
     { "1h": [] },
   ],
@@ -71,6 +58,7 @@ test.skipIf(missing).each<Case>([
     [...a({ [AGE]: "0x60" }), ...member("b", { ...HEALTHY, [AGE]: "0+60x60" })],
     { "1h": [] },
   ],
+  ["a directory was copied", member("a", { replica_alarms: "1x60" }, ',type="copiedDirectory"'), { "2m": ["ReplicaConflict"] }],
   ["the states differ", a({ diverged: "1x60" }), { "1m": ["Diverged"] }],
 ])("the right alerts fire if %s", (_, series, expected) => {
   const { status, stdout, stderr } = evaluate("1m", series, expected);

@@ -11,7 +11,7 @@ import { checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { unexplained } from "../group/outcomes.js";
-import { metricsOf } from "../group/status/metrics.js";
+import { hostMetricsOf } from "../group/status/metrics.js";
 import { roleOf } from "../group/status/status.js";
 import { stateInBackup } from "../offline/backup.js";
 import type { Disk, Ports } from "../ports.js";
@@ -188,7 +188,11 @@ export function createHostApi<Machine extends StateMachine>(
     },
     membership: membershipApi(host.root, host.removal.submit),
     status: () => ({ host: root.status(), groups: [...host.groups].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1)) }),
-    metrics: () => metricsOf([host.root, ...[...host.groups].map(({ node }) => node)]),
+    metrics: () =>
+      hostMetricsOf(
+        host.root,
+        [...host.groups].map(({ node }) => node),
+      ),
     failed: root.failed,
     events: () => root.events(),
     close,

@@ -61,7 +61,7 @@ export interface NodeStorage {
    */
   takeRecovered(): RecoveredGroup;
   readonly files: SnapshotStore;
-  /** Warnings about what was found at startup. */
+  /** What startup found, and has already dealt with. */
   readonly warnings: readonly string[];
   openLog(handler: GroupLogHandler): GroupLog;
   /** Durably records that the committed configuration at this index lists this node. */

@@ -48,7 +48,6 @@ export interface StorageOptions extends DirectoryOptions, Omit<StoredGroup, "num
 export const STORAGE_WARNINGS = {
   snapshotPutAside: "the file was put aside, and an older state is used",
   segmentLeftBehind: "the damaged part was skipped",
-  logLost: "part of the log is lost: this member cannot vote or lead until the other members have repaired it",
   tornWrite: "the last write to the log was torn and was discarded; it had not been acknowledged",
 } as const;
 
@@ -241,10 +240,9 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
     writes.run(() => writeIdentity(disk, next), done);
   };
 
-  const warningsOf = (group: number, { damaged }: FoundGroup): readonly string[] => {
+  const warningsOf = ({ damaged }: FoundGroup): readonly string[] => {
     const warnings = damaged.map((what) => `${what}; ${STORAGE_WARNINGS.snapshotPutAside}`);
     for (const what of damage) warnings.push(`${what}; ${STORAGE_WARNINGS.segmentLeftBehind}`);
-    if (recovered.get(group)?.recovering !== undefined) warnings.push(STORAGE_WARNINGS.logLost);
     if (torn) warnings.push(STORAGE_WARNINGS.tornWrite);
     return warnings;
   };
@@ -270,7 +268,7 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
           return had;
         },
         files: at.store,
-        warnings: warningsOf(group, at),
+        warnings: warningsOf(at),
         openLog: (handler) => log.forGroup(group, handler),
         skipForgottenBoots: (done) => {
           const skipped = identity.boot + FORGOTTEN_BOOTS;

@@ -1,6 +1,7 @@
 /** A whole node on virtual ports and a given disk, for workloads and for recoveries. */
 
 import { submitProposal } from "../../runtime/group/requests.js";
+import { LOG_LOST } from "../../runtime/group/status/status.js";
 import type { NodeEvent, RaftNodeOptions } from "../../runtime/index.js";
 import { checkNodeOptions, NodeHost } from "../../runtime/index.js";
 import type { Disk, Transport } from "../../runtime/ports.js";
@@ -79,8 +80,8 @@ export function openNode(setup: NodeSetup): VirtualNode {
   if (node.opened === null) throw new Error("it does not open within 20 s");
   if (node.opened.error !== null) throw node.opened.error;
   // A node must never mistake the effects of a crash for corruption.
-  const { segmentLeftBehind, logLost } = STORAGE_WARNINGS;
-  const damage = node.host.status().warnings.filter((warning) => warning.endsWith(segmentLeftBehind) || warning === logLost);
+  const { segmentLeftBehind } = STORAGE_WARNINGS;
+  const damage = node.host.status().warnings.filter((warning) => warning.endsWith(segmentLeftBehind) || warning === LOG_LOST);
   if (damage.length > 0) throw new Error(`a crash alone was reported as damage: ${damage.join("; ")}`);
   return node;
 }

@@ -1,6 +1,7 @@
 /** A node's Prometheus metrics, which docs/guides/monitoring.md lists. They are computed on request, from its status. */
 import type { NodeEvent, NodeStatus, PeerStatus } from "../../api/node.js";
 import { exposition, type Labels, type Metric } from "../../prometheus.js";
+import type { GroupContext } from "../context.js";
 import type { RequestTarget } from "../requests.js";
 import type { Readiness } from "./readiness.js";
 
@@ -60,7 +61,12 @@ const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts; read
   ["log_syncs_total", "Syncs of the write-ahead log.", ({ log }) => log.syncs],
   ["log_written_bytes_total", "Bytes written to the write-ahead log.", ({ log }) => log.bytes],
   ["log_memory_bytes", "The size of the commands held in memory.", ({ logBytesInMemory }) => logBytesInMemory],
-  ["warnings", "Warnings in the node's status.", ({ warnings }) => warnings.length],
+  [
+    "warnings",
+    "Warnings in the node's status that still need attention.",
+    // The status keeps a record of what startup has dealt with. An alert about that could only be cleared by a restart.
+    ({ warnings, group }) => warnings.length - (group.storage?.warnings.length ?? 0),
+  ],
   ["machine_version", "The version of this member's definition.", ({ machine }) => machine?.version ?? []],
   ["machine_state_version", "The version of the replicated state.", ({ machine }) => machine?.stateVersion ?? []],
   ["machine_timers", "Timers that have not fired.", ({ machine }) => machine?.timers ?? []],
@@ -95,7 +101,9 @@ function perPeer(
   return [...values].flatMap(([peer, value]) => (value === null ? [] : [[{ peer }, value]]));
 }
 
-interface MetricsSource extends Pick<RequestTarget, "executor" | "options" | "proposals" | "running"> {
+interface MetricsSource
+  extends Pick<RequestTarget, "executor" | "options" | "proposals" | "running">,
+    Pick<GroupContext, "storage"> {
   readonly isReady: boolean | null;
   readonly readiness: Readiness;
   readonly name: string | null;
@@ -116,4 +124,10 @@ export function metricsOf(groups: readonly MetricsSource[]): string {
   // Start the check for the next scrape. Its reads would wake a host's idle groups, so they have it only if the program asks.
   for (const group of groups) if (group.name === null) void group.readiness;
   return text;
+}
+
+/** Even without any groups, the metric `groups` tells a host from a node. */
+export function hostMetricsOf(root: MetricsSource, groups: readonly MetricsSource[]): string {
+  const count: Metric<number> = ["groups", "The groups that the host knows.", (length) => length];
+  return metricsOf([root, ...groups]) + exposition([count], [[{ member: root.options.id }, groups.length]]);
 }

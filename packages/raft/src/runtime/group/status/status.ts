@@ -22,6 +22,8 @@ export interface StatusSource extends RequestTarget, Pick<GroupContext, "hostPro
   readonly hasStopped: boolean;
 }
 
+export const LOG_LOST = "part of the log is lost: this member cannot vote or lead until the other members have repaired it";
+
 export function statusOf(group: StatusSource): NodeStatus {
   const { options, storage, state, failure, obstacles } = group;
   const raft = group.running?.raft ?? null;
@@ -33,6 +35,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const { executor } = group;
   const leader = group.running?.execution?.leader;
   const machineWarnings = [...(executor !== null && isCaughtUp(group) ? executor.warnings() : []), ...(leader?.warnings() ?? [])];
+  const recovering = raft === null ? null : recoveringIn(raft);
   const { damage } = group.hostProcess.slices;
   const divergences = group.running?.notes.divergence.divergences ?? [];
   return {
@@ -63,9 +66,10 @@ export function statusOf(group: StatusSource): NodeStatus {
     peers: peersOf(group, raft),
     members,
     configuration: configurationStatusOf(raft),
-    recovering: raft === null ? null : recoveringIn(raft),
+    recovering,
     warnings: [
       ...(storage?.warnings ?? []),
+      ...(recovering === null ? [] : [LOG_LOST]),
       ...(wrong === null ? [] : [wrong]),
       ...group.hazards.warnings,
       ...divergences.map(describeDivergence),
