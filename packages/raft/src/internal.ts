@@ -47,6 +47,7 @@ export {
   invalidOption,
   invalidValue,
   shown,
+  shownPath,
 } from "./runtime/api/given-options.js";
 export { parseCluster } from "./runtime/api/member-options.js";
 export { URGENT_CALLER } from "./runtime/api/node-call-options.js";

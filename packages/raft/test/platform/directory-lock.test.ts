@@ -72,6 +72,16 @@ test.for([
   expect(readdirSync(directory)).toEqual(["lock.1"]);
 });
 
+test("a lock that is a regular file is dead, also if connecting fails as on macOS", async () => {
+  writeFileSync(join(directory, "lock.5"), "");
+  const net = await vi.importActual<typeof import("node:net")>("node:net");
+  const error = Object.assign(new Error("not a socket"), { code: "ENOTSOCK" });
+  vi.doMock("node:net", () => ({ ...net, connect: () => new net.Socket().destroy(error) }));
+  const lock = await (await anotherStarter()).lockDirectory(directory);
+  expect(readdirSync(directory)).toEqual(["lock.6"]);
+  if (lock !== null) await release(lock);
+});
+
 /** Loads the module as on macOS, which has no /proc. Records the socket addresses that it uses. */
 async function starterWithoutProc(addresses: string[]): Promise<Module> {
   const [fs, net] = [await import("node:fs"), await import("node:net")];

@@ -3,7 +3,7 @@ import { stat } from "node:fs/promises";
 import type { Command } from "commander";
 import type { ConnectAuthOptions, Secret } from "../../client/index.js";
 import { usage } from "../failure.js";
-import { shown } from "../parsing/values.js";
+import { shown, shownPath } from "../parsing/values.js";
 import type { Environment } from "../sources/environment.js";
 
 /** Prompts without echo. Resolves with "" if the user enters nothing. */
@@ -105,7 +105,7 @@ async function passwordSource(origin: string, path: string): Promise<Secret> {
 /** Accepts a byte order mark and any line ending. All other characters, including spaces, are part of the password. */
 export async function readPasswordFile(origin: string, path: string): Promise<string> {
   const { readTextFile } = await import("../sources/text-file.js");
-  return passwordIn(await readTextFile(origin, path), `${origin} is ${shown(path)}, which`);
+  return passwordIn(await readTextFile(origin, path), `${origin} is ${shownPath(path)}, which`);
 }
 
 /** `subject` begins the error message. */

@@ -8,13 +8,13 @@ import { DEFAULT_AUTH_SETTINGS } from "../../api/auth/settings.js";
 import { passwordResetFile } from "../../server/password-reset.js";
 import { CommandFailure, usage } from "../failure.js";
 import { holdsCustomMachine, notTheStore } from "../offline/machine-kind.js";
-import { shown } from "../parsing/values.js";
+import { shownPath } from "../parsing/values.js";
 import { type PasswordHost, readNewPassword } from "./new-password.js";
 import type { ResetPasswordSettings } from "./settings.js";
 
 export async function resetPassword({ directory, password }: ResetPasswordSettings, host: PasswordHost): Promise<string> {
   if (!existsSync(join(directory, "identity")))
-    throw usage(`${shown(directory)} is not a data directory: specify the directory of one of the cluster's members`);
+    throw usage(`${shownPath(directory)} is not a data directory: specify the directory of one of the cluster's members`);
   if (await holdsCustomMachine(directory)) throw notTheStore(directory, "it has no root password");
   const hashed = await hash(await readNewPassword("root", password, host), DEFAULT_AUTH_SETTINGS.bcryptCost);
   const file = passwordResetFile(directory);

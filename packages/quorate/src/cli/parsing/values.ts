@@ -1,10 +1,10 @@
 /** Parses option values: addresses, member lists and integers. An error gives the option, its value and the expected form. */
-import { type Founder, invalidOption, isEveryAddress, shown } from "@quorate/raft/internal";
+import { type Founder, invalidOption, isEveryAddress, shown, shownPath } from "@quorate/raft/internal";
 import { splitPeerUrl } from "../../api/cluster/peer-url.js";
 import { normalizeAddress, parseAddress } from "../../client/transport/address.js";
 import { checkAddress, integer, isAddress } from "../../server/options/types.js";
 
-export { checkAddress, shown };
+export { checkAddress, shown, shownPath };
 export type Member = Founder;
 
 /** The address at which peers reach a member, given as host:port or as a URL. Returns host:port. */

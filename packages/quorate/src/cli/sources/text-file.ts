@@ -2,7 +2,7 @@
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { invalidOption, textOf } from "@quorate/raft/internal";
-import { shown } from "../parsing/values.js";
+import { shownPath } from "../parsing/values.js";
 
 const MAX_FILE_BYTES = 1024 * 1024;
 
@@ -18,11 +18,11 @@ export async function readTextFile(flag: string, path: string): Promise<string> 
     throw invalidOption(
       flag,
       path,
-      `is ${shown(path)}, which ${REASONS[error.code ?? ""] ?? `cannot be read: ${error.message}`}`,
+      `is ${shownPath(path)}, which ${REASONS[error.code ?? ""] ?? `cannot be read: ${error.message}`}`,
     );
   });
   if (bytes.length > MAX_FILE_BYTES)
-    throw invalidOption(flag, path, `is ${shown(path)}, which is larger than 1 MiB: check the path`);
+    throw invalidOption(flag, path, `is ${shownPath(path)}, which is larger than 1 MiB: check the path`);
   return textOf(bytes).replaceAll(/\r\n?/g, "\n");
 }
 
@@ -31,6 +31,10 @@ export async function readSecretFile(path: string): Promise<string> {
   const text = await readTextFile("--secret-file", path);
   // Decoding replaces invalid bytes, which would discard much of a binary key.
   if (/[\0\uFFFD]/.test(text))
-    throw invalidOption("--secret-file", path, `is ${shown(path)}, which is not a text file: write it with openssl rand -hex 32`);
+    throw invalidOption(
+      "--secret-file",
+      path,
+      `is ${shownPath(path)}, which is not a text file: write it with openssl rand -hex 32`,
+    );
   return text.replaceAll(/^\s*#.*$/gm, "");
 }

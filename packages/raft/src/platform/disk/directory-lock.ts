@@ -95,7 +95,10 @@ async function isHeld(directory: string, sockets: string, own = 0): Promise<bool
 /** The errors of a connection to a socket that was listening: its queue was full, or it has just been closed. */
 const LISTENING: ReadonlySet<string | undefined> = new Set(["EAGAIN", "ECONNRESET", "EPIPE"]);
 
-/** Only a refused connection or a missing file proves that the owner is dead. Rejects if an error proves nothing either way. */
+/** The errors that prove that nobody listens. For a file that is not a socket, Linux reports ECONNREFUSED, and macOS ENOTSOCK. */
+const DEAD: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENOENT", "ENOTSOCK"]);
+
+/** Rejects if an error proves nothing either way. */
 function isAlive(directory: string, sockets: string, name: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const socket = connect(join(sockets, name));
@@ -104,7 +107,7 @@ function isAlive(directory: string, sockets: string, name: string): Promise<bool
       resolve(true);
     });
     socket.once("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "ECONNREFUSED" || error.code === "ENOENT") resolve(false);
+      if (DEAD.has(error.code)) resolve(false);
       else if (LISTENING.has(error.code)) resolve(true);
       else reject(undecidedError(join(directory, name), error));
     });

@@ -5,7 +5,7 @@
 import { constants, type KeyObject, type X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
 import type { RaftError } from "../../runtime/api/errors.js";
-import { invalid, invalidOption, shown } from "../../runtime/api/given-options.js";
+import { invalid, invalidOption, shown, shownPath } from "../../runtime/api/given-options.js";
 import type { TlsPolicy } from "../../runtime/api/node-options.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
 
@@ -71,7 +71,7 @@ const WANTED: Readonly<Record<FileOption, string>> = {
 
 /** `clause` completes the sentence "the file is …, ". */
 export function invalidFile(field: string, files: TlsFiles, option: FileOption, clause: string): RaftError {
-  return invalidOption(`${field}.${option}`, files[option], `is ${shown(files[option])}, ${clause}`);
+  return invalidOption(`${field}.${option}`, files[option], `is ${shownPath(files[option])}, ${clause}`);
 }
 
 /** Parses and validates the files' contents. Throws a RaftError that names the file and the problem. */
@@ -92,7 +92,7 @@ export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsT
   const chain = key === null ? [] : chainOf(certificates, key);
   const [own] = chain;
   if (key !== null && own === undefined)
-    throw wrong("keyFile", `which is not the key of a certificate in ${shown(files.certFile)}`);
+    throw wrong("keyFile", `which is not the key of a certificate in ${shownPath(files.certFile)}`);
   const unfit = isMember && own !== undefined ? whyUnfitForPeers(files, own, chain, authorities) : null;
   if (unfit !== null && files.policy?.allowsUnfitCertificate !== true) throw wrong("certFile", `whose certificate ${unfit}`);
   const { minVersion, maxVersion, ciphers } = files.policy ?? {};
@@ -126,7 +126,7 @@ function whyUnfitForPeers(
 ): string | null {
   const objection = objectionToMember(own);
   if (objection !== null || authorities === null || chainsTo(chain, authorities)) return objection;
-  return `is not signed by a CA in ${shown(files.trustedCaFile)}, so the other members would refuse it: put the issuing CA in that file, and add any intermediate certificates to ${shown(files.certFile)}`;
+  return `is not signed by a CA in ${shownPath(files.trustedCaFile)}, so the other members would refuse it: put the issuing CA in that file, and add any intermediate certificates to ${shownPath(files.certFile)}`;
 }
 
 /** Moves the certificate that matches the key to the front. TLS requires that order, but files often use another. */

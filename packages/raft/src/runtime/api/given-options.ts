@@ -39,15 +39,26 @@ export function asOpeningError(code: "dataDirectory" | "address", error: Error):
 
 /** @internal Describes any value briefly, for use in an error message. */
 export function shown(value: unknown): string {
-  if (typeof value === "string") {
-    const text = value.length > 80 ? `${value.slice(0, 80)}…` : value;
-    return `"${text.replaceAll(/\p{Cc}/gu, (control) => JSON.stringify(control).slice(1, -1))}"`;
-  }
+  if (typeof value === "string") return quoted(value, 80);
   if (typeof value === "function") return value.name === "" ? "a function" : `the function ${value.name}`;
   if (typeof value !== "object" || value === null) return String(value);
   if (Array.isArray(value)) return `a list of ${value.length}`;
   const name = classOf(value);
   return name === null ? "an object" : `an instance of ${name}`;
+}
+
+/**
+ * Like `shown`, but keeps a long path whole, because its end names the file. A text that is neither absolute nor has an extension
+ * is still shortened, because it may be a key that was passed in place of its path.
+ * @internal
+ */
+export function shownPath(path: string | undefined): string {
+  return path !== undefined && /^\/|\.\w{1,8}$/.test(path) ? quoted(path, 4096) : shown(path);
+}
+
+function quoted(value: string, maxLength: number): string {
+  const text = value.length > maxLength ? `${value.slice(0, maxLength)}…` : value;
+  return `"${text.replaceAll(/\p{Cc}/gu, (control) => JSON.stringify(control).slice(1, -1))}"`;
 }
 
 /** Returns the name of an object's class, or null for a plain object or an anonymous class. */
