@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import type { PeerTlsOptions } from "@quorate/raft";
-import { Authority, hasOpenssl } from "@quorate/test-support";
+import { Authority } from "@quorate/test-support";
 import { type Build, thisBuild, withBuild, yesterday } from "./against/checkout.js";
 import { runPuts, STREAMS } from "./against/puts.js";
 import { openCluster } from "./embedded/cluster.js";
@@ -73,7 +73,6 @@ async function compare(part: Part, other: Build, pairs: number, parent: string, 
   const ours: number[] = [];
   const theirs: number[] = [];
   try {
-    if (hasTls && !hasOpenssl) throw new BenchFailure("--tls needs openssl to create a certificate, but it is not installed");
     const tls = hasTls ? new Authority(directory, "ca").issue("node") : null;
     for (const [index, build] of [thisBuild, other].entries())
       opened.push(await PARTS[part].open(build, join(directory, `${index}`), index === 0 ? tls : null));

@@ -35,10 +35,13 @@ test("nothing imports from another workspace's test folder; move shared helpers 
   expect(candidates.flatMap(([path, text]) => foreignTestImports(path, text))).toEqual([]);
 });
 
-test("test-support is private and imports only Node.js, so that every workspace can use it", () => {
+test("test-support is private and imports only Node.js and its certificate library, so that every workspace can use it", () => {
   expect(readJson("packages/test-support/package.json")).toMatchObject({ private: true });
   const specifiers = listFiles(/^packages\/test-support\/src\/.*\.ts$/).flatMap((path) =>
     findImports(readText(path)).map(({ specifier }) => specifier ?? "a computed import"),
   );
-  expect(specifiers.filter((specifier) => !/^(node:|\.\/)/.test(specifier))).toEqual([]);
+  expect(specifiers.filter((specifier) => !/^(node:|\.\/)/.test(specifier))).toEqual([
+    "@peculiar/asn1-schema",
+    "@peculiar/asn1-x509",
+  ]);
 });

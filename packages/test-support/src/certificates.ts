@@ -1,8 +1,10 @@
-/** Throwaway certificate authorities that openssl generates while a test runs, so that no private key is committed. */
-import { execFileSync } from "node:child_process";
+/** Throwaway certificate authorities that are generated while a test runs, so that no private key is committed. */
+import { spawnSync } from "node:child_process";
+import { generateKeyPairSync } from "node:crypto";
 import { copyFileSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type CertificateOptions, certify, type Subject } from "./x509.js";
 
 export interface Certificate {
   readonly certFile: string;
@@ -10,30 +12,19 @@ export interface Certificate {
   readonly trustedCaFile: string;
 }
 
-export interface CertificateOptions {
-  /** Subject alternative names in openssl's syntax, or null for none. Default: localhost and 127.0.0.1. */
-  readonly names?: string | null;
-  /** Issues a certificate that has already expired. */
-  readonly isExpired?: boolean;
-  /** Null omits the extension, which allows every usage. */
-  readonly extendedKeyUsage?: string | null;
+/** For tests that run the openssl command itself. Prints the reason if they must be skipped. */
+export function hasOpenssl(): boolean {
+  const { status, stdout } = spawnSync("openssl", ["version"], { encoding: "utf8" });
+  if (status === 0 && Number(/^OpenSSL (\d+)/.exec(stdout)?.[1]) >= 3) return true;
+  console.log(`OpenSSL 3 or newer is not installed${status === 0 ? `, only ${stdout.trim()}` : ""}`);
+  return false;
 }
 
-const THIS_MACHINE = "IP:127.0.0.1,DNS:localhost";
-const NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
-
-/** Tests that need certificates must be skipped if this is false. */
-export const hasOpenssl = ((): boolean => {
-  try {
-    openssl("version");
-    return true;
-  } catch {
-    return false;
-  }
-})();
-
-function openssl(...words: readonly string[]): void {
-  execFileSync("openssl", words, { stdio: ["ignore", "ignore", "pipe"] });
+/** Generates a key, and saves it as `<name>.key`. */
+function newSubject(folder: string, name: string): Subject {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  writeFileSync(join(folder, `${name}.key`), privateKey.export({ type: "pkcs8", format: "pem" }), { mode: 0o600 });
+  return { name, privateKey };
 }
 
 /** A temporary folder for certificates. Call `remove` when the tests have finished. */
@@ -59,20 +50,17 @@ export class CertificateFolder {
 export class Authority {
   readonly certFile: string;
   readonly #folder: string;
-  readonly #name: string;
+  readonly #subject: Subject;
 
   /** `above` is the CA that signs this one. Without it, this is a root CA. */
   constructor(folder: string, name: string, above?: Authority) {
     this.#folder = folder;
-    this.#name = name;
+    this.#subject = newSubject(folder, name);
     this.certFile = join(folder, `${name}.crt`);
-    const files = ["-keyout", this.#keyFile, "-out", this.certFile];
-    const signer = above === undefined ? [] : ["-CA", above.certFile, "-CAkey", above.#keyFile];
-    openssl("req", "-x509", ...signer, ...NEW_KEY, "-subj", `/CN=${name}`, "-days", "1", ...files);
-  }
-
-  get #keyFile(): string {
-    return join(this.#folder, `${this.#name}.key`);
+    writeFileSync(
+      this.certFile,
+      certify(this.#subject, (above ?? this).#subject, { isCa: true, names: null, extendedKeyUsage: null }),
+    );
   }
 
   /** Creates an intermediate CA. */
@@ -80,21 +68,9 @@ export class Authority {
     return new Authority(this.#folder, name, this);
   }
 
-  issue(
-    name: string,
-    { names = THIS_MACHINE, isExpired = false, extendedKeyUsage = "serverAuth,clientAuth" }: CertificateOptions = {},
-  ): Certificate {
+  issue(name: string, options: CertificateOptions = {}): Certificate {
     const file = (ending: string): string => join(this.#folder, `${name}.${ending}`);
-    const extensions = [
-      "basicConstraints=critical,CA:FALSE",
-      ...(names === null ? [] : [`subjectAltName=${names}`]),
-      ...(extendedKeyUsage === null ? [] : [`extendedKeyUsage=${extendedKeyUsage}`]),
-    ];
-    writeFileSync(file("ext"), `${extensions.join("\n")}\n`);
-    openssl("req", "-new", ...NEW_KEY, "-subj", `/CN=${name}`, "-keyout", file("key"), "-out", file("csr"));
-    const signed = ["-CA", this.certFile, "-CAkey", this.#keyFile, "-CAcreateserial"];
-    const days = isExpired ? "-1" : "1";
-    openssl("x509", "-req", "-in", file("csr"), ...signed, "-extfile", file("ext"), "-days", days, "-out", file("crt"));
+    writeFileSync(file("crt"), certify(newSubject(this.#folder, name), this.#subject, options));
     return { certFile: file("crt"), keyFile: file("key"), trustedCaFile: this.certFile };
   }
 }

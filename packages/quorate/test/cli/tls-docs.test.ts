@@ -20,7 +20,7 @@ const [authority = "", certificates = "", serve = "", clients = ""] = [...sectio
 );
 const wordsOf = (command: string): string[] => command.replaceAll("\\\n", " ").trim().split(/\s+/).slice(1);
 
-test.skipIf(!hasOpenssl)("the guide's certificates are issued for the nodes and the client that it names", () => {
+test.skipIf(!hasOpenssl())("the guide's certificates are issued for the nodes and the client that it names", () => {
   execFileSync("sh", ["-e"], { input: authority + certificates, cwd: folder.path, stdio: ["pipe", "ignore", "ignore"] });
   const file = (name: string): string => join(folder.path, name);
   for (const [index, name] of ["a", "b", "c"].entries()) {

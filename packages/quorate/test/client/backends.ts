@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Certificate, CertificateFolder, etcdArguments, freePorts, hasOpenssl, Processes } from "@quorate/test-support";
+import { type Certificate, CertificateFolder, etcdArguments, freePorts, Processes } from "@quorate/test-support";
 import { connect, type EmbeddedStore, openStore, type Store, type StoreOptions } from "quorate";
 import { Calls } from "../../src/client/calls/calls.js";
 import { rangeOf } from "../../src/client/data/keys.js";
@@ -111,7 +111,7 @@ const ETCDS = (process.env["ETCD_PROGRAMS"] ?? "etcd").split(",").flatMap((progr
 });
 
 /** `npm run suite -- contract` sets this. Quorate's TLS has tests of its own in the quick suite. */
-const WITH_TLS = process.env["CONTRACT_TLS"] === "1" && hasOpenssl;
+const WITH_TLS = process.env["CONTRACT_TLS"] === "1";
 
 /** A worker thread cannot load the sources. The copies in which seeded bugs are tested have no build. */
 const IS_BUILT = existsSync(new URL("../../dist/embedded/quorate-worker.js", import.meta.url));

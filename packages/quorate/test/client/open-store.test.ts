@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { CertificateFolder, freePorts, hasOpenssl, until } from "@quorate/test-support";
+import { CertificateFolder, freePorts, until } from "@quorate/test-support";
 import { connect, openStore, type StoreError, type StoreOptions, text } from "quorate";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { collectWarnings } from "./warnings.js";
@@ -24,7 +24,7 @@ test("three processes form a cluster from the same program, given a name and the
   await Promise.all([a.close(), b.close(), c.close()]);
 });
 
-test.skipIf(!hasOpenssl)("members and remote clients use TLS if they are given certificates", async () => {
+test("members and remote clients use TLS if they are given certificates", async () => {
   const certificates = new CertificateFolder();
   const tls = certificates.authority("ours").issue("all");
   const ports = await freePorts(2);

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { type AddressInfo, createConnection, createServer } from "node:net";
-import { type Authority, type Certificate, CertificateFolder, freePorts, hasOpenssl, replaceFile } from "@quorate/test-support";
+import { type Authority, type Certificate, CertificateFolder, freePorts, replaceFile } from "@quorate/test-support";
 import { type ConnectTlsOptions, connect } from "quorate";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { clientCredentials, Endpoint, normalizeAddress } from "../../src/client/index.js";
@@ -17,7 +17,6 @@ let server: Certificate;
 let client: Certificate;
 
 beforeAll(() => {
-  if (!hasOpenssl) return console.log("openssl is not installed");
   ours = folder.authority("ours");
   server = ours.issue("server");
   client = ours.issue("client");
@@ -56,7 +55,7 @@ async function failure(address: string, tls?: ConnectTlsOptions): Promise<string
   }
 }
 
-describe.skipIf(!hasOpenssl)("connect", () => {
+describe("connect", () => {
   test("reads, writes and watches over TLS, by host name and by IP address", async () => {
     const address = await start(server, true);
     await using store = connect({ endpoints: [address, `https://${address.replace("127.0.0.1", "localhost")}`], tls: client });

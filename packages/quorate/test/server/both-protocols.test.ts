@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type OutgoingHttpHeaders } from "node:http2";
 import { connect as connectTls, type TLSSocket } from "node:tls";
-import { type Certificate, CertificateFolder, hasOpenssl, until } from "@quorate/test-support";
+import { type Certificate, CertificateFolder, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { GrpcServer, type ServerOptions } from "../../src/server/index.js";
 import { guardOf } from "../../src/server/tls/guard.js";
@@ -55,7 +55,7 @@ async function openSession(port: number, hasCertificate = true) {
   return { session, send };
 }
 
-describe.skipIf(!hasOpenssl)("a client that offers both protocols", () => {
+describe("a client that offers both protocols", () => {
   beforeAll(() => {
     const authority = folder.authority("ca");
     [server, client] = [authority.issue("server"), authority.issue("ann")];

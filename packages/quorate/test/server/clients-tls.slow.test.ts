@@ -6,7 +6,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { type Certificate, CertificateFolder, hasOpenssl, Processes } from "@quorate/test-support";
+import { type Certificate, CertificateFolder, Processes } from "@quorate/test-support";
 import { Etcd3 } from "etcd3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Servers } from "../e2e/servers.js";
@@ -17,9 +17,8 @@ if (installed) programs.push("etcdctl");
 else console.log("skipped: etcdctl is not installed (Debian: etcd-client)");
 const goClient = process.env["GO_CLIENT"];
 if (goClient === undefined) console.log("Go's client is not built (npm run suite -- etcdctl builds it, with Go)");
-if (!hasOpenssl) console.log("openssl is not installed");
 
-describe.skipIf(!hasOpenssl)("over TLS", () => {
+describe("over TLS", () => {
   const folder = new CertificateFolder();
   let client: Certificate;
   let stranger: Certificate;

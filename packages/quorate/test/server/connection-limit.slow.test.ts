@@ -4,7 +4,7 @@ import { get as httpGet } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import { get as httpsGet } from "node:https";
 import { connect } from "node:net";
-import { CertificateFolder, hasOpenssl, until } from "@quorate/test-support";
+import { CertificateFolder, until } from "@quorate/test-support";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { planMemory } from "../../src/server/memory/plan.js";
 import { chooseConnectionLimit, descriptorLimit, RESERVED_CONNECTIONS } from "../../src/transport/port/connection-limit.js";
@@ -50,7 +50,7 @@ async function start(scheme: "http" | "https", maxConnections?: number) {
 }
 
 for (const scheme of ["http", "https"] as const) {
-  test.skipIf(scheme === "https" && !hasOpenssl)(`at the limit, gRPC is rejected and probes work: ${scheme}`, async () => {
+  test(`at the limit, gRPC is rejected and probes work: ${scheme}`, async () => {
     const { port, warnings, grpc, page } = await start(scheme, 2);
     const [first, second] = [await grpc(), await grpc()];
     expect([first, second]).not.toContain(null);

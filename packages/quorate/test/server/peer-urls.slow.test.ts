@@ -1,6 +1,6 @@
 /** Peer addresses as http:// and https:// URLs: in options, in `quorate member` and in etcdctl. */
 import { spawnSync } from "node:child_process";
-import { CertificateFolder, CLI, freePorts, hasOpenssl, Processes, until } from "@quorate/test-support";
+import { CertificateFolder, CLI, freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { openServer, type QuorateServer, type ServerOptions } from "../../src/server/index.js";
 
@@ -49,7 +49,7 @@ async function start(scheme: "http" | "https") {
   return { own, others, shared, quorate, etcdctl: (...args: string[]) => run("etcdctl", ["member", ...args]) };
 }
 
-test.skipIf(!hasOpenssl)("with peer TLS, a member joins by its https:// URL and is listed with it", async () => {
+test("with peer TLS, a member joins by its https:// URL and is listed with it", async () => {
   const { own, others, shared, quorate } = await start("https");
   const url = `https://${others[0]}`;
   await open({ name: "b", ...shared, join: true, peerAddress: url, listenPeer: url });
@@ -61,7 +61,7 @@ test.skipIf(!hasOpenssl)("with peer TLS, a member joins by its https:// URL and 
   expect(await quorate("add", `http://${others[1]}`)).toContain(`requires TLS between peers: write https://${others[1]}`);
 });
 
-test.skipIf(!hasOpenssl || !hasEtcdctl)("with peer TLS, etcdctl adds, updates and lists https:// URLs", async () => {
+test.skipIf(!hasEtcdctl)("with peer TLS, etcdctl adds, updates and lists https:// URLs", async () => {
   const { own, others, etcdctl } = await start("https");
   const id = (await etcdctl("list")).split(",")[0] ?? "";
   expect(await etcdctl("update", id, `--peer-urls=https://${own}`)).toContain("updated");

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { get } from "node:https";
-import { CertificateFolder, hasOpenssl, until } from "@quorate/test-support";
+import { CertificateFolder, until } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { createServices, type Interceptor, withCheck } from "../../src/api/index.js";
 import { onBehalfOf } from "../../src/api/pipeline/inner-call.js";
@@ -186,7 +186,7 @@ test("a starting member rejects requests, except for monitoring", async () => {
   expect(await page("/readyz")).toMatchObject({ status: 503 });
 });
 
-test.skipIf(!hasOpenssl)("the caller has the name in its verified certificate", async ({ onTestFinished }) => {
+test("the caller has the name in its verified certificate", async ({ onTestFinished }) => {
   const folder = new CertificateFolder();
   onTestFinished(() => folder.remove());
   const ca = folder.authority("ca");

@@ -6,7 +6,7 @@ import { connect } from "node:http2";
 import { request as httpsRequest } from "node:https";
 import { connect as connectPlain } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
-import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile, until } from "@quorate/test-support";
+import { type Authority, type Certificate, CertificateFolder, replaceFile, until } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { clientCredentials } from "../../src/client/index.js";
 import { httpRequest as httpRequestOfCli } from "../../src/embedded/http-request.js";
@@ -25,7 +25,6 @@ let client: Certificate;
 let forAll: Pick<Certificate, "certFile" | "keyFile">;
 
 beforeAll(() => {
-  if (!hasOpenssl) return console.log("openssl is not installed");
   ours = folder.authority("ours");
   server = ours.issue("server", { extendedKeyUsage: "serverAuth" });
   client = ours.issue("client", { extendedKeyUsage: "clientAuth" });
@@ -108,7 +107,7 @@ function range(url: string, shown?: Certificate): Promise<Ended> {
   });
 }
 
-describe.skipIf(!hasOpenssl)("a port with TLS", () => {
+describe("a port with TLS", () => {
   test("serves gRPC and HTTP, and advertises an https URL", async () => {
     const port = await start({ clientTls: forAll });
     expect(await range(`https://localhost:${port}`)).toEqual({ status: "0", message: "" });
@@ -168,7 +167,7 @@ describe.skipIf(!hasOpenssl)("a port with TLS", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("a port that requires client certificates", () => {
+describe("a port that requires client certificates", () => {
   test("serves only clients with a certificate from its CA", async () => {
     const port = await start({ clientTls: { ...server, trustedCaFile: ours.certFile } });
     const url = `https://127.0.0.1:${port}`;
@@ -251,7 +250,7 @@ describe.skipIf(!hasOpenssl)("a port that requires client certificates", () => {
   });
 });
 
-test.skipIf(!hasOpenssl)("a rejected client is disconnected, so it cannot hold a connection slot", async () => {
+test("a rejected client is disconnected, so it cannot hold a connection slot", async () => {
   const guard = guardOf(forAll, new Map(), (message) => warnings.push(message), { refusedForMs: 100 });
   const port = new ClientPort({ grpc: new GrpcServer({ routes: new Map() }), http: (_, response) => response.end(), guard });
   const number = await port.listen("127.0.0.1", 0);
@@ -263,7 +262,7 @@ test.skipIf(!hasOpenssl)("a rejected client is disconnected, so it cannot hold a
   await port.stop(0);
 });
 
-test.skipIf(!hasOpenssl)("a connection that does not finish the handshake times out, however much it sends", async () => {
+test("a connection that does not finish the handshake times out, however much it sends", async () => {
   const guard = guardOf(forAll, new Map(), (message) => warnings.push(message));
   const grpc = new GrpcServer({ routes: new Map() });
   const port = new ClientPort({ grpc, http: (_, response) => response.end(), guard, firstBytesTimeoutMs: 300 });
@@ -283,7 +282,7 @@ test.skipIf(!hasOpenssl)("a connection that does not finish the handshake times 
   await port.stop(0);
 });
 
-describe.skipIf(!hasOpenssl)("a port without TLS", () => {
+describe("a port without TLS", () => {
   test("logs a warning when a client tries TLS", async () => {
     const port = await start({});
     await expect(range(`https://127.0.0.1:${port}`)).rejects.toMatchObject({
@@ -295,7 +294,7 @@ describe.skipIf(!hasOpenssl)("a port without TLS", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("unusable TLS files", () => {
+describe("unusable TLS files", () => {
   test("are reported under the server's option names", async () => {
     await expect(start({ clientTls: { ...server, keyFile: client.keyFile } })).rejects.toMatchObject({
       code: "invalidArgument",

@@ -5,7 +5,7 @@ import { type AddressInfo, connect as connectPlain, createServer as createPlainS
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { connect, createServer } from "node:tls";
-import { CertificateFolder, freePorts, hasOpenssl } from "@quorate/test-support";
+import { CertificateFolder, freePorts } from "@quorate/test-support";
 import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { openRaftHost, openRaftNode, type RaftNodeOptions, type StateMachine } from "../../src/index.js";
 import { Endpoint, helloOf, introduce } from "./tcp-world.js";
@@ -95,7 +95,7 @@ describe("peers", () => {
     }
   });
 
-  test.skipIf(!hasOpenssl)("send nothing to a server that presents a certificate, even with verification disabled", async () => {
+  test("send nothing to a server that presents a certificate, even with verification disabled", async () => {
     vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0");
     const { certFile, keyFile } = folder.authority("ca").issue("b");
     const received: unknown[] = [];

@@ -1,5 +1,5 @@
 import { rmSync, truncateSync, writeFileSync } from "node:fs";
-import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "@quorate/test-support";
+import { type Authority, type Certificate, CertificateFolder, replaceFile } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { TlsCredentials } from "../../src/platform/tls/index.js";
 
@@ -8,7 +8,7 @@ const folder = new CertificateFolder();
 let ours: Authority;
 
 beforeAll(() => {
-  if (hasOpenssl) ours = folder.authority("ours");
+  ours = folder.authority("ours");
 });
 afterEach(() => vi.useRealTimers());
 afterAll(() => folder.remove());
@@ -22,7 +22,7 @@ function replace(old: Certificate, next: Certificate): void {
   replaceFile(old.certFile, next.certFile);
 }
 
-describe.skipIf(!hasOpenssl)("replaced TLS files", () => {
+describe("replaced TLS files", () => {
   test("that stay invalid are reported once, and the previous files stay in use", async () => {
     const files = ours.issue("a");
     const credentials = new TlsCredentials(files, { patienceMs: 0 });
@@ -83,7 +83,7 @@ describe.skipIf(!hasOpenssl)("replaced TLS files", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("a certificate", () => {
+describe("a certificate", () => {
   test("that has expired is reported until it is replaced", async () => {
     const files = ours.issue("old", { isExpired: true });
     const credentials = new TlsCredentials(files);

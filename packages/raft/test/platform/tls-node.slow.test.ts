@@ -1,7 +1,7 @@
 /** The `tls` option of a node: a cluster works with it, and unusable files are reported before anything is changed. */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Authority, type Certificate, CertificateFolder, freePorts, hasOpenssl, replaceFile } from "@quorate/test-support";
+import { type Authority, type Certificate, CertificateFolder, freePorts, replaceFile } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { openRaftNode, type RaftNode, type RaftNodeOptions, type StateMachine } from "../../src/index.js";
 
@@ -23,7 +23,7 @@ const open = new Set<RaftNode<Words>>();
 let ours: Authority;
 
 beforeAll(() => {
-  if (hasOpenssl) ours = folder.authority("ours");
+  ours = folder.authority("ours");
 });
 afterEach(async () => {
   await Promise.all([...open].map((node) => node.close()));
@@ -53,7 +53,7 @@ async function openNode(
   return node;
 }
 
-describe.skipIf(!hasOpenssl)("a cluster with TLS", () => {
+describe("a cluster with TLS", () => {
   test("elects a leader, replicates, and survives the loss of its leader", async () => {
     const setup = await clusterOf("data");
     const nodes = await Promise.all(setup.cluster.map(({ name }) => openNode(name, setup, ours.issue(name))));
@@ -100,7 +100,7 @@ describe.skipIf(!hasOpenssl)("a cluster with TLS", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("unusable TLS files", () => {
+describe("unusable TLS files", () => {
   const refusal = async (tls: unknown): Promise<string> => {
     const [port] = await freePorts(1);
     const directory = join(folder.path, "never");

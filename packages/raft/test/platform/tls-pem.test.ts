@@ -1,8 +1,8 @@
 /** PEM files as editors, scripts and other programs write them are read, or refused with a remedy. */
-import { execFileSync } from "node:child_process";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Certificate, CertificateFolder, hasOpenssl } from "@quorate/test-support";
+import { type Certificate, CertificateFolder } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { TlsCredentials } from "../../src/platform/tls/index.js";
 
@@ -11,7 +11,6 @@ let good: Certificate;
 let between: string;
 
 beforeAll(() => {
-  if (!hasOpenssl) return;
   const authority = folder.authority("root").below("between");
   between = authority.certFile;
   good = authority.issue("node");
@@ -24,9 +23,7 @@ function written(content: string | Uint8Array): string {
   return path;
 }
 
-function openssl(...words: readonly string[]): Uint8Array {
-  return execFileSync("openssl", words, { stdio: ["ignore", "pipe", "ignore"] });
-}
+const key = () => createPrivateKey(readFileSync(good.keyFile));
 
 const SPELLINGS: readonly (readonly [string, (text: string) => string | Uint8Array])[] = [
   ["Windows line endings", (text) => text.replaceAll("\n", "\r\n")],
@@ -41,7 +38,7 @@ const SPELLINGS: readonly (readonly [string, (text: string) => string | Uint8Arr
   ["newlines escaped for an environment variable", (text) => text.replaceAll("\n", "\\n")],
 ];
 
-describe.skipIf(!hasOpenssl)("a PEM file", () => {
+describe("a PEM file", () => {
   test.each(SPELLINGS)("with %s is read correctly", (_, spell) => {
     const chain = folder.join("chain.pem", good.certFile, between);
     const wanted = new TlsCredentials({ ...good, certFile: chain, trustedCaFile: chain }).options;
@@ -57,30 +54,30 @@ describe.skipIf(!hasOpenssl)("a PEM file", () => {
     expect(new TlsCredentials({ ...good, certFile: all, keyFile: all }).options).toEqual(wanted);
   });
 
-  const SECRET = ["-passout", "pass:secret"];
+  const ENCRYPTED = { format: "pem", cipher: "aes-256-cbc", passphrase: "secret" } as const;
   test.each([
     [
       "keyFile",
       "with a passphrase",
-      (): Uint8Array => openssl("pkey", "-in", good.keyFile, "-aes256", ...SECRET),
+      (): string | Uint8Array => key().export({ type: "pkcs8", ...ENCRYPTED }),
       /needs a passphrase: .*openssl pkey/,
     ],
     [
       "keyFile",
       "with a passphrase, as it was written once",
-      (): Uint8Array => openssl("ec", "-in", good.keyFile, "-aes256", ...SECRET),
+      (): string | Uint8Array => key().export({ type: "sec1", ...ENCRYPTED }),
       /needs a passphrase/,
     ],
     [
       "keyFile",
       "in DER",
-      (): Uint8Array => openssl("pkey", "-in", good.keyFile, "-outform", "der"),
+      (): Uint8Array => key().export({ type: "pkcs8", format: "der" }),
       /contains binary data: .*openssl pkey -inform der/,
     ],
     [
       "certFile",
       "in DER",
-      (): Uint8Array => openssl("x509", "-in", good.certFile, "-outform", "der"),
+      (): Uint8Array => new X509Certificate(readFileSync(good.certFile)).raw,
       /contains binary data: .*openssl x509 -inform der/,
     ],
     [
@@ -101,4 +98,11 @@ describe.skipIf(!hasOpenssl)("a PEM file", () => {
     expect(() => new TlsCredentials(files)).toThrow(words);
     expect(() => new TlsCredentials(files)).toThrow(new RegExp(`^tls\\.${option} is ".*variant\\.pem", which `));
   });
+});
+
+test("an error shows a long path in full, but not a key that was passed in its place", () => {
+  const keyFile = join(folder.path, "d".repeat(100), "missing.key");
+  expect(() => new TlsCredentials({ ...good, keyFile })).toThrow(`tls.keyFile is "${keyFile}"`);
+  const encoded = readFileSync(good.keyFile, "base64");
+  expect(() => new TlsCredentials({ ...good, keyFile: encoded })).toThrow(`tls.keyFile is "${encoded.slice(0, 80)}…"`);
 });

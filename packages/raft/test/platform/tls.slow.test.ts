@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
-import { type Authority, type Certificate, CertificateFolder, hasOpenssl, replaceFile } from "@quorate/test-support";
+import { type Authority, type Certificate, CertificateFolder, replaceFile } from "@quorate/test-support";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { encodeOpening } from "../../src/runtime/wire/handshake.js";
 import { deadline, Endpoint, helloOf, introduce } from "./tcp-world.js";
@@ -16,7 +16,6 @@ let b: Certificate;
 let both: string;
 
 beforeAll(() => {
-  if (!hasOpenssl) return;
   ours = folder.authority("ours");
   theirs = folder.authority("theirs");
   a = ours.issue("a");
@@ -45,7 +44,7 @@ async function talk(from: Endpoint, to: Endpoint): Promise<void> {
   await to.until("a message", () => to.received_.length > before);
 }
 
-describe.skipIf(!hasOpenssl)("members with certificates", () => {
+describe("members with certificates", () => {
   test("from one CA connect, and large messages arrive intact", async () => {
     const [one, two] = [await endpoint("a", { tls: a }), await endpoint("b", { tls: b })];
     introduce(one, two);
@@ -152,7 +151,7 @@ describe.skipIf(!hasOpenssl)("members with certificates", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("one node with TLS and one without", () => {
+describe("one node with TLS and one without", () => {
   test("the node without TLS gets a remedy, and the other logs a warning", async () => {
     const [secure, plain] = [await endpoint("a", { tls: a }), await endpoint("b")];
     plain.transport.setPeers([{ name: "a", address: secure.address }]);
@@ -184,7 +183,7 @@ describe.skipIf(!hasOpenssl)("one node with TLS and one without", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("files that are replaced while in use", () => {
+describe("files that are replaced while in use", () => {
   test("take effect for new connections after each replacement", async () => {
     const old = { ...ours.issue("renewed"), trustedCaFile: both };
     const next = theirs.issue("next");

@@ -82,7 +82,7 @@ describe("listeners", () => {
     expect(await health({ port, method: "HEAD", path: "/v3/kv/put" })).toBe("405 ");
   });
 
-  it.skipIf(!hasOpenssl)("serves concurrent TLS clients on a Unix socket, each according to its own certificate", async () => {
+  it("serves concurrent TLS clients on a Unix socket, each according to its own certificate", async () => {
     const certificates = new CertificateFolder();
     onTestFinished(() => certificates.remove());
     const { certFile, keyFile, trustedCaFile } = certificates.authority("ca").issue("member");
@@ -145,7 +145,7 @@ describe("listeners", () => {
   });
 });
 
-describe.skipIf(!hasOpenssl)("TLS restrictions", () => {
+describe("TLS restrictions", () => {
   const certificates = new CertificateFolder();
   afterAll(() => certificates.remove());
   let issued: Readonly<Record<"node" | "other" | "below", Certificate> & { intermediate: string }> | undefined;
@@ -189,20 +189,23 @@ describe.skipIf(!hasOpenssl)("TLS restrictions", () => {
     return list;
   }
 
-  it("rejects revoked certificates and issuers as the list changes, and everybody while it is damaged", async () => {
-    const { node, other, below, intermediate } = issue();
-    const list = revoke("PEM");
-    await openWithTls({ "client-crl-file": list });
-    const results = (): Promise<string[]> => Promise.all([node, other, below].map((client) => healthAs(client)));
-    const [accepted, refused] = [/^200/, /^ECONNRESET$/].map((text): unknown => expect.stringMatching(text));
-    expect(await results()).toEqual([accepted, accepted, accepted]);
-    revoke("DER", other.certFile, intermediate);
-    expect(await results()).toEqual([accepted, refused, refused]);
-    expect(warnings).toContainEqual(expect.stringMatching(/is refused: .*is revoked/));
-    writeFileSync(list, readFileSync(list).subarray(0, 100));
-    expect(await results()).toEqual([refused, refused, refused]);
-    expect(warnings).toContainEqual(expect.stringMatching(/is refused: .*cannot be checked/));
-  });
+  it.skipIf(!hasOpenssl())(
+    "rejects revoked certificates and issuers as the list changes, and everybody while it is damaged",
+    async () => {
+      const { node, other, below, intermediate } = issue();
+      const list = revoke("PEM");
+      await openWithTls({ "client-crl-file": list });
+      const results = (): Promise<string[]> => Promise.all([node, other, below].map((client) => healthAs(client)));
+      const [accepted, refused] = [/^200/, /^ECONNRESET$/].map((text): unknown => expect.stringMatching(text));
+      expect(await results()).toEqual([accepted, accepted, accepted]);
+      revoke("DER", other.certFile, intermediate);
+      expect(await results()).toEqual([accepted, refused, refused]);
+      expect(warnings).toContainEqual(expect.stringMatching(/is refused: .*is revoked/));
+      writeFileSync(list, readFileSync(list).subarray(0, 100));
+      expect(await results()).toEqual([refused, refused, refused]);
+      expect(warnings).toContainEqual(expect.stringMatching(/is refused: .*cannot be checked/));
+    },
+  );
 
   it("accepts only the allowed hosts and cipher suites", async () => {
     const { node, other } = issue();

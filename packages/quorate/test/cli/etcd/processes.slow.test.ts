@@ -1,7 +1,7 @@
 /** `quorate etcd` as scripts and unit files use it: real processes, directories and ports. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CertificateFolder, type Child, CLI, freePorts, hasOpenssl, Processes, present, until } from "@quorate/test-support";
+import { CertificateFolder, type Child, CLI, freePorts, Processes, present, until } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { Cluster } from "../../../src/protocol/gen/cluster_pb.js";
 import { call, flags, get, put, ready, startEtcd, stop, type Target } from "./members.js";
@@ -43,52 +43,48 @@ async function untilListed(target: Target, names: readonly string[]): Promise<vo
 }
 
 describe("quorate etcd", () => {
-  it.skipIf(!hasOpenssl)(
-    "grows a cluster as kubeadm does, with TLS and long names, and restarts it without the initial flags",
-    async () => {
-      const certificates = new CertificateFolder();
-      onTestFinished(() => certificates.remove());
-      const tls = certificates.authority("ca").issue("node");
-      const security = flags({
-        "cert-file": tls.certFile,
-        "key-file": tls.keyFile,
-        "trusted-ca-file": tls.trustedCaFile,
-        "client-cert-auth": true,
-        "peer-cert-file": tls.certFile,
-        "peer-key-file": tls.keyFile,
-        "peer-trusted-ca-file": tls.trustedCaFile,
-        "peer-client-cert-auth": true,
-        "experimental-initial-corrupt-check": true,
-        "experimental-watch-progress-notify-interval": "5s",
-        "snapshot-count": 10_000,
-      });
-      const names = ["1", "2", "3"].map((end) => `${"control-plane.é#".repeat(6)}${end}`);
-      const members = names.map((name, number) => member(number, name, "https"));
-      const first = present(members[0], "member");
-      const target = { port: first.port, tls };
-      const children: Child[] = [];
-      for (const [number, each] of members.entries()) {
-        if (number > 0) await call(target, Cluster.method.memberAdd, { peerURLs: [each.peerUrl] });
-        const cluster = members.slice(0, number + 1).map(({ entry }) => entry);
-        const more = { "listen-metrics-urls": `http://127.0.0.1:${each.metricsPort}` };
-        const state = number === 0 ? { "initial-cluster-token": "first" } : { "initial-cluster-state": "existing" };
-        children.push(await ready(startEtcd(processes, [...each.initial(cluster.join(), { ...more, ...state }), ...security])));
-        await untilListed(target, names.slice(0, number + 1));
-      }
-      await put(target, "k", "v");
-      const status = async (path: string): Promise<number> =>
-        (await fetch(`http://127.0.0.1:${first.metricsPort}${path}`)).status;
-      expect(await Promise.all(["/livez", "/readyz", "/health", "/metrics"].map(status))).toEqual([200, 200, 200, 200]);
-      expect(await Promise.all(["/version", "/v3/kv/range"].map(status))).toEqual([404, 404]);
-      await expect(get({ port: first.metricsPort }, "k")).rejects.toThrow();
+  it("grows a cluster as kubeadm does, with TLS and long names, and restarts it without the initial flags", async () => {
+    const certificates = new CertificateFolder();
+    onTestFinished(() => certificates.remove());
+    const tls = certificates.authority("ca").issue("node");
+    const security = flags({
+      "cert-file": tls.certFile,
+      "key-file": tls.keyFile,
+      "trusted-ca-file": tls.trustedCaFile,
+      "client-cert-auth": true,
+      "peer-cert-file": tls.certFile,
+      "peer-key-file": tls.keyFile,
+      "peer-trusted-ca-file": tls.trustedCaFile,
+      "peer-client-cert-auth": true,
+      "experimental-initial-corrupt-check": true,
+      "experimental-watch-progress-notify-interval": "5s",
+      "snapshot-count": 10_000,
+    });
+    const names = ["1", "2", "3"].map((end) => `${"control-plane.é#".repeat(6)}${end}`);
+    const members = names.map((name, number) => member(number, name, "https"));
+    const first = present(members[0], "member");
+    const target = { port: first.port, tls };
+    const children: Child[] = [];
+    for (const [number, each] of members.entries()) {
+      if (number > 0) await call(target, Cluster.method.memberAdd, { peerURLs: [each.peerUrl] });
+      const cluster = members.slice(0, number + 1).map(({ entry }) => entry);
+      const more = { "listen-metrics-urls": `http://127.0.0.1:${each.metricsPort}` };
+      const state = number === 0 ? { "initial-cluster-token": "first" } : { "initial-cluster-state": "existing" };
+      children.push(await ready(startEtcd(processes, [...each.initial(cluster.join(), { ...more, ...state }), ...security])));
+      await untilListed(target, names.slice(0, number + 1));
+    }
+    await put(target, "k", "v");
+    const status = async (path: string): Promise<number> => (await fetch(`http://127.0.0.1:${first.metricsPort}${path}`)).status;
+    expect(await Promise.all(["/livez", "/readyz", "/health", "/metrics"].map(status))).toEqual([200, 200, 200, 200]);
+    expect(await Promise.all(["/version", "/v3/kv/range"].map(status))).toEqual([404, 404]);
+    await expect(get({ port: first.metricsPort }, "k")).rejects.toThrow();
 
-      expect(await Promise.all(children.map(stop))).toEqual([0, 0, 0]);
-      const warnings = children.map(({ errors }) => errors.split("\n").filter((line) => line.includes("only initial member")));
-      expect(warnings).toEqual([[expect.stringMatching(/^\{"level":"warn".*--initial-cluster-state existing/)], [], []]);
-      await Promise.all(members.map(({ args }) => ready(startEtcd(processes, [...args, ...security]))));
-      for (const { port } of members) expect(await get({ port, tls }, "k")).toBe("v");
-    },
-  );
+    expect(await Promise.all(children.map(stop))).toEqual([0, 0, 0]);
+    const warnings = children.map(({ errors }) => errors.split("\n").filter((line) => line.includes("only initial member")));
+    expect(warnings).toEqual([[expect.stringMatching(/^\{"level":"warn".*--initial-cluster-state existing/)], [], []]);
+    await Promise.all(members.map(({ args }) => ready(startEtcd(processes, [...args, ...security]))));
+    for (const { port } of members) expect(await get({ port, tls }, "k")).toBe("v");
+  });
 
   it("restarts initial members without their flags, and forces a new cluster from one of them", async () => {
     const [a, b] = [member(0, "a", "https"), member(1, "b", "https")];

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import { CertificateFolder, hasOpenssl } from "@quorate/test-support";
+import { CertificateFolder } from "@quorate/test-support";
 import { SignJWT, UnsecuredJWT } from "jose";
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { JsonWebTokens } from "../../../src/api/auth/json-web-tokens.js";
@@ -201,7 +201,7 @@ test("bad settings are reported with their value", () => {
     expect(() => authSettingsOf(options)).toThrow(message);
 });
 
-test.skipIf(!hasOpenssl).each([true, false])("a certificate names a user if certificateUsers is %s", async (certificateUsers) => {
+test.each([true, false])("a certificate names a user if certificateUsers is %s", async (certificateUsers) => {
   const certificates = new CertificateFolder();
   onTestFinished(() => certificates.remove());
   const ca = certificates.authority("ca");

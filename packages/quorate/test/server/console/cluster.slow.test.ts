@@ -5,7 +5,7 @@ import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
-import { CertificateFolder, freePorts, hasOpenssl, present, until } from "@quorate/test-support";
+import { CertificateFolder, freePorts, present, until } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
 import { HISTORY_SECONDS, SampleHistory } from "../../../src/server/console/samples.js";
 import type { ClusterState } from "../../../src/server/console/wire.js";
@@ -73,7 +73,7 @@ test("a member without a console is still up, and the console works without a qu
   expect((await query(portOf(a), "holders", { filter: "" })).locks.total).toBe(0);
 });
 
-test.skipIf(!hasOpenssl)("members exchange reports when client certificates are required", async () => {
+test("members exchange reports when client certificates are required", async () => {
   const folder = new CertificateFolder();
   onTestFinished(() => rmSync(folder.path, { recursive: true, force: true }));
   const authority = folder.authority("ca");

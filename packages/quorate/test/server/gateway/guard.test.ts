@@ -1,7 +1,7 @@
 /** Web pages cannot use the gateway unless they are allowed to, and every request passes through the gRPC method's interceptors. */
 import { readFileSync } from "node:fs";
 import { request } from "node:https";
-import { CertificateFolder, hasOpenssl } from "@quorate/test-support";
+import { CertificateFolder } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type Interceptor, withCheck } from "../../../src/api/index.js";
 import { readOptions } from "../../../src/embedded/given-options.js";
@@ -132,7 +132,7 @@ test("the gateway can be turned off", async () => {
   });
 });
 
-test.skipIf(!hasOpenssl)("with TLS, any host name is accepted, and a certificate does not identify a user", async () => {
+test("with TLS, any host name is accepted, and a certificate does not identify a user", async () => {
   const folder = new CertificateFolder();
   onTestFinished(() => folder.remove());
   const ca = folder.authority("ca");
