@@ -110,7 +110,7 @@ export interface Disk {
   /** Creates a directory and its parents. Succeeds if it already exists. */
   makeDirectory(path: string, callback: DiskCallback): void;
   rename(from: string, to: string, callback: DiskCallback): void;
-  /** @internal Creates a hard link, for backups and exports. Fails if `to` exists. */
+  /** Creates a hard link, and fails if `to` exists. Only backups and exports use it, and they also work without it. */
   link?(from: string, to: string, callback: DiskCallback): void;
   remove(path: string, callback: DiskCallback): void;
   syncDirectory(path: string, callback: DiskCallback): void;
