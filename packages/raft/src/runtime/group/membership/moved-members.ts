@@ -34,6 +34,8 @@ export class MovedMembers {
   readonly #claims = new Map<MemberId, Claim>();
   /** The addresses at which other peers report reaching a member. */
   readonly #hints = new Map<MemberId, string>();
+  /** Members that have announced a move to the address that this node already lists, and await its confirmation. */
+  readonly #unconfirmed = new Set<MemberId>();
 
   constructor(peers: GroupPeers, group: number, raft: Raft, ownAddress: string) {
     this.#group = group;
@@ -61,6 +63,8 @@ export class MovedMembers {
       this.#claims.set(id, { address, from: listed });
       this.#forget();
       this.#broadcastMove(id);
+      if (address === listed) this.#unconfirmed.add(id);
+      this.#confirm(id);
       return false;
     }
     const isNew = this.#hints.get(id) !== address;
@@ -74,6 +78,18 @@ export class MovedMembers {
     this.#forget();
     for (const moved of this.#confirmedMoves) this.#send(peer, moved);
     this.#broadcastMove(member);
+    this.#confirm(member);
+  }
+
+  /**
+   * The initial configuration comes from each member's own options, so a member's snapshot can hold an address that no other member
+   * has. Without a confirmation, that member could not correct the address as leader, and would replicate it with the next change.
+   */
+  #confirm(id: MemberId): void {
+    const connection = this.#peers.connectionTo(id, "main");
+    if (connection === null || !this.#unconfirmed.delete(id)) return;
+    const address = this.#peers.reachedAt(id);
+    if (address !== null) this.#send(connection, { id, address });
   }
 
   /** Tells every peer, including the member itself. If that member leads, it needs confirmation that its new address works. */
@@ -117,6 +133,7 @@ export class MovedMembers {
       const listed = this.#listed(id);
       if (listed !== from || listed === address) this.#claims.delete(id);
     }
+    for (const id of this.#unconfirmed) if (this.#listed(id) === null) this.#unconfirmed.delete(id);
     for (const [id, address] of this.#hints) {
       const listed = this.#listed(id);
       if (listed === null || listed === address) this.#hints.delete(id);
