@@ -88,13 +88,13 @@ function explainClusterMismatch(error: StoreError, options: MemberOptions): Stor
   if (options.discover !== undefined) return error;
   if (cluster === undefined)
     return refuse(
-      `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster, or discover, as on its first start. After a restore with --cluster, pass the cluster and the clusterToken that quorate restore has printed`,
+      `does not belong to a single-member cluster of "${name}": pass openStore the same name and cluster, or discover, as on its first start. After a restore with --cluster, pass the cluster and the clusterToken that quorate restore has printed. In detail: ${error.message}`,
     );
   if (error.value !== hexadecimal(clusterIdOf([name], clusterToken))) return error;
   const members = typeof cluster === "string" ? parseCluster(cluster) : cluster;
   const address = members.find((member) => member.name === name)?.address ?? "10.0.0.1:2380";
   return refuse(
-    `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}" and join: true in every process; in the new ones, also pass name and peerAddress, and then add them with store.node.membership.add`,
+    `was created as a single-member cluster of "${name}". To add members, pass cluster: "${name}=${address}" and join: true in every process; in the new ones, also pass name and peerAddress, and then add them with store.node.membership.add. If this process is one of the new ones, give it an empty directory instead, and keep this one`,
   );
 }
 

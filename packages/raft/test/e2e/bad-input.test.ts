@@ -121,7 +121,7 @@ test("a directory of another cluster is rejected", async () => {
     const error = await refused({ clusterToken: "another" });
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+\/data belongs to cluster [0-9a-f]{32}, but this node belongs to [0-9a-f]{32}\. Nothing was changed; check the directory, the initial members, the cluster token and, if leases are enabled, the election timeout\. To add members, keep the initial members .* join option, and add it with node\.membership\.add/,
+      /^\S+\/data belongs to cluster [0-9a-f]{32}, but this node belongs to [0-9a-f]{32}\. Nothing was changed\. The directory holds the data of member a, so keep it\. .*\. To add members, keep the initial members .* join option, and add it with node\.membership\.add/,
     );
   });
 });
@@ -137,7 +137,7 @@ test("a directory of another node in the same cluster is rejected", async () => 
     const error = await refused({ cluster, id: "b" });
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+\/data belongs to node a, but this node is b\. Nothing was changed; check the directory, the initial members, the cluster token and, if leases are enabled, the election timeout$/,
+      /^\S+\/data belongs to node a, but this node is b\. Nothing was changed\. The directory has never held a vote, .* move the directory aside, and start again$/,
     );
   });
 });

@@ -21,6 +21,7 @@ import { newIncarnation } from "../member-id.js";
 import type { Disk, Ports } from "../ports.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import { checkNotBlocked } from "./block.js";
+import { adviceOnForeign } from "./foreign-directory.js";
 import { folderOf, snapshotFolderOf } from "./group-files.js";
 import { type Identity, readIdentity, writeIdentity } from "./identity.js";
 
@@ -50,10 +51,6 @@ export const STORAGE_WARNINGS = {
   segmentLeftBehind: "the damaged part was skipped",
   tornWrite: "the last write to the log was torn and was discarded; it had not been acknowledged",
 } as const;
-
-/** The usual reason for another cluster ID is that someone has edited the initial members to grow the cluster. */
-const HOW_TO_ADD =
-  "To add members, keep the initial members as they were at the first start, on every node. Start each new node with the join option, and add it with node.membership.add or quorate member add (docs/guides/membership.md)";
 
 /** The recovered state of a group that does not appear in the log. */
 const NOTHING: RecoveredGroup = { ...EMPTY_BOUNDS, entries: [] };
@@ -130,10 +127,10 @@ function* claimIdentity(options: DirectoryOptions): Task<Identity> {
     incarnation: options.incarnation ?? newIncarnation(random),
   };
   const foreign = foreignOwner({ clusterId, name, incarnation: options.incarnation ?? owner.incarnation }, owner);
-  if (foreign !== null) {
-    const message = `${disk.location} ${foreign}. Nothing was changed; check the directory, the initial members, the cluster token and, if leases are enabled, the election timeout`;
+  if (found !== null && foreign !== null) {
+    const message = `${disk.location} ${foreign}. Nothing was changed. ${yield* adviceOnForeign(disk, found)}`;
     if (hexadecimal(owner.clusterId) === hexadecimal(clusterId)) throw new StructuredError(message);
-    throw new StructuredError(`${message}. ${HOW_TO_ADD}`, { reason: "otherCluster", value: hexadecimal(owner.clusterId) });
+    throw new StructuredError(message, { reason: "otherCluster", value: hexadecimal(owner.clusterId) });
   }
   if (found === null && segments > 0)
     throw new Error(`${disk.location} holds a log but no identity: this node's identity and votes are unknown. ${REMEDY}`);
@@ -320,7 +317,7 @@ function checkGroup(
     return {
       what: `: the state machine has applied entries up to ${inMachine}, but the log ends at ${logEnd}: the end of the log is lost`,
       remedy:
-        "Remove this member from the cluster, move its data directory and the state machine's storage aside, and add the member again with both empty",
+        "Remove this member from the cluster, move its data directory and the state machine's storage aside, and add the member again with both empty and the join option",
     };
   if (recovered?.recovering === undefined) return null;
   const beyond = group.beyondRepair?.({ recovered, snapshot: reached, founders, incarnation }) ?? null;
