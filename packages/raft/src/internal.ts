@@ -73,6 +73,7 @@ export { checkSecret } from "./runtime/api/secret.js";
 export { type ErrorSubject, type OptionNamer, StructuredError, type Wording } from "./runtime/api/structured-error.js";
 export { clusterIdOf, hexadecimal } from "./runtime/cluster-id.js";
 export { reclaimSpace } from "./runtime/facade/node-api.js";
+export { IF_QUORUM_LOST } from "./runtime/group/outcomes.js";
 export { decodeSessionEntry } from "./runtime/group/sessions/request.js";
 export { type BackupHead, BackupReader } from "./runtime/group/snapshots/backup-file.js";
 export { worstOf } from "./runtime/log/finding.js";

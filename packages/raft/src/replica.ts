@@ -78,7 +78,7 @@ const REPLICA_METRICS: readonly Metric<ReplicaStatus>[] = [
 ];
 
 const BEFORE_RECOVERY = "before-recovery";
-const RECOVERED = `recovered as the only member of a new cluster. Empty replicas join it, so empty the directories of the other survivors. The old files are in the subdirectory ${BEFORE_RECOVERY}, which you can delete`;
+const RECOVERED = `recovered as the only member of a new cluster. Empty replicas join it, so move the other survivors' data aside. The old files are in the subdirectory ${BEFORE_RECOVERY}, which you can delete`;
 
 /** @internal Throws the RaftError that `openReplica` would reject with because of its options. It opens nothing. */
 export function validateReplicaOptions(given: ReplicaOptions): void {

@@ -157,7 +157,7 @@ function availability(state: ClusterState): Finding[] {
         underDev ??
         (state.usesDiscovery
           ? "Restart the replica or start a new one. The leader replaces a dead voter when a substitute has caught up."
-          : "Restart the member or repair its network. If its data is lost, use `quorate member replace`."),
+          : "Restart the member or repair its network. If its data is lost, run `quorate member remove`, start it with an empty directory and `--join`, and run `quorate member add`."),
     });
   return findings;
 }

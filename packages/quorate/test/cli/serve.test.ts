@@ -259,12 +259,12 @@ describe("quorate serve", () => {
 
   it("a removed node says so, and the command exits with a distinct code", async () => {
     const { server, lines, done } = play();
-    const reason = "this member was removed from the cluster (configuration 9); its data directory can be deleted";
+    const reason = "this member was removed from the cluster (configuration 9); its data directory can be moved aside";
     server.now = { ...STATUS, state: "removed", failure: reason };
     server.emit({ type: "removed", reason });
     server.fail(reason);
     await expect(done).rejects.toMatchObject({
-      message: "node a was removed from the cluster; its data directory /data/a can be deleted",
+      message: "node a was removed from the cluster; its data directory /data/a can be moved aside",
       exitCode: 3,
     });
     expect(server.closed).toBe(true);

@@ -228,7 +228,7 @@ describe.skipIf(missing)("etcdctl", () => {
       await joined.child.ended;
       expect(joined.child.end).toEqual({ code: 3, signal: null });
       expect(joined.child.errors).toMatch(
-        /quorate: node d was removed from the cluster; its data directory .* can be deleted\n$/,
+        /quorate: node d was removed from the cluster; its data directory .* can be moved aside\n$/,
       );
       expect(() => run("remove", id)).toThrow(/member not found/);
       expect(members(endpoints)).toHaveLength(3);

@@ -251,8 +251,11 @@ export interface TransportHandler {
   greet(hello: PeerHello, direction: "dialled" | "accepted"): string | null;
   /** A dialed connection has completed its handshake, and is ready for `send`. */
   opened(peer: string, channel: Channel, hello: PeerHello): void;
-  /** A dialed connection has closed, or could not be established. `refused` is true if nothing was listening at the address. */
-  closed(peer: string, channel: Channel, reason: string, refused: boolean): void;
+  /**
+   * A dialed connection has closed, or could not be established. `refused` is true if nothing was listening at the address.
+   * `rejected` is true if something responded there, but either side rejected the handshake.
+   */
+  closed(peer: string, channel: Channel, reason: string, refused: boolean, rejected?: boolean): void;
   /**
    * The peer is connected, but has been silent for an election timeout or does not host this group. Called only if peer processes
    * are monitored.

@@ -5,6 +5,7 @@ import { MembershipWork, placeholderId } from "../../src/runtime/group/membershi
 import { becomeLeader, settle, startCore } from "../core/one-core.js";
 import { StillClock } from "./log/log-harness.js";
 
+const HELLO = { clusterId: new Uint8Array(16), name: "c", boot: 1, founders: [], version: 12 };
 const record = (id: string, name: string) => ({ id, name, address: `${name}:7000` });
 const membersChange = (part: Partial<Extract<MembershipChange, { kind: "members" }>>): MembershipChange => ({
   kind: "members",
@@ -17,7 +18,7 @@ const membersChange = (part: Partial<Extract<MembershipChange, { kind: "members"
 });
 
 /** A sole voter that leads, with the learner c at incarnation 1. */
-function alone(connected: () => string | null) {
+function alone(connected: () => string) {
   const configuration: Configuration = {
     voters: ["a"],
     votersOutgoing: [],
@@ -34,10 +35,21 @@ function alone(connected: () => string | null) {
   settle(raft);
   const warnings: string[] = [];
   const work = new MembershipWork({
-    group: { clock: new StillClock(), leader: () => null, mayReturn: false, warning: (message) => warnings.push(message) },
+    group: {
+      number: 0,
+      blocker: null,
+      clock: new StillClock(),
+      leader: () => null,
+      mayReturn: false,
+      warning: (message) => warnings.push(message),
+    },
     raft,
     driver: { leadership: "a in 2", newRequestId: () => 1, feed: (input) => input(raft, 0) },
-    connectedAs: ({ name }) => (name === "c" ? connected() : null),
+    peers: {
+      connectedAs: (name) => (name === "c" ? connected() : null),
+      handshakeAt: () => ({ ...HELLO, incarnation: BigInt(connected().slice(2)) }),
+      reaches: (id) => id === connected(),
+    },
     moved: () => [],
   });
   const change = (wanted: MembershipChange): void => {
@@ -63,7 +75,7 @@ test("a removed member cannot rejoin as new based on what it reported before it 
   settle(raft);
   expect(learners()).toEqual([placeholderId("c")]);
   expect(warnings).toEqual([
-    "c at c:7000 cannot join: its directory holds the log of a former member; move the directory aside, and restart the node",
+    "c at c:7000 cannot join: its directory holds the log of a former member; move the directory aside, and restart the node with the join option",
   ]);
 
   at = "c#0000000000000002";

@@ -119,7 +119,7 @@ test("the progress of adding a voter explains why it cannot join, and omits unre
   dialled("d:1", d);
   hears(d, log(7));
   expect(reported.at(-1)?.obstacles).toEqual([
-    expect.stringMatching(/^d at d:1 cannot join: .* move the directory aside, and restart the node$/),
+    expect.stringMatching(/^d at d:1 cannot join: .* move the directory aside, and restart the node with the join option$/),
   ]);
 });
 

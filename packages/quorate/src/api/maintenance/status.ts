@@ -30,6 +30,8 @@ export async function status(backend: Backend, request: StatusRequest): Promise<
   const errors = [
     leader === undefined ? NO_LEADER.message : "",
     ...node.obstacles.filter((each) => each !== node.recovering),
+    // Only for `quorate status`, because etcd's tools can take any error to mean that this member is unhealthy.
+    ...(request.quorateVersion ? node.members.map(({ obstacle = "" }) => obstacle) : []),
     ...store.alarms.map(alarmText),
     node.state === "joining" ? "joining: this node is not a member yet, and is waiting to be added to the cluster" : "",
     // A member that has lost entries responds as usual, but neither votes nor leads. The status must show that.

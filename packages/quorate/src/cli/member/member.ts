@@ -15,7 +15,7 @@ import { MemberAccess } from "./access.js";
 import { nodeRequests } from "./node-requests.js";
 import { addressesIn, type ChangeEnd, type Found, type MemberRequests, storeRequests } from "./requests.js";
 import type { MemberSettings } from "./settings.js";
-import { isDone, renderDone, renderMembers, renderProgress, stageOf } from "./view.js";
+import { isDone, obstaclesIn, renderDone, renderMembers, renderProgress, stageOf } from "./view.js";
 
 export interface MemberHost {
   readonly print: (line: string) => void;
@@ -125,7 +125,7 @@ class ChangeRun {
     if (code === "timeout") throw this.#tooLate();
     if (outcome === "unknown" || code === "removed") this.#asked = true;
     else if (retry === "never" && !TRANSIENT.has(code)) throw this.#failure(refusalSentence(this.#wanted, code, message, view));
-    return this.#pause(inCommandWords(code, message));
+    return this.#pause(inCommandWords(code, message, view));
   }
 
   #learn({ endpoint, view }: Found): void {
@@ -214,7 +214,7 @@ function refusalSentence(wanted: WantedMemberChange, code: string, message: stri
     return "no membership change is in progress, so there is nothing to cancel";
   if (code === "nothingToDo" && wanted.kind === "promote") return `${oneOf(wanted.names)} is already a voter`;
   if (code === "nothingToDo" && wanted.kind === "demote") return `${oneOf(wanted.names)} is already a learner`;
-  return inCommandWords(code, message);
+  return message;
 }
 
 function oneOf(names: readonly string[]): string {
@@ -222,8 +222,9 @@ function oneOf(names: readonly string[]): string {
 }
 
 /** The library's message for a pending change names its methods, and not the commands. */
-function inCommandWords(code: string, message: string): string {
-  return code === "changePending"
-    ? "another membership change is in progress: wait for it (quorate member wait) or cancel it (quorate member cancel)"
-    : message;
+function inCommandWords(code: string, message: string, { members }: MembersView): string {
+  if (code !== "changePending") return message;
+  const pending =
+    "another membership change is in progress: wait for it (quorate member wait) or cancel it (quorate member cancel)";
+  return [pending, ...obstaclesIn(members)].join("; ");
 }

@@ -16,7 +16,8 @@ export function renderMembers(view: MembersView): string[] {
   return [...alignColumns(HEADINGS, rows, new Set()), ...remarks(view)];
 }
 
-function roleOf({ configuration: { staged } }: MembersView, { name, started, voter, leader }: MemberView): string {
+function roleOf({ configuration: { staged } }: MembersView, { name, started, voter, leader, obstacle }: MemberView): string {
+  if (obstacle !== undefined) return "cannot join";
   const role = leader ? "leader" : voter ? "voter" : "learner";
   if (staged?.promote.includes(name) === true) return started ? "learner, becomes a voter" : "not started, becomes a voter";
   if (staged?.remove.includes(name) === true) return `${role}, leaves`;
@@ -44,11 +45,16 @@ function remarks({ leader, configuration, answeredBy, state, recovering, members
     ...(leader !== null && leader.name !== answeredBy
       ? [`reported by ${answeredBy}; only the leader knows the replication progress`]
       : []),
+    ...obstaclesIn(members),
     ...members
-      .filter(({ started }) => !started && !under && leader !== null)
+      .filter(({ started, obstacle }) => !started && obstacle === undefined && !under && leader !== null)
       .map(({ name }) => `${name} was never started: remove it with quorate member remove ${name}`),
     ...(under ? ["a change is in progress: wait for it with quorate member wait, or cancel it with quorate member cancel"] : []),
   ];
+}
+
+export function obstaclesIn(members: readonly Pick<MemberView, "obstacle">[]): string[] {
+  return members.flatMap(({ obstacle }) => obstacle ?? []);
 }
 
 // ---- Progress ----

@@ -146,7 +146,7 @@ export async function serve(
   warned.close();
   if (failure !== null && removed)
     throw new CommandFailure(
-      `node ${name} was removed from the cluster; its data directory ${settings.directory} can be deleted`,
+      `node ${name} was removed from the cluster; its data directory ${settings.directory} can be moved aside`,
       3,
     );
   if (failure !== null) throw new CommandFailure(`node ${name} failed: ${failure}`);

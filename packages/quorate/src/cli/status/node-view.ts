@@ -2,7 +2,7 @@
 import type { NodeReadiness, NodeStatus } from "@quorate/raft";
 import { type Description, roleWord } from "@quorate/raft/internal";
 import { viewOf } from "../../server/http/members/changes.js";
-import { renderMembers } from "../member/view.js";
+import { obstaclesIn, renderMembers } from "../member/view.js";
 import { alignColumns, printable, printableJson } from "../output/table.js";
 
 export interface NodeReport extends Description, NodeReadiness {
@@ -15,6 +15,7 @@ const RIGHT_ALIGNED = new Set(["TERM", "INDEX", "APPLIED"]);
 export function renderNodeStatus(report: NodeReport): string[] {
   const { endpoint, status, peerTls, ready, reason, groups } = report;
   const { id, leader, currentTerm, commitIndex, lastApplied, machine } = status;
+  const shownElsewhere = [reason, ...obstaclesIn(status.members)];
   const cells = [
     endpoint,
     id,
@@ -29,7 +30,7 @@ export function renderNodeStatus(report: NodeReport): string[] {
     ...table(HEADINGS, [[...cells.map(String), ready ? "yes" : "no"]]),
     ...(ready ? [] : [`not ready: ${reason}`]),
     ...warningsOf(report)
-      .filter((warning) => warning !== reason)
+      .filter((warning) => !shownElsewhere.includes(warning))
       .map((warning) => `${endpoint} says: ${warning}`),
     ...(machine === undefined ? [] : [machineLine(machine)]),
     "",

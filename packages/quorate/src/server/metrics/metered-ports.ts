@@ -75,7 +75,7 @@ function meterHandler(handler: TransportHandler, peers: Map<string, PeerTraffic>
       if (channel === "main") trafficOf(peers, peer).isConnected = true;
       handler.opened(peer, channel, hello);
     },
-    closed: (peer, channel, reason, refused) => {
+    closed: (peer, channel, reason, refused, rejected) => {
       const traffic = trafficOf(peers, peer);
       traffic.failures += 1;
       if (channel === "main" && traffic.isConnected) {
@@ -83,7 +83,7 @@ function meterHandler(handler: TransportHandler, peers: Map<string, PeerTraffic>
         traffic.sentAt = null;
         traffic.disconnects += 1;
       }
-      handler.closed(peer, channel, reason, refused);
+      handler.closed(peer, channel, reason, refused, rejected);
     },
     received: (hello, channel, payload) => {
       trafficOf(peers, hello.name).bytesReceived += payload.length;

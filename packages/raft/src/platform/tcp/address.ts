@@ -2,7 +2,7 @@
 import type { ListenOptions } from "node:net";
 import { formatAddress, type HostAndPort } from "../../runtime/api/address.js";
 
-export { formatAddress, type HostAndPort, parseAddress } from "../../runtime/api/address.js";
+export { formatAddress, type HostAndPort, isLocalhost, isLoopback, parseAddress } from "../../runtime/api/address.js";
 
 /**
  * Without a host, Node.js listens on "::" and falls back to 0.0.0.0 if the machine has no IPv6. With that host, it would fail.
@@ -10,15 +10,6 @@ export { formatAddress, type HostAndPort, parseAddress } from "../../runtime/api
  */
 export function listenOptions({ host, port }: HostAndPort): ListenOptions {
   return host === "::" ? { port } : { host, port };
-}
-
-export function isLoopback(ip: string): boolean {
-  return ip === "::1" || /^(::ffff:)?127\./.test(ip);
-}
-
-/** Whether the name is meant to resolve to a loopback address (RFC 6761, section 6.3, and the usual entries of a hosts file). */
-export function isLocalhost(name: string): boolean {
-  return /(^|\.|^ip6-)(localhost|loopback)(\.localdomain)?\.?$/i.test(name);
 }
 
 /** The codes of a system error: one per attempt if the connection was tried at several addresses. */

@@ -267,10 +267,10 @@ export class TcpLink {
   #fault(reason: string): void {
     const { name, address } = this.#peer;
     this.#context.warn(`peer ${name} ${reason}`, `the connection to ${name} at ${address} was dropped: ${reason}`);
-    this.#end(reason);
+    this.#end(reason, false, this.#state === "dialling");
   }
 
-  #end(reason: string, refused = false): void {
+  #end(reason: string, refused = false, rejected = false): void {
     if (this.#state !== "dialling" && this.#state !== "open") return;
     this.#usesPlaintext = false;
     const { minRetryMs, maxRetryMs } = this.#context.settings;
@@ -285,7 +285,7 @@ export class TcpLink {
     const pause = lasted ? 0 : Math.max(0, interval - (performance.now() - this.#dialledAt));
     this.#tries += 1;
     this.#timer = setTimeout(() => this.dial(), pause);
-    this.#context.handler.closed(this.#peer.name, this.#channel, reason, refused);
+    this.#context.handler.closed(this.#peer.name, this.#channel, reason, refused, rejected);
   }
 
   #drop(): void {

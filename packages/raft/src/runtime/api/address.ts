@@ -1,4 +1,4 @@
-/** Parses and formats `host:port` addresses. */
+/** Parses, formats and classifies `host:port` addresses. */
 
 /** A TCP address. An IPv6 host has no brackets. */
 export interface HostAndPort {
@@ -20,4 +20,13 @@ export function parseAddress(address: string, minPort: 0 | 1 = 1): HostAndPort |
 /** @internal The inverse of `parseAddress`. */
 export function formatAddress({ host, port }: HostAndPort): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+export function isLoopback(ip: string): boolean {
+  return ip === "::1" || /^(::ffff:)?127\./.test(ip);
+}
+
+/** Whether the name is meant to resolve to a loopback address (RFC 6761, section 6.3, and the usual entries of a hosts file). */
+export function isLocalhost(name: string): boolean {
+  return /(^|\.|^ip6-)(localhost|loopback)(\.localdomain)?\.?$/i.test(name);
 }

@@ -168,6 +168,8 @@ export interface MemberStatus {
   readonly voter: boolean;
   /** A learner receives the log but does not count toward the quorum. */
   readonly learner: boolean;
+  /** Why the node that responds at the address of a new member cannot join, and the remedy. It is also in `warnings`. */
+  readonly obstacle?: string | undefined;
 }
 
 /** A member to add. It does not have to be running yet, and joins when it starts. */
@@ -229,7 +231,7 @@ export interface MembershipProgress {
   readonly joint: boolean;
   /** The new voters that have not started yet. */
   readonly waitingFor: readonly string[];
-  /** Why a reachable new voter cannot be added, and the remedy. Reported only on the leader. */
+  /** Why a reachable new voter cannot be added, and the remedy. */
   readonly obstacles: readonly string[];
   /** The new voters that are catching up. `matchIndex` is null unless this node is the leader. */
   readonly catchingUp: readonly { readonly name: string; readonly matchIndex: Index | null; readonly lastLogIndex: Index }[];

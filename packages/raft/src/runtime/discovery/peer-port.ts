@@ -33,7 +33,7 @@ export class PeerPort {
       foundToBeCopy: (reason) => this.#node?.foundToBeCopy?.(reason),
       greet: (hello, direction) => (this.#node === null ? "the node is not running" : this.#node.greet(hello, direction)),
       opened: (peer, channel, hello) => this.#node?.opened(peer, channel, hello),
-      closed: (peer, channel, reason, refused) => this.#node?.closed(peer, channel, reason, refused),
+      closed: (...args) => this.#node?.closed(...args),
       received: (hello, channel, payload) => this.#node?.received(hello, channel, payload),
       progressed: (hello, direction, bytes) => this.#node?.progressed?.(hello, direction, bytes),
     });

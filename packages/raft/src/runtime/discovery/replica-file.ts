@@ -61,13 +61,14 @@ export function* openReplicaFile(disk: Disk, random: Random, prefix: string, set
   if (stored !== null) {
     if (stored.hasNode && identity === null)
       throw new Error(
-        `${disk.location} has lost its log, and with it the votes of ${stored.name}: empty the directory, and the replica joins as a new member`,
+        `${disk.location} has lost its log, and with it the votes of ${stored.name}: move the directory's contents aside, and the replica joins as a new member`,
       );
     if (stored.settings === settings) return stored;
     if (stored.cluster !== null)
       throw new Error(
         `${disk.location} was created with a different cluster token or different lease settings (leases, or the ` +
-          "election timeout if leases are enabled): restore the original settings, or start with an empty directory",
+          "election timeout if leases are enabled): restore the original settings. To join another cluster instead, " +
+          `use an empty directory, and keep this one, which belongs to the member ${stored.name}`,
       );
     // An accepted proposal names a cluster with the old settings, and must not be proposed to replicas with the new ones.
     if (stored.acceptor.accepted === null) return { ...stored, settings };
@@ -104,6 +105,6 @@ function* readReplicaFile(disk: Disk): Task<ReplicaState | null> {
   });
   if (decoded.ok) return decoded.value;
   throw new Error(
-    `${disk.location}/${PATH} cannot be read (it ${decoded.reason}). If the other replicas are healthy, empty the directory, and this one joins as a new member. Otherwise delete only this file`,
+    `${disk.location}/${PATH} cannot be read (it ${decoded.reason}). If the other replicas are healthy, move the directory's contents aside, and this one joins as a new member. Otherwise move only this file aside`,
   );
 }

@@ -35,7 +35,7 @@ import { type BackupSource, openBackup } from "./snapshots/online-backup.js";
 import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
 import { Hazards } from "./status/hazards.js";
 import { EventCounts } from "./status/metrics.js";
-import { Readiness } from "./status/readiness.js";
+import { knownBlockerOf, Readiness } from "./status/readiness.js";
 import { recoveringIn, statusOf } from "./status/status.js";
 import type { NodeStorage, StoredGroup } from "./storage.js";
 
@@ -346,8 +346,13 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return this.#placement?.warningsOf(this) ?? [];
   }
 
-  /** Why requests cannot be served, and what to do about it. Null if no known problem needs an operator's attention. */
+  /** Why requests cannot be served, and what to do about it. Null if no reason is known. */
   get blocker(): string | null {
+    return knownBlockerOf(this);
+  }
+
+  /** @internal A problem that needs an operator's attention, or null. Unlike `blocker`, it ignores a leader that is merely absent. */
+  get fault(): string | null {
     const started = this.#started;
     if (started?.runner.isDropped === true) return STATE_DROPPED;
     const recovering = started === null ? null : recoveringIn(started.raft);
@@ -471,7 +476,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   #left(configurationIndex: number): void {
     if (this.#state !== "running") return;
-    const advice = this.#placement?.reasonToKeepData ?? "its data directory can be deleted";
+    const advice = this.#placement?.reasonToKeepData ?? "its data directory can be moved aside";
     const reason = `this member was removed from the cluster (configuration ${configurationIndex}); ${advice}`;
     this.#state = "removed";
     this.failure = reason;

@@ -3,7 +3,10 @@ import { type LeaderHint, RaftError } from "../api/errors.js";
 import type { ErrorReason } from "../api/structured-error.js";
 
 /** A hint at the most common cause of a timeout. */
-export const WHO_IS_UP = "Is a majority of the members up? A new cluster needs all of its initial members to bootstrap.";
+export const WHO_IS_UP = "Is a majority of the members up?";
+/** @internal Recovery discards writes, so it is never mentioned without its condition. */
+export const IF_QUORUM_LOST =
+  "Only if a majority of the voters is permanently lost, recover the cluster from a survivor or a backup (docs/guides/disaster.md)";
 export const CONGESTED = "Commands arrive faster than the cluster completes them: send fewer at a time, or raise timeoutMs.";
 /** Error codes for which a retry on the same node would fail again. */
 const FINAL: ReadonlySet<string> = new Set(["tooLarge", "closed", "failed"]);

@@ -15,6 +15,7 @@ import type { Group } from "../group/group.js";
 import type { LoadedState } from "../group/machine/state-loader.js";
 import type { NodeStorage } from "../group/storage.js";
 import type { RecoveredGroup } from "../log/group-log.js";
+import { REMEDY } from "../log/remedy.js";
 import { memberId } from "../member-id.js";
 import type { Hello } from "../ports.js";
 import { runTask } from "../task.js";
@@ -79,7 +80,7 @@ export class ClusterBootstrap {
     const initial = bootstrapConfiguration(cluster, this.records, leases);
     if (initial === null && snapshot === null)
       throw new Error(
-        `${storage.location} holds a log but no complete list of initial members: the directory is damaged; remove this member and add it again as a new one`,
+        `${storage.location} holds a log but no complete list of initial members: the directory is damaged. ${REMEDY}`,
       );
     root.start(initial ?? NO_CONFIGURATION);
   }

@@ -18,12 +18,16 @@
  */
 import type { MemberRecord } from "../../core/membership/configuration.js";
 import type { MemberId, Micros } from "../../core/types.js";
+import { isLocalhost, isLoopback, parseAddress } from "../api/address.js";
 import type { NodeOptions } from "../api/options.js";
 import { isEveryAddress } from "../api/reachable-address.js";
+import type { Handshake } from "../group/context.js";
 import { memberName, memberOf } from "../member-id.js";
 import type { Channel, Clock, Hello, PeerAddress, PeerHello, TimerHandle, Transport } from "../ports.js";
+import { printable } from "../wire/handshake.js";
 
 const MAX_NON_MEMBERS = 16;
+const MAX_REJECTION_LENGTH = 512;
 /** A non-member is kept for this many election timeouts after its last message. */
 const NON_MEMBER_TIMEOUTS = 20;
 
@@ -70,6 +74,10 @@ export class Peers {
   readonly #announced = new WeakMap<Hello, string>();
   /** The connected peers whose announced address matches a configuration. */
   #atKnownAddress = new WeakSet<Hello>();
+  /** The result of the latest attempt to open a main connection, by dialed address. Absent if no node responded. */
+  readonly #handshakes = new Map<string, Handshake>();
+  /** The connected peers that announce a loopback address, at which this node does not find them. */
+  readonly #misannounced = new WeakSet<Hello>();
   #isRenewing = false;
   #isEnded = false;
   readonly #lost: (member: MemberId) => void;
@@ -142,6 +150,8 @@ export class Peers {
     const names = new Set(this.dialled.map(({ name }) => name));
     const gone = [...this.#links.values()].filter(({ name }) => !names.has(name));
     for (const { name } of gone) this.#links.delete(name);
+    for (const address of this.#handshakes.keys())
+      if (!this.dialled.some((peer) => peer.address === address)) this.#handshakes.delete(address);
     for (const name of this.#boots.keys()) if (!this.#isListed(name)) this.#boots.delete(name);
     this.#index();
     this.#transport.setPeers(this.dialled.filter(({ name }) => name !== this.#options.id));
@@ -252,11 +262,54 @@ export class Peers {
     const link = this.#links.get(name) ?? { name, main: null, bulk: null, lost: null, hello };
     link[channel] = member;
     if (channel === "main") Object.assign(link, { lost: null, hello });
+    if (channel === "main") this.#noteHandshake(name, hello);
     this.#links.set(name, link);
     this.#index();
     // One of several connections to the same member is enough.
     if (this.#extraAddresses.size > 0) this.renewSoon();
     return member;
+  }
+
+  /** A main connection could not be opened. `rejection` is null if no node responded, and can contain untrusted text. */
+  dialFailed(name: string, rejection: string | null): void {
+    this.#noteHandshake(name, rejection === null ? null : { rejection: printable(rejection.slice(0, MAX_REJECTION_LENGTH)) });
+  }
+
+  #noteHandshake(name: string, handshake: Handshake | null): void {
+    const address = this.#addressOf(name);
+    if (address === null) return;
+    if (handshake === null) this.#handshakes.delete(address);
+    else this.#handshakes.set(address, handshake);
+  }
+
+  /** The latest handshake at a dialed address, or null if no node responded to the latest attempt. */
+  handshakeAt(address: string): Handshake | null {
+    return this.#handshakes.get(address) ?? null;
+  }
+
+  /**
+   * Checks a peer that announces a loopback address, although it was dialed at another. That is correct if the announced address
+   * leads to the same member, as with an alias or a proxy on one machine. Otherwise `onUnreachable` is called.
+   */
+  checkAnnounced(name: string, hello: PeerHello, onUnreachable: () => void): void {
+    const { address = "" } = hello;
+    const host = parseAddress(address)?.host ?? "";
+    if (address === this.#addressOf(name) || !(isLoopback(host) || isLocalhost(host))) return;
+    this.#transport.identify?.(address, (occupant) => {
+      if (occupant === "unknown" || (occupant !== "nobody" && memberOf(occupant) === memberOf(hello))) return;
+      this.#misannounced.add(hello);
+      onUnreachable();
+    });
+  }
+
+  /** The address that a connected member announces, if it has failed `checkAnnounced`. */
+  unreachableAddressOf(id: MemberId): string | null {
+    const hello = this.helloOf(id);
+    return hello !== null && this.#misannounced.has(hello) ? printable(hello.address ?? "") : null;
+  }
+
+  #addressOf(name: string | undefined): string | null {
+    return this.dialled.find((peer) => peer.name === name)?.address ?? null;
   }
 
   /** Returns the member that was at the other end, if the handshake had completed. */
@@ -342,8 +395,7 @@ export class Peers {
 
   /** The address of the connection used for this member, or null if there is none. */
   reachedAt(id: MemberId): string | null {
-    const link = this.#linkTo.get(id);
-    return this.dialled.find(({ name }) => name === link?.name)?.address ?? null;
+    return this.#addressOf(this.#linkTo.get(id)?.name);
   }
 
   /** Whether the peer supports this protocol version. */

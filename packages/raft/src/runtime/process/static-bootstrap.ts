@@ -12,6 +12,10 @@ import { memberId } from "../member-id.js";
 import type { FounderRecord, FoundingNotice } from "../wire/notes.js";
 import { isSameImport } from "./imported.js";
 
+/** A bootstrap that a lost disk has interrupted leaves no leader that could replace the member. */
+const IF_NEVER_BOOTSTRAPPED =
+  "Only if the cluster has never had a leader, move the directories of all initial members aside instead, and bootstrap or import it again";
+
 export class StaticBootstrap {
   /** The names of the other initial members. */
   readonly #others: readonly string[];
@@ -62,11 +66,11 @@ export class StaticBootstrap {
       return {
         refused:
           `initial member ${name} was not imported the same way as this node: the snapshot, the member list, the options ` +
-          "or the version of Quorate differed, or it was started without an import. Stop the member that differs, delete " +
-          "its directory, and repeat the import with the same settings as the others",
+          "or the version of Quorate differed, or it was started without an import. Stop the member that differs, move " +
+          "its directory aside, and repeat the import with the same settings as the others",
       };
     return {
-      refused: `initial member ${name} is recorded with another data directory: its disk was lost or replaced. Remove it from the cluster and add it again as a new member, with an empty directory; or delete the data of all initial members and bootstrap or import a new cluster`,
+      refused: `initial member ${name} is recorded with another data directory: its disk was lost or replaced. If its original directory still exists, start it there. Otherwise remove it from the cluster, restart it with an empty directory and the join option, and add it again. ${IF_NEVER_BOOTSTRAPPED}`,
     };
   }
 
@@ -85,8 +89,8 @@ export class StaticBootstrap {
     this.#reported.set(own.name, recorded);
     return (
       `${name} has recorded this node with another data directory: this node's disk was lost or replaced, so it cannot ` +
-      `rejoin. Remove ${own.name} from the cluster, start it as a joining member with an empty directory, and add it ` +
-      "again; or delete the data of all initial members and bootstrap or import a new cluster"
+      `rejoin. If its original directory still exists, start it there. Otherwise remove ${own.name} from the cluster, restart it ` +
+      `with an empty directory and the join option, and add it again. ${IF_NEVER_BOOTSTRAPPED}`
     );
   }
 }

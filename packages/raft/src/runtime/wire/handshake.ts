@@ -269,7 +269,7 @@ export function decodeIdentity(body: Uint8Array): Hello | null {
 }
 
 /** Control characters could rewrite what a terminal shows. */
-function printable(reason: string): string {
+export function printable(reason: string): string {
   return reason.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, " ");
 }
 

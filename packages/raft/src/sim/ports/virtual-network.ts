@@ -241,8 +241,8 @@ export class VirtualNetwork<Note = never> {
     const key = keyOf(peer.name, channel);
     if (!from.alive || from.dialled.has(key) || from.pausing.has(key)) return;
     const to = this.#listening.get(peer.address);
-    const again = (reason: string, refused: boolean): void =>
-      this.#redial(from, peer.name, channel, () => from.handler?.closed(peer.name, channel, reason, refused));
+    const again = (reason: string, refused: boolean, rejected = false): void =>
+      this.#redial(from, peer.name, channel, () => from.handler?.closed(peer.name, channel, reason, refused, rejected));
     if (to === undefined || !to.alive || this.#refusals.has(pairOf(from.address, peer.address)))
       return again("connection refused", true);
     if (this.isCut(from.address, peer.address) || this.isCut(peer.address, from.address)) return again("no response", false);
@@ -299,7 +299,7 @@ export class VirtualNetwork<Note = never> {
     key: string,
     refusal: Objection | null,
     hello: PeerHello | undefined,
-    again: (reason: string, refused: boolean) => void,
+    again: (reason: string, refused: boolean, rejected: boolean) => void,
   ): void {
     const { from, to, peer, channel } = connection;
     if (!from.alive || from.dialled.get(key) !== connection) return;
@@ -313,8 +313,9 @@ export class VirtualNetwork<Note = never> {
       from.dialled.delete(key);
       to.accepted.delete(connection);
       if (refusal?.kind === "copy" && to.hello()?.name === peer) from.handler?.foundToBeCopy?.(refusal.reason);
-      if (objection !== null && objection.kind !== "wait") from.handler?.warning(`${peer}: ${objection.reason}`);
-      again(objection?.reason ?? "the connection was closed", false);
+      const isRejected = objection !== null && objection.kind !== "wait";
+      if (isRejected) from.handler?.warning(`${peer}: ${objection.reason}`);
+      again(objection?.reason ?? "the connection was closed", false, isRejected);
       return;
     }
     connection.open = true;

@@ -195,7 +195,9 @@ test("a replica that has lost its log but not its identity refuses to start", ()
   for (const path of pod.disk.paths) if (path !== "replica") disk.remove(path, () => undefined);
   replicas.wait(1);
   replicas.fleet.start(pod);
-  expect(() => replicas.wait(1)).toThrow(/has lost its log, and with it the votes of app-\w+: empty the directory/);
+  expect(() => replicas.wait(1)).toThrow(
+    /has lost its log, and with it the votes of app-\w+: move the directory's contents aside/,
+  );
 });
 
 test("a new replica is not ready while a dead voter still has to be replaced", () => {

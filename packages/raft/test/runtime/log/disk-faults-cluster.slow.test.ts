@@ -318,7 +318,7 @@ describe("D28 a member whose directory was wiped", () => {
     expect(host.running).toBeNull();
     const warnings = (cluster.events.get(third) ?? []).filter((event) => event.type === "warning");
     expect(JSON.stringify(warnings)).toMatch(
-      /its disk was lost or replaced\. Remove it from the cluster and add it again as a new member/,
+      /its disk was lost or replaced\. .* remove it from the cluster, restart it with an empty directory and the join option, and add it again/,
     );
     // And when the leader is back, nothing is lost.
     cluster.start(leader, diskOf(set, leader).copy());

@@ -39,7 +39,7 @@ test("the second removal is refused until the group has been changed, even throu
   expect(() => world.removeHost("c")).toThrow(expect.objectContaining({ reason: "groupsStranded", value: ["g"] }));
   world.changeGroup("b", "g", { add: "ae", remove: "cd" });
   world.removeHost("c");
-  expect(world.at("c").host.root.failure).toContain("its data directory can be deleted");
+  expect(world.at("c").host.root.failure).toContain("its data directory can be moved aside");
   expect(world.at("b").host.root.status().warnings).toEqual([]);
   expect(world.values("a", "g")).toEqual(upTo(2));
 });

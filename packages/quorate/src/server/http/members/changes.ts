@@ -1,5 +1,6 @@
 /** Translates between protocol.ts and a node. A server does this for its clients, and `quorate member` for a node's local socket. */
 import type { ChangeOptions, Membership, MembershipProgress, MembershipResult, NewMember, NodeStatus } from "@quorate/raft";
+import { IF_QUORUM_LOST } from "@quorate/raft/internal";
 import { idOf, isUnheard } from "../../../api/cluster/ids.js";
 import { peerSchemeOf, schemeMismatch } from "../../../api/cluster/peer-url.js";
 import { shortageAfter } from "../../../api/cluster/safety.js";
@@ -26,6 +27,7 @@ export function viewOf(node: NodeStatus, peerTls: PeerTls, urls = (_id: bigint):
       peerUrl: `${peerSchemeOf(peerTls)}://${member.address}`,
       clientUrls: urls(idOf(member)),
       started: !isUnheard(member),
+      ...(member.obstacle !== undefined && { obstacle: member.obstacle }),
       voter: member.voter,
       leader: member.name === node.leader?.name,
       ...linkTo(node, member.name),
@@ -113,5 +115,7 @@ function quorumObjection(node: NodeStatus, wanted: WantedMemberChange): string |
   const shortage = shortageAfter(node, leaving, coming);
   if (shortage === null || shortage.staying.length === 0) return null;
   const { staying, up, needed } = shortage;
-  return `${leaving.join(", ")} can't leave now: a quorum of the remaining voters (${staying.join(", ")}) is ${needed}, but ${node.id} is connected to ${up.length === 0 ? "none" : `only ${up.join(", ")}`}: start the others, or first remove those that are permanently down`;
+  // Without a leader, no member can be removed.
+  const otherwise = node.leader === null ? `. ${IF_QUORUM_LOST}` : ", or first remove those that are permanently down";
+  return `${leaving.join(", ")} can't leave now: a quorum of the remaining voters (${staying.join(", ")}) is ${needed}, but ${node.id} is connected to ${up.length === 0 ? "none" : `only ${up.join(", ")}`}: start the others${otherwise}`;
 }

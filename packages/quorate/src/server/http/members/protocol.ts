@@ -21,6 +21,8 @@ const memberView = z.object({
   clientUrls: names,
   /** False if the member was added but has never connected. */
   started: z.boolean(),
+  /** Why the node at the address of a member that has not started cannot join. */
+  obstacle: z.string().optional(),
   voter: z.boolean(),
   leader: z.boolean(),
   /** Whether the member is connected to the responding node. True for that node itself. */

@@ -8,6 +8,7 @@ import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
 import type { TimerHandle } from "../../ports.js";
 import type { GroupContext } from "../context.js";
+import { IF_QUORUM_LOST } from "../outcomes.js";
 
 /** The number of election timeouts without a leader before other addresses are tried. This is longer than a normal election. */
 const SEARCH_TIMEOUTS = 2;
@@ -52,6 +53,16 @@ export class LeaderSearch {
     this.#stop();
   }
 
+  /** Whether this node is connected to too few voters to elect a leader. */
+  get lacksQuorum(): boolean {
+    const { configuration } = this.#raft;
+    return configuration.voters.length > 0 && quorumValue(configuration, (id) => (this.#reaches(id) ? 1 : 0)) === 0;
+  }
+
+  #reaches(id: MemberId): boolean {
+    return id === this.#raft.id || this.#group.hostProcess.peers.reaches(id);
+  }
+
   #stop(): void {
     this.isSearching = false;
     if (this.#timer !== null) this.#group.clock.clearTimer(this.#timer);
@@ -75,13 +86,11 @@ export class LeaderSearch {
     const { peers } = hostProcess;
     // With discovery, the replica reports this itself, with another remedy.
     if (options.discovered !== undefined) return;
-    const { configuration, id: own } = this.#raft;
-    const isReached = (id: MemberId): boolean => id === own || peers.reaches(id);
-    if (configuration.voters.length === 0 || quorumValue(configuration, (id) => (isReached(id) ? 1 : 0)) === 1) return;
-    const names = configuration.members.filter(({ id }) => !isReached(id)).map(({ name }) => name);
+    if (!this.lacksQuorum) return;
+    const names = this.#raft.configuration.members.filter(({ id }) => !this.#reaches(id)).map(({ name }) => name);
     const tried = peers.dialled.filter(({ name }) => name !== options.id && peers.connectedAs(name) === null);
     this.#group.warning(
-      `no leader is known, and ${names.join(", ")} cannot be reached. Tried: ${tried.map(({ address }) => address).join(", ")}. Check that they are running. If they have moved, put the new address of any member in this node's list of initial members, under the name of any initial member, and restart this node`,
+      `no leader is known, and ${names.join(", ")} cannot be reached. Tried: ${tried.map(({ address }) => address).join(", ")}. Check that they are running. If they have moved, put the new address of any member in this node's list of initial members, under the name of any initial member, and restart this node. ${IF_QUORUM_LOST}`,
     );
   }
 }

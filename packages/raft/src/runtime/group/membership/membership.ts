@@ -12,12 +12,14 @@ import type { Raft } from "../../../core/raft.js";
 import type { Index, MemberId, Term } from "../../../core/types.js";
 import { type LeaderHint, RaftError } from "../../api/errors.js";
 import type { MembershipProgress, MembershipResult, NewMember } from "../../api/node.js";
+import { GROUP } from "../../log/group-log.js";
 import { memberId, memberName } from "../../member-id.js";
 import type { TimerHandle } from "../../ports.js";
 import type { Moved } from "../../wire/notes.js";
-import type { GroupContext } from "../context.js";
+import type { GroupContext, GroupPeers } from "../context.js";
 import type { Driver } from "../driver.js";
 import { notExecuted, type Settle, settleNow, unknownOutcome } from "../outcomes.js";
+import { conflictIn, type LocalView, nameClashIn, obstacleTo } from "./advice.js";
 
 /** A requested change, in terms of member names. Omitted lists are empty. */
 export type WantedChange =
@@ -54,11 +56,10 @@ interface Pending {
 }
 
 export interface MembershipParts {
-  readonly group: Pick<GroupContext, "clock" | "leader" | "mayReturn" | "warning">;
+  readonly group: Pick<GroupContext, "blocker" | "clock" | "leader" | "mayReturn" | "number" | "warning">;
   readonly raft: Raft;
   readonly driver: Pick<Driver, "leadership" | "newRequestId" | "feed">;
-  /** The ID of the node that answered at this member's address. */
-  readonly connectedAs: (member: MemberRecord) => MemberId | null;
+  readonly peers: Pick<GroupPeers, "connectedAs" | "handshakeAt" | "reaches">;
   /** Members that are reachable at an address they announced, which differs from the one in the log. */
   readonly moved: () => readonly Moved[];
 }
@@ -76,11 +77,11 @@ export class MembershipWork {
   readonly #parts: MembershipParts;
   readonly #pending = new Set<Pending>();
   #progressTimer: TimerHandle | null = null;
-  /** Whether each peer last reported having been a member before. */
-  readonly #wereMembers = new Map<MemberId, boolean>();
+  /** Whether each peer last reported having been a member before, and where its log ended. */
+  readonly #wereMembers = new Map<MemberId, { readonly wasMember: boolean; readonly lastIndex: Index }>();
   readonly #warned = new Set<MemberId>();
-  /** Why the node that answers at a new member's address cannot be admitted, by the new member's name. */
-  readonly #obstacles = new Map<string, string>();
+  /** The nodes that the core has refused as former members, although they did not report that themselves. */
+  readonly #refusedAsFormer = new Set<MemberId>();
 
   constructor(parts: MembershipParts) {
     this.#parts = parts;
@@ -98,8 +99,12 @@ export class MembershipWork {
     const { group, raft } = this.#parts;
     const change = wanted.kind === "wait" ? null : resolve(raft.configuration, wanted);
     if (typeof change === "string") return settleNow(settle, refusalError(change, group.leader()));
+    const clash = wanted.kind === "members" ? nameClashIn(this.#view, wanted.add ?? [], wanted.remove ?? []) : null;
+    if (clash !== null) return settleNow(settle, refusalError("alreadyMember", group.leader(), clash));
     const { clock } = group;
-    const timer = clock.setTimer(clock.now() + Math.round(timeoutMs * 1000), () => this.#finish(pending, timedOut(timeoutMs)));
+    const timer = clock.setTimer(clock.now() + Math.round(timeoutMs * 1000), () =>
+      this.#finish(pending, timedOut(timeoutMs, this.#delays)),
+    );
     const asked = { requestId: null, askedOf: "", index: 0, term: 0, isCommitted: false };
     const pending: Pending = { wanted, settle, onProgress, untilCommitted, timer, ...asked };
     this.#pending.add(pending);
@@ -125,7 +130,10 @@ export class MembershipWork {
       const { group, raft } = this.#parts;
       // A member that has moved may already have had its address updated.
       if (outcome.refusal !== "nothingToDo" || pending.wanted.kind !== "readdress")
-        return this.#finish(pending, refusalError(outcome.refusal, group.leader()));
+        return this.#finish(
+          pending,
+          refusalError(outcome.refusal, group.leader(), this.#explain(outcome.refusal, pending.wanted)),
+        );
       return this.#finish(pending, null, { configurationIndex: raft.configurationAt(raft.commitIndex).index });
     }
     pending.index = outcome.index;
@@ -160,9 +168,9 @@ export class MembershipWork {
   }
 
   /** Records a peer's report of whether it has been a member before. */
-  recordPastMembership(id: MemberId, wasMember: boolean): void {
+  recordPastMembership(id: MemberId, wasMember: boolean, lastIndex: Index = 0): void {
     this.#wereMembers.delete(id);
-    this.#wereMembers.set(id, wasMember);
+    this.#wereMembers.set(id, { wasMember, lastIndex });
     const [eldest] = this.#wereMembers.keys();
     if (this.#wereMembers.size > MAX_PEERS && eldest !== undefined) this.#wereMembers.delete(eldest);
     this.consider();
@@ -247,26 +255,22 @@ export class MembershipWork {
    * member, because a previous leader may have started admitting it and been deposed before that committed.
    */
   #identify(): void {
-    const { group, raft, driver, connectedAs } = this.#parts;
-    this.#obstacles.clear();
+    const { raft, driver, peers } = this.#parts;
+    this.#refusedAsFormer.clear();
     if (raft.role !== "leader") return;
     const { members } = raft.configuration;
     for (const member of members) {
       const { id, name, address } = member;
       if (!isPlaceholder(id)) continue;
-      const found = connectedAs(member);
+      const found = peers.connectedAs(name) ?? peers.connectedAs(address);
       if (found === null || isPlaceholder(found)) continue;
       const realName = memberName(found);
       if (realName !== name && name !== address) continue;
       if (members.some((other) => other !== member && (other.id === found || other.name === realName))) {
-        this.#cantJoin(
-          name,
-          found,
-          `${realName}, which responds at ${address}, is already a member; ${name} cannot be added at that address`,
-        );
+        this.#warnOnce(member, found);
         continue;
       }
-      const wasMember = group.mayReturn ? false : this.#wereMembers.get(found);
+      const wasMember = this.#wasMember(found);
       if (wasMember === undefined) continue;
       let isFormer = wasMember;
       if (!wasMember)
@@ -275,11 +279,8 @@ export class MembershipWork {
           isFormer = "refusal" in outcome && outcome.refusal === "formerMember";
         });
       if (!isFormer) return;
-      this.#cantJoin(
-        name,
-        found,
-        `${realName} at ${address} cannot join: its directory holds the log of a former member; move the directory aside, and restart the node`,
-      );
+      if (!wasMember) this.#refusedAsFormer.add(found);
+      this.#warnOnce(member, found);
     }
   }
 
@@ -294,9 +295,55 @@ export class MembershipWork {
       driver.feed((core, now) => void core.changeMembership(now, { kind: "readdress", id, address }));
   }
 
-  #cantJoin(name: string, about: MemberId, message: string): void {
-    this.#obstacles.set(name, message);
+  #wasMember(id: MemberId): boolean | undefined {
+    const { group, raft } = this.#parts;
+    if (group.mayReturn) return false;
+    if (this.#refusedAsFormer.has(id)) return true;
+    const report = this.#wereMembers.get(id);
+    if (report === undefined) return undefined;
+    // A follower may lack the entry that admitted the node, and must not mistake a current member for a former one.
+    return report.wasMember && (raft.role === "leader" || report.lastIndex <= raft.configurationIndex);
+  }
+
+  // ---- Explanations ----
+
+  get #view(): LocalView {
+    const { group, raft, peers } = this.#parts;
+    const { id, configuration } = raft;
+    return { id, configuration, peers, isHostedGroup: group.number !== GROUP, wasMember: (node) => this.#wasMember(node) };
+  }
+
+  /** Why the nodes that respond at the addresses of new members are not admitted, by the new member's name. */
+  get obstacles(): ReadonlyMap<string, string> {
+    const { leaderId, configuration } = this.#parts.raft;
+    const obstacles = new Map<string, string>();
+    // Without a leader, the configuration may be out of date, and no advice to change it can be followed.
+    if (leaderId === null) return obstacles;
+    for (const member of configuration.members) {
+      const obstacle = isPlaceholder(member.id) ? obstacleTo(this.#view, member) : null;
+      if (obstacle !== null) obstacles.set(member.name, obstacle);
+    }
+    return obstacles;
+  }
+
+  /** The known reasons why changes do not complete. */
+  get #delays(): readonly string[] {
+    const { group, raft } = this.#parts;
+    const { blocker } = group;
+    return blocker === null ? progressOf(raft, this.obstacles).obstacles : [blocker];
+  }
+
+  #explain(refusal: MembershipRefusal, wanted: WantedChange): string {
+    if (refusal === "notLeader" || refusal === "changePending") return [WHY[refusal], ...this.#delays].join("; ");
+    if (wanted.kind !== "members" || (refusal !== "alreadyMember" && refusal !== "addressTaken")) return WHY[refusal];
+    const { add = [], addLearners = [], remove = [] } = wanted;
+    return conflictIn(this.#view, [...add, ...addLearners], remove) ?? WHY[refusal];
+  }
+
+  #warnOnce(member: MemberRecord, about: MemberId): void {
     if (this.#warned.has(about) || this.#warned.size >= MAX_PEERS) return;
+    const message = obstacleTo(this.#view, member);
+    if (message === null) return;
     this.#warned.add(about);
     this.#parts.group.warning(message);
   }
@@ -316,7 +363,7 @@ export class MembershipWork {
 
   #reportProgress(): void {
     if (this.#pending.size === 0) return;
-    const progress = progressOf(this.#parts.raft, this.#obstacles);
+    const progress = progressOf(this.#parts.raft, this.obstacles);
     for (const { onProgress } of this.#pending) onProgress?.(progress);
   }
 
@@ -427,10 +474,10 @@ const WHY: Readonly<Record<MembershipRefusal, string>> = {
   transferring: "a leadership transfer is in progress: try again shortly",
   configurationMoved: "the membership has changed since the expected configuration: check the members and try again",
   unknownMember: "no member has that name",
-  alreadyMember: "a member with that name or ID already exists; if it lost its data, remove it first and then add it again",
+  alreadyMember: "a member with that name or ID already exists: check the members before you retry",
   formerMember:
-    "that member was removed, and its data directory cannot be reused: start it with an empty directory, and add it again",
-  addressTaken: "another member already has that address; to replace that member, remove it first, or do both in one change",
+    "that member was removed, and its data directory cannot be reused: start it with an empty directory and the join option, and add it again",
+  addressTaken: "another member already has that address: check the members before you retry",
   votersNotReady:
     "not enough of the new voters are reachable and caught up: start them or wait for them, or first remove the voters that are permanently lost",
   memberTwice: "a member is named twice in one change",
@@ -447,14 +494,12 @@ const TRANSIENT: ReadonlySet<MembershipRefusal> = new Set([
   "votersNotReady",
 ]);
 
-function refusalError(refusal: MembershipRefusal, leader: LeaderHint | null): RaftError {
+function refusalError(refusal: MembershipRefusal, leader: LeaderHint | null, message = WHY[refusal]): RaftError {
   const retry = refusal === "notLeader" && leader !== null ? "elsewhere" : TRANSIENT.has(refusal) ? "now" : "never";
-  return new RaftError(refusal, WHY[refusal], { outcome: "not-executed", retry, leader });
+  return new RaftError(refusal, message, { outcome: "not-executed", retry, leader });
 }
 
-function timedOut(timeoutMs: number): RaftError {
-  return unknownOutcome(
-    "timeout",
-    `the change was not finished within ${timeoutMs} ms; it is still in progress: wait for it with membership.wait, or cancel it with membership.cancel if it has not reached joint consensus`,
-  );
+function timedOut(timeoutMs: number, delays: readonly string[]): RaftError {
+  const message = `the change was not finished within ${timeoutMs} ms; it is still in progress: wait for it with membership.wait, or cancel it with membership.cancel if it has not reached joint consensus`;
+  return unknownOutcome("timeout", [message, ...delays].join("; "));
 }

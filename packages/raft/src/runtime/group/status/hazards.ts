@@ -1,6 +1,6 @@
 /**
- * Warns of mistakes in a program's options that cause no error, but can later lose writes or corrupt the state. Earlier releases
- * accepted these options, and some programs are correct with them, so they are not refused.
+ * Warns of mistakes in a program's options that cause no error, but can later lose writes, corrupt the state or cut off members.
+ * Earlier releases accepted these options, and some programs are correct with them, so they are not refused.
  */
 import type { StateMachine } from "../../api/state-machine.js";
 import { GROUP } from "../../log/group-log.js";
@@ -14,7 +14,11 @@ function joinMissing(name: string): string {
   return `${name} is the only initial member of a cluster that has other voters. If it restarts with an empty data directory, it will bootstrap a second cluster, and the writes that it acknowledges will be lost. To prevent this, always start it with join: true (--join for quorate serve, --initial-cluster-state existing for quorate etcd). The option does not affect its existing data`;
 }
 
-interface Subject extends Pick<GroupContext, "leader" | "number" | "options" | "warning"> {
+function ownAddressUnreachable(name: string, announced: string, listed: string): string {
+  return `${name} gives its own address as ${announced}, but this node reaches it only at ${listed}. A membership change can spread the wrong address, and cut members off. Restart ${name} with ${listed} as its address, also in its own list of initial members. To listen on another address, set listenPeer (--listen-peer)`;
+}
+
+interface Subject extends Pick<GroupContext, "hostProcess" | "leader" | "number" | "options" | "warning"> {
   readonly running: Pick<StartedGroup<StateMachine>, "raft" | "runner"> | null;
 }
 
@@ -56,16 +60,31 @@ export class Hazards {
     this.update();
   }
 
-  /** Call this when the leader or the configuration has changed. */
+  /** Call this when the leader, the configuration or a connection has changed. */
   update(): void {
-    // Without a leader, a warning would be reported as the reason why there is none.
-    if (this.#group.leader() === null) return;
     const before = this.warnings;
+    // Without a leader, a new warning would be reported as the reason why there is none.
+    const hasLeader = this.#group.leader() !== null;
     this.warnings = [
       ...(this.#wouldBootstrapAgain ? [joinMissing(this.#group.options.id)] : []),
       ...(this.#hasReusedInstance ? [INSTANCE_IN_USE] : []),
-    ];
+      ...this.#addressWarnings,
+    ].filter((warning) => hasLeader || before.includes(warning));
     for (const warning of this.warnings) if (!before.includes(warning)) this.#group.warning(warning);
+  }
+
+  /**
+   * Each initial member takes the addresses from its own options, until the first change replicates those of the leader. A joining
+   * node also responds to the leader at the address that the leader announces.
+   */
+  get #addressWarnings(): readonly string[] {
+    const { number, running, hostProcess } = this.#group;
+    if (number !== GROUP || running === null) return [];
+    const { peers } = hostProcess;
+    return running.raft.configuration.members.flatMap(({ id, name, address }) => {
+      const announced = peers.unreachableAddressOf(id);
+      return announced === null ? [] : [ownAddressUnreachable(name, announced, peers.reachedAt(id) ?? address)];
+    });
   }
 
   /**

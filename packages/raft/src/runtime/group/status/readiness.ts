@@ -11,8 +11,9 @@ import type { Index, Micros } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
 import type { GroupContext } from "../context.js";
+import { IF_QUORUM_LOST } from "../outcomes.js";
 import { submitQuery } from "../requests.js";
-import { type StatusSource, statusOf } from "./status.js";
+import { peersOf, type StatusSource } from "./status.js";
 
 /** The following durations are in election timeouts. An election starts at most two timeouts after the leader's last message. */
 const GRACE_TIMEOUTS = 3;
@@ -21,7 +22,7 @@ const READ_TIMEOUTS = 5;
 /** The interval between reads without a sign of trouble. In a large cluster, it is one timeout per member. */
 const ROUTINE_TIMEOUTS = 5;
 
-type Context = StatusSource & Pick<GroupContext, "warning"> & { readonly stall: string | null };
+type Context = StatusSource & Pick<GroupContext, "warning"> & { readonly stall: string | null; readonly fault: string | null };
 
 export class Readiness {
   readonly #group: Context;
@@ -133,23 +134,35 @@ function isAble(group: Context): boolean {
 }
 
 function blockerOf(group: Context): string {
-  const { state, failure, blocker, obstacles, running, hostProcess, stall } = group;
+  const { state, failure, running, stall } = group;
   if (state === "closed" || failure !== null) return failure ?? "the member is closed";
-  if (stall !== null) return stall;
+  const guess =
+    running?.raft.role === "leader"
+      ? "the member leads, but its reads do not complete: it is overloaded, is applying its log, or has no quorum"
+      : "the member is catching up with the leader";
+  return stall ?? knownBlockerOf(group) ?? guess;
+}
+
+/** The reason that both `readiness()` and the errors of requests give. Null for a sound member that reaches its leader. */
+export function knownBlockerOf(group: Context): string | null {
+  const { fault, running, hostProcess } = group;
   const leader = group.leader();
-  if (leader !== null && running !== null) {
-    const { role, leaderId } = running.raft;
-    if (role === "leader")
-      return (
-        blocker ?? "the member leads, but its reads do not complete: it is overloaded, is applying its log, or has no quorum"
-      );
-    if (hostProcess.peers.reaches(leaderId ?? "")) return blocker ?? "the member is catching up with the leader";
-    // A joining member hears from the leader before it has a configuration with the leader's address.
-    return `no connection to the leader, ${leader.name}${leader.address === "" ? "" : ` at ${leader.address}`}`;
-  }
-  if (obstacles.length > 0) return obstacles.join("; ");
-  if (state === "joining") return "an existing member must add it with node.membership.add or quorate member add";
-  const missing = statusOf(group).peers.filter(({ connected }) => !connected);
+  if (leader === null || running === null) return whyNoLeader(group);
+  const { role, leaderId } = running.raft;
+  if (fault !== null || role === "leader" || hostProcess.peers.reaches(leaderId ?? "")) return fault;
+  // A joining member hears from the leader before it has a configuration with the leader's address.
+  return `no connection to the leader, ${leader.name}${leader.address === "" ? "" : ` at ${leader.address}`}`;
+}
+
+function whyNoLeader(group: Context): string {
+  const { state, fault, obstacles, running } = group;
+  const reasons = new Set(fault === null ? obstacles : [...obstacles, fault]);
+  if (state === "joining")
+    reasons.add("this node is not a member yet: an existing member must add it with node.membership.add or quorate member add");
+  if (reasons.size > 0) return [...reasons].join("; ");
+  const missing = peersOf(group, running?.raft ?? null).filter(({ connected }) => !connected);
   if (missing.length === 0) return "no leader is known";
-  return `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}`;
+  const reason = `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}`;
+  if (running === null) return `${reason}. A new cluster bootstraps only when you start all initial members`;
+  return running.search.lacksQuorum ? `${reason}. Start the missing members, or repair the network. ${IF_QUORUM_LOST}` : reason;
 }

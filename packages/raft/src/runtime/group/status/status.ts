@@ -28,7 +28,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const { options, storage, state, failure, obstacles } = group;
   const raft = group.running?.raft ?? null;
   const now = group.clock.now();
-  const { voters, learners, members } = membersOf(raft);
+  const { voters, learners, members } = membersOf(raft, group.running?.membership.obstacles);
   const { sessions, counts } = group.running?.runner.sessions ?? new SessionTable();
   // A directory that was created with an unreachable address keeps working.
   const wrong = unreachableIn(options)?.message ?? null;
@@ -76,6 +76,7 @@ export function statusOf(group: StatusSource): NodeStatus {
       ...machineWarnings,
       ...group.proposals.meters.warnings(group.clock.now()),
       ...[damage, group.hostProcess.heap.warning].filter((each) => each !== null),
+      ...members.flatMap(({ obstacle }) => obstacle ?? []),
       ...group.hostWarnings,
       ...obstacles,
     ],
@@ -120,7 +121,10 @@ export function recoveringIn({ recovering, configuration, id }: Raft): string | 
   );
 }
 
-function membersOf(raft: Raft | null): Pick<NodeStatus, "voters" | "learners" | "members"> {
+function membersOf(
+  raft: Raft | null,
+  obstacles?: ReadonlyMap<string, string>,
+): Pick<NodeStatus, "voters" | "learners" | "members"> {
   if (raft === null) return { voters: [], learners: [], members: [] };
   const { configuration } = raft;
   const members = configuration.members
@@ -130,6 +134,7 @@ function membersOf(raft: Raft | null): Pick<NodeStatus, "voters" | "learners" | 
       incarnation: id.slice(-16),
       voter: isVoter(configuration, id),
       learner: isLearner(configuration, id),
+      ...(obstacles?.has(name) === true && { obstacle: obstacles.get(name) }),
     }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   return {
@@ -139,7 +144,7 @@ function membersOf(raft: Raft | null): Pick<NodeStatus, "voters" | "learners" | 
   };
 }
 
-function peersOf({ number, options, hostProcess: { peers } }: StatusSource, raft: Raft | null): readonly PeerStatus[] {
+export function peersOf({ number, options, hostProcess: { peers } }: StatusSource, raft: Raft | null): readonly PeerStatus[] {
   const isListed = (id: MemberId): boolean => raft?.configuration.members.some((member) => member.id === id) === true;
   // List members first. That a member is dialed only by address, because it replaced another there, is an internal detail.
   const members = (raft?.reachable ?? []).filter(({ id }) => !isPlaceholder(id) || isListed(id));
