@@ -45,10 +45,12 @@ export const SUITES = {
     env: { RECOVERY_SEEDS: "1000" },
   },
   drills: {
-    about: "every kind of member is backed up, restored and recovered, and then restarted and replaced while clients write",
+    about:
+      "every kind of member is backed up, restored, recovered and replaced, and mistakes are repaired as the messages advise",
     files: [
       `${RAFT}/e2e/drills.slow.test.ts`,
       `${QUORATE}/e2e/drills.slow.test.ts`,
+      `${QUORATE}/e2e/mistakes.suite.test.ts`,
       `${RAFT}/runtime/process/restore-group.slow.test.ts`,
     ],
   },

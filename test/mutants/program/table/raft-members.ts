@@ -104,6 +104,22 @@ export const MEMBERS: readonly Mutant[] = [
       replace: 'if (id === "") this.#wereMembers.delete(id);\n    this.#identify();',
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/process/foreign-directory.ts", "runtime/advice", [
+    {
+      id: "MB90",
+      title: "a directory whose entries are all in older segments is said to be unused",
+      find: "isBlank(hardState) && last.index === 0",
+      replace: "true",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/membership/membership.ts", "runtime/advice", [
+    {
+      id: "MB91",
+      title: "a lagging follower advises moving a current member's directory aside",
+      find: "report.lastIndex <= raft.configurationIndex",
+      replace: "true",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/process/cluster-bootstrap.ts", "runtime/strangers", [
     {
       id: "MB41",
