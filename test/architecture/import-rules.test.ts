@@ -165,6 +165,12 @@ describe("the source tree", () => {
     expect(wrongInLayers("runtime", sources)).toEqual([]);
   });
 
+  it("follows the order of a group's layers", () => {
+    expect(wrongInLayers("group", sources)).toEqual([]);
+    const upward = new Map([["packages/raft/src/runtime/group/snapshots/a.ts", 'import type { Driver } from "../driver.js";']]);
+    expect(wrongInLayers("group", upward)).toEqual([expect.stringContaining("snapshots may not import driver")]);
+  });
+
   it("follows the order of the machine's layers", () => {
     expect(wrongInLayers("machine", sources)).toEqual([]);
   });

@@ -109,9 +109,24 @@ const RUNTIME_PARTS: readonly Part[] = [
   { part: "options, errors and helpers", layer: 0, files: /^(api\/)?[^/]+\.ts$/ },
 ];
 
+/** The parts of runtime/group from the top, as in docs/internals/architecture.md. Each may import only those after it. */
+const GROUP_LAYERS = {
+  api: ["group", "hand-over", "status", "online-backup", "sessions", "requests"],
+  startup: ["start-group", "state-loader"],
+  control: ["peers", "membership", "driver", "loop"],
+  components: ["leadership", "storage", "snapshots", "reads", "machine", "admission", "divergence", "proposals"],
+  basics: ["context", "shared", "session-table", "outcomes"],
+};
+
+const GROUP_PARTS: readonly Part[] = Object.values(GROUP_LAYERS)
+  .flat()
+  .reverse()
+  .map((part, layer) => ({ part, layer, files: new RegExp(`^${part}[./]`) }));
+
 /** The folders that are arranged in layers. */
 export const LAYERED = {
   runtime: { folder: "packages/raft/src/runtime/", parts: RUNTIME_PARTS },
+  group: { folder: "packages/raft/src/runtime/group/", parts: GROUP_PARTS },
   machine: { folder: "packages/raft/src/machine/", parts: MACHINE_PARTS },
   client: { folder: "packages/quorate/src/client/", parts: CLIENT_PARTS },
 };

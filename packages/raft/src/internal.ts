@@ -74,7 +74,7 @@ export { type ErrorSubject, type OptionNamer, StructuredError, type Wording } fr
 export { clusterIdOf, hexadecimal } from "./runtime/cluster-id.js";
 export { reclaimSpace } from "./runtime/facade/node-api.js";
 export { IF_QUORUM_LOST } from "./runtime/group/outcomes.js";
-export { decodeSessionEntry } from "./runtime/group/sessions/request.js";
+export { decodeSessionEntry } from "./runtime/group/session-table/request.js";
 export { type BackupHead, BackupReader } from "./runtime/group/snapshots/backup-file.js";
 export { worstOf } from "./runtime/log/finding.js";
 export { incarnationText } from "./runtime/member-id.js";

@@ -39,8 +39,8 @@ export {
   type RaftHostStatus,
 } from "./facade/raft-host.js";
 export { Group } from "./group/group.js";
+export { decodeSessionEntry } from "./group/session-table/request.js";
 export { type ClientSession, openClientSession } from "./group/sessions/client-session.js";
-export { decodeSessionEntry } from "./group/sessions/request.js";
 export type { NodeStorage } from "./group/storage.js";
 export type { GroupLog, GroupLogHandler, RecoveredGroup } from "./log/group-log.js";
 export { LogDamage } from "./log/recovery.js";

@@ -5,7 +5,7 @@ import type { Entry } from "../core/types.js";
 import { isPartEntry } from "../machine/classic/versioned-markers.js";
 import { splitCommand } from "../machine/values/messages.js";
 import { describeCommand } from "../machine/versioned/entries.js";
-import { decodeSessionEntry } from "../runtime/group/sessions/request.js";
+import { decodeSessionEntry } from "../runtime/group/session-table/request.js";
 import { memberName } from "../runtime/index.js";
 
 const MAX_LENGTH = 80;

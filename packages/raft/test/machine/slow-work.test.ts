@@ -5,8 +5,8 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { Stopwatch } from "../../src/runtime/api/time-limit.js";
-import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
 import { Reads } from "../../src/runtime/group/reads.js";
+import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
 import { LocalLeader } from "./local.js";
 
 afterEach(() => void vi.restoreAllMocks());

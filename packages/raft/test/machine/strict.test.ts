@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { defineMachine, plainCopy } from "../../src/index.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { TimeLimit } from "../../src/runtime/api/time-limit.js";
-import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
+import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
 import { LocalLeader, localClient, replayed, restored } from "./local.js";
 
 afterEach(() => void vi.restoreAllMocks());

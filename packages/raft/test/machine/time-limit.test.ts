@@ -5,7 +5,7 @@ import { CommandError, defineMachine } from "../../src/index.js";
 import { Pipeline } from "../../src/machine/versioned/pipeline.js";
 import { createClock } from "../../src/platform/clock.js";
 import type { UserCodeSlices } from "../../src/runtime/api/executor.js";
-import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
+import { sliceLimitOf, TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
 import { LocalLeader, replayed } from "./local.js";
 
 afterEach(() => void vi.useRealTimers());

@@ -15,7 +15,7 @@ import {
   Rejection,
 } from "../../src/index.js";
 import { NO_LIMIT } from "../../src/runtime/api/time-limit.js";
-import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
+import { TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
 import type { Ports } from "../../src/runtime/index.js";
 
 const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };

@@ -1,6 +1,6 @@
 /** Members that 0.5.0 or 0.6.0 exposed through `@internal` exports, and that have been renamed since. */
 import { expect, test, vi } from "vitest";
-import { SessionTable } from "../../src/runtime/group/sessions/table.js";
+import { SessionTable } from "../../src/runtime/group/session-table/table.js";
 import { ApplyOrderChecker, CheckedMachine } from "../../src/sim/checks/apply-order-checker.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 

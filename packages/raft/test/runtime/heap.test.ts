@@ -2,9 +2,9 @@
 import { expect, test, vi } from "vitest";
 import { defineMachine } from "../../src/index.js";
 import { watch } from "../../src/machine/api/watch.js";
+import { openBackup } from "../../src/runtime/group/online-backup.js";
 import { readTimedOut } from "../../src/runtime/group/outcomes.js";
 import { submitProposal, submitRead, submitTransfer } from "../../src/runtime/group/requests.js";
-import { openBackup } from "../../src/runtime/group/snapshots/online-backup.js";
 import { BodyWriter } from "../../src/runtime/group/snapshots/snapshot-body.js";
 import type { HeapReading, ReadOptions } from "../../src/runtime/index.js";
 import { BytesDisk } from "./log/bytes-disk.js";

@@ -1,7 +1,7 @@
 /** The assertions around the core. No input can trigger them, so these tests play the part of a bug in the runtime. */
 import { describe, expect, test } from "vitest";
 import type { Entry, PersistBatch } from "../../src/core/index.js";
-import { SessionTable } from "../../src/runtime/group/sessions/table.js";
+import { SessionTable } from "../../src/runtime/group/session-table/table.js";
 import { BatchInvariants } from "../../src/runtime/log/batch-invariants.js";
 import { sessionEntry } from "./group/sessions/table-script.js";
 import { VirtualNodes } from "./virtual-nodes.js";

@@ -1,7 +1,7 @@
 /** Backing up a running node while its snapshots change. */
 import { expect, test } from "vitest";
+import type { BackupSource } from "../../src/runtime/group/online-backup.js";
 import { BackupReader } from "../../src/runtime/group/snapshots/backup-file.js";
-import type { BackupSource } from "../../src/runtime/group/snapshots/online-backup.js";
 import { BytesDisk, flip } from "./log/bytes-disk.js";
 import { ListMachine, NodeHarness } from "./node-harness.js";
 

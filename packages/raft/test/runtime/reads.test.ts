@@ -1,9 +1,9 @@
 /** Pending reads. Each ReadIndex request has a unique ID, and no query runs before its index is applied (dissertation 6.4). */
 import { expect, test } from "vitest";
 import { createClock } from "../../src/platform/clock.js";
-import { TimeSlices } from "../../src/runtime/group/machine/time-slices.js";
 import { notExecuted } from "../../src/runtime/group/outcomes.js";
 import { type Read, Reads } from "../../src/runtime/group/reads.js";
+import { TimeSlices } from "../../src/runtime/group/shared/time-slices.js";
 
 function newReads(): Reads {
   const slices = new TimeSlices(createClock(), { id: "a", heartbeatIntervalMs: 100, electionTimeoutMs: 1000 });

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import type { AppendEntries } from "../../src/core/index.js";
 import { WITHOUT_COMMITS } from "../../src/runtime/api/event-stream.js";
 import { BLOCK_ENTRIES } from "../../src/runtime/group/divergence/applied-checksums.js";
-import { DelayedNotices, RepeatedAcks } from "../../src/runtime/group/peers/steady-writes.js";
+import { DelayedNotices, RepeatedAcks } from "../../src/runtime/group/loop/steady-writes.js";
 import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeHarness } from "./node-harness.js";
 

@@ -42,7 +42,7 @@ export const DURABLE: readonly Mutant[] = [
       replace: "      if (error !== null && this.isStopped) return group.fail(`the state machine's storage",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/sessions/table.ts", "runtime/durable", [
+  ...bugsIn("packages/raft/src/runtime/group/session-table/table.ts", "runtime/durable", [
     {
       id: "DM05",
       title: "an update to a session is not stored with the state machine's data",
@@ -72,7 +72,7 @@ export const DURABLE: readonly Mutant[] = [
       replace: "if (inMachine > Math.max(logEnd, inFile, inMachine))",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine/state-loader.ts", "runtime/durable", [
+  ...bugsIn("packages/raft/src/runtime/group/state-loader.ts", "runtime/durable", [
     {
       id: "DM09",
       title: "a durable state machine that is behind the newest snapshot is not restored from it",

@@ -117,7 +117,7 @@ export const FILES: readonly Mutant[] = [
         "if (oldestKept !== null) this.release({ index: raft.lastApplied, term: raft.termAt(raft.lastApplied) ?? start.term });",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine/state-loader.ts", "runtime/log/disk-faults-node", [
+  ...bugsIn("packages/raft/src/runtime/group/state-loader.ts", "runtime/log/disk-faults-node", [
     {
       id: "FI11",
       title: "startup with a snapshot that is newer than the log resets the log in memory but not on disk",

@@ -127,7 +127,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "mustRewrite ? segments.length : 0",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/snapshots/online-backup.ts", "runtime/process/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/group/online-backup.ts", "runtime/process/restore-group", [
     {
       id: "DR01",
       title: "a local backup omits the log's tail",

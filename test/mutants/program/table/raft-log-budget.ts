@@ -28,7 +28,7 @@ export const LOG_BUDGET: readonly Mutant[] = [
       replace: "if (!hasFailed) this.#retryAt =",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/snapshots/log-budget.ts", "runtime/process/log-budget", [
+  ...bugsIn("packages/raft/src/runtime/group/shared/log-budget.ts", "runtime/process/log-budget", [
     {
       id: "LB05",
       title: "the budget overrides an option that asks for a long log",

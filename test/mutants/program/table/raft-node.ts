@@ -35,7 +35,7 @@ export const NODE: readonly Mutant[] = [
         '  leaderLost(leadership: string, until: Micros): void {\n    for (const { proposals } of this.#forwarded.values()) this.requeue(proposals.filter((each) => each.state !== "settled"));\n    this.#forwarded.clear();\n',
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/proposals/proposal-dispatcher.ts", "runtime/group/sessions/client-session", [
+  ...bugsIn("packages/raft/src/runtime/group/loop/proposal-dispatcher.ts", "runtime/group/sessions/client-session", [
     {
       id: "ND06",
       title: "a command is reported as successful as soon as the leader has appended it",

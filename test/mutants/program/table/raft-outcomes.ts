@@ -43,7 +43,7 @@ export const OUTCOMES: readonly Mutant[] = [
       replace: "BATCH_BYTES, undefined, this.#limit,",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/sessions/table.ts", "machine/pipeline", [
+  ...bugsIn("packages/raft/src/runtime/group/session-table/table.ts", "machine/pipeline", [
     {
       id: "OU06",
       title: "the session forecast replays unapplied requests at the current time",

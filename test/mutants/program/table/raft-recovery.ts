@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const RECOVERY: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/runtime/group/snapshots/online-backup.ts", "runtime/online-backup", [
+  ...bugsIn("packages/raft/src/runtime/group/online-backup.ts", "runtime/online-backup", [
     {
       id: "BK01",
       title: "a host outside a group takes a local backup of it",

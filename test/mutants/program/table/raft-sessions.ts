@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const SESSIONS: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/runtime/group/sessions/table.ts", "runtime/group/sessions/table-golden", [
+  ...bugsIn("packages/raft/src/runtime/group/session-table/table.ts", "runtime/group/sessions/table-golden", [
     {
       id: "SE01",
       title: "a retried command is executed again",
@@ -105,7 +105,7 @@ export const SESSIONS: readonly Mutant[] = [
       replace: "    this.resetCounters();",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/sessions/table-codec.ts", "runtime/group/sessions/table-golden", [
+  ...bugsIn("packages/raft/src/runtime/group/session-table/table-codec.ts", "runtime/group/sessions/table-golden", [
     {
       id: "SE06",
       title: "a snapshot leaves out the cluster time",

@@ -197,7 +197,7 @@ export const SNAPSHOT: readonly Mutant[] = [
       replace: "if (index > 0) pending.isCommitted = true;",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/snapshots/online-backup.ts", "runtime/online-backup", [
+  ...bugsIn("packages/raft/src/runtime/group/online-backup.ts", "runtime/online-backup", [
     {
       id: "SN51",
       title: "a backup continues at its old offset after the snapshot file was rewritten",

@@ -202,7 +202,7 @@ export const VERSIONED: readonly Mutant[] = [
       caughtBy: { file: "machine/versioned" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine/stopwatch.ts", "machine/slow-work", [
+  ...bugsIn("packages/raft/src/runtime/group/shared/stopwatch.ts", "machine/slow-work", [
     {
       id: "VL21",
       title: "a pause of the process counts toward a command's time limit",
@@ -260,7 +260,7 @@ export const VERSIONED: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/machine/time-slices.ts", "machine/time-limit", [
+  ...bugsIn("packages/raft/src/runtime/group/shared/time-slices.ts", "machine/time-limit", [
     {
       id: "VL04",
       title: "slow work runs back to back, without a pause for heartbeats",

@@ -90,7 +90,7 @@ export interface MigrationListener {
   failed(): void;
 }
 
-/** Runs user code so that heartbeats continue (group/machine/time-slices.ts). */
+/** Runs user code so that heartbeats continue (group/shared/time-slices.ts). */
 export interface UserCodeSlices {
   /** Calls `step` until it returns false, it overruns, or the slice is over. A step that has overrun may end by throwing. */
   run(limit: TimeLimit, step: (stopwatch: Stopwatch) => boolean): Overrun | null;

@@ -57,6 +57,13 @@ export interface NodeOptions extends NumberOptions {
   readonly keepsDisk?: boolean;
 }
 
+const RETENTION = ["snapshotLogEntries", "snapshotLogBytes", "trailingEntries", "maxTrailingBytes"] as const;
+
+/** Raising one of the retention options asks for a long log, which is then never shortened ahead of those limits. */
+export function asksForLongLog(options: NodeOptions): boolean {
+  return RETENTION.some((name) => options[name] > NUMERIC_OPTIONS[name][0]);
+}
+
 /** The identity that discovery gives a node. */
 export interface DiscoveredCluster {
   /** 32 hexadecimal digits. */

@@ -1,4 +1,4 @@
-/** The time limit of a user's function, as a state machine sees it. group/machine/time-slices.ts enforces it. */
+/** The time limit of a user's function, as a state machine sees it. group/shared/time-slices.ts enforces it. */
 
 /** The options of a definition. */
 export interface TimeLimit {

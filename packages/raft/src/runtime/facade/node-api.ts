@@ -27,6 +27,7 @@ import { asNumber, readOptions } from "../api/option-rules.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
+import type { BackupSource } from "../group/online-backup.js";
 import { type GiveUp, notExecuted, type Settle, unexplained, unknownOutcome } from "../group/outcomes.js";
 import type { SettleProposal } from "../group/proposals/proposal.js";
 import {
@@ -41,7 +42,6 @@ import {
 } from "../group/requests.js";
 import { type ClientSession, openClientSession } from "../group/sessions/client-session.js";
 import { relayCommand } from "../group/sessions/relay.js";
-import type { BackupSource } from "../group/snapshots/online-backup.js";
 import { metricsOf } from "../group/status/metrics.js";
 import { probeReadiness } from "../group/status/readiness.js";
 

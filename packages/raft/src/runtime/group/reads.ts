@@ -8,7 +8,7 @@
 import type { Index, Micros } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
 import { describeOverrun, type Overrun, type Stopwatch } from "../api/time-limit.js";
-import type { SliceLimit, TimeSlices } from "./machine/time-slices.js";
+import type { SliceLimit, TimeSlices } from "./shared/time-slices.js";
 
 export interface Read {
   readonly expiresAt: Micros;

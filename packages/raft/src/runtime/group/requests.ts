@@ -17,12 +17,12 @@ import type { Stopwatch } from "../api/time-limit.js";
 import { memberName } from "../member-id.js";
 import type { GroupContext } from "./context.js";
 import { type PendingTransfer, type Transfers, transferRefused } from "./leadership/transfers.js";
-import { sliceLimitOf } from "./machine/time-slices.js";
 import type { WantedChange } from "./membership/membership.js";
 import { type GiveUp, notExecuted, readTimedOut, type Settle, settleNow, unexplained } from "./outcomes.js";
 import { createProposal, expiryOf, isUrgent, type Moment, type Proposal, type SettleProposal } from "./proposals/proposal.js";
 import type { Proposals } from "./proposals/proposals.js";
 import type { LimitedQuery, Read, Reads } from "./reads.js";
+import { sliceLimitOf } from "./shared/time-slices.js";
 import type { StartedGroup } from "./start-group.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;

@@ -7,7 +7,7 @@ import { checkAddress, checkName, MAX_INITIAL_MEMBERS } from "../api/options.js"
 import type { StateMachine } from "../api/state-machine.js";
 import { clusterIdOf } from "../cluster-id.js";
 import { MachineRunner } from "../group/machine/machine-runner.js";
-import { SessionTable } from "../group/sessions/table.js";
+import { SessionTable } from "../group/session-table/table.js";
 import { hash128 } from "../hash128.js";
 import { newIncarnation } from "../member-id.js";
 import type { Clock, Disk, Ports } from "../ports.js";

@@ -8,7 +8,7 @@ import { checkFactory, createMachine } from "../api/machine-factory.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { MachineRunner } from "../group/machine/machine-runner.js";
 import { guard, StateMachineFailure } from "../group/machine/user-code.js";
-import { SessionRestore } from "../group/sessions/table-codec.js";
+import { SessionRestore } from "../group/session-table/table-codec.js";
 import { BodyReader } from "../group/snapshots/snapshot-body.js";
 import type { Task } from "../task.js";
 import type { SourceState } from "./fresh-directory.js";

@@ -1,6 +1,6 @@
 /** Reads the start of a node's data. Nothing on disk names the state machine, so a tool has to recognize it by its bytes. */
 import { EMPTY_BYTES, type Entry } from "../../core/types.js";
-import { decodeSessionEntry } from "../group/sessions/request.js";
+import { decodeSessionEntry } from "../group/session-table/request.js";
 import { BodyReader } from "../group/snapshots/snapshot-body.js";
 import { positionIn, readBody, SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { listFolder } from "../log/read.js";

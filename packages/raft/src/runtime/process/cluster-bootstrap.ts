@@ -12,7 +12,7 @@ import type { SnapshotMetadata } from "../../core/output.js";
 import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import type { LoadedState } from "../group/machine/state-loader.js";
+import type { LoadedState } from "../group/state-loader.js";
 import type { NodeStorage } from "../group/storage.js";
 import type { RecoveredGroup } from "../log/group-log.js";
 import { REMEDY } from "../log/remedy.js";

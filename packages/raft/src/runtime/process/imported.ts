@@ -10,8 +10,8 @@ import { type Configuration, isPlaceholder } from "../../core/membership/configu
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { MachineRunner } from "../group/machine/machine-runner.js";
-import type { LoadedState } from "../group/machine/state-loader.js";
 import type { SnapshotStore } from "../group/snapshots/snapshot-store.js";
+import type { LoadedState } from "../group/state-loader.js";
 import type { Random } from "../ports.js";
 import { perform, type Task } from "../task.js";
 

@@ -3,8 +3,8 @@ import { type Configuration, isPlaceholder } from "../../core/membership/configu
 import { isJoint } from "../../core/membership/quorum.js";
 import type { StateMachine } from "../../runtime/api/state-machine.js";
 import { crc32c } from "../../runtime/crc32c.js";
-import type { SessionTable } from "../../runtime/group/sessions/table.js";
-import { freezeSessions } from "../../runtime/group/sessions/table-codec.js";
+import type { SessionTable } from "../../runtime/group/session-table/table.js";
+import { freezeSessions } from "../../runtime/group/session-table/table-codec.js";
 import type { Cluster } from "../cluster.js";
 import type { Member } from "../member.js";
 import type { ApplyOrderChecker } from "./apply-order-checker.js";

@@ -9,8 +9,8 @@
 import type { Index, Micros } from "../../core/types.js";
 import { crc32c } from "../../runtime/crc32c.js";
 import { submitSessionRequest } from "../../runtime/group/requests.js";
+import { encodeSessionRequest, type SessionCommand } from "../../runtime/group/session-table/request.js";
 import { type ClientSession, openClientSession } from "../../runtime/group/sessions/client-session.js";
-import { encodeSessionRequest, type SessionCommand } from "../../runtime/group/sessions/request.js";
 import type { ProposeResult, RaftError, StateMachine } from "../../runtime/index.js";
 import type { CheckedMachine } from "../checks/apply-order-checker.js";
 import type { PlannedSessions } from "../plans/plan.js";

@@ -1,8 +1,8 @@
 /** Seeded logs with random histories, snapshots and damage. Startup must recover every entry, or report the loss. */
 import { expect, test } from "vitest";
 import type { Entry, HardState } from "../../../src/core/index.js";
-import { reconcile } from "../../../src/runtime/group/machine/state-loader.js";
 import { openSnapshots } from "../../../src/runtime/group/snapshots/snapshot-store.js";
+import { reconcile } from "../../../src/runtime/group/state-loader.js";
 import { openLog } from "../../../src/runtime/log/open-log.js";
 import { LogDamage } from "../../../src/runtime/log/recovery.js";
 import { runSync } from "../../../src/sim/crash-points/run-sync.js";

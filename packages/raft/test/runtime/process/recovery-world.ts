@@ -1,8 +1,8 @@
 /** Virtual hosts with in-memory or on-disk state machines, and the calls of the recovery procedures. */
 import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
+import type { BackupSource } from "../../../src/runtime/group/online-backup.js";
 import { submitChange, submitRead } from "../../../src/runtime/group/requests.js";
 import type { SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
-import type { BackupSource } from "../../../src/runtime/group/snapshots/online-backup.js";
 import { stateInBackup, writeBackup } from "../../../src/runtime/offline/backup.js";
 import { call, perform, runTask, type Task } from "../../../src/runtime/task.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";

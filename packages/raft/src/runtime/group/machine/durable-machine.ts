@@ -14,8 +14,8 @@ import type { SnapshotMetadata } from "../../../core/output.js";
 import { EMPTY_BYTES, type Index } from "../../../core/types.js";
 import type { KeptRecord } from "../../api/state-machine.js";
 import { hexadecimal } from "../../cluster-id.js";
-import { SessionTable } from "../sessions/table.js";
-import { clusterTime, readSession, writeSession } from "../sessions/table-codec.js";
+import { SessionTable } from "../session-table/table.js";
+import { clusterTime, readSession, writeSession } from "../session-table/table-codec.js";
 
 const VERSION = 1;
 const CHECKPOINT = "checkpoint";

@@ -10,11 +10,11 @@ import type { Entry, Index, Micros, Term } from "../../../core/types.js";
 import { executorOf, type WithExecutor } from "../../api/executor.js";
 import type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "../../api/state-machine.js";
 import type { Clock } from "../../ports.js";
-import { type SessionReply, type SessionStep, SessionTable } from "../sessions/table.js";
-import { freezeSessions } from "../sessions/table-codec.js";
+import { type SessionReply, type SessionStep, SessionTable } from "../session-table/table.js";
+import { freezeSessions } from "../session-table/table-codec.js";
+import { SLICE_MICROS } from "../shared/time-slices.js";
 import { standInFor } from "./dropped-machine.js";
 import { type CheckpointOwner, changedRecords, recordsOf } from "./durable-machine.js";
-import { SLICE_MICROS } from "./time-slices.js";
 import { checkChunk, checkIterable, checkResults, guard, guardApply, StateMachineFailure } from "./user-code.js";
 
 /** Called for every applied entry, with the command's result or the outcome of a session request. */

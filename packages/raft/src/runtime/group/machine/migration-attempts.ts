@@ -9,7 +9,7 @@ import type { Micros, Term } from "../../../core/types.js";
 import type { MigrationListener } from "../../api/executor.js";
 import type { NodeEvent } from "../../api/node.js";
 import type { Clock } from "../../ports.js";
-import { SLICE_MICROS } from "./time-slices.js";
+import { SLICE_MICROS } from "../shared/time-slices.js";
 
 const MAX_INTERRUPTIONS = 2;
 

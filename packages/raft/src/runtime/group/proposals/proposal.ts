@@ -3,7 +3,7 @@ import type { Index, Micros, ProposedType, Term } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { ProposeResult } from "../../api/node.js";
 import { URGENT_CALLER } from "../../api/node-call-options.js";
-import type { SessionReply } from "../sessions/table.js";
+import type { SessionReply } from "../session-table/table.js";
 
 /**
  * Settles a proposal with its log position and, for a session request, the outcome. `waiter` is the value passed with the

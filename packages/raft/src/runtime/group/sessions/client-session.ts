@@ -10,9 +10,9 @@ import type { StateMachine } from "../../api/state-machine.js";
 import type { TimerHandle } from "../../ports.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../outcomes.js";
 import { checkTimeout, counted, type RequestTarget, refuseSize } from "../requests.js";
-import type { SessionRequest } from "./request.js";
+import type { SessionRequest } from "../session-table/request.js";
+import type { SessionReply } from "../session-table/table.js";
 import { asUnknown, retryUntilKnown } from "./retry-until-known.js";
-import type { SessionReply } from "./table.js";
 
 const DEFAULT_EXPIRE_AFTER_MS = 60_000;
 const MAX_EXPIRE_AFTER_MS = 604_800_000;

@@ -5,8 +5,8 @@ import type { ProposeResult, SessionPosition } from "../../api/node.js";
 import { type GiveUp, type Settle, settleNow } from "../outcomes.js";
 import type { SettleProposal } from "../proposals/proposal.js";
 import { checkCaller, checkTimeout, counted, micros, type RequestTarget, refuseSize, submitSessionRequest } from "../requests.js";
+import { encodeSessionRequest } from "../session-table/request.js";
 import { errorOf } from "./client-session.js";
-import { encodeSessionRequest } from "./request.js";
 
 /** A batch has entries of one type. In the lane of plain commands, these would split the batches wherever the types alternate. */
 const LANE = "remote sessions";

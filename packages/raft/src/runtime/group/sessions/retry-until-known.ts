@@ -7,8 +7,8 @@ import type { TimerHandle } from "../../ports.js";
 import { type GiveUp, notExecuted, unexplained, unknownOutcome } from "../outcomes.js";
 import { KEEP_ALIVE_CALLER, type Moment, type SettleProposal } from "../proposals/proposal.js";
 import { micros, type RequestTarget, submitSessionRequest } from "../requests.js";
-import { encodeSessionRequest, type SessionRequest } from "./request.js";
-import type { SessionReply } from "./table.js";
+import { encodeSessionRequest, type SessionRequest } from "../session-table/request.js";
+import type { SessionReply } from "../session-table/table.js";
 
 /**
  * `settle` is called once, with the reply or with an error whose outcome covers all attempts. `inDoubt` means that other attempts

@@ -7,9 +7,9 @@
  */
 import type { Micros } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
+import { asksForLongLog } from "../../api/options.js";
 import { Pace } from "../../pace.js";
 import type { TimerHandle } from "../../ports.js";
-import { asksForLongLog } from "./follower-retention.js";
 import type { LogCompaction } from "./log-compaction.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import {

@@ -10,7 +10,7 @@ import { MAX_EXCUSED_TIMEOUTS } from "../../../core/election/signs-of-life.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Progress } from "../../../core/replication/progress.js";
 import type { Index, MemberId, Micros } from "../../../core/types.js";
-import { type NodeOptions, NUMERIC_OPTIONS } from "../../api/options.js";
+import type { NodeOptions } from "../../api/options.js";
 
 type TrailingLimits = Pick<NodeOptions, "trailingEntries" | "maxTrailingBytes">;
 type WaitingLimits = TrailingLimits & Pick<NodeOptions, "snapshotLogBytes" | "maxSnapshotLogBytes" | "electionTimeoutMs">;
@@ -21,13 +21,6 @@ export const MAX_WAITS = 4;
 export const ENTRY_OVERHEAD_BYTES = 32;
 /** Restoring a snapshot can block a follower's process, so it may be silent for this many election timeouts. */
 const MAX_RESTORE_TIMEOUTS = 60;
-
-const RETENTION = ["snapshotLogEntries", "snapshotLogBytes", "trailingEntries", "maxTrailingBytes"] as const;
-
-/** Raising one of the retention options asks for a long log, which is then never shortened ahead of those limits. */
-export function asksForLongLog(options: NodeOptions): boolean {
-  return RETENTION.some((name) => options[name] > NUMERIC_OPTIONS[name][0]);
-}
 
 /** The approximate memory of the log's entries. */
 export function logFootprint(raft: Raft): number {

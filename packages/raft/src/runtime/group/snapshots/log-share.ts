@@ -5,8 +5,8 @@
  * or to send to a follower that has restarted. The size of an on-disk state is unknown, so it keeps all its trailing entries.
  */
 import type { Index, Micros } from "../../../core/types.js";
+import type { LogBudgets, LogHolder } from "../shared/log-budget.js";
 import { compactionPoint, ENTRY_OVERHEAD_BYTES, logFootprint, neededByConnected, startOfLast } from "./follower-retention.js";
-import type { LogBudgets, LogHolder } from "./log-budget.js";
 import type { LogCompaction } from "./log-compaction.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";

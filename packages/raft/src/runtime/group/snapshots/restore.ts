@@ -4,8 +4,8 @@ import type { StateMachine } from "../../api/state-machine.js";
 import { perform, type Task } from "../../task.js";
 import type { SnapshotChunk } from "../machine/machine-runner.js";
 import { guard } from "../machine/user-code.js";
-import type { SessionTable } from "../sessions/table.js";
-import { SessionRestore } from "../sessions/table-codec.js";
+import type { SessionTable } from "../session-table/table.js";
+import { SessionRestore } from "../session-table/table-codec.js";
 import type { EarlyRestore } from "./snapshot-file.js";
 import type { SnapshotStore } from "./snapshot-store.js";
 

@@ -1,10 +1,10 @@
 /** What snapshot-work.ts provides to its helpers. Each helper picks the members that it uses. */
 import type { Raft } from "../../../core/raft.js";
+import type { Micros } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { GroupLog } from "../../log/group-log.js";
 import type { Pace } from "../../pace.js";
 import type { GroupContext, GroupPeers } from "../context.js";
-import type { Driver } from "../driver.js";
 import type { MachineRunner } from "../machine/machine-runner.js";
 import type { Proposals } from "../proposals/proposals.js";
 import type { Observation } from "./snapshot-policy.js";
@@ -18,7 +18,7 @@ export interface SnapshotParts {
   >;
   readonly proposals: Pick<Proposals, "skippedTo">;
   readonly raft: Raft;
-  readonly driver: Pick<Driver, "stateReplaced" | "feed">;
+  readonly driver: { feed(input: (raft: Raft, now: Micros) => void): void; stateReplaced(): void };
   readonly runner: MachineRunner<StateMachine>;
   /** @deprecated Use `runner`. */
   readonly host: MachineRunner<StateMachine>;

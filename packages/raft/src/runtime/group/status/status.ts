@@ -13,9 +13,11 @@ import { incarnationText, memberName } from "../../member-id.js";
 import type { GroupContext } from "../context.js";
 import { describeDivergence } from "../divergence/divergence.js";
 import type { RequestTarget } from "../requests.js";
-import { SessionTable } from "../sessions/table.js";
+import { SessionTable } from "../session-table/table.js";
+import type { NodeStorage } from "../storage.js";
 
-export interface StatusSource extends RequestTarget, Pick<GroupContext, "hostProcess" | "number" | "storage"> {
+export interface StatusSource extends RequestTarget, Pick<GroupContext, "hostProcess" | "number"> {
+  readonly storage: NodeStorage | null;
   readonly obstacles: readonly string[];
   readonly hostWarnings: readonly string[];
   readonly hazards: { readonly warnings: readonly string[] };

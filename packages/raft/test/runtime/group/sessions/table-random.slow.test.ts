@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry } from "../../../../src/core/index.js";
 import { MachineRunner } from "../../../../src/runtime/group/machine/machine-runner.js";
-import type { SessionRequest } from "../../../../src/runtime/group/sessions/request.js";
+import type { SessionRequest } from "../../../../src/runtime/group/session-table/request.js";
 import { EchoMachine, replyText, sessionEntry, tableLines, throughSnapshot } from "./table-script.js";
 
 const SESSIONS = 3;

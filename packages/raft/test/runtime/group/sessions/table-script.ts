@@ -7,9 +7,9 @@ import { ByteWriter } from "../../../../src/core/bytes.js";
 import type { Entry, EntryType } from "../../../../src/core/index.js";
 import type { CommittedEntry, StateMachine } from "../../../../src/runtime/api/state-machine.js";
 import { MachineRunner, type SnapshotChunk } from "../../../../src/runtime/group/machine/machine-runner.js";
-import { encodeSessionRequest, type SessionRequest } from "../../../../src/runtime/group/sessions/request.js";
-import type { SessionReply } from "../../../../src/runtime/group/sessions/table.js";
-import { SessionRestore } from "../../../../src/runtime/group/sessions/table-codec.js";
+import { encodeSessionRequest, type SessionRequest } from "../../../../src/runtime/group/session-table/request.js";
+import type { SessionReply } from "../../../../src/runtime/group/session-table/table.js";
+import { SessionRestore } from "../../../../src/runtime/group/session-table/table-codec.js";
 
 const text = (bytes: Uint8Array): string => String.fromCharCode(...bytes);
 const bytes = (value: string): Uint8Array => Uint8Array.from(value, (letter) => letter.charCodeAt(0));

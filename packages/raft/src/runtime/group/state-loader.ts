@@ -2,23 +2,23 @@
  * Restores a group's state at startup, by loading the newest intact state into a new state machine. An on-disk state machine is
  * opened first, because the log is validated against its applied index.
  */
-import type { Configuration } from "../../../core/membership/configuration.js";
-import { decodeConfiguration } from "../../../core/membership/configuration-codec.js";
-import type { SnapshotMetadata } from "../../../core/output.js";
-import type { RaftStart } from "../../../core/start.js";
-import type { DurableStorage, StateMachine } from "../../api/state-machine.js";
-import { GROUP, type RecoveredGroup } from "../../log/group-log.js";
-import { REMEDY, REMEDY_ALONE, REMEDY_GROUP } from "../../log/remedy.js";
-import { memberId } from "../../member-id.js";
-import { asError, type Task } from "../../task.js";
-import type { GroupContext } from "../context.js";
-import { SessionTable } from "../sessions/table.js";
-import { type Restored, restoreFrom, TentativeRestore } from "../snapshots/restore.js";
-import { positionOf } from "../snapshots/snapshot-file.js";
-import type { LostLog, NodeStorage, StoredGroup } from "../storage.js";
-import { type Checkpoint, type CheckpointOwner, readCheckpoint } from "./durable-machine.js";
-import { MachineRunner } from "./machine-runner.js";
-import { checkIterable, guard } from "./user-code.js";
+import type { Configuration } from "../../core/membership/configuration.js";
+import { decodeConfiguration } from "../../core/membership/configuration-codec.js";
+import type { SnapshotMetadata } from "../../core/output.js";
+import type { RaftStart } from "../../core/start.js";
+import type { DurableStorage, StateMachine } from "../api/state-machine.js";
+import { GROUP, type RecoveredGroup } from "../log/group-log.js";
+import { REMEDY, REMEDY_ALONE, REMEDY_GROUP } from "../log/remedy.js";
+import { memberId } from "../member-id.js";
+import { asError, type Task } from "../task.js";
+import type { GroupContext } from "./context.js";
+import { type Checkpoint, type CheckpointOwner, readCheckpoint } from "./machine/durable-machine.js";
+import { MachineRunner } from "./machine/machine-runner.js";
+import { checkIterable, guard } from "./machine/user-code.js";
+import { SessionTable } from "./session-table/table.js";
+import { type Restored, restoreFrom, TentativeRestore } from "./snapshots/restore.js";
+import { positionOf } from "./snapshots/snapshot-file.js";
+import type { LostLog, NodeStorage, StoredGroup } from "./storage.js";
 
 /** The state loaded from the data directory. */
 export interface LoadedState<Machine> {

@@ -5,15 +5,16 @@
  * committed any of those entries.
  */
 
-import { isSameContent, type SnapshotContent } from "../../../core/message.js";
-import type { Raft } from "../../../core/raft.js";
-import { type Entry, type Index, type LogPosition, NO_POSITION } from "../../../core/types.js";
-import { RaftError } from "../../api/errors.js";
-import type { GroupContext } from "../context.js";
-import { type RequestTarget, submitRead, unavailable } from "../requests.js";
-import { type BackupHead, BackupWriter } from "./backup-file.js";
-import type { SnapshotStore } from "./snapshot-store.js";
-import type { SnapshotWork } from "./snapshot-work.js";
+import { isSameContent, type SnapshotContent } from "../../core/message.js";
+import type { Raft } from "../../core/raft.js";
+import { type Entry, type Index, type LogPosition, NO_POSITION } from "../../core/types.js";
+import { RaftError } from "../api/errors.js";
+import type { GroupContext } from "./context.js";
+import { type RequestTarget, submitRead, unavailable } from "./requests.js";
+import { type BackupHead, BackupWriter } from "./snapshots/backup-file.js";
+import type { SnapshotStore } from "./snapshots/snapshot-store.js";
+import type { SnapshotWork } from "./snapshots/snapshot-work.js";
+import type { NodeStorage } from "./storage.js";
 
 const CHUNK_BYTES = 64 * 1024;
 
@@ -24,7 +25,8 @@ export interface BackupSource {
 }
 
 type Opened = (error: Error | null, source: BackupSource | null) => void;
-type Source = RequestTarget & Pick<GroupContext, "hostProcess" | "storage"> & { lastBackupAt: number | null };
+type Source = RequestTarget &
+  Pick<GroupContext, "hostProcess"> & { readonly storage: NodeStorage | null; lastBackupAt: number | null };
 
 export function openBackup(group: Source, takenAt: string, opened: Opened, isLocal: boolean): void {
   const completed = (): void => {

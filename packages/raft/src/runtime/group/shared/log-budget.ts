@@ -9,9 +9,8 @@
  * The budget never delays a write, so a host that writes faster than it can take snapshots exceeds it for that time.
  */
 import type { Micros } from "../../../core/types.js";
-import type { NodeOptions } from "../../api/options.js";
+import { asksForLongLog, type NodeOptions } from "../../api/options.js";
 import type { Clock, TimerHandle } from "../../ports.js";
-import { asksForLongLog } from "./follower-retention.js";
 
 const REVIEW_MICROS: Micros = 50_000;
 /** Each reduction holds descriptors, and its syncs compete with those of the log. */

@@ -3,9 +3,9 @@
  * node keeps running until the new leader is known, because its vote may be needed, and until its pending requests are settled.
  * It waits at most an election timeout, capped so that shutdown stays prompt.
  */
-import type { Raft } from "../../../core/raft.js";
-import type { GroupContext } from "../context.js";
-import type { Driver } from "../driver.js";
+import type { Raft } from "../../core/raft.js";
+import type { GroupContext } from "./context.js";
+import type { Driver } from "./driver.js";
 
 const MAX_MICROS = 5_000_000;
 

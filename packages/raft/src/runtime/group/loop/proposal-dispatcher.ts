@@ -8,8 +8,8 @@ import type { Clock } from "../../ports.js";
 import { type Admission, MAX_BATCH_BYTES, URGENT_COUNT } from "../admission/admission.js";
 import type { Execution, Request } from "../machine/execution.js";
 import { notExecuted } from "../outcomes.js";
-import type { Proposal } from "./proposal.js";
-import type { Proposals } from "./proposals.js";
+import type { Proposal } from "../proposals/proposal.js";
+import type { Proposals } from "../proposals/proposals.js";
 
 /** The maximum number of commands forwarded in one message. */
 const BATCH_COUNT = 4096;
