@@ -110,18 +110,8 @@ export const NODE: readonly Mutant[] = [
     {
       id: "ND27",
       title: "entries that were committed before a snapshot was installed are applied after it",
-      find: `      if (output.committed.length > 0)
-        this.#backlog = this.#backlog.length === 0 ? output.committed : this.#backlog.concat(output.committed);
-      this.#draining = true;
-      this.#handle(output);
-      this.#draining = false;
-`,
-      replace: `      this.#draining = true;
-      this.#handle(output);
-      this.#draining = false;
-      if (output.committed.length > 0)
-        this.#backlog = this.#backlog.length === 0 ? output.committed : this.#backlog.concat(output.committed);
-`,
+      find: "if (output.committed.length > 0) applyQueue.add(output.committed); this.#carryOut(output);",
+      replace: "this.#carryOut(output); if (output.committed.length > 0) applyQueue.add(output.committed);",
       caughtBy: { file: "runtime/node" },
     },
   ]),
