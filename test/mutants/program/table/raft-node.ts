@@ -135,8 +135,8 @@ export const NODE: readonly Mutant[] = [
     {
       id: "ND26",
       title: "a closing node keeps using a state machine that fails during the leadership transfer",
-      find: '    if (this.#state === "closed" && this.#endHandOver !== null) {',
-      replace: '    if (this.#state === "closed" && this.#endHandOver !== null && reason === "") {',
+      find: '    if (lifecycle.phase === "handingOver") {',
+      replace: 'if (lifecycle.phase === "handingOver") { if (reason !== "") return;',
     },
   ]),
 ];

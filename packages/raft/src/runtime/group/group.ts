@@ -45,6 +45,27 @@ const MAX_OBSTACLES = 8;
 /** The log counts as stalled when a write has waited this long, or for an election timeout if that is longer. */
 const MIN_STALL_MS = 2000;
 
+type StopCode = "closed" | "failed" | "removed";
+
+/**
+ *     starting -> running -> handingOver
+ *         |          |            |
+ *         +----------+------------+--> stopping -> stopped
+ *
+ * - `starting`: the state is being loaded, or the initial members are finding each other. There is no core yet.
+ * - `running`: the core runs, and requests are served.
+ * - `handingOver`: `close` was called. New requests are refused, but the core runs until leadership has moved, or `abort` is called.
+ * - `stopping`: the core has stopped, and pending requests are settled. The address and the directory are being released.
+ * - `stopped`: both are released, and the callbacks of `close` in `waiting` have been called.
+ *
+ * `code` is what `status().state` reports. Closing a failed or removed group changes only that.
+ */
+type Lifecycle =
+  | { readonly phase: "starting" }
+  | { readonly phase: "running" }
+  | { readonly phase: "handingOver"; code: StopCode; readonly waiting: (() => void)[]; abort: (() => void) | null }
+  | { phase: "stopping" | "stopped"; code: StopCode; readonly waiting: (() => void)[] };
+
 /** The process that hosts a group. Only the group itself may ask it to begin or end the group. */
 export interface GroupProcess extends ProcessServices {
   readonly options: NodeOptions;
@@ -127,18 +148,18 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   lastBackupAt: number | null = null;
   /** Null until the group has started. */
   #started: StartedGroup<Machine> | null = null;
-  #state: NodeStatus["state"] = "founding";
+  #lifecycle: Lifecycle = { phase: "starting" };
   #loaded: LoadedState<Machine> | null = null;
   #readiness: Readiness | null = null;
   readonly #placement: Placement | null;
-  /** @internal True once the core no longer runs. Its role and its leader are then out of date. */
-  hasStopped = false;
-  #opened: ((error: Error | null) => void) | null = null;
+  /** The callback of `open`, until the group listens. That can be before or after its core starts. */
+  #openCallback: ((error: Error | null) => void) | null = null;
   /**
    * The warnings since this node last knew a leader, oldest first. They explain why it cannot serve and what to do. They are kept
    * so that `status()` and request errors report the same reasons as the event stream.
    */
   #obstacles: readonly string[] = [];
+  #reportedRecovery: string | null = null;
   /** Notes that peers sent before this group started, by peer name. */
   readonly #earlyNotes = new Map<string, { readonly from: MemberId; readonly note: PeerLog }>();
   /** A listener that sees every event as it happens, for tools that run in the same thread. */
@@ -188,7 +209,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   get state(): NodeStatus["state"] {
     const raft = this.#started?.raft;
-    if (this.#state !== "running" || raft === undefined) return this.#state;
+    if ("code" in this.#lifecycle) return this.#lifecycle.code;
+    if (raft === undefined) return "founding";
     return raft.configuration.members.some(({ id }) => id === raft.id) ? "running" : "joining";
   }
 
@@ -199,7 +221,12 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   /** True while running or joining. This is checked for every command, so unlike `state` it does not scan the members. */
   get isUp(): boolean {
-    return this.#state === "running";
+    return this.#lifecycle.phase === "running";
+  }
+
+  /** @internal True once the core no longer runs. Its role and its leader are then out of date. */
+  get hasStopped(): boolean {
+    return this.#lifecycle.phase === "stopping" || this.#lifecycle.phase === "stopped";
   }
 
   // ---- Starting ----
@@ -209,12 +236,12 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
    * this group.
    */
   open(done: (error: Error | null) => void): void {
-    this.#opened = done;
+    this.#openCallback = done;
     runTask(
       () => this.#load(),
       (error, loaded) => {
         // The group's process was closed in the meantime.
-        if (this.#state === "closed") return this.#openedTooLate();
+        if (this.state === "closed") return this.#closedWhileOpening();
         if (loaded === null) return this.#openFailed(error ?? new Error("the data directory could not be opened"));
         try {
           this.#loaded = loaded;
@@ -234,17 +261,21 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return loaded;
   }
 
-  #openedTooLate(): void {
-    const opened = this.#opened;
-    this.#opened = null;
+  #takeOpenCallback(): ((error: Error | null) => void) | null {
+    const opened = this.#openCallback;
+    this.#openCallback = null;
+    return opened;
+  }
+
+  #closedWhileOpening(): void {
+    const opened = this.#takeOpenCallback();
     const refusal = new RaftError("closed", "the node was closed", { outcome: "not-executed", retry: "elsewhere" });
     this.#closeDirectory(() => opened?.(refusal));
   }
 
   /** @internal The group is open and reachable, although it may still be waiting for the other initial members. */
   listening(): void {
-    const opened = this.#opened;
-    this.#opened = null;
+    const opened = this.#takeOpenCallback();
     // A sole voter has no leader to wait for. It campaigns here rather than in `start`, so that a program that subscribes to events
     // as soon as the node is open still sees the election.
     const started = this.#started;
@@ -253,8 +284,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   }
 
   #openFailed(error: Error): void {
-    const opened = this.#opened;
-    this.#opened = null;
+    const opened = this.#takeOpenCallback();
     this.close(() => opened?.(asOpeningError("dataDirectory", error)));
   }
 
@@ -265,11 +295,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   start(founding: Configuration, snapshot?: SnapshotMetadata): void {
     const { storage } = this;
     const loaded = this.#loaded;
-    if (storage === null || loaded === null || this.#started !== null) return;
+    if (storage === null || loaded === null || this.#lifecycle.phase !== "starting") return;
     this.#loaded = null;
     const started = startGroup(this, storage, { ...loaded, snapshot: snapshot ?? loaded.snapshot }, founding);
     this.#started = started;
-    this.#state = "running";
+    this.#lifecycle = { phase: "running" };
     started.notes.updatePeers();
     started.driver.start(started.log, started.snapshots);
     for (const { from, note } of this.#earlyNotes.values()) started.notes.heardLog(from, note);
@@ -364,8 +394,6 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   warning(message: string): void {
     this.publish({ type: "warning", message });
   }
-
-  #reportedRecovery: string | null = null;
 
   /** Emits a warning when the recovery status has changed. */
   #reportRecovery(): void {
@@ -463,7 +491,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
    */
   leave(configurationIndex: number): void {
     this.clock.setImmediate(() => {
-      if (this.#state !== "running") return;
+      if (!this.isUp) return;
       this.#started?.membership.left(configurationIndex);
       // Do this immediately. Otherwise a sole initial member that restarted with an empty disk would keep acknowledging commands
       // that no other member has.
@@ -475,18 +503,16 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   }
 
   #left(configurationIndex: number): void {
-    if (this.#state !== "running") return;
+    if (!this.isUp) return;
     const advice = this.#placement?.reasonToKeepData ?? "its data directory can be moved aside";
     const reason = `this member was removed from the cluster (configuration ${configurationIndex}); ${advice}`;
-    this.#state = "removed";
     this.failure = reason;
-    this.publish({ type: "removed", reason });
-    this.#stop("removed", reason, () => this.onFailure?.(reason));
+    this.#stop("removed", reason, { type: "removed", reason }, () => this.onFailure?.(reason));
   }
 
   /** @internal The process's transport failed, or could not bind its address. */
   networkFailed(error: RaftError): void {
-    if (this.#opened !== null) this.#openFailed(error);
+    if (this.#openCallback !== null) this.#openFailed(error);
     else this.fail(error.message);
   }
 
@@ -497,20 +523,18 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       this.publish({ type: "invariantViolated", invariant: cause.invariant, detail: cause.detail });
     // A closing node keeps running during its leadership transfer. Stop it now, because a state machine that failed on one entry
     // must not be given the next.
-    if (this.#state === "closed" && this.#endHandOver !== null) {
+    const lifecycle = this.#lifecycle;
+    if (lifecycle.phase === "handingOver") {
       this.publish({ type: "failed", reason });
-      return this.#endHandOver();
+      return lifecycle.abort?.();
     }
-    if (this.#state !== "founding" && this.#state !== "running") return;
-    this.#state = "failed";
+    if (this.hasStopped) return;
     this.failure = reason;
     this.failureCause = cause;
-    this.publish({ type: "failed", reason });
     // The node can fail before it listens, because committed entries are applied immediately.
-    const opened = this.#opened;
-    this.#opened = null;
+    const opened = this.#takeOpenCallback();
     const failure = `the node has failed: ${reason}`;
-    this.#stop("failed", failure, () => {
+    this.#stop("failed", failure, { type: "failed", reason }, () => {
       opened?.(new RaftError("failed", failure, { outcome: "not-executed", retry: "never", cause }));
       this.onFailure?.(reason);
     });
@@ -520,34 +544,26 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.#started?.driver.feed((raft, now) => raft.role === "leader" && raft.stepDown(now, "this node was asked to step down"));
   }
 
-  /** Callbacks to run once the directory and the address are released. Null unless the node is shutting down. */
-  #ending: (() => void)[] | null = null;
-
   /**
    * Stops accepting requests and closes the node. With `handsOver`, a leader first transfers leadership. `done` is called once
    * the directory and the address are released, even if the node was already closing or has just failed.
    */
   close(done: () => void, handsOver = false): void {
-    const hasStopped = this.#state === "failed" || this.#state === "removed";
-    if (hasStopped) this.events.close();
-    if (hasStopped || this.#state === "closed") {
-      this.#state = "closed";
-      if (this.#ending === null) done();
-      else this.#ending.push(done);
+    const lifecycle = this.#lifecycle;
+    if ("code" in lifecycle) {
+      if (lifecycle.code !== "closed") this.events.close();
+      lifecycle.code = "closed";
+      if (lifecycle.phase === "stopped") done();
+      else lifecycle.waiting.push(done);
       return;
     }
-    this.#state = "closed";
-    this.#ending = [done];
-    const stop = (): void => {
-      this.#endHandOver = null;
-      this.#stop("closed", "the node was closed", () => this.events.close());
-    };
-    if (handsOver && this.#started !== null) this.#endHandOver = handOver(this, this.proposals, this.#started, stop);
-    else stop();
+    const waiting = [done];
+    const stop = (): void => this.#stop("closed", "the node was closed", null, () => this.events.close(), waiting);
+    if (!handsOver || this.#started === null) return stop();
+    const handingOver: Lifecycle = { phase: "handingOver", code: "closed", waiting, abort: null };
+    this.#lifecycle = handingOver;
+    handingOver.abort = handOver(this, this.proposals, this.#started, stop);
   }
-
-  /** Set while this node is closed but still transferring leadership. */
-  #endHandOver: (() => void) | null = null;
 
   #closeDirectory(done: () => void): void {
     this.loader.close((message) => this.warning(message));
@@ -555,16 +571,17 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     else this.storage.close(done);
   }
 
-  #stop(code: "closed" | "failed" | "removed", reason: string, stopped: () => void): void {
-    this.#ending ??= [];
+  /** Enters `stopping`, and then `stopped`. Listeners see the `event` that explains it before any request is settled. */
+  #stop(code: StopCode, reason: string, event: NodeEvent | null, stopped: () => void, waiting: (() => void)[] = []): void {
+    const lifecycle: Lifecycle = { phase: "stopping", code, waiting };
+    this.#lifecycle = lifecycle;
+    if (event !== null) this.publish(event);
     const done = (): void => {
       stopped();
-      const waiting = this.#ending ?? [];
-      this.#ending = null;
-      for (const each of waiting) each();
+      lifecycle.phase = "stopped";
+      for (const each of waiting.splice(0)) each();
     };
     const started = this.#started;
-    this.hasStopped = true;
     this.hazards.stop();
     started?.driver.stop();
     if (code !== "failed" && started !== null) storeCommitIndex(started);
