@@ -3,9 +3,10 @@ import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { ByteWindow } from "../../src/runtime/group/admission/byte-window.js";
 import { CommandLimit } from "../../src/runtime/group/admission/command-limit.js";
-import { CostEstimate, FixedCostEstimate, FREE, likely } from "../../src/runtime/group/admission/cost.js";
+import { CostEstimate, FixedCostEstimate, likely, ZERO_COST } from "../../src/runtime/group/admission/cost.js";
 import { Flights } from "../../src/runtime/group/admission/flights.js";
 import { RunCostNotes } from "../../src/runtime/group/admission/run-cost-notes.js";
+import { WorkMeter } from "../../src/runtime/group/admission/work-meter.js";
 
 const SECOND = 1_000_000;
 
@@ -40,6 +41,19 @@ test("a line through two batches finds their fixed cost", () => {
   fixed.add(10, 200_000, 0);
   fixed.add(30, 360_000, SECOND);
   expect(fixed.micros).toBeCloseTo(120_000);
+});
+
+test("the commit wait includes a slow sync in full, even if the bytes in flight could explain it", () => {
+  const raft = { lastLogIndex: 1, commitIndex: 0, durableIndex: 0 };
+  const meter = new WorkMeter(raft as never, { appliedBytes: 0 });
+  meter.completed({ commands: 1, sentAt: 0 } as never, 1000);
+  meter.sent(SECOND);
+  meter.timeCommits(true, SECOND);
+  Object.assign(raft, { commitIndex: 1, durableIndex: 1 });
+  meter.applied([{ data: new Uint8Array(100_000) }] as never, 1.3 * SECOND, 1.3 * SECOND);
+  meter.completed({ commands: 1, sentAt: SECOND } as never, 1.3 * SECOND);
+  meter.timeCommits(false, 1.3 * SECOND);
+  expect(meter.commitWait).toBe(0.3 * SECOND);
 });
 
 test("a cost counts once two periods have shown it, and until a long run of entries disproves it", () => {
@@ -87,14 +101,14 @@ test.each([11, 12])("the cost of running a command is shared only in protocol 12
   const [raft, run, cost] = [{ role: "follower", leaderId: "c" }, new CostEstimate(), { mean: 8000, proven: 7000 }];
   const notes = new RunCostNotes({ number: 0, hostProcess: { peers } } as never, raft as never, run);
   notes.received("c", cost);
-  notes.received("b", FREE);
+  notes.received("b", ZERO_COST);
   Object.assign(raft, { role: "leader", leaderId: "a" });
   notes.sending("b");
   notes.sending("b");
   expect(send).toHaveBeenCalledTimes(version === 12 ? 1 : 0);
   Object.assign(raft, { role: "follower", leaderId: "b" });
   notes.sending("b");
-  expect(run.cost).toBe(version === 12 ? cost : FREE);
+  expect(run.cost).toBe(version === 12 ? cost : ZERO_COST);
 });
 
 test("a flush in every second batch counts as a fixed cost", () => {

@@ -1,7 +1,7 @@
 /** Which waiting commands are shed, at 100 commands per second and a timeout of 5 s. */
 import { expect, test } from "vitest";
 import { URGENT_CALLER } from "../../src/runtime/api/node-call-options.js";
-import { chooseShed, forecast } from "../../src/runtime/group/admission/shedding.js";
+import { chooseShed, detectOverload } from "../../src/runtime/group/admission/shedding.js";
 import { createProposal, KEEP_ALIVE_CALLER } from "../../src/runtime/group/proposals/proposal.js";
 import { Proposals } from "../../src/runtime/group/proposals/proposals.js";
 import type { RaftError } from "../../src/runtime/index.js";
@@ -24,7 +24,7 @@ function queueOf(...groups: Waiting[]) {
         ),
       );
   const shed = (ledSeconds = 60): number => {
-    proposals.missedTimeout = forecast(proposals, 0, PACE, 0, ledSeconds * 1e6, 0).missedTimeout;
+    detectOverload(proposals, 0, PACE, 0, ledSeconds * 1e6, 0);
     const chosen = chooseShed(proposals, PACE, 0, 0);
     proposals.shed(chosen);
     return chosen.length;
@@ -55,7 +55,7 @@ test("nothing is shed from a backlog that fits the timeout", () => {
 test("nothing is shed from a burst unless a younger command is waiting", () => {
   const { proposals, shed } = queueOf([1000, 4.5], [1, 0, URGENT_CALLER]);
   expect(shed()).toBe(0);
-  proposals.missedTimeout = 5e6;
+  proposals.overload.recordMiss(5e6);
   expect(shed()).toBe(0);
 });
 
@@ -90,7 +90,7 @@ test("time without a leader does not start the shedding", () => {
 
 test("an overload ends with the last pending command", () => {
   const proposals = new Proposals();
-  proposals.missedTimeout = 5e6;
+  proposals.overload.recordMiss(5e6);
   proposals.add(createProposal("command", "", Uint8Array.of(1), { time: 0 }, 5e6, () => undefined));
-  expect(proposals.missedTimeout).toBe(0);
+  expect(proposals.overload.isActive).toBe(false);
 });

@@ -52,8 +52,8 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV03",
       title: "commands are shed from a backlog that fits their timeout",
-      find: "* pace > timeoutOf(proposal))",
-      replace: "* pace > 0)",
+      find: "* microsPerCommand > timeoutOf(proposal))",
+      replace: "* microsPerCommand > 0)",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/admission/cost.ts", "runtime/admission", [
@@ -85,7 +85,7 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV08",
       title: "slow disks are mistaken for an overload",
-      find: "Math.min(now - sentAt - this.#lowestLatency, slowMicros)",
+      find: "Math.min(now - sentAt - this.#minRtt, slowMicros)",
       replace: "now - sentAt",
       caughtBy: { file: "sim/slow/within-capacity", test: "slow disks" },
     },
@@ -94,7 +94,7 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV09",
       title: "an earlier leader's cost limits commands under a leader of an older release",
-      find: "this.#run.cost = FREE;",
+      find: "this.#run.cost = ZERO_COST;",
       replace: "void FREE;",
     },
   ]),

@@ -10,9 +10,10 @@ import { ByteWindow } from "./byte-window.js";
 import { CommandLimit } from "./command-limit.js";
 import { lowest } from "./cost.js";
 import { type Flight, Flights } from "./flights.js";
-import { chooseShed, forecast } from "./shedding.js";
+import { chooseShed, detectOverload } from "./shedding.js";
 import type { WorkMeter } from "./work-meter.js";
 
+/** A batch is one message, which delays the heartbeats behind it. */
 export const MAX_BATCH_BYTES = 1024 * 1024;
 /** Urgent commands must not wait for their turn among thousands of callers, so even a full batch leaves this much space for them. */
 export const URGENT_COUNT = 32;
@@ -35,7 +36,7 @@ export class Admission {
   window: ByteWindow;
   #term: Term = 0;
   #limit = Number.POSITIVE_INFINITY;
-  #timeLeft = 1;
+  #remainingFraction = 1;
   #leaderlessAt: Micros = Number.NEGATIVE_INFINITY;
   #scannedAt: Micros = Number.NEGATIVE_INFINITY;
 
@@ -89,11 +90,11 @@ export class Admission {
     }
     if (proposals.count > 0) {
       meter.active(clock.now());
-      this.#limit = this.#commandLimit.for(proposals.typicalTimeout, proposals.missedTimeout > 0, this.#timeLeft);
+      this.#limit = this.#commandLimit.for(proposals.typicalTimeout, proposals.overload.isActive, this.#remainingFraction);
     }
     if (proposals.count <= this.#limit) {
-      proposals.missedTimeout = 0;
-      this.#timeLeft = 1;
+      proposals.overload.end();
+      this.#remainingFraction = 1;
     } else if (raft.leaderId === null) this.#leaderlessAt = clock.now();
     else this.#shed();
   }
@@ -104,19 +105,17 @@ export class Admission {
     if (now - this.#scannedAt < SCAN_INTERVAL_MICROS) return;
     this.#scannedAt = now;
     const { cost, share, latestShare, commitWait } = meter;
-    // A wrong guess would fail calls that could have succeeded, so only the best pace can prove an overload.
-    const pace = lowest(cost) / Math.max(share, latestShare);
-    const { missedTimeout, timeLeft } = forecast(
+    // A wrong guess would fail calls that could have succeeded, so only the lowest cost can prove an overload.
+    const microsPerCommand = lowest(cost) / Math.max(share, latestShare);
+    this.#remainingFraction = detectOverload(
       proposals,
       this.flights.commands,
-      pace,
+      microsPerCommand,
       commitWait,
       now - this.#leaderlessAt,
       now,
     );
-    proposals.missedTimeout = missedTimeout;
-    this.#timeLeft = timeLeft;
-    if (proposals.missedTimeout > 0) proposals.shed(chooseShed(proposals, cost.mean / share, commitWait, now));
+    if (proposals.overload.isActive) proposals.shed(chooseShed(proposals, cost.mean / share, commitWait, now));
   }
 
   /** Moves the next batch from the lanes into flight. Light callers come on top, so that they cannot starve the others. */

@@ -1,10 +1,21 @@
-/** Estimates from recent samples of work. They do not decay while commands wait, so they outlast an election. */
+/**
+ * Estimates the cost of an entry from recent *periods* of work. Estimates do not decay while commands wait, so they outlast an
+ * election. Each user takes the view whose error does the least harm:
+ *
+ *   lowest      proves an overload
+ *   likely      limits the commands in flight until then
+ *   highest     limits them during an overload
+ *   suspected   sizes the batches that are applied
+ */
 import type { Micros } from "../../../core/types.js";
 
 /** A batch with less work than this is not split. */
-export const BATCH_MICROS = 100_000;
+export const MIN_SPLIT_MICROS = 100_000;
+/** The moving averages follow a change of the load within one default timeout. */
 const HALF_LIFE_MICROS = 2_000_000;
+/** Long enough to average out minor collections, and short enough to notice a spike early. */
 const PERIOD_MICROS = 100_000;
+/** Longer than an election, after which the same load usually continues. */
 const IDLE_MICROS = 10_000_000;
 /** A period with so few entries is more likely a pause or a fixed cost than a costly load. */
 const FEW_ENTRIES = 4;
@@ -17,12 +28,13 @@ export function weightAfter(micros: Micros): number {
 
 /** The time that one more entry takes. */
 export interface Cost {
+  /** The exponentially weighted moving average. */
   readonly mean: number;
   /** What each of the last two periods has shown at least. One pause or one slow command cannot raise it. */
   readonly proven: number;
 }
 
-export const FREE: Cost = { mean: 0, proven: 0 };
+export const ZERO_COST: Cost = { mean: 0, proven: 0 };
 
 /** Costs vary within a load. A change by more than this factor means that the load has changed. */
 const MAX_VARIATION = 4;
@@ -36,7 +48,7 @@ export const lowest = ({ mean, proven }: Cost): number => Math.min(mean, proven)
 export const highest = ({ mean, proven }: Cost): number => Math.max(mean, proven);
 
 export class CostEstimate {
-  cost = FREE;
+  cost = ZERO_COST;
   #entries = 0;
   #micros = 0;
   #period = { entries: 0, micros: 0, expected: 0, start: Number.NEGATIVE_INFINITY };

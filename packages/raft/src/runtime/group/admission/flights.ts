@@ -88,15 +88,15 @@ export class Flights {
    * versioned leader responds only once it has run them.
    */
   doubtUnanswered(time: Micros): boolean {
-    let isNews = false;
+    let hasChanged = false;
     for (const flight of this.#flights.values()) {
       if (flight.sentAt > time) break;
       if (flight.lastIndex !== null || flight.isInDoubt) continue;
       flight.isInDoubt = true;
       this.bytes -= flight.bytes;
-      isNews = true;
+      hasChanged = true;
     }
-    return isNews;
+    return hasChanged;
   }
 
   /** Removes the batches up to `index`, and passes each to `completed`. */

@@ -3,7 +3,7 @@ import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
 import { encodeNote, RUN_COST_SINCE } from "../../wire/payload.js";
 import type { GroupContext } from "../context.js";
-import { type Cost, type CostEstimate, FREE } from "./cost.js";
+import { type Cost, type CostEstimate, ZERO_COST } from "./cost.js";
 
 type Context = Pick<GroupContext, "hostProcess" | "number">;
 
@@ -11,9 +11,9 @@ export class RunCostNotes {
   readonly #group: Context;
   readonly #raft: Raft;
   readonly #run: CostEstimate;
-  #cost = FREE;
+  #cost = ZERO_COST;
   /** The members that have been sent `#cost`. A lost note is not repeated, because any load soon produces the next. */
-  readonly #told = new Set<MemberId>();
+  readonly #notified = new Set<MemberId>();
 
   constructor(group: Context, raft: Raft, run: CostEstimate) {
     this.#group = group;
@@ -24,18 +24,19 @@ export class RunCostNotes {
   /** Called ahead of each message, so that a note wakes nobody. */
   sending(to: MemberId): void {
     const { cost } = this.#run;
-    if (cost === FREE) return;
+    if (cost === ZERO_COST) return;
     const { peers } = this.#group.hostProcess;
     if (this.#raft.role !== "leader") {
       // A leader of an older release would never correct its predecessor's figure.
-      if (to === this.#raft.leaderId && (peers.helloOf(to)?.version ?? RUN_COST_SINCE) < RUN_COST_SINCE) this.#run.cost = FREE;
+      if (to === this.#raft.leaderId && (peers.helloOf(to)?.version ?? RUN_COST_SINCE) < RUN_COST_SINCE)
+        this.#run.cost = ZERO_COST;
       return;
     }
-    if (cost !== this.#cost) this.#told.clear();
+    if (cost !== this.#cost) this.#notified.clear();
     this.#cost = cost;
-    const connection = this.#told.has(to) ? null : peers.connectionTo(to, "main");
+    const connection = this.#notified.has(to) ? null : peers.connectionTo(to, "main");
     if (connection === null) return;
-    this.#told.add(to);
+    this.#notified.add(to);
     const note = { kind: "runCost", mean: Math.round(cost.mean), proven: Math.round(cost.proven) } as const;
     if (peers.speaks(connection, RUN_COST_SINCE)) peers.send(connection, encodeNote(this.#group.number, note));
   }

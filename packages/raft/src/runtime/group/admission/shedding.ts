@@ -3,7 +3,9 @@
  * a queue is always about to time out, so without this rule, every command would be executed just after its caller had given up.
  *
  *   overload: a call has timed out, or one has only a quarter of its timeout left and the backlog still exceeds a whole one
- *   shed:     under overload, waited > a quarter of the timeout, backlog > time left, and a younger command is waiting
+ *   shed:     under overload, waited > a quarter of the timeout, and backlog > time left
+ *
+ * Both predictions apply only while a younger command is waiting, and count the timeout without the commit wait.
  *
  * For example, at 10 ms per command and a timeout of 5 s, 700 commands are pending when the oldest has waited for 3.75 s, so some must
  * fail. From then on, those that have waited for 1.25 s are shed, oldest first, until the rest fit into the 3.75 s that remain.
@@ -13,28 +15,23 @@ import type { Micros } from "../../../core/types.js";
 import { isUrgent, type Proposal, startOf, timeoutOf } from "../proposals/proposal.js";
 import type { Proposals } from "../proposals/proposals.js";
 
+/** A command that starts within this share of its timeout has time for its flight (command-limit.ts), even if that takes twice as long. */
 const WAITING_SHARE = 0.25;
 
-interface Forecast {
-  /** The longest timeout whose callers are overloaded, or 0. */
-  readonly missedTimeout: Micros;
-  /** While an overload is only suspected: the share of its time that the oldest command has left. Otherwise 1. */
-  readonly timeLeft: number;
-}
-
 /**
- * `pace` is the time per command of this member. The waiting commands may be cheaper than those that it was measured on, so most of
- * the timeout is left for correcting it. That takes a leader, which has been known for `led`.
+ * Records an overload once it is certain. While it is only suspected, returns the fraction of its timeout that the oldest command
+ * has left, and otherwise 1. The waiting commands may be cheaper than those that were measured, so most of the timeout is left for
+ * correcting the estimate. Only time with a leader counts for that.
  */
-export function forecast(
+export function detectOverload(
   proposals: Proposals,
   inFlight: number,
-  pace: Micros,
+  microsPerCommand: Micros,
   commitWait: Micros,
-  led: Micros,
+  leaderKnownFor: Micros,
   now: Micros,
-): Forecast {
-  const { waiting, count, missedTimeout } = proposals;
+): number {
+  const { waiting, count, overload } = proposals;
   let timeout = 0;
   let caller: string | null = null;
   let [lanesAhead, ahead] = [0, 0];
@@ -42,16 +39,19 @@ export function forecast(
     // Lanes take turns, so each command of a lane can wait for one of every lane.
     ahead = proposal.caller === caller ? ahead + waiting.size : inFlight + lanesAhead++;
     caller = proposal.caller;
-    if (Math.min(ahead, count) * pace > timeoutOf(proposal)) timeout = Math.max(timeout, timeoutOf(proposal));
+    if (Math.min(ahead, count) * microsPerCommand > timeoutOf(proposal)) timeout = Math.max(timeout, timeoutOf(proposal));
   }
-  if (timeout <= missedTimeout) return { missedTimeout, timeLeft: 1 };
+  if (timeout === 0 || overload.affects(timeout)) return 1;
   const leftAfter = (waited: Micros, of: Micros): number => Math.max(0, 1 - waited / Math.max(1, of - commitWait));
-  let timeLeft = 1;
+  let remainingFraction = 1;
   // Neither an old call with a longer timeout nor a late one with a shorter timeout shows that time is running out.
   for (const proposal of waiting)
-    timeLeft = Math.min(timeLeft, leftAfter(now - startOf(proposal), Math.max(timeout, timeoutOf(proposal))));
-  const isOverloaded = Math.max(timeLeft, leftAfter(led, timeout)) < WAITING_SHARE && hasYoung(proposals, now);
-  return isOverloaded ? { missedTimeout: timeout, timeLeft: 1 } : { missedTimeout, timeLeft };
+    remainingFraction = Math.min(remainingFraction, leftAfter(now - startOf(proposal), Math.max(timeout, timeoutOf(proposal))));
+  const isOverloaded =
+    Math.max(remainingFraction, leftAfter(leaderKnownFor, timeout)) < WAITING_SHARE && hasYoung(proposals, now);
+  if (!isOverloaded) return remainingFraction;
+  overload.recordMiss(timeout);
+  return 1;
 }
 
 /**
@@ -64,16 +64,16 @@ function hasYoung({ waiting }: Proposals, now: Micros): boolean {
   return false;
 }
 
-/** Callers with more patience than `proposals.missedTimeout` are not overloaded, and lose nothing. */
-export function chooseShed(proposals: Proposals, pace: Micros, commitWait: Micros, now: Micros): Proposal[] {
+/** Callers whose timeout the overload does not affect lose nothing. */
+export function chooseShed(proposals: Proposals, microsPerCommand: Micros, commitWait: Micros, now: Micros): Proposal[] {
   const shed: Proposal[] = [];
   if (!hasYoung(proposals, now)) return shed;
   for (const proposal of proposals.waiting) {
     if (isUrgent(proposal.caller)) continue;
     const timeout = timeoutOf(proposal);
     const [usable, waited] = [timeout - commitWait, now - startOf(proposal)];
-    if (timeout > proposals.missedTimeout || waited < WAITING_SHARE * usable) continue;
-    const backlog = (proposals.count - shed.length) * proposals.fairness.shareAhead(proposal.caller) * pace;
+    if (!proposals.overload.affects(timeout) || waited < WAITING_SHARE * usable) continue;
+    const backlog = (proposals.count - shed.length) * proposals.fairness.shareAhead(proposal.caller) * microsPerCommand;
     if (backlog > usable - waited) shed.push(proposal);
   }
   return shed;

@@ -3,7 +3,9 @@
  *
  *   apply = (time of a batch − fixed time of a batch) / entries
  *   run   = time of a versioned leader's commands / commands
- *   link  = min(latency − lowest latency, time of the log's bytes at 2 Mbit/s) / entries applied meanwhile
+ *   link  = min(latency − minimum RTT, time of the log's bytes at 2 Mbit/s) / entries applied meanwhile
+ *
+ *   commit wait = max(time to commit and store an entry + fixed time of a batch, minimum RTT)
  *
  * For example, if batches of 10 and 30 entries take 200 and 360 ms to apply, an entry costs 8 ms, and the other 120 ms count as
  * commit wait. The times include the turns that other groups and the application take in between. The costs outlive a term.
@@ -11,7 +13,7 @@
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, Micros } from "../../../core/types.js";
 import type { ProcessServices } from "../context.js";
-import { BATCH_MICROS, type Cost, CostEstimate, FixedCostEstimate, weightAfter } from "./cost.js";
+import { type Cost, CostEstimate, FixedCostEstimate, MIN_SPLIT_MICROS, weightAfter } from "./cost.js";
 import type { Flight } from "./flights.js";
 
 /** A link of 2 Mbit/s. A delay that the bytes cannot explain even there has another cause, which fewer commands would not remove. */
@@ -31,7 +33,7 @@ export class WorkMeter {
   #entries = 0;
   /** The totals when the current round began. A round is the flight of one batch, and rounds do not overlap. */
   #round: { readonly start: Micros; readonly entries: number; readonly bytes: number } | null = null;
-  #lowestLatency: Micros = Number.POSITIVE_INFINITY;
+  #minRtt: Micros = Number.POSITIVE_INFINITY;
   readonly #recent = { at: 0, own: 0, all: 0 };
   #own = 0;
   #probe: { readonly index: Index; readonly since: Micros } | null = null;
@@ -51,7 +53,7 @@ export class WorkMeter {
 
   /** The time that a command takes whatever the load: for disks, for round trips, and for the fixed cost of its batch. */
   get commitWait(): Micros {
-    return Math.max(this.#storeMicros + this.#fixed.micros, Number.isFinite(this.#lowestLatency) ? this.#lowestLatency : 0);
+    return Math.max(this.#storeMicros + this.#fixed.micros, Number.isFinite(this.#minRtt) ? this.#minRtt : 0);
   }
 
   /** A member keeps its recent share of the entries, and can always claim an equal one. */
@@ -67,7 +69,7 @@ export class WorkMeter {
    * the number of splits until then.
    */
   batchSize(backlog: number, gap: Micros): number {
-    const micros = Math.max(BATCH_MICROS, (this.#fixed.micros + gap) / MAX_OVERHEAD);
+    const micros = Math.max(MIN_SPLIT_MICROS, (this.#fixed.micros + gap) / MAX_OVERHEAD);
     return Math.ceil(Math.max(micros / this.#apply.suspected, Math.sqrt(backlog))) * (1 + (this.#batches % 2));
   }
 
@@ -92,7 +94,7 @@ export class WorkMeter {
   newTerm(): void {
     this.#round = null;
     this.#probe = null;
-    this.#lowestLatency = Number.POSITIVE_INFINITY;
+    this.#minRtt = Number.POSITIVE_INFINITY;
   }
 
   sent(now: Micros): void {
@@ -103,10 +105,10 @@ export class WorkMeter {
   completed({ commands, sentAt }: Flight, now: Micros): boolean {
     const round = this.#round;
     this.#own += commands;
-    this.#lowestLatency = Math.min(this.#lowestLatency, now - sentAt);
+    this.#minRtt = Math.min(this.#minRtt, now - sentAt);
     if (round === null || sentAt < round.start) return false;
     const slowMicros = (this.#host.appliedBytes - round.bytes) * SLOW_MICROS_PER_BYTE;
-    const linkMicros = Math.min(now - sentAt - this.#lowestLatency, slowMicros);
+    const linkMicros = Math.min(now - sentAt - this.#minRtt, slowMicros);
     this.#link.add(this.#entries - round.entries, linkMicros, now);
     const recent = this.#recent;
     const weight = weightAfter(now - recent.at);
