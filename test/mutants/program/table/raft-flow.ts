@@ -95,7 +95,7 @@ export const FLOW: readonly Mutant[] = [
       id: "OV09",
       title: "an earlier leader's cost limits commands under a leader of an older release",
       find: "this.#run.cost = ZERO_COST;",
-      replace: "void FREE;",
+      replace: "void ZERO_COST;",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/client-session.ts", "sim/slow/overload", [
