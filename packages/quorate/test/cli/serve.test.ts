@@ -145,7 +145,7 @@ describe("quorate serve", () => {
       connectedPeers: 1,
       peers: 1,
     });
-    // What is reported is what the supervisor understands, also after a journey as JSON.
+    // The supervisor understands every report after a JSON round trip.
     expect(parseReport(JSON.parse(JSON.stringify(reports[0])))).toEqual(reports[0]);
   });
 

@@ -28,7 +28,7 @@ test.each<[unknown, string]>([
 test("servers that are down or stalled are skipped", async () => {
   const server = await openSingle();
   const [nobody = 0] = await freePorts(1);
-  // The system takes connections for it, and it never says a word.
+  // This server accepts connections, but never responds.
   const silent = createServer();
   await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
   const { port } = silent.address() as { port: number };

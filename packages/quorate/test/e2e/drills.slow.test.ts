@@ -107,7 +107,7 @@ async function theDayAfter(drill: Drill, lineOf: (name: string) => string): Prom
 }
 
 describe.each(Object.entries(KINDS))("a cluster of %ss", (_name, kind) => {
-  test.each(Object.entries(PROCEDURES))("loses no acknowledged write on the day after a %s", async (_title, procedure) => {
+  test.each(Object.entries(PROCEDURES))("loses no acknowledged write when members are restarted and replaced after a %s", async (_title, procedure) => {
     const drill = new Drill(kind, await freePorts(NAMES.length));
     const directory = (name: string): string => join(drill.folder, name);
     let isOver = false;

@@ -178,8 +178,8 @@ function leaseRequest(): Asked {
 }
 
 function hashRequest(): Asked {
-  // Asked for the revision of a compaction, a newer etcd gives the hash that it took while compacting; see history-hash.ts. If that was 0, also
-  // when it is asked for the current one.
+  // For a compaction's revision, newer etcd versions return the hash computed during that compaction (history-hash.ts).
+  // After a compaction at revision 0, they also return it for the current revision.
   const revisions = [0, revision - 1, revision - 4, revision + 1].filter((each) => each >= 0 && !compacted.includes(each));
   // Only newer versions say in field 4 which revision it was.
   return {

@@ -36,7 +36,7 @@ describe("a snapshot", () => {
       expect(copy.list({ ...ALL, revision })).toBe(store.list({ ...ALL, revision }));
     }
     expect(join(copy.machine.snapshot())).toBe(join(store.machine.snapshot()));
-    // And the two go on alike.
+    // Both stores handle the next write identically.
     expect(copy.put({ key: "k5", value: "x", prevKv: true })).toEqual(store.put({ key: "k5", value: "x", prevKv: true }));
     expect(join(copy.machine.snapshot())).toBe(join(store.machine.snapshot()));
   });

@@ -24,7 +24,7 @@ describe("block checksums", () => {
     expect(entries(1, 3 * BLOCK_ENTRIES).flatMap((each) => single.add([each]))).toEqual(whole);
     const late = new AppliedChecksums();
     expect(late.add(entries(10, 2 * BLOCK_ENTRIES))).toEqual([whole[1]]);
-    // A snapshot took the place of some.
+    // A snapshot replaced some of the entries.
     const jumped = new AppliedChecksums();
     jumped.add(entries(1, 100));
     expect(jumped.add(entries(200, 2 * BLOCK_ENTRIES))).toEqual([whole[1]]);
@@ -69,7 +69,7 @@ test("a leader reports once where a follower first diverges, and does not report
   const hello = { clusterId: new Uint8Array(16), name: "x", incarnation: 1n, boot: 1, founders: [], version: 5 };
   for (const checksum of [1, 2])
     hostProcess.received(hello, "main", encodeNote(0, { kind: "appliedBlock", block: { through: BLOCK_ENTRIES, checksum } }));
-  // Of what it has not applied as a whole it says nothing.
+  // A block that the node has not fully applied is not compared.
   hostProcess.received(
     { ...hello, name: "y" },
     "main",

@@ -9,7 +9,7 @@ import { ListMachine, NodeHarness } from "./node-harness.js";
 
 const STEPS = 5;
 
-/** Adds each value `STEPS` times, one a step. */
+/** Adds each value `STEPS` times, once per step. */
 class SlowList extends ListMachine {
   *applyInSteps(entries: readonly CommittedEntry[]): Generator<void, readonly Uint8Array[], undefined> {
     const results: Uint8Array[] = [];
@@ -56,7 +56,7 @@ class SlowDurableList extends SlowList {
   }
 }
 
-/** The values of a node in which the second of two commands is under way. */
+/** The values of a node that is still applying the second of two commands. */
 function inTheMiddle(harness: NodeHarness): string[] {
   const reported: string[] = [];
   harness.propose(1, reported);
@@ -199,7 +199,7 @@ test("a machine that wrongly mutates a command between two steps does not corrup
   harness.clock.run();
   harness.tell("b", { ...answer, matchIndex: first + 1 });
   harness.until(() => harness.host.running?.runner.isBusy === true);
-  // c has not got the command, and is sent it once more.
+  // c has not received the command, so the leader resends it.
   harness.said("AppendEntries");
   harness.tell("c", { ...answer, success: false, matchIndex: 0, prevLogIndex: first + 1, hintIndex: first, hintTerm: term });
   harness.clock.run(2);

@@ -60,7 +60,7 @@ test("the log is retained longer for a connected follower that needs it, but not
   // A follower that is restoring a snapshot may be silent for longer.
   expect(at({ snapshot: { lastIncludedIndex: 880 }, lastContact: 40_000 })).toBe(880);
   expect(at({ snapshot: { lastIncludedIndex: 880 }, lastContact: 39_999 })).toBe(990);
-  // Nobody waits for who is away, for who needs what is gone, or for who said nothing yet.
+  // No entries are retained for a follower that is down, needs compacted entries, or has not responded yet.
   expect(at({ matchIndex: 900, lastContact: 89_999 })).toBe(990);
   expect(at({ matchIndex: 900, unreachable: true })).toBe(990);
   expect(at({ matchIndex: 900 }, 901)).toBe(990);
@@ -196,7 +196,7 @@ test("logs and disks stay bounded while a follower is down for an hour, and the 
       maxOnDisk = Math.max(maxOnDisk, sizes * limits.segmentBytes);
     }
   }
-  // Far more went through than may stay.
+  // Far more was written than may be retained.
   expect(written).toBeGreaterThan(25 * 1024 * KIB);
   const bound = limits.maxTrailingBytes + limits.snapshotLogBytes + 64 * KIB;
   expect(max).toBeGreaterThan(limits.maxTrailingBytes);

@@ -35,7 +35,7 @@ test("a machine that fails during a leadership transfer gets no more entries", (
   expect(nodes.lead()).toBe("a");
   nodes.propose("a");
   nodes.run(300);
-  // Whoever should take over stands still, so the closing takes its time.
+  // The transfer target is paused, so closing is slow.
   nodes.node("c").clock.pause();
   const reported: string[] = [];
   const propose = (): void => {
@@ -43,7 +43,7 @@ test("a machine that fails during a leadership transfer gets no more entries", (
       reported.push(error === null ? `done at ${result?.index}` : `${error.code}, ${error.outcome}`),
     );
   };
-  // Each comes a little later than the one before, so that they are not committed all together.
+  // Stagger the commands, so that they do not commit in one batch.
   for (let sent = 0; sent < 6; sent += 1) {
     propose();
     nodes.run(0.1);
@@ -58,7 +58,7 @@ test("a machine that fails during a leadership transfer gets no more entries", (
   nodes.until("the node is closed", () => done);
   expect(reported).toEqual(Array.from({ length: 6 }, () => "closed, unknown"));
   expect(machine?.count).toBe(1);
-  // Otherwise nothing was left to be given.
+  // Entries must remain unapplied, or the test proves nothing.
   expect((machine as Breaking).seen).toBeLessThan(7);
 });
 
@@ -123,7 +123,7 @@ test.each(["taken", "received"])(
   },
 );
 
-/** Knows which files are open. */
+/** Tracks the open files. */
 class CountedFiles extends BytesDisk {
   readonly openFiles = new Set<DiskFile>();
 

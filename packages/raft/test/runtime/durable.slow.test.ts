@@ -32,7 +32,7 @@ class Syncs {
 class DurableList extends ListMachine {
   readonly durable: DurableStorage;
   #aside: ListMachine | null = null;
-  /** Indexes that were applied in this life. */
+  /** The indexes applied since the last start. */
   readonly applied: number[] = [];
 
   constructor(disk: StateMachineDisk, later: Syncs["later"] = (_delay, body) => body()) {
@@ -156,7 +156,7 @@ describe("a durable state machine", () => {
     const { firstLogIndex, snapshotIndex } = harness.host.status();
     expect(snapshotIndex).toBeGreaterThan(4);
     expect(firstLogIndex).toBe(snapshotIndex + 1);
-    // All that came after the sync was asked for may be lost, and is in the log.
+    // Everything applied after the sync began may be lost, but is still in the log.
     const survivor = disk.copy();
     survivor.lose(survivor.unsynced);
     const machine = new DurableList(survivor);
@@ -170,7 +170,7 @@ describe("a durable state machine", () => {
     syncs.holds = true;
     write(start(log, new DurableList(disk, syncs.later)), sequence(23));
     expect(disk.unsynced).toBeGreaterThan(1);
-    // Killed, started again, and then the power goes.
+    // A kill and a restart, followed by a power loss.
     const second = new NodeHarness(log.copy(), ["a"], { ...OPTIONS, stateMachine: () => new DurableList(disk) });
     // Only the no-op of the new term, which the sole voter applies at once, is not synced.
     expect(disk.unsynced).toBe(1);
@@ -314,7 +314,7 @@ describe("storage that does not match this node is rejected and left unchanged",
 });
 
 describe("a durable machine that installs snapshots", () => {
-  /** One of three. */
+  /** A member of a three-node cluster. */
   function memberWith(log: BytesDisk, machine: DurableList): NodeHarness {
     return new NodeHarness(log, ["a", "b", "c"], { ...OPTIONS, stateMachine: () => machine });
   }
@@ -328,7 +328,7 @@ describe("a durable machine that installs snapshots", () => {
     return bodyIn(log, harness);
   }
 
-  /** The whole of it in one message, from a leader of this term. */
+  /** Delivers the whole snapshot in one message, from a leader of this term. */
   function installing({ data, index }: ReturnType<typeof bodyOf>, term = 1, lastIncludedTerm = 1): Message {
     const position = { lastIncludedIndex: index, lastIncludedTerm };
     return { type: "InstallSnapshot", term, ...position, content: null, offset: 0, data, done: true };
@@ -368,7 +368,7 @@ describe("a durable machine that installs snapshots", () => {
     const machine = (): DurableList | ListMachine => (where === "on disk" ? new DurableList(disk) : new ListMachine());
     const harness = new NodeHarness(log, ["a", "b", "c"], { ...OPTIONS, stateMachine: machine });
     harness.found();
-    // A session of its own, at an index where the leader's snapshot has none.
+    // A local session, at an index where the leader's snapshot has none.
     const request = encodeSessionRequest({ kind: "open", expireAfter: 1000, maxSessions: 9, maxRequests: 9, maxResultBytes: 9 });
     const stamped = new Uint8Array(8 + request.length);
     stamped.set(request, 8);
@@ -411,7 +411,7 @@ describe("a durable machine that installs snapshots", () => {
     harness.clock.run();
     expect(machine.values).toEqual(sequence(held));
     expect(harness.host.status().lastApplied).toBe(index);
-    // And after it.
+    // A crash after the installation.
     const late = new DurableList(disk.copy());
     const after = memberWith(log.copy(), late);
     expect(late.values).toEqual(sequence(held));
@@ -506,7 +506,7 @@ describe("a durable machine that installs snapshots", () => {
     }
     expect(harness.host.status().firstLogIndex).toBeGreaterThan(5);
     expect(snapshotFiles(log)).toEqual([]);
-    // c comes back with nothing: what it needs is asked of a file that is not there yet, and then it is.
+    // c returns with an empty log. The snapshot file that it needs is written on demand.
     harness.connect("c");
     expect(snapshotFiles(log).length).toBe(1);
     expect(harness.said("InstallSnapshot")).toEqual([]);
@@ -521,7 +521,7 @@ describe("a durable machine that installs snapshots", () => {
     const harness = memberWith(log, new DurableList(disk));
     harness.found();
     harness.hears("b", installing({ data, index }));
-    // All its transactions went with the power.
+    // The power loss discarded all of its transactions.
     const lost = new DurableList(new StateMachineDisk());
     const again = memberWith(log.copy(), lost);
     expect(lost.values).toEqual(sequence(index - 1));

@@ -27,7 +27,7 @@ test("a listener that always lags slightly still learns how many events it misse
   };
   for (let count = 0; count < 1024; count += 1) publish();
   let seen = 0;
-  // Two come for each that it takes, so something always waits for it.
+  // Two events arrive for each one consumed, so the buffer is never empty.
   for (let count = 0; count < 5000; count += 1) {
     publish();
     publish();
@@ -48,7 +48,7 @@ test("two concurrent next() calls get two events, and a call after the end repor
   for (const message of ["one", "two", "three"]) stream.publish({ type: "warning", message });
   expect(await Promise.all(both)).toMatchObject([{ value: { message: "one" } }, { value: { message: "two" } }]);
   await events.return?.();
-  // `for await` over it again, after a `break`, ends at once.
+  // After a `break`, a second `for await` ends immediately.
   expect((await events.next()).done).toBe(true);
   const waiting = [stream.listen(), stream.listen()].flatMap((each) => [each.next(), each.next()]);
   stream.close();

@@ -44,7 +44,7 @@ test("a command that is bound to a term is appended only in that term, and is re
   submit(follower, currentTerm);
   nodes.run(300);
   expect(reported.splice(0)).toEqual(["done", refused, refused]);
-  // Others wait for the next leader.
+  // Commands without `onlyInTerm` wait for the next leader.
   submitTransfer(nodes.node(leader).host, follower, 5000, () => undefined);
   submit(leader, currentTerm);
   submit(leader, 0);
@@ -67,7 +67,7 @@ test("a follower limits forwarded commands to its window, and resumes after a re
   const answer = { type: "ProposeResponse", term: 1, entryTerm: 0, firstIndex: 0, refusal: "overloaded" } as const;
   for (const requestId of first.slice(0, 3)) harness.hears("b", { ...answer, requestId });
   expect(requests().length).toBe(3);
-  // The rest of the responses never comes, and the leader goes on.
+  // The remaining responses are lost, but heartbeats continue.
   for (let beat = 0; beat < 21; beat += 1) {
     harness.clock.advance(100);
     harness.hears("b", heartbeat);

@@ -19,7 +19,7 @@ class Counter {
   restore(): void {}
 }
 
-/** As older compilers write a class. */
+/** Older compilers emit classes in this form. */
 function OldCounter(): void {}
 Object.assign(OldCounter.prototype, { apply: () => [] });
 

@@ -97,7 +97,7 @@ describe("per-caller queues", () => {
             expect(new Set(taken.map(({ entryType }) => entryType)).size).toBeLessThanOrEqual(1);
             const bytes = taken.reduce((sum, { command }) => sum + command.length, 0);
             if (taken.length > 1) expect(bytes).toBeLessThanOrEqual(each.bytes);
-            // The first of each lane, in their order.
+            // The first command of each lane, in lane order.
             for (const caller of ["", "a", "b", "c"]) {
               const mine = taken.filter((other) => other.caller === caller);
               expect(waiting.filter((other) => other.caller === caller).slice(0, mine.length)).toEqual(mine);
@@ -131,7 +131,7 @@ describe("a caller's share of the pending limit", () => {
   }
 
   test("equals the capacity that is left for all other callers, in commands and in bytes", () => {
-    // Nobody leads: all of it waits.
+    // There is no leader, so every command waits.
     const harness = new NodeHarness(new BytesDisk(), ["a", "b", "c"], { maxPendingProposals: 16, maxPendingBytes: 1000 });
     const reported = Array.from({ length: 20 }, () => submit(harness, "flood"));
     expect(reported.filter((each) => each === "waits").length).toBe(9);

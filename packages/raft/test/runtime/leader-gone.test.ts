@@ -77,7 +77,7 @@ describe("a live leader that cannot be dialed", () => {
     nodes.run(5000);
     expect(nodes.leader).toBe(leader);
     expect(nodes.node(one).events).toContainEqual(expect.objectContaining({ type: "leaderRefused", held: false }));
-    // Said once for the connection that was lost, not at every try.
+    // The lost connection is reported once, and not on every retry.
     expect(nodes.node(one).events.filter(({ type }) => type === "leaderRefused")).toHaveLength(1);
   });
 
@@ -119,7 +119,7 @@ test("a leader that restarted while it was not a member is not treated as having
   appends("b", 1, 2, 1, ["a", "b", "c"]);
   appends("c", 2, 3, 1, ["a", "b", "c"]);
   expect(harness.host.leader()?.name).toBe("c");
-  // Its connection broke, and is made again.
+  // Its connection broke, and is reestablished.
   shakesHands(2);
   harness.clock.run();
   expect(harness.events.map(({ type }) => type)).not.toContain("leaderRestarted");

@@ -46,7 +46,7 @@ describe("a lease read", () => {
     const leader = nodes.leader ?? "";
     written(nodes, leader);
     expect(nodes.node(leader).host.status().leaseMs).toBeGreaterThan(500);
-    // Before this call returns: nobody was asked.
+    // The read completes synchronously, without any message.
     expect(leaseRead(nodes, leader)).toEqual({ answer: 1, error: null, looks: 1 });
     const other = nodes.nodes.find(({ name }) => name !== leader)?.name ?? "";
     expect(nodes.node(other).host.status().leaseMs).toBeNull();
@@ -83,7 +83,7 @@ describe("a lease read", () => {
     const nodes = cluster(true);
     const leader = nodes.leader ?? "";
     written(nodes, leader);
-    // The lease is for 818 ms. The collector comes between the look at the clock and the look at the state.
+    // The lease lasts 818 ms. A GC pause occurs between checking the clock and reading the state.
     const short = leaseRead(nodes, leader, () => nodes.node(leader).clock.jump(300_000));
     expect(short).toEqual({ answer: 1, error: null, looks: 1 });
     nodes.run(300);

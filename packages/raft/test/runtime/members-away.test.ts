@@ -46,7 +46,7 @@ test("a partitioned leader learns of its removal, even with a later change of it
   nodes.run(200);
   const removed = change(nodes, leader, { kind: "members", remove: [old] });
   nodes.until("the removal", () => removed.code === "done");
-  // Longer than a leader goes on telling it.
+  // Longer than a leader keeps notifying a removed member.
   nodes.run(15_000);
   expect(nodes.node(old).host.running?.raft.configurationIndex).toBeGreaterThan(
     nodes.node(leader).host.running?.raft.configurationIndex ?? 0,

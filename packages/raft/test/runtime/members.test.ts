@@ -59,7 +59,7 @@ describe("bootstrap", () => {
     expect(bootstrap.isComplete).toBe(false);
     bootstrap.noticed("b", { records, founded: false });
     expect(bootstrap.isComplete).toBe(false);
-    // c has heard another life of b: two configurations 0 would be two clusters.
+    // c has seen another incarnation of b. Two initial configurations would form two clusters.
     bootstrap.noticed("c", {
       records: records.map((each) => (each.name === "b" ? { ...each, incarnation: 9n } : each)),
       founded: false,
@@ -67,7 +67,7 @@ describe("bootstrap", () => {
     expect(bootstrap.isComplete).toBe(false);
     bootstrap.noticed("c", { records: records.slice(0, 2), founded: false });
     expect(bootstrap.isComplete).toBe(false);
-    // A stranger can't speak for c.
+    // A non-member cannot act as c.
     bootstrap.noticed("d", { records, founded: true });
     expect(bootstrap.isComplete).toBe(false);
     bootstrap.noticed("c", { records, founded: false });

@@ -11,7 +11,7 @@ class World {
   initialMembers: readonly Founder[];
   readonly nodes: VirtualNodes;
 
-  /** The first are initial members, the others join. */
+  /** The first nodes are initial members, and the others join. */
   constructor(initialMembers: readonly string[], joining: readonly string[] = []) {
     for (const name of [...initialMembers, ...joining]) this.addresses.set(name, `${name}:7000`);
     this.initialMembers = this.named(initialMembers);
@@ -49,7 +49,7 @@ class World {
     }
   }
 
-  /** Asks the leader, and waits until it is done. */
+  /** Submits a change to the leader, and waits for it to complete. */
   change(wanted: WantedChange): void {
     this.write(1);
     let done = false;
@@ -65,20 +65,20 @@ class World {
     for (const name of names) this.nodes.kill(name);
   }
 
-  /** Starts a node somewhere; the address may have been another one's. */
+  /** Starts a node at an address, which may have belonged to another node. */
   start(name: string, address = this.at(name)): void {
     this.addresses.set(name, address);
     Object.assign(this.nodes.node(name), { address });
     this.nodes.start(name);
   }
 
-  /** Where each member is, by the log of this one. */
+  /** Each member's address, according to this node's log. */
   listed(name: string): ReadonlyMap<string, string> {
     const members = this.nodes.node(name).host.running?.raft.configuration.members ?? [];
     return new Map(members.map((member) => [member.name, member.address]));
   }
 
-  /** All know a leader, and have all members where they are. */
+  /** Every node knows a leader, and the current address of every member. */
   settles(...names: readonly string[]): void {
     const isSettled = (name: string): boolean => {
       const listed = this.listed(name);
@@ -101,7 +101,7 @@ describe("when all members have moved", () => {
     world.initialMembers = world.named(["a"]);
     for (const name of ["a", "b", "c"]) world.start(name, `${name}2:7001`);
     world.settles("a", "b", "c");
-    // What the log has is enough from then on.
+    // From now on, the addresses in the log are sufficient.
     world.stop("a", "b", "c");
     world.start("b");
     world.start("c");

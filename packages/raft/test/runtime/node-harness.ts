@@ -60,7 +60,7 @@ class HandClock implements Clock {
     return this.#now;
   }
 
-  /** How many timers are set: each keeps a process alive. */
+  /** The number of pending timers, each of which would keep a process alive. */
   get timers(): number {
     return this.#timers.size;
   }
@@ -79,7 +79,7 @@ class HandClock implements Clock {
     this.#immediates.push(callback);
   }
 
-  /** Runs turns until nothing waits for one, or `turns` of them. */
+  /** Runs turns until none is pending, up to `turns`. */
   run(turns = 100_000): void {
     for (let left = turns; left > 0; left -= 1) {
       const next = this.#immediates.shift();
@@ -89,7 +89,7 @@ class HandClock implements Clock {
     if (turns === 100_000) throw new Error("the node does not come to rest");
   }
 
-  /** Time goes on, timer by timer, each on time. */
+  /** Advances time, and fires each timer at its deadline. */
   advance(millis: number): void {
     const end = this.#now + millis * 1000;
     for (;;) {
@@ -103,12 +103,12 @@ class HandClock implements Clock {
     this.#now = end;
   }
 
-  /** The program's own code takes so long: no timer fires and no turn comes meanwhile. */
+  /** Simulates blocking user code: time passes, but no timer fires and no turn runs. */
   work(millis: number): void {
     this.#now += millis * 1000;
   }
 
-  /** The process stood still: then its timers come first, all late, and no turn has run yet. */
+  /** Simulates a process pause, after which the overdue timers fire before any turn runs. */
   pause(millis: number): void {
     this.#now += millis * 1000;
     for (const timer of [...this.#timers]) {
@@ -119,12 +119,12 @@ class HandClock implements Clock {
   }
 }
 
-/** What the node said to whom; and whether something came from the network since it last asked. */
+/** Records the node's outgoing messages, and simulates read activity. */
 class PlayedTransport implements Transport {
   handler: TransportHandler | null = null;
   activity = false;
   readonly sent: { readonly peer: string; readonly message: Message }[] = [];
-  /** Who was told that it is no member. */
+  /** The peers that were notified that they are not members. */
   readonly told: { readonly peer: string; readonly configurationIndex: number }[] = [];
   /** Everything, in order. */
   readonly kinds: string[] = [];
@@ -160,7 +160,7 @@ class PlayedTransport implements Transport {
 /** A disk whose syncs wait while `holds` is set. */
 class HeldDisk {
   holds = false;
-  /** Whether the node was ready to stand still for the last one. */
+  /** Whether the node allowed the last sync to block. */
   mayBlock = false;
   readonly #waiting: (() => void)[] = [];
 
@@ -206,7 +206,7 @@ export class NodeHarness {
   readonly host: NodeHost<ListMachine>;
   readonly options: NodeOptions;
 
-  /** Opens node `a` of these initial members; throws what keeps it from opening. */
+  /** Opens node `a` with these initial members, and throws if that fails. */
   constructor(disk: BytesDisk, initialMembers: readonly string[] = ["a"], given: Partial<RaftNodeOptions<ListMachine>> = {}) {
     this.options = checkNodeOptions({
       id: "a",
@@ -240,7 +240,7 @@ export class NodeHarness {
     return this.host.status().role;
   }
 
-  /** The other initial members come, and agree with what `a` has recorded. */
+  /** The other initial members connect, and confirm the records of `a`. */
   found(): void {
     const others = this.options.cluster.filter(({ name }) => name !== "a");
     for (const { name } of others) this.connect(name);
@@ -269,7 +269,7 @@ export class NodeHarness {
     return { clusterId, name, incarnation: BigInt(name.charCodeAt(0)), boot: 1, founders: [], version: 5 };
   }
 
-  /** A peer says something; the node has not had its turn when this returns. */
+  /** Delivers a peer's message without running a turn. */
   tell(name: string, message: Message): void {
     this.transport.activity = true;
     this.handler.received(this.#hello(name), "main", encodeMessage(0, message));
@@ -280,12 +280,12 @@ export class NodeHarness {
     this.clock.run();
   }
 
-  /** What was said of one kind since the last look; the rest is forgotten. */
+  /** Returns the messages of one type that were sent since the last call, and discards the others. */
   said(type: Message["type"]): readonly Message[] {
     return this.transport.sent.splice(0).flatMap(({ message }) => (message.type === type ? [message] : []));
   }
 
-  /** Does it again and again until something is so. A node that has failed, or gets nowhere, ends the test and not its patience. */
+  /** Repeats an action until the condition holds. Throws if the node fails or makes no progress. */
   until(isSo: () => boolean, act: () => void = () => this.clock.run(1)): void {
     for (let times = 0; !isSo(); times += 1) {
       const { failure } = this.host.status();
@@ -294,7 +294,7 @@ export class NodeHarness {
     }
   }
 
-  /** `a` leads, also where it needs the votes of others. */
+  /** Makes `a` the leader, and supplies any votes that it needs. */
   lead(): void {
     for (let waits = 0; waits < 100 && this.role !== "leader"; waits += 1) {
       this.clock.advance(100);

@@ -70,7 +70,7 @@ describe("a node's snapshots", () => {
     const disk = new BytesDisk();
     const harness = new NodeHarness(disk, ["a"], { snapshotLogEntries: 5, trailingEntries: 0 });
     harness.lead();
-    // Each command follows from the response to the one before: the next turn is asked for while a snapshot begins.
+    // Each response triggers the next command, so a turn is scheduled while a snapshot starts.
     const follow = (value: number): void => {
       if (value <= 60) harness.propose(value, [], () => follow(value + 1));
     };
@@ -150,7 +150,7 @@ describe("a node's snapshots", () => {
   });
 
   test("fall back to the previous snapshot and the log if the newest is corrupt", () => {
-    // Several segments are begun after the last snapshot, so that what it made needless is really gone.
+    // Start several segments after the last snapshot, so that the obsolete ones are removed.
     const given = { snapshotLogEntries: 50, trailingEntries: 0 };
     const disk = written(190, given, 3000);
     const newest = snapshotsOf(disk).at(-1) ?? "";
@@ -216,7 +216,7 @@ describe("a node's snapshots", () => {
 
   test("prevent a start if there is a gap between the newest one and the log", () => {
     const disk = written(60, { snapshotLogEntries: 10, trailingEntries: 0 }, 3000);
-    // A start records in the log where it begins now.
+    // Startup records the log's new start position.
     new NodeHarness(disk).close();
     const kept = disk.copy();
     for (const path of snapshotsOf(disk)) disk.files.delete(path);
@@ -345,7 +345,7 @@ describe("a snapshot from the leader", () => {
       const chunk = { type: "InstallSnapshot", lastIncludedIndex, lastIncludedTerm: 1, content: null, offset: 0 } as const;
       harness.tell(from, { ...chunk, term, data, done: true });
     };
-    // Each leader has a newer one, while the first is still being restored.
+    // Each leader sends a newer snapshot while the first is still being restored.
     send("b", 1, 5);
     harness.clock.run(3);
     send("c", 2, 6);
@@ -443,7 +443,7 @@ describe("stalls and pauses", () => {
     harness.hears("b", { type: "HeartbeatResponse", term, readRound: 0, grantsLease: false });
     harness.clock.advance(900);
     expect(harness.role).toBe("leader");
-    // This time another one has taken over, and is heard before the heartbeats of the paused leader leave.
+    // This time there is a new leader, whose message arrives before the paused leader sends its heartbeats.
     harness.said("Heartbeat");
     harness.clock.pause(5000);
     harness.tell("b", { type: "Heartbeat", term: term + 1, leaderCommit: 0, readRound: 0, leases: false });
@@ -458,7 +458,7 @@ describe("stalls and pauses", () => {
     harness.found();
     harness.lead();
     const begun = harness.clock.now();
-    // Timers of the program are late too, and come first: what they propose makes a turn before time is told to the core.
+    // The program's timers are also late, and fire first. Their proposals cause a turn before the core's time advances.
     for (let cycle = 0; cycle < 50; cycle += 1)
       harness.clock.setTimer(begun + cycle * 600_000 + 300_000, () => harness.propose(1));
     harness.clock.advance(99);
@@ -483,7 +483,7 @@ describe("stalls and pauses", () => {
     harness.clock.run();
     expect(harness.role).toBe("follower");
     expect(harness.said("RequestPreVote")).toEqual([]);
-    // With nothing to read the time counts.
+    // With no pending input, the election timeout expires.
     harness.clock.pause(5000);
     harness.clock.run();
     expect(harness.role).toBe("preCandidate");

@@ -62,7 +62,7 @@ test("a backup fails if its snapshot is rewritten while it is read", () => {
   };
   expect([next(), next()]).toEqual([true, true]);
 
-  // The file is damaged behind what was read. A follower that is sent it makes the node notice, and write it anew.
+  // Damage the unread part of the file. The node detects that when it sends the file to a follower, and rewrites it.
   const path = [...disk.files.keys()].findLast((each) => each.endsWith(".snapshot")) ?? "";
   flip(disk.bytesOf(path), 100_000);
   harness.connect("c");

@@ -31,7 +31,7 @@ test("throttled work pauses for three times as long as it ran, once it adds up t
   clock.time = 600;
   pace.rest(next);
   expect(chunks).toBe(1);
-  // What others did in between does not count.
+  // Time spent on other work does not count.
   clock.time = 5000;
   pace.begin();
   clock.time = 5600;

@@ -44,7 +44,7 @@ test("when the leader is lost, forwarded commands have unknown outcomes, logged 
   proposals.leaderLost("1 a", 500);
   proposals.expire(500);
   expect(told).toEqual([[], [], []]);
-  // It may still say what became of it, for a while; in a later term the same leader is another one.
+  // The old leader may still respond for a while. The same member in a later term counts as a new leader.
   proposals.leaderLost("2 a", 500);
   proposals.leaderLost("2 b", 700);
   expect(proposals.nextExpiry).toBe(500);
@@ -131,7 +131,7 @@ test("a settled command is not requeued with the rest of its request, and is not
   for (const each of [impatient, patient]) proposals.add(each.proposal);
   proposals.forwarded(1, proposals.takeWaiting(2, 1000), "a", "1 a", 0);
   proposals.expire(500);
-  // The leader answers that it does not lead: what is left of the request waits for the next one.
+  // The recipient responds with `notLeader`, so the unsettled proposals wait for the next leader.
   proposals.requeue(proposals.takeForwarded(1));
   expect(impatient.told).toEqual(["timeout, unknown"]);
   expect(proposals.takeWaiting(2, 1000)).toEqual([patient.proposal]);
@@ -157,7 +157,7 @@ test("an abandoned proposal is released without waiting for its index to be appl
   for (const [term, each] of [impatient, patient, alsoImpatient].entries()) proposals.placed([each.proposal], 7, term + 1);
   proposals.expire(500);
   proposals.placed([later.proposal], 7, 4);
-  // All that is still known at this index.
+  // Only these proposals are still tracked at this index.
   expect(patient.proposal.previous).toBe(null);
   expect(patient.proposal.next).toBe(later.proposal);
   expect(later.proposal.next).toBe(null);

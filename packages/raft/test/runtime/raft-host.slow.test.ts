@@ -79,7 +79,7 @@ describe("many groups in one process", () => {
     const delivered = world.network.delivered;
     const steps = world.scheduler.steps;
     world.run(10_000);
-    // What is left is that three processes tell each other that they live, ten times a second.
+    // The only remaining traffic is the keepalives of three processes, ten times per second.
     expect(world.network.delivered - delivered).toBeLessThan(10 * 10 * 6 * 1.2);
     expect(world.scheduler.steps - steps).toBeLessThan(10 * 10 * 6 * 6);
     world.write("b", "g7", 1);
@@ -90,7 +90,7 @@ describe("many groups in one process", () => {
     const world = new VirtualHosts(three);
     for (let group = 0; group < 6; group += 1) world.create("a", `g${group}`);
     world.until("all rest", () => world.hosts.every((host) => resting(host) === 6));
-    // Nobody has answered for long, and nobody had to.
+    // The groups are quiescent, so no follower has responded recently.
     world.run(3000);
     let closed = false;
     world.at("a").host.close(() => {
@@ -142,7 +142,7 @@ describe("many groups in one process", () => {
     world.until("the others lead", led, 6000);
   });
 
-  /** A process whose every turn takes long, for so many milliseconds. */
+  /** Makes every turn of a process slow, for this many milliseconds. */
   function busy(world: VirtualHosts, name: string, ms: number): void {
     for (let passed = 0; passed < ms; passed += 170) {
       world.at(name).clock.pause();
@@ -171,7 +171,7 @@ describe("many groups in one process", () => {
     });
     for (let group = 0; group < 6; group += 1) world.create("a", `g${group}`);
     world.until("all rest", () => world.hosts.every((host) => resting(host) === 6));
-    // Wherever between two words of the others it begins: timers may come before what has arrived.
+    // Start at different points between two keepalives, because timers may fire before pending input is read.
     for (let offset = 0; offset < 100; offset += 10) {
       world.until("all rest again", () => world.hosts.every((host) => resting(host) === 6));
       const follows = Object.entries(roles(world.at("b"))).flatMap(([name, role]) => (role === "follower" ? [name] : []));
@@ -221,7 +221,7 @@ describe("many groups in one process", () => {
     };
     const world = new VirtualHosts(three, { applied });
     world.create("a", "bad");
-    // Later entries bring the word to the disk that the first ones are committed: so they are applied before anybody is heard.
+    // Later entries persist the commit index of the first ones, which are therefore applied before any peer connects.
     for (let value = 0; value < 4; value += 1) world.write("a", "bad", value);
     isBroken = true;
     world.kill("b");
@@ -312,7 +312,7 @@ describe("many groups in one process", () => {
     virtualDisk.kill();
     world.start("b");
     world.until("the group is there again", () => (world.at("b").host.find("one")?.node.running ?? null) !== null);
-    // Before anybody could have told it.
+    // The entries are there before any peer could have sent them.
     expect(world.node("b", "one").running?.raft.lastLogIndex).toBeGreaterThanOrEqual(4);
   });
 
@@ -369,7 +369,7 @@ describe("many groups in one process", () => {
       world.write("a", "busy", value, 8000);
       max = Math.max(max, segments("a"));
     }
-    // 600 x 8 kB are some 75 segments of 64 KiB.
+    // 600 x 8 kB fill about 75 segments of 64 KiB.
     expect(max).toBeLessThan(40);
     for (const name of three) world.kill(name);
     for (const name of three) world.start(name);
@@ -414,7 +414,7 @@ describe("many groups in one process", () => {
   });
 
   it("a group that is removed while it starts stays removed", () => {
-    // Removals come in every stage of the beginning.
+    // Removals arrive at every stage of a group's creation.
     for (let after = 0; after < 12; after += 1) {
       const world = new VirtualHosts(three);
       world.create("a", "first");
@@ -450,7 +450,7 @@ describe("many groups in one process", () => {
     const { root } = world.at("a").host;
     submitChange(root, { kind: "members", add }, wanted, () => undefined);
     world.until("d is listed", () => root.running?.raft.configuration.members.length === 4);
-    // Its id is not known yet: nobody could ever vote in its place.
+    // The member ID of d is not known yet, so no node could ever cast its vote.
     expect(() => world.create("a", "two", ["a", "d"])).toThrow(/^d has not connected yet/);
   });
 

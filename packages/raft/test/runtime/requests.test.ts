@@ -88,7 +88,7 @@ test("a command is copied, so its buffer can be reused, and the machine gets pla
   }
   const harness = new NodeHarness(new BytesDisk(), ["a"], { stateMachine: () => new Noting() });
   harness.lead();
-  // Small ones are copied together, large ones alone.
+  // Small commands share a buffer, and large ones get their own.
   for (const size of [3, 100_000]) {
     const buffer = Buffer.alloc(size, 1);
     submitProposal(harness.host, buffer, undefined, () => undefined);

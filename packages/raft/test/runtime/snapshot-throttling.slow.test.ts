@@ -48,7 +48,7 @@ function untilTaken(harness: NodeHarness): number {
 
 test("a snapshot is throttled, less so if the log outgrows it, and not at all if a caller waits for it", () => {
   const harness = harnessWithLargeState(16 * MEBIBYTE);
-  // That it is large is known from the one before.
+  // The previous snapshot shows that this one will be large.
   propose(harness);
   expect(taken(harness)).toBe(1);
 

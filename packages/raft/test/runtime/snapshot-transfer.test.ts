@@ -49,7 +49,7 @@ function partial(nodes: VirtualNodes, name: string): readonly string[] {
   return nodes.node(name).virtualDisk.paths.filter((path) => path.includes("receiving"));
 }
 
-/** Its snapshots have pages that are signed: the state is the same on all nodes, its bytes need not be. */
+/** Signs its snapshot chunks, so that nodes with the same state can produce different bytes. */
 class SignedTally extends Tally {
   readonly #signature: number;
   #seen: number | null = null;
@@ -78,7 +78,7 @@ describe("an interrupted snapshot transfer", () => {
     nodes.network.reset(nodes.node(leader).address, nodes.node(late).address);
     const resetAt = nodes.now;
     nodes.until("the transfer goes on", () => happened(nodes, leader, "snapshotResumed").length > 0);
-    // A connection is dialled again after 50 ms; an election timeout is a second.
+    // A connection is redialed after 50 ms, and the election timeout is one second.
     expect(nodes.now - resetAt).toBeLessThan(0.2);
     expect(happened(nodes, leader, "snapshotResumed")).toMatchObject([{ after: "reconnect" }]);
     nodes.until("it is whole", () => happened(nodes, late, "snapshotRestored").length > 0);
@@ -145,14 +145,14 @@ test("all nodes take snapshots at the same indexes, whatever batches they apply"
     nodes.run(100);
   }
   const indexes = nodes.nodes.map(({ name }) => happened(nodes, name, "snapshotTaken").map((event) => event.lastIncludedIndex));
-  // In the middle of a burst, which is applied as one.
+  // In the middle of a burst, which is applied as one batch.
   expect(indexes[0]?.slice(0, 2)).toEqual([7, 14]);
   expect(indexes[0]?.length).toBeGreaterThan(5);
   for (const each of indexes) expect(each).toEqual(indexes[0]);
 });
 
 describe("a long snapshot transfer", () => {
-  /** A few kilobytes, of which a tenth of what may go in a second is a chunk. */
+  /** A state of a few kilobytes. Each chunk is a tenth of the rate limit per second. */
   class LargeTally extends SignedTally {
     override *snapshot(): Iterable<Uint8Array> {
       yield Uint8Array.of(this.count & 255);
@@ -170,7 +170,7 @@ describe("a long snapshot transfer", () => {
     const { nodes, late, leader } = withOneLeftBehind(["a", "b", "c"], SLOWLY);
     nodes.until("it is sent", () => progressOf(nodes, leader, late)?.state === "snapshot");
     const begunAt = nodes.now;
-    // The third is gone for the better part of it: then the one that receives is all that the leader has.
+    // The third node is down for most of the transfer, so the leader's quorum depends on the recipient.
     const third = ["a", "b", "c"].find((name) => name !== leader && name !== late) ?? "";
     nodes.kill(third);
     nodes.run(1800);
@@ -190,7 +190,7 @@ describe("a long snapshot transfer", () => {
 
   test("finishes the snapshot that it started, despite newer ones, and replication continues from there", () => {
     const { nodes, late, leader } = withOneLeftBehind(["a", "b", "c"], { ...SLOWLY, snapshotLogEntries: 100 }, () => ({}));
-    // Until there is a snapshot at all.
+    // Wait for the first snapshot.
     write(nodes, leader, 100);
     nodes.kill(late);
     nodes.run(1200);

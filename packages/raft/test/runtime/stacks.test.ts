@@ -23,7 +23,7 @@ async function stackOf(request: Promise<unknown>, meanwhile: () => void = () => 
     () => "no error",
     (error: unknown) => (error instanceof Error ? `${error.stack}` : "no error"),
   );
-  // The request is under way, and awaited, before anything happens.
+  // The request is in flight, and awaited, before anything happens.
   await Promise.resolve();
   meanwhile();
   return failed;

@@ -142,7 +142,7 @@ test("an initial member that has moved is dialed back, even if it connected befo
     }),
   ) as [PeerHello, PeerHello];
   hearsAt(bootstrapping, c, encodeNote(0, { kind: "address", address: "c:2" }));
-  // Both are recorded when they are first heard, and agree when they say so once more.
+  // Each peer's first notice records it, and its second confirms the records.
   for (const from of [b, c, b, c])
     hearsAt(
       bootstrapping,
@@ -189,7 +189,7 @@ test("a member that has moved is dialed at its new address indefinitely, because
   expect([dialTargets("c"), dialTargets("d")]).toEqual([["c:1", "c:2"], ["d:1"]]);
   three.clock.advance(60_000);
   expect([dialTargets("c"), dialTargets("d")]).toEqual([["c:1", "c:2"], []]);
-  // Strangers, however many, do not drive it out.
+  // No number of non-members can evict the member's address.
   for (let stranger = 0; stranger < 40; stranger += 1)
     hearsAt(three, { ...life(1), name: `s${stranger}` }, encodeNote(0, { kind: "address", address: `s${stranger}:1` }));
   expect([dialTargets("c").length, dialTargets("s").length]).toEqual([2, 16]);
@@ -205,7 +205,7 @@ test("a non-member that connects is told which configuration excludes it", () =>
   const { configurationIndex } = harness.host.running?.raft ?? {};
   dialled("e", hello("e", 5n));
   expect(harness.transport.told).toHaveLength(1);
-  // Another life of the same name is no member.
+  // Another incarnation with the same name is not a member.
   dialled("e", hello("e", 6n));
   expect(harness.transport.told.at(-1)).toEqual({ peer: "e", configurationIndex });
 });
@@ -227,7 +227,7 @@ test("a member accepts a removal notice only for a configuration at least as new
   harness.clock.advance(1000);
   expect(harness.host.state).toBe("running");
   hears(hello("e", 5n), encodeNote(0, { kind: "notAMember", configurationIndex }));
-  // What it said last must be read by the others before the connections end.
+  // The peers must read its final messages before the connections close.
   harness.clock.advance(2 * harness.options.heartbeatIntervalMs);
   expect([harness.host.state, harness.transport.closed]).toEqual(["running", false]);
   harness.clock.advance(2 * harness.options.heartbeatIntervalMs);
@@ -300,13 +300,13 @@ describe("restarting a node that joined", () => {
     const first = new NodeHarness(disk, ["b"], join);
     const own = memberId("a", first.handler.hello().incarnation);
     append(first, 1, of("b#0000000000000062"));
-    // The power goes when the note of it is on the disk, and the entry is not yet; a damaged log comes to the same.
+    // Power is lost when the admission is on disk, but its entry is not. A damaged log has the same effect.
     const survivor = disk.copy();
     append(first, 2, of(own, "b#0000000000000062"));
     survivor.files.set("identity", disk.copy().files.get("identity") ?? new Uint8Array());
     const second = new NodeHarness(survivor, ["b"], join);
     expect(second.host.state).toBe("joining");
-    // b was started anew as well, and does not know yet that more than its first entry is committed.
+    // b has also restarted, and knows only that its first entry is committed.
     hearsAt(second, hello("b", 98n), encodeNote(0, { kind: "notAMember", configurationIndex: 1 }));
     second.clock.advance(1000);
     expect(second.host.state).toBe("joining");
@@ -325,7 +325,7 @@ describe("restarting a node that joined", () => {
 });
 
 describe("a sole initial member that lost its disk and is rejoining", () => {
-  /** It has heard a leader, and nothing yet that says who the members are. */
+  /** The node has heard from a leader, but has not received a configuration yet. */
   const begun = (): BytesDisk => {
     const disk = new BytesDisk();
     const joins = new NodeHarness(disk, ["a"], { join: true, address: "a:1" });
@@ -372,7 +372,7 @@ describe("a sole initial member that lost its disk and is rejoining", () => {
     const again = new NodeHarness(disk);
     again.lead();
     again.close();
-    // … and is an initial member's from then on.
+    // From then on, the directory belongs to an initial member.
     const third = new NodeHarness(disk);
     third.lead();
     expect(third.host.status().voters).toEqual(["a"]);

@@ -46,7 +46,7 @@ describe("leadership", () => {
     expect(transfer(nodes, leader, one)).toEqual({ error: null, leader: one });
     nodes.run(200);
     expect(nodes.lead()).toBe(one);
-    // Asked of one that does not lead, for one that does not lead.
+    // A follower requests a transfer to another follower.
     expect(transfer(nodes, leader, two)).toEqual({ error: null, leader: two });
     nodes.run(200);
     expect(nodes.lead()).toBe(two);
@@ -83,7 +83,7 @@ describe("leadership", () => {
     expect(held.map(({ settled }) => settled?.error)).toEqual([null, null]);
     nodes.node(one).clock.resume();
     nodes.run(1000);
-    // The word to campaign was waiting for it, and may cost an election: that is why the outcome was unknown.
+    // TimeoutNow was still queued, and may cause an election. That is why the outcome was unknown.
     expect(nodes.propose(nodes.lead()).settled).toBeNull();
     nodes.run(1000);
     expect(nodes.node(one).host.running?.runner.machine.count).toBe(3);
@@ -123,7 +123,7 @@ describe("leadership", () => {
     expect(nodes.lead()).not.toBe(leader);
     expect(seconds).toBeLessThan(0.3);
     writing.stop();
-    // What waited at the node that went was settled, one way or the other: by the new leader, or as not executed.
+    // The closed node's pending proposals settled, either through the new leader or as not executed.
     nodes.run(100);
     for (const { code } of writing.failed) expect(code).toBe("closed");
   });

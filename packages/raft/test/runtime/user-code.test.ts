@@ -95,7 +95,7 @@ test("an oversized snapshot chunk causes a warning, and the node continues witho
   expect(events).toContainEqual({ type: "warning", message: expect.stringContaining("the limit is 16777216") });
 });
 
-/** What the caller of a command hears when `apply` does this with it. */
+/** The outcome that a command's caller receives with this `apply`. */
 function heardOf(apply: (this: ListMachine, entries: readonly CommittedEntry[]) => unknown, commands = 1): RaftError | null {
   const stateMachine = (): ListMachine => Object.assign(new ListMachine(), { apply });
   const harness = new NodeHarness(new BytesDisk(), ["a"], { stateMachine });

@@ -12,7 +12,7 @@ import {
 } from "../../src/runtime/index.js";
 import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "./virtual-world.js";
 
-/** Counts what it was given. */
+/** Counts the commands that it applies. */
 export class Tally implements StateMachine {
   count = 0;
   apply(entries: readonly { readonly index: Index; readonly data: Uint8Array }[]): readonly Uint8Array[] {
@@ -75,13 +75,13 @@ export class VirtualNodes extends VirtualWorld<VirtualNode> {
     node.host.open(() => undefined);
   }
 
-  /** Until one leads and the others know it. */
+  /** Runs until there is a leader that all nodes know. */
   lead(): string {
     this.until("a leader that all follow", () => this.leader !== null);
     return this.leader ?? "";
   }
 
-  /** Whom all that live follow; null when they differ. */
+  /** The leader that all live nodes follow, or null if they disagree. */
   get leader(): string | null {
     const alive = this.nodes.filter(({ clock }) => clock.isAlive);
     const known = new Set(alive.map(({ host }) => host.running?.raft.leaderId ?? null));
@@ -97,7 +97,7 @@ export class VirtualNodes extends VirtualWorld<VirtualNode> {
     return outcome;
   }
 
-  /** Acknowledged writes at this node, one after the other, from now on; returns how to look and stop. */
+  /** Starts sequential writes at this node. Returns a handle to inspect and stop them. */
   writing(name: string): { readonly done: () => number; readonly failed: readonly RaftError[]; stop(): void } {
     let done = 0;
     let stopped = false;

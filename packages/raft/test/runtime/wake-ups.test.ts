@@ -43,7 +43,7 @@ test("the commit index is piggybacked on the next command if one follows at once
   harness.propose(1, [], () => harness.propose(2));
   harness.clock.run();
   const first = harness.host.status().commitIndex + 1;
-  // To b, which has answered; c is still asked about its log.
+  // The entries go to b, which has responded. c is still being probed.
   expect(reported(harness)).toEqual([[1, first - 1]]);
   acknowledge(harness, first);
   harness.clock.run();

@@ -139,7 +139,7 @@ test.skipIf(missing)("watchers get the same events from this server as from a re
     } else if (kind < 18) {
       const filters = one([], [], [], [0], [1]);
       const range = { key: one(...KEYS, ""), rangeEnd: one("", "", OPEN, "b", "zz") };
-      // etcd 3.4 takes a revision below zero for zero; newer ones refuse it.
+      // etcd 3.4 treats a negative revision as zero; newer versions reject it.
       const startRevision = Math.max(0, one(0, 0, revision - random(20), revision + random(5)));
       const prevKv = random(2) === 0;
       for (const client of clients) client.create({ ...range, startRevision, filters, prevKv });

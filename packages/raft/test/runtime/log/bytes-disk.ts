@@ -17,7 +17,7 @@ export class BytesDisk implements Disk {
   readonly location = "/disk";
   readonly files = new Map<string, Uint8Array>();
   readonly operations: Operation[] = [];
-  /** Called before each operation that changes something; a code makes it fail. */
+  /** Called before each mutating operation. Returning an error code fails the operation. */
   before: (operation: Operation) => DiskErrorCode | null = () => null;
   #locked = false;
 
@@ -150,7 +150,7 @@ export function flip(bytes: Uint8Array, at: number, mask = 1): void {
   bytes[at] = (bytes[at] ?? 0) ^ mask;
 }
 
-/** The methods of a disk that is a class, to be spread and replaced. */
+/** A disk's methods as a plain object, so that they can be spread and overridden. */
 export function methodsOf(disk: Disk): Disk {
   return {
     location: disk.location,
@@ -165,7 +165,7 @@ export function methodsOf(disk: Disk): Disk {
   };
 }
 
-/** Flips a bit in the entry with this place among the commands of the disk's newest segment; from the end if negative. */
+/** Flips a bit in the nth command of the newest segment. A negative position counts from the end. */
 export function flipEntry(disk: BytesDisk, index: number): void {
   const segment =
     [...disk.files.keys()]

@@ -54,14 +54,14 @@ function overStarts(id: number): Log {
   return logIn(disk, id);
 }
 
-/** Entries that replaced others, a snapshot that took the place of a log, and commands that look like zeros and like records. */
+/** Overwritten entries, a log replaced by a snapshot, and commands that look like zeros or records. */
 function eventful(): Log {
   const disk = new BytesDisk();
   const log = open(disk);
   log.append(state(1), [entry(1, 1), entry(2, 1), entry(3, 1)]);
   log.append(state(2, "b#1", 1), [entry(2, 2, new Uint8Array(1100))]);
   log.append(state(3, "b#1", 2), [], { position: { index: 6, term: 3 }, keepSuffix: false });
-  // As the record that holds it: the batch begins with record 12, and this is its second one.
+  // The forged record has the number of the record that contains it: the second of the batch that starts at 12.
   const forged = new Uint8Array(256);
   const writer = new RecordWriter(forged, 1, 12, 0);
   writer.write(0, RecordType.batchStart, 0, 0, 0, "noop", new Uint8Array(0));
@@ -73,7 +73,7 @@ function eventful(): Log {
   return logIn(disk, 1);
 }
 
-/** A member that has lost an entry and waits for it: the log says so itself. */
+/** A member whose log records that an entry is lost and awaits repair. */
 function recovering(): Log {
   const { disk, path, ends } = threeBatches([entry(4, 2)]);
   flip(disk.bytesOf(path), Buffer.from(disk.bytesOf(path)).indexOf("entry 2 of term 1"));
@@ -98,7 +98,7 @@ function groups(): Log {
   return logIn(disk, 1);
 }
 
-/** What is damaged, each by a name of its own. */
+/** The damage cases, each with a unique name. */
 export const LOGS: Readonly<Record<string, () => Log>> = {
   "three batches": plain,
   "the first of three segments": () => overStarts(1),
@@ -109,7 +109,7 @@ export const LOGS: Readonly<Record<string, () => Log>> = {
   "two groups": groups,
 };
 
-/** `step`: one of so many bits is flipped; `cuts`: the last write is cut at one of so many bytes. */
+/** `step` is the interval between flipped bits, and `cuts` the interval in bytes between truncations of the last write. */
 export function* damageOf({ disk, path, ends }: Log, step: number, cuts: number): Generator<DamagedLog> {
   const damaged = (fault: string, what: string, change: (bytes: Uint8Array, copy: BytesDisk) => void): DamagedLog => {
     const copy = disk.copy();
@@ -134,7 +134,7 @@ export function* damageOf({ disk, path, ends }: Log, step: number, cuts: number)
     const to = ends[index + 1] ?? end;
     const until = ends[index + 2] ?? to;
     yield damaged("D9", `batch ${index} is zeros`, (bytes) => bytes.fill(0, from, to));
-    // Of the end of a log nobody can tell that it was there: docs/internals/disk-faults.md, outside the model.
+    // The loss of a log's tail is undetectable, and outside the fault model (docs/internals/disk-faults.md).
     if (until < end) yield damaged("D9", `batches ${index} and ${index + 1} are zeros`, (bytes) => bytes.fill(0, from, until));
     yield damaged("D8", `batch ${index} is noise`, (bytes) => bytes.fill(0x77, from, to));
     yield damaged("D8", `batches ${index} and ${index + 1} are noise`, (bytes) => bytes.fill(0x77, from, until));

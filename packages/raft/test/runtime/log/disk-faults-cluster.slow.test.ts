@@ -11,7 +11,7 @@ import { BytesDisk, flipEntry, methodsOf } from "./bytes-disk.js";
 import { VirtualCluster } from "./virtual-cluster.js";
 
 const NAMES = ["a", "b", "c"];
-/** All nodes have 100 ms. */
+/** The election timeout of every node is 100 ms. */
 const ELECTION_MICROS = 100_000;
 
 interface Three {
@@ -67,11 +67,11 @@ describe("D5 a flipped bit in the middle of a member's log", () => {
     cluster.write(leader, 3);
     cluster.untilEqual();
     everyoneHas(cluster, cluster.operationsOf(victim));
-    // A majority needs it now.
+    // The quorum now depends on this node.
     cluster.kill(leader);
     cluster.write(cluster.untilLeader([victim, other]), 3);
     cluster.untilEqual([victim, other]);
-    // The next start reads nothing of the damage.
+    // The next start finds no damage.
     cluster.kill(victim);
     expect(cluster.open(victim, disk.copy()).host.status().warnings).toEqual([]);
   });
@@ -201,7 +201,7 @@ test("D12 a leader that cannot read its snapshot for a follower keeps leading, a
   expect(cluster.nodes.get(leader)?.failure).toBeNull();
   expect(cluster.operationsOf(behind).length).toBeLessThan(10);
   const sendings = (cluster.events.get(leader) ?? []).filter((event) => event.type === "snapshotSending").length;
-  // One attempt at most with each heartbeat: no loop.
+  // At most one attempt per heartbeat, so there is no busy loop.
   expect(sendings).toBeGreaterThan(0);
   expect(sendings).toBeLessThan(2.5 * 50 + 10);
   fails = false;
@@ -262,7 +262,7 @@ test("D23 the leader detects a member that returns with an older disk image, and
   cluster.untilEqual();
   everyoneHas(cluster, cluster.operationsOf(victim));
   expect(cluster.nodes.get(victim)?.host.status()).toMatchObject({ recovering: null });
-  // Its commands have numbers that the leader has not seen.
+  // Its commands use request IDs that the leader has not seen.
   cluster.write(victim, 3);
 });
 
@@ -296,7 +296,7 @@ test("D27 a leader whose disk stalls for ten seconds steps down within two elect
   for (const body of waiting.splice(0)) body();
   cluster.untilEqual();
   for (const name of NAMES) everyoneHas(cluster, cluster.operationsOf(name));
-  // Its own entry was replicated before the stall was noticed, or not: it was never called done by chance.
+  // The call settles whether or not its entry was replicated before the stall was detected.
   expect(settled.outcome).not.toBeNull();
 });
 
@@ -312,7 +312,7 @@ describe("D28 a member whose directory was wiped", () => {
     cluster.run(2000);
     expect(host.state).toBe("founding");
     cluster.write(leader, 3);
-    // The leader is gone; of three, one is left that may vote.
+    // The leader is down, so only one of the three members can vote.
     cluster.kill(leader);
     expect(cluster.runUntil(() => cluster.leader([victim, third]) !== null, 20_000)).toBe(false);
     expect(host.running).toBeNull();
@@ -320,14 +320,14 @@ describe("D28 a member whose directory was wiped", () => {
     expect(JSON.stringify(warnings)).toMatch(
       /its disk was lost or replaced\. .* remove it from the cluster, restart it with an empty directory and the join option, and add it again/,
     );
-    // And when the leader is back, nothing is lost.
+    // Once the leader returns, nothing is lost.
     cluster.start(leader, diskOf(set, leader).copy());
     cluster.untilEqual([leader, third]);
     everyoneHas(cluster, cluster.operationsOf(third));
   });
 });
 
-/** Writes, takes the power from all in the middle of it, with everything that was not synced, and gives what is lost. */
+/** Cuts the power to all nodes during writes, discarding unsynced data. Returns what was lost. */
 function blackout(
   seed: number,
   wrap: (disk: Disk) => Disk = (disk) => disk,
@@ -359,7 +359,7 @@ function blackout(
     if (first === undefined) throw new Error("a crash leaves something");
     after.start(name, new RecordingDisk<never>(stateOf(first.image)).mount());
   }
-  // Nodes that never agree again have lost everything.
+  // If the nodes never converge, everything counts as lost.
   const there = new Set(after.areEqual() ? after.operationsOf(after.untilLeader()) : []);
   return { lost: acknowledged.filter((operation) => !there.has(operation)), unsynced };
 }
@@ -380,7 +380,7 @@ describe("D32 all members lose power and their unsynced data at the same instant
   });
 });
 
-/** Takes the power from all while each of them writes, and starts them again: how many tails were torn, and what is lost. */
+/** Cuts the power while every node is writing, and restarts them. Returns the number of torn tails, and what was lost. */
 function tornTails(seed: number): { readonly torn: number; readonly lost: number[] } {
   const cluster = new VirtualCluster(NAMES, seed);
   const { scheduler } = cluster;

@@ -50,7 +50,7 @@ describe("the identity file", () => {
       for (let at = 0; at < end; at += 1) {
         const disk = withIdentity();
         flip(disk.bytesOf("identity"), copy + at, at % 8);
-        // The format's own bytes say "newer" when they are flipped upwards: then the other copy is still this version's.
+        // A flipped bit can make the format version look newer, but the other copy still has the current version.
         expect(read(disk), `byte ${at} of the copy at ${copy}`).toEqual(IDENTITY);
         runSync(() => writeIdentity(disk, IDENTITY));
         expect(Buffer.compare(disk.bytesOf("identity"), whole)).toBe(0);
@@ -83,7 +83,7 @@ describe("the identity file", () => {
       disk.files.set("identity", content);
       expect(() => read(disk)).toThrow(REMEDY);
     }
-    // What was written to the first block alone is a whole copy.
+    // The first block alone holds a complete copy.
     const half = withIdentity();
     half.files.set("identity", half.bytesOf("identity").slice(0, 4096));
     expect(read(half)).toEqual(IDENTITY);
@@ -162,13 +162,13 @@ describe("snapshot files", () => {
     const whole = disk.bytesOf(pathOf(20));
     const end = meaningful(whole);
     for (let at = 0; at < whole.length; at += 1) {
-      // Between the owner and the body there is nothing.
+      // The bytes between the owner and the body are padding.
       if (at >= end && at < 4096) continue;
       const damaged = disk.copy();
       flip(damaged.bytesOf(pathOf(20)), at, at % 8);
       expect(inspect(damaged), `byte ${at}`).toEqual({ newest: 10, damaged: 1 });
       expect([...damaged.files.keys()].sort()).toEqual([pathOf(10), `${pathOf(20)}.damaged`]);
-      // The next start finds nothing to complain of.
+      // The next start reports no damage.
       expect(runSync(() => openSnapshots(damaged, OWNER)).damaged).toEqual([]);
     }
   });
@@ -198,7 +198,7 @@ describe("snapshot files", () => {
     const firstChunk = 4096 + 14 + new DataView(disk.bytesOf(pathOf(20)).buffer).getUint32(metadataLength, true);
     for (const at of [6, metadataLength, firstChunk, firstChunk + 8 + 90]) {
       const damaged = disk.copy();
-      // The largest but one: the largest is how the end begins.
+      // The second largest value, because the largest is the end marker.
       new DataView(damaged.bytesOf(pathOf(20)).buffer).setUint32(at, 0xfffffffe, true);
       expect(inspect(damaged), `the length at ${at}`).toEqual({ newest: 10, damaged: 1 });
     }

@@ -124,7 +124,7 @@ describe("D7 a corrupt length field", () => {
     const count = disk.copy();
     const bytes = count.bytesOf(path);
     const view = new DataView(bytes.buffer);
-    // Cluster id, name "a", incarnation, four numbers and a checksum stand before it.
+    // It follows the cluster ID, the name "a", the incarnation, four numbers and a checksum.
     view.setUint32(14 + 16 + 3 + 8 + 32 + 4, 0xfffffff0, true);
     view.setUint32(10, crc32c(bytes, 14, 14 + view.getUint32(6, true)), true);
     refused(count, "the number of groups");
@@ -205,7 +205,7 @@ test("D11 a transient short read of a header or batch is not treated as corrupti
 
 test("D15 data that a restarted process read from the cache after a failed sync survives a power loss", () => {
   const { disk: cache, path, ends } = threeBatches();
-  // The third batch is in the cache only, and the system has forgotten that: no later sync of this file writes it.
+  // The third batch is only in the page cache, and is marked clean, so no later sync writes it.
   const onDisk = cache.bytesOf(path).slice();
   onDisk.fill(0, ends[2]);
   const log = open(cache);
@@ -216,7 +216,7 @@ test("D15 data that a restarted process read from the cache after a failed sync 
   expect([terms(found.entries), found.hardState]).toEqual([WHOLE, state(3, "c#2", 5)]);
 });
 
-/** Writes batches until a segment has changed twice, with one operation failing; gives what was called durable. */
+/** Writes batches across two segment switches, with one failing operation. Returns what was reported as durable. */
 function throughSwitches(disk: BytesDisk, log: Opened): { readonly written: number; readonly durable: number } {
   let written = 0;
   while (written < 40 && log.errors.length === 0) {
@@ -224,7 +224,7 @@ function throughSwitches(disk: BytesDisk, log: Opened): { readonly written: numb
     log.append(state(1), [entry(written, 1, new Uint8Array(4000).fill(written))]);
   }
   disk.before = () => null;
-  // Space is back: what waits for it is tried again.
+  // Space is available again, so the pending write is retried.
   for (let timer = log.clock.timers.shift(); timer !== undefined; timer = log.clock.timers.shift()) timer();
   return { written, durable: log.durable.at(-1) ?? 0 };
 }
@@ -257,7 +257,7 @@ describe("D16 running out of space at any operation of a segment switch", () => 
       if (!isFatal) expect([durable, found.entries.length], at).toEqual([written, written]);
       if (isFatal) ends.push(at);
     }
-    // Only a failed sync of what was written is never tried again.
+    // Only a failed sync of written data is never retried.
     expect([...new Set(ends.map((end) => end.replace(/[0-9a-f]{16}/, "…")))]).toEqual(["sync log/….segment"]);
   });
 });
@@ -287,7 +287,7 @@ describe("D30 a file system that became read-only", () => {
 });
 
 test("starting a segment while the next one is due to be prepared uses one temporary file, not two that conflict", () => {
-  // Syncs and openings wait; of two openings the later one is first.
+  // Syncs and opens are delayed, and two pending opens complete in reverse order.
   const waiting: (() => void)[] = [];
   let isSlow = false;
   const disk = new RecordingDisk<never>(undefined, (operation, _path, complete) => {
@@ -296,7 +296,7 @@ test("starting a segment while the next one is due to be prepared uses one tempo
     else complete();
   });
   const log = open(disk.mount());
-  // More than half a segment, and then more than what is left of it, which waits while the first is synced.
+  // The first write fills over half a segment. The second does not fit, and waits while the first is synced.
   const large = (index: number): void => log.append(state(1), [entry(index, 1, new Uint8Array(SEGMENT_BYTES * 0.6).fill(index))]);
   isSlow = true;
   large(1);

@@ -27,7 +27,7 @@ function last<T>(of: readonly T[]): T {
   return value;
 }
 
-/** Every file, short enough to compare quickly. */
+/** A digest of every file, which is quick to compare. */
 const contents = (disk: BytesDisk): string[] =>
   [...disk.files].map(([path, bytes]) => `${path} ${bytes.length} ${crc32c(bytes)}`).sort();
 
@@ -45,7 +45,7 @@ function flip(disk: BytesDisk, path: string, at: number): void {
   bytes[at] = (bytes[at] ?? 0) ^ 16;
 }
 
-/** It does not open, says why and what to do, says nothing to anybody else, and leaves everything as it was; every time. */
+/** Every start fails with a reason and a remedy, contacts no peer, and leaves the disk unchanged. */
 function refused(disk: BytesDisk, why: RegExp, remedy = REMEDY): void {
   const before = contents(disk);
   for (let attempt = 0; attempt < 2; attempt += 1) {
@@ -65,7 +65,7 @@ function refused(disk: BytesDisk, why: RegExp, remedy = REMEDY): void {
   }
 }
 
-/** It opens, and every acknowledged operation is there. */
+/** The node opens, and has every acknowledged operation. */
 function honoured({ disk, acknowledged }: Past): VirtualCluster {
   const cluster = new VirtualCluster(["a"]);
   cluster.open("a", disk);
@@ -76,7 +76,7 @@ function honoured({ disk, acknowledged }: Past): VirtualCluster {
 }
 
 const ALONE = /is damaged \(.*\), and there is no other member to repair it from/;
-/** To add it again with an empty directory would throw away all that there is. */
+/** Re-adding the member with an empty directory would discard the only copy of the data. */
 const KEEP =
   /\. Keep the directory: it is the only copy of the data\. Restore a backup, or, unless the state machine is on disk, recover the readable data \(quorate recover/;
 
@@ -111,7 +111,7 @@ describe("a single member with a corrupt log refuses to start if data is lost, a
         /its content cannot be read; the damaged part was skipped/,
       );
       expect(cluster.nodes.get("a")?.host.status().recovering).toBeNull();
-      // The damage is behind it: the next start has nothing to say.
+      // The damage is repaired, so the next start has no warnings.
       cluster.write("a", 3);
       cluster.kill("a");
       const next = new VirtualCluster(["a"]);
@@ -188,7 +188,7 @@ describe("snapshots", () => {
     const older = pastOf(13).disk;
     for (const path of snapshots) disk.files.delete(path);
     const [early = ""] = files(older, ".snapshot");
-    // A snapshot of the same node, of long ago.
+    // A much older snapshot of the same node.
     disk.files.set(early, older.bytesOf(early));
     refused(disk, ALONE, KEEP);
   });
@@ -221,7 +221,7 @@ describe("snapshots", () => {
     const { host } = cluster.start("a", disk);
     // Stops before the sole voter campaigns.
     cluster.runUntil(() => host.running !== null, 30_000);
-    // The first life was in term 1, the snapshot is of term 2.
+    // The first run was in term 1, and the snapshot is from term 2.
     const { currentTerm, votedFor, snapshot } = host.running?.raft ?? { currentTerm: 0, votedFor: "", snapshot: null };
     expect([currentTerm, votedFor, snapshot?.lastIncludedTerm]).toEqual([2, null, 2]);
   });
@@ -236,7 +236,7 @@ describe("disk errors at run time", () => {
       const node = cluster.open("a", disk);
       cluster.untilLeader();
       cluster.write("a", 3);
-      // Once: the next one would succeed, as it does on a real system.
+      // Fail only once. A retry would succeed, as it does on a real system.
       let left = 1;
       disk.before = (operation) => {
         if (operation.kind !== kind || !operation.path.endsWith(".segment") || left === 0) return null;
@@ -329,7 +329,7 @@ describe("disk errors at run time", () => {
 });
 
 describe("starting on unsynced files that a killed process left", () => {
-  /** The first operation of this kind after a renaming, and what follows it, is never finished: the process is killed there. */
+  /** The process is killed at the first operation of this kind after a rename, so nothing completes from then on. */
   const stopsAt = (kind: string, folder: string): { readonly disk: RecordingDisk<never>; goOn: () => void } => {
     let hasStopped = false;
     let isOver = false;
@@ -395,7 +395,7 @@ describe("on a real disk", () => {
     for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
   });
 
-  /** The files of a virtual disk in a real folder, each with a time of its own. */
+  /** Copies a virtual disk's files to a real folder, each with a distinct timestamp. */
   function real(disk: BytesDisk, timeOf: (index: number) => Date): string {
     const folder = mkdtempSync(join(tmpdir(), "disk-faults-"));
     folders.push(folder);

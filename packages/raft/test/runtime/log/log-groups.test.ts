@@ -59,7 +59,7 @@ test.each(["named", "begun"])("a batch that waits for a segment (not %s) is not 
   const hold = (): void => {
     disk.holds = (path) => path.endsWith(".tmp");
   };
-  // The first write has the next segment made, before it is needed.
+  // The first write preallocates the next segment.
   if (stage === "begun") hold();
   removed.append(batch(1, [large(1)]));
   hold();
@@ -69,7 +69,7 @@ test.each(["named", "begun"])("a batch that waits for a segment (not %s) is not 
   disk.letGo();
   kept.append(batch(1, [entry(1, 1)]));
   expect(terms(open(disk.copy()).groups.get(1)?.entries ?? [])).toBe("1:1");
-  // Nor does a later segment know it.
+  // Later segments do not list the removed group either.
   for (let index = 2; index < 6; index += 1) kept.append(batch(index, [large(index)]));
   expect([...open(disk.copy()).groups.keys()]).toEqual([1]);
 });
@@ -82,13 +82,13 @@ test("a group's rewritten log replaces old segments only once it is durable", ()
     ...NOTHING,
     onPinning: () => {
       isPinning = true;
-      // Too large for the present segment: the next one is begun for it, and it is then that old ones are looked at.
+      // This write does not fit, so it starts a new segment, which triggers the purge of old ones.
       still.append(batch(2, [entry(1, 1, new Uint8Array(50_000).fill(1))], { index: 0, term: 0 }));
     },
   });
   const busy = log.forGroup(2, NOTHING);
   disk.before = ({ kind }) => {
-    // Once the new segment has its name, what is written into it waits.
+    // Writes to the new segment are delayed once it has been renamed.
     if (kind === "rename" && isPinning) disk.holds = (path) => path.endsWith(".tmp");
     return null;
   };
@@ -115,7 +115,7 @@ test("old segments are still removed after one removal could not be synced", () 
   const group = log.forGroup(1, NOTHING);
   let failures = 0;
   disk.before = ({ kind }) => {
-    // The folder is opened to be synced, and for a moment the process has no descriptor left.
+    // The process briefly runs out of descriptors when it opens the folder to sync it.
     if (kind !== "syncDirectory" || failures > 0 || disk.operations.at(-2)?.path !== "log/used.tmp") return null;
     failures += 1;
     return "OTHER";

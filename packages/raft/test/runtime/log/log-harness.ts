@@ -66,7 +66,7 @@ export class Opened {
   }
 }
 
-/** Throws what the log throws. */
+/** Propagates the log's errors. */
 export function open(disk: Disk, owner = OWNER, segmentBytes = SEGMENT_BYTES, clock = new StillClock()): Opened {
   let opened: Opened | null = null;
   let failure: Error | null = null;
@@ -125,9 +125,9 @@ export const terms = (entries: readonly Entry[]): string => entries.map(({ index
 export type Verdict = "refused" | "recovering" | "whole";
 
 /**
- * A damaged log gives back the truth or less of it, and never says that less is all: it is refused and left as it was; or every item
- * is the true one or says that it is lost, and the log is whole or knows that it is not. The hard state is always the newest. A
- * second start finds the same.
+ * A damaged log never returns wrong data or hides a loss. Either it is refused and left unchanged, or every item is correct or
+ * marked as lost, and an incomplete log is reported as such. The hard state is always the newest. A second start gives the same
+ * result.
  */
 export function honest(disk: BytesDisk, truth: RecoveredGroup, what: string): Verdict {
   const before = new Map([...disk.files].map(([path, bytes]) => [path, bytes.slice()]));
@@ -156,14 +156,14 @@ export function honest(disk: BytesDisk, truth: RecoveredGroup, what: string): Ve
   return found.recovering === undefined ? "whole" : "recovering";
 }
 
-/** What the log holds that `threeBatches` writes. */
+/** The contents of the log that `threeBatches` writes. */
 export const THREE: RecoveredGroup = {
   hardState: state(2, "b#1", 2),
   start: { index: 0, term: 0 },
   entries: [entry(1, 1), entry(2, 1), entry(3, 1), entry(4, 2), entry(5, 2, new Uint8Array(1500).fill(9))],
 };
 
-/** The log is damaged, says so, and is left as it was. */
+/** The log is reported as damaged, and left unchanged. */
 export function refused(disk: BytesDisk, what: string): void {
   const before = new Map([...disk.files].map(([path, bytes]) => [path, bytes.slice()]));
   expect(() => open(disk), what).toThrow(LogDamage);

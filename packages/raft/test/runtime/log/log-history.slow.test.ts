@@ -30,7 +30,7 @@ describe("an intact record is valid only at its own position in its own log", ()
     });
     expect(ends[0]).toBe(ends[1]);
     one.bytesOf(segment).set(other.bytesOf(segment).subarray(ends[1]), ends[0]);
-    // Neither history can be told from the other's remains: the third entry is not believed, and nothing later tells of the vote.
+    // Either history could be a leftover of the other, so the third entry is not trusted, and no later record has the vote.
     refused(one, "the third batch of another history");
   });
 
@@ -49,7 +49,7 @@ describe("an intact record is valid only at its own position in its own log", ()
 
   test("a missing record that a later header reports as synced is corruption, not a torn tail", () => {
     const disk = written();
-    // The second start writes the entry again, behind a header that counts it as synced.
+    // The second start rewrites the entry, after a header that counts it as synced.
     open(disk);
     const bytes = disk.bytesOf(segmentPath(2));
     expect(lastByte(bytes)).toBeGreaterThan(FIRST_BATCH);
@@ -69,7 +69,7 @@ describe("an intact record is valid only at its own position in its own log", ()
     let flips = 0;
     const verdicts = new Set<Verdict>();
     for (let at = start; at < lastByte(whole); at += 5) {
-      // Zeros between records mean nothing.
+      // Zeros between records are padding.
       if (whole[at] === 0) continue;
       const damaged = disk.copy();
       damaged.bytesOf(path)[at] = (whole[at] ?? 0) ^ 1;
@@ -83,7 +83,7 @@ describe("an intact record is valid only at its own position in its own log", ()
 });
 
 describe("a log that is reset", () => {
-  /** Five entries of term 1, all of which go when the log begins anew after 3/2. */
+  /** Five entries of term 1, which are all discarded when the log is reset to index 3, term 2. */
   function restarted(): { readonly disk: BytesDisk; readonly log: Opened } {
     const disk = new BytesDisk();
     const log = open(disk);
@@ -131,7 +131,7 @@ describe("batches that arrive during a write", () => {
     const before = syncs();
     log.append(state(1), [entry(1, 1)]);
     expect(syncs() - before).toBe(2);
-    // The last ticket stands for those before it.
+    // The last ticket covers the earlier ones.
     expect(log.durable).toEqual([4]);
     expect(open(disk).found).toEqual({
       hardState: state(3, "c#1"),
@@ -154,7 +154,7 @@ describe("batches that arrive during a write", () => {
   });
 });
 
-/** The place after the last byte that is not zero. */
+/** The offset after the last nonzero byte. */
 function lastByte(bytes: Uint8Array): number {
   let at = bytes.length;
   while (at > 0 && bytes[at - 1] === 0) at -= 1;

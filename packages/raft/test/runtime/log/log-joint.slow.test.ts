@@ -44,7 +44,7 @@ function* losses(disk: BytesDisk): Generator<{ readonly when: string; readonly i
   }
 }
 
-/** Short enough to compare quickly. */
+/** A digest, which is quick to compare. */
 const digest = (found: RecoveredGroup | undefined): string =>
   JSON.stringify(found, (_, value: unknown) => (value instanceof Uint8Array ? [value.length, crc32c(value)] : value));
 
@@ -73,7 +73,7 @@ test("a power loss at any step of rewriting a corrupt log leaves the same entrie
     const commit = image.files.get(COMMIT_FILE);
     if (commit !== undefined) {
       between += 1;
-      // A version that does not know this file must not read what is half renamed.
+      // A release that does not know this file must not read a partly renamed set of segments.
       expect(decodeSegmentHeader(commit), when).toMatchObject({
         ok: false,
         reason: expect.stringContaining("upgrade this node"),

@@ -20,7 +20,7 @@ type Verdict = "whole" | "torn" | "damaged";
 
 interface Started {
   readonly verdict: Verdict;
-  /** Null: it was refused. */
+  /** Null if the log was refused. */
   readonly found: RecoveredGroup | null;
 }
 
@@ -60,7 +60,7 @@ function truthOf({ disk, path, ends }: Log): Truth {
 
 const itemsOf = ({ entries, recovering }: RecoveredGroup): readonly LogItem[] => [...entries, ...(recovering?.remaining ?? [])];
 
-/** Nothing that it gives back is false, and what it leaves out without a word was the last write. */
+/** Everything returned is correct, and only the last write may be dropped silently. */
 function expectTrue(found: RecoveredGroup, verdict: Verdict, truth: Truth, name: string): void {
   const items = itemsOf(found);
   const isAll = found.recovering?.remaining !== null;
@@ -82,10 +82,10 @@ function expectTrue(found: RecoveredGroup, verdict: Verdict, truth: Truth, name:
   expect(fits, `${name}: ${items.map(({ index, term, type }) => `${index}:${term} ${type}`).join(", ")}`).toBe(true);
 }
 
-/** Compares both, and says what they say. `truth` null: it is not looked at. */
+/** Compares the scan with startup, and returns their verdict. A null `truth` is not checked. */
 function compare({ name, disk }: Pick<DamagedLog, "name" | "disk">, truth: Truth | null = null): Verdict | "refused" {
   const scanned = runSync(() => scanLog(disk, OWNER, () => true));
-  // Afterwards: a start changes the disk.
+  // Startup runs second, because it changes the disk.
   const { verdict, found } = start(disk);
   expect(VERDICTS[worstOf(scanned.findings)], name).toBe(verdict);
   if (found === null) return "refused";
@@ -94,7 +94,7 @@ function compare({ name, disk }: Pick<DamagedLog, "name" | "disk">, truth: Truth
   const { currentTerm, votedFor } = found.hardState;
   expect(log.hardState, name).toMatchObject({ currentTerm, votedFor });
   expect(log.start, name).toEqual(found.start);
-  // A start believes nothing of a log where a batch is gone, name and all; a person may want to see what is there.
+  // Startup discards a log in which a batch is lost without a trace, but the scan still shows an operator what remains.
   if (found.recovering?.remaining === null) return verdict;
   expect(
     log.entries.map(({ index, term, type, data }) => named(index, term, type === null ? null : data)),
@@ -105,8 +105,8 @@ function compare({ name, disk }: Pick<DamagedLog, "name" | "disk">, truth: Truth
 }
 
 /**
- * What each fault may come to. Whole: the damage is where nothing counts any more, because a later segment repeats it, or has become the
- * end of the log.
+ * The allowed verdicts for each fault. A log is intact if the damaged data is obsolete, because a later segment repeats it or has
+ * become the end of the log.
  */
 const OUTCOMES: Readonly<Record<string, string>> = {
   none: "whole",

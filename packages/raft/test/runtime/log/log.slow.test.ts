@@ -84,7 +84,7 @@ describe("writing and reading back", () => {
     const { entries } = open(disk).found;
     expect(entries).toEqual([...small, entry(401, 1, large)]);
     expect(new Set(entries.slice(0, 400).map(({ data }) => data.buffer)).size).toBe(1);
-    // Nobody who keeps one small entry holds on to a large buffer, nor to the segment.
+    // Retaining a small entry must not retain a large buffer or the segment.
     for (const { data } of entries) expect(data.buffer.byteLength).toBeLessThanOrEqual(65_536);
   });
 
@@ -159,7 +159,7 @@ describe("a torn write is discarded, and nothing else is", () => {
     let last = end;
     while (whole[last - 1] === 0) last -= 1;
     for (let at = start; at < last; at += 1) {
-      // In the middle of a gap a cut is the same as at its beginning.
+      // Truncating inside the padding is the same as truncating at its start.
       if (at > start && whole.subarray(at - 64, at + 64).every((byte) => byte === 0)) continue;
       const damaged = disk.copy();
       damaged.bytesOf(path).fill(0, at);
@@ -195,7 +195,7 @@ describe("a torn write is discarded, and nothing else is", () => {
       const { disk, path, ends } = threeBatches([entry(4, 2, copied)]);
       const [, , start = 0, end = 0] = ends;
       const whole = disk.bytesOf(path);
-      // Where the first sector is missing, only that no segment has so many records tells them from later ones.
+      // Without the first sector, only an impossibly high record number distinguishes these records from later ones.
       for (let at = ahead === 20 ? start + SECTOR : start; at < end; at += SECTOR) {
         if (whole.subarray(at, at + SECTOR).every((byte) => byte === 0)) continue;
         const torn = disk.copy();
@@ -268,7 +268,7 @@ function expectSameAfterKills(base: BytesDisk): void {
   }
 }
 
-/** Where the next batch of this segment will stand. */
+/** The offset of this segment's next batch. */
 function endOf(disk: BytesDisk, path: string): number {
   let end = disk.bytesOf(path).length;
   while (disk.bytesOf(path)[end - 1] === 0) end -= 1;
@@ -276,7 +276,7 @@ function endOf(disk: BytesDisk, path: string): number {
 }
 
 describe("corruption is never mistaken for a torn write: lost entries are reported, and the rest are kept", () => {
-  /** What becomes of a flip at each byte from `start` to `end`, but for most of the zeros between records. */
+  /** The verdicts for a bit flip at each byte from `start` to `end`, skipping most of the padding. */
   function flips(of: ReturnType<typeof threeBatches>, start: number, end: number, at: number): Record<Verdict, number> {
     const verdicts = { refused: 0, recovering: 0, whole: 0 };
     const whole = of.disk.bytesOf(of.path);
@@ -359,7 +359,7 @@ describe("corruption is never mistaken for a torn write: lost entries are report
     const second = disk.copy();
     second.bytesOf(path).fill(0x77, ends[4], end);
     refused(second, "the other group's second vote");
-    // Of its first one nothing is known any more, not even that there is another group; but then it is not the newest.
+    // The other group's first vote is lost without a trace, but a later vote supersedes it.
     const first = disk.copy();
     first.bytesOf(path).fill(0x77, ends[3], ends[4]);
     expect(honest(first, { ...THREE, hardState: state(3, "c#1", 2) }, "the other group's first vote")).toBe("recovering");
@@ -383,7 +383,7 @@ describe("corruption is never mistaken for a torn write: lost entries are report
     const disk = new BytesDisk();
     const log = open(disk);
     log.append(state(1), [entry(1, 1)]);
-    // The second record of the second batch, as it might be: everything fits but what the next one follows.
+    // A forged second record of the second batch. It is valid, except that the next record does not chain to it.
     const forged = new Uint8Array(1024);
     const writer = new RecordWriter(forged, 1, 4, 0);
     writer.write(0, RecordType.batchStart, 0, 0, 0, "noop", new Uint8Array(0));
@@ -395,7 +395,7 @@ describe("corruption is never mistaken for a torn write: lost entries are report
     const offsets: number[] = [];
     for (let at = 4096; at + 64 <= bytes.length; at += 8)
       if (view.getUint32(at, true) === 0x4c455251 && view.getUint32(at + 60, true) === 1) offsets.push(at);
-    // The first batch's, the second's, and the false one in its payload.
+    // The start records of both batches, and the forged one in the second batch's payload.
     expect(offsets.length).toBe(3);
     bytes[(offsets[1] ?? 0) + 5] = (bytes[(offsets[1] ?? 0) + 5] ?? 0) ^ 1;
     expect(honest(disk, truth, "the header before the false one")).toBe("recovering");
@@ -469,7 +469,7 @@ describe("corruption is never mistaken for a torn write: lost entries are report
     const { disk, path, ends } = threeBatches();
     const log = open(disk);
     log.append(state(4), [entry(6, 4)]);
-    // The second segment repeats what followed the last mark, so what the first must hold ends with the second batch.
+    // The second segment repeats everything after the last sync marker, so the first is needed only through the second batch.
     const lost = disk.copy();
     lost.bytesOf(path).fill(0, ends[1]);
     const truth = { ...THREE, hardState: state(4), entries: [...THREE.entries, entry(6, 4)] };
@@ -547,7 +547,7 @@ describe("log ownership and format", () => {
     const handler = { onDurable: () => undefined, onError: () => undefined };
     const batch = { ticket: 1, hardState, hardStateChanged: true, logStart: null, entries: [] };
     for (let group = 0; group < 10_000; group += 1) log.log.forGroup(group, handler).append(batch);
-    // The first start writes a header that names them all, the second reads it.
+    // The first start writes a header that lists all groups, and the second reads it.
     open(disk);
     expect(open(disk).found.hardState).toEqual(hardState);
   });

@@ -23,11 +23,11 @@ function three(writes: number) {
   return { cluster, leader, victim, diskOf };
 }
 
-/** What was on the disk, durably. */
+/** The disk's durable contents. */
 const recordingOf = ({ files }: Pick<DiskImage, "files">): RecordingDisk<never> =>
   new RecordingDisk<never>(stateOf({ files, folders: new Set(["", "log", "snapshots"]) }));
 
-/** Everything that a loss of power may leave, after each step; of content that was not synced all or nothing. */
+/** Every disk image that a power loss may leave after each step. Unsynced data is either all kept or all lost. */
 function* lossesOf({
   beginning,
   effects,
@@ -41,7 +41,7 @@ function* lossesOf({
   }
 }
 
-/** Loses an entry while the others write so much more, is repaired, and loses its power at every step of that. */
+/** Corrupts an entry, commits `meanwhile` more writes, and cuts the power at every step of the repair. */
 function interrupted(meanwhile: number, leaderIsLost: boolean): readonly string[] {
   const { cluster, leader, victim, diskOf } = three(5);
   cluster.kill(victim);
@@ -92,7 +92,7 @@ test("D19 D33 the log never depends on a repair snapshot whose directory entry i
       .at(-1) ?? "";
   const snapshot = disk.bytesOf(newest);
   disk.files.delete(newest);
-  // Below the older snapshot: nothing is lost by it.
+  // The older snapshot covers this entry, so no data is lost.
   flipEntry(disk, -5);
   const recording = recordingOf(disk);
   // The process that took the snapshot was killed before it had synced the folder.
@@ -110,7 +110,7 @@ test("D19 D33 the log never depends on a repair snapshot whose directory entry i
       () => openStorage({ ...ports, clusterId: clusterIdOf(NAMES, ""), name: victim, segmentBytes: 65_536 }),
       (error, storage) => Object.assign(found, { error, storage }),
     );
-    if (found.storage === null) throw found.error ?? new Error("it does not open at once");
+    if (found.storage === null) throw found.error ?? new Error("storage did not open synchronously");
     return found.storage;
   };
   const lastOf = (storage: NodeStorage): readonly [last: number, isWhole: boolean] => {

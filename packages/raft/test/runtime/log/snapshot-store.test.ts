@@ -70,7 +70,7 @@ describe("an invalid snapshot file is not used", () => {
     const damages: [string, (bytes: Uint8Array) => Uint8Array][] = [];
     for (let at = OWNER_BYTES; at < whole.length; at += 3)
       damages.push([`bit flip at ${at}`, (bytes) => bytes.map((byte, offset) => (offset === at ? byte ^ 16 : byte))]);
-    // The bit that says whose a chunk is.
+    // The bit that distinguishes session chunks from the state machine's.
     const lengths = [...whole.keys()].filter((at) => whole[at] === 0xe8 && whole[at + 1] === 3 && at > OWNER_BYTES);
     expect(lengths.length).toBe(CHUNKS.length);
     for (const at of lengths)
@@ -172,7 +172,7 @@ describe("a received snapshot", () => {
   });
 
   test("is rejected if it is intact but not the announced one, because its chunks may come from two leaders", () => {
-    // Many chunks, and only the last is another.
+    // Many chunks, of which only the last differs.
     const bodyWith = (end: number): { readonly bytes: Uint8Array; readonly content: SnapshotContent } => {
       const { store } = openedAt(new BytesDisk());
       const writing = store.begin(metadata(9));
@@ -215,7 +215,7 @@ describe("a received snapshot", () => {
     const { store } = openedAt(disk);
     const receiving = store.receive({ index: 9, term: 1 });
     expect(write(receiving, 0, bytes)).toBeNull();
-    // A slow disk: its name is given, and the sync of the folder is still under way.
+    // On a slow disk, the file has been renamed, but the folder's sync is still in flight.
     const syncDirectory = disk.syncDirectory.bind(disk);
     let goOn = (): void => undefined;
     disk.syncDirectory = (path, callback) => {
@@ -225,7 +225,7 @@ describe("a received snapshot", () => {
     let received: unknown = "not yet";
     receiving.finish((error, finished) => {
       received = error ?? finished;
-      // As a node does: what was finished is read at once, to restore a machine from it.
+      // Read the finished snapshot immediately, as a node does to restore its state machine.
       store.load(
         { index: 9, term: 1 },
         () => undefined,

@@ -51,7 +51,7 @@ test("a segment whose removal is not durable is not overwritten, because a crash
   expect(run(() => spare.reuse("log/1.segment")).error).not.toBeNull();
   run(() => spare.take(SIZE, SIZE));
   expect(disk.files.get("log/used.tmp")).toEqual(new Uint8Array(SIZE).fill(7));
-  // The next sync succeeds, and proves nothing of the one before.
+  // The next sync succeeds, which proves nothing about the failed one.
   disk.before = () => null;
   expect(run(() => spare.reuse("log/1.segment")).error).toBeNull();
   run(() => spare.take(SIZE, SIZE));
@@ -93,7 +93,7 @@ test("while one segment is being recycled, the next old segment is removed inste
 describe("throttled preparation of the next segment", () => {
   const MEBIBYTE = 1024 * 1024;
 
-  /** Each look at it takes two milliseconds, and its timers don't fire: a rest lasts until somebody ends it. */
+  /** Each reading advances this clock by 2 ms. Its timers never fire, so a pause lasts until it is interrupted. */
   class SlowClock extends StillClock {
     #now = 0;
     override now(): number {
@@ -107,7 +107,7 @@ describe("throttled preparation of the next segment", () => {
     for (let index = from; index < from + count; index += 1) log.append(state(1), [entry(index, 1, data)]);
   }
 
-  /** The present segment has a mebibyte and is half full; the first chunk of the next one is ready. */
+  /** The active segment of 1 MiB is half full, and the first chunk of the spare is ready. */
   function resting(): { readonly disk: BytesDisk; readonly log: Opened; readonly prepared: () => number } {
     const disk = new BytesDisk();
     const log = open(disk, undefined, 4 * MEBIBYTE, new SlowClock());
@@ -127,7 +127,7 @@ describe("throttled preparation of the next segment", () => {
     expect(chunks).toHaveLength(2);
   });
 
-  /** Begins to fill 8 MiB when 3/8 of the present segment are written: a mebibyte is due for each further sixteenth. */
+  /** Starts filling 8 MiB when the active segment is 3/8 full, so 1 MiB is due for each further sixteenth. */
   function filling(disk: BytesDisk): SpareSegment {
     const spare = new SpareSegment(disk, new SlowClock());
     run(() => spare.reuse("log/1.segment"));

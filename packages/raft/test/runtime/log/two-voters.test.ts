@@ -12,7 +12,7 @@ import { agreed, VirtualCluster } from "./virtual-cluster.js";
 
 const NAMES = ["a", "b"];
 
-/** Two that have written something together; `leader` leads. */
+/** Two voters that have committed some writes under `leader`. */
 function two(writes: number) {
   const { cluster, leader, diskOf } = agreed(NAMES, writes);
   const other = leader === "a" ? "b" : "a";
@@ -64,7 +64,7 @@ test("two voters wait and say so if the extent of the loss is unknown, and the i
   expect(cluster.nodes.get(leader)?.host.status().recovering).toMatch(/waiting for a leader/);
   for (const name of NAMES) cluster.kill(name);
 
-  // quorate recover, of the directory that is whole.
+  // Run `quorate recover` on the intact directory.
   const target = new BytesDisk();
   const request = { name: "s", address: "s:7000", token: "", dropAfter: null };
   runSync(() => recoverDirectory(diskOf(other), target, { clock: STOPPED_CLOCK, random: new SeededRandom(1, 1) }, request));

@@ -14,11 +14,11 @@ export interface Outcome {
 export class VirtualCluster extends VirtualWorld<never> {
   readonly names: readonly string[];
   readonly nodes = new Map<string, VirtualNode>();
-  /** Everything that happened, by node, over all its lives. */
+  /** Each node's events, across restarts. */
   readonly events = new Map<string, NodeEvent[]>();
   /** Operations that were acknowledged, in order. */
   readonly acknowledged: number[] = [];
-  /** Nodes whose transport was started: before that nothing is said to anybody. */
+  /** The nodes whose transport has started. The others cannot have sent anything. */
   readonly spoke = new Set<string>();
   /** The number of the newest operation. */
   operation = 0;
@@ -59,7 +59,7 @@ export class VirtualCluster extends VirtualWorld<never> {
     return node;
   }
 
-  /** Starts it and waits until it is open. Throws if it can't be. */
+  /** Starts a node and waits until it is open. Throws if opening fails. */
   open(name: string, disk: Disk): VirtualNode {
     const node = this.start(name, disk);
     this.runUntil(() => node.opened !== null, 30_000);
@@ -73,7 +73,7 @@ export class VirtualCluster extends VirtualWorld<never> {
     this.nodes.delete(name);
   }
 
-  /** Leads, and has committed something in its term. */
+  /** A leader counts only once it has committed an entry in its term. */
   leader(among: readonly string[] = this.names): string | null {
     return (
       among.find((name) => {
@@ -88,7 +88,7 @@ export class VirtualCluster extends VirtualWorld<never> {
     return this.leader(among) ?? "";
   }
 
-  /** Hands a command to a node. The outcome is there once it is settled. */
+  /** Proposes a command at a node. The outcome is set once it settles. */
   propose(name: string): { outcome: Outcome | null } {
     const node = this.nodes.get(name);
     if (node === undefined) throw new Error(`${name} is down`);
@@ -102,7 +102,7 @@ export class VirtualCluster extends VirtualWorld<never> {
     return settled;
   }
 
-  /** Writes through this node, one after the other; throws at the first that is not acknowledged. */
+  /** Writes sequentially through this node, and throws if a write is not acknowledged. */
   write(name: string, count: number): void {
     for (let left = count; left > 0; left -= 1) {
       const settled = this.propose(name);
@@ -116,7 +116,7 @@ export class VirtualCluster extends VirtualWorld<never> {
     return this.nodes.get(name)?.host.running?.runner.machine.operations ?? [];
   }
 
-  /** Within a minute one of them leads, and all have applied everything that it has. */
+  /** Waits up to a minute until there is a leader, and all nodes have applied its whole log. */
   areEqual(among: readonly string[] = this.names): boolean {
     const equal = (): boolean => {
       const leader = this.leader(among);
@@ -136,7 +136,7 @@ export interface Past {
   readonly acknowledged: readonly number[];
 }
 
-/** The disk of a node that was a cluster by itself, wrote so much in each of its lives, and was killed each time. */
+/** The disk of a single-member cluster that made the given number of writes in each run, and was killed each time. */
 export function pastOf(...lives: readonly number[]): Past {
   let disk = new BytesDisk();
   const acknowledged: number[] = [];
@@ -153,7 +153,7 @@ export function pastOf(...lives: readonly number[]): Past {
   return { disk, acknowledged };
 }
 
-/** Members that have written something together and are equal; `diskOf` copies what a member's disk holds now. */
+/** Members that have committed some writes and converged. `diskOf` copies a member's current disk. */
 export function agreed(
   names: readonly string[],
   writes: number,

@@ -13,9 +13,9 @@ const FIRST_BATCH = 4096;
 export interface History {
   readonly disk: BytesDisk;
   readonly entries: readonly Entry[];
-  /** Where its newest snapshot ends; the entries go on from there. */
+  /** The last position in the newest snapshot. The entries follow it. */
   readonly snapshot: number;
-  /** Of each segment, how far damage may reach: the last batch is whole, or it might look like one that was never finished. */
+  /** How far damage may extend in each segment. The last batch stays intact, or it could look like a torn write. */
   readonly ends: ReadonlyMap<string, number>;
 }
 
@@ -36,7 +36,7 @@ function putSnapshot(disk: BytesDisk, lastIncludedIndex: number, lastIncludedTer
 export function live(chance: SeededRandom, snapshots = false): History {
   const disk = new BytesDisk();
   let log = open(disk);
-  /** All that there ever was, also what only a snapshot holds. */
+  /** All entries, including those that only a snapshot holds. */
   let entries: readonly Entry[] = [];
   let committed = 0;
   let term = 1;
@@ -55,12 +55,12 @@ export function live(chance: SeededRandom, snapshots = false): History {
       entries = [...entries.slice(0, committed), ...fromThere];
       committed = snapshot;
       putSnapshot(disk, snapshot, term);
-      // A crash may come before the log is begun anew.
+      // A crash may occur before the log is reset.
       if (step === 1) break;
       log.append(state(term, "a#0", committed), [], { position: { index: snapshot, term }, keepSuffix: false });
     }
     let first = entries.length + 1;
-    // Another leader, who replaces what was never committed.
+    // A new leader overwrites the uncommitted entries.
     if (chance.chance(330)) {
       term += 1;
       first = committed + 1 + chance.below(entries.length - committed + 1);

@@ -41,7 +41,7 @@ class Disaster {
     return made;
   }
 
-  /** Commands at any node, many at once, while one of them is cut off at times; it ends at any moment. */
+  /** Proposes concurrent commands at random nodes, with occasional partitions, and stops at a random moment. */
   live(): void {
     const { chance, cluster, initialMembers } = this;
     for (const name of initialMembers) cluster.start(name, this.virtualDisk(name).mount());
@@ -62,7 +62,7 @@ class Disaster {
     }
   }
 
-  /** What this member has applied, or holds durably, in order: it may have said so to somebody. */
+  /** The operations that this member has applied or stored durably, in order. It may have acknowledged any of them. */
   promisedBy(name: string): readonly number[] {
     const { raft, runner } = this.cluster.nodes.get(name)?.host.running ?? {};
     if (raft === undefined || runner === undefined) return [];
@@ -79,7 +79,7 @@ class Disaster {
     this.virtualDisk(name).powerLoss(this.chance);
   }
 
-  /** The long way: a backup with everything in it, on a disk of its own, and out of that the new directory. */
+  /** Takes a full backup to a separate disk, and restores the new directory from it. */
   *restore(from: Disk, into: Disk, ports: Pick<Ports, "clock" | "random">, attempt: number): Task<null> {
     const shelf = this.virtualDisk("shelf").mount();
     const path = `${attempt}.backup`;
@@ -88,7 +88,7 @@ class Disaster {
     return null;
   }
 
-  /** As often as it takes: the power goes at any moment of it, at most three times. Returns what the last attempt said. */
+  /** Retries until it succeeds, with up to three power losses at random moments. Returns the last attempt's result. */
   recover(survivor: string, byBackup: boolean): RecoveryMade | null {
     const { chance, cluster } = this;
     for (let losses = chance.below(4); ; losses -= 1) {
@@ -105,7 +105,7 @@ class Disaster {
         (error, made) => Object.assign(outcome, { made, error, ended: true }),
       );
       cluster.runUntil(() => outcome.ended, (losses > 0 ? chance.below(80_000) : 60 * SECOND) / 1000);
-      // An attempt that was finished before the power went is not written over.
+      // An attempt that finished before the power loss is not overwritten.
       if (outcome.error !== null && !outcome.error.message.includes("is not empty")) throw outcome.error;
       if (losses <= 0 && !outcome.ended) throw new Error("it does not come to an end");
       if (losses <= 0) return outcome.made;
@@ -113,7 +113,7 @@ class Disaster {
     }
   }
 
-  /** The new cluster takes in two more, with empty disks. Returns how that ended. */
+  /** Adds two members with empty disks to the new cluster, and returns the outcome. */
   grow(): string | null {
     const { cluster } = this;
     for (const name of ["t", "u"]) cluster.start(name, this.virtualDisk(name).mount(), { initialMembers: ["s"], join: true });
@@ -153,14 +153,14 @@ test("a cluster that is recovered from any survivor has everything that the surv
     expect(kept.slice(0, promised.length), `seed ${seed}`).toEqual(promised);
     expect(new Set(kept).size).toBe(kept.length);
     expect(Math.max(0, ...kept)).toBeLessThanOrEqual(proposed);
-    // Only what the survivor was never given.
+    // Only writes that the survivor never received may be lost.
     const lost = acknowledged.filter((operation) => !kept.includes(operation));
     expect(lost.filter((operation) => promised.includes(operation))).toEqual([]);
     seen.mayBeLost += lost.length;
 
     expect(disaster.grow()).toBe("done");
     cluster.write("s", 5);
-    // One of the lost comes back after all: it is a stranger, and changes nothing.
+    // A lost member returns. It does not belong to the new cluster, and has no effect.
     const old = initialMembers.filter((name) => name !== survivor);
     for (const name of old) cluster.start(name, disaster.virtualDisk(name).mount());
     cluster.run(2000);
@@ -174,6 +174,6 @@ test("a cluster that is recovered from any survivor has everything that the surv
     expect(whole.length).toBe(kept.length + 8);
     for (const name of ["t", "u"]) expect(cluster.operationsOf(name)).toEqual(whole);
   }
-  // What this is about did happen.
+  // Check that the seeds exercised the cases of interest.
   for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(0);
 }, 120_000);

@@ -35,7 +35,7 @@ test.each([
         if (!(error instanceof Refusal)) throw error;
         if (error.message.includes("may have been overwritten")) seen.mayBeReplaced += 1;
         else seen.refused += 1;
-        // What it says can be kept is the beginning of the true log.
+        // The entries reported as recoverable are a prefix of the original log.
         const match = /--drop-after (\d+)/.exec(error.message);
         if (match === null) continue;
         const kept = Number(match[1]);

@@ -25,10 +25,10 @@ const portsOf = (seed: number): { clock: typeof STOPPED_CLOCK; random: SeededRan
   random: new SeededRandom(seed, 1),
 });
 
-/** Every file but the locks, short enough to compare quickly. */
+/** A digest of every file except the locks, which is quick to compare. */
 const contents = (disk: BytesDisk): string[] => [...disk.files].map(([path, bytes]) => `${path} ${crc32c(bytes)}`).sort();
 
-/** The node starts in this directory, alone, and has these operations; it goes on writing. */
+/** A sole member starts in this directory, has these operations, and accepts writes. */
 function goesOn(disk: Disk, operations: readonly number[]): void {
   const cluster = new VirtualCluster(["d"]);
   cluster.open("d", disk);
@@ -70,7 +70,7 @@ describe("recover", () => {
     for (const [name, disk] of disks) {
       const before = contents(disk);
       const target = new BytesDisk();
-      // Without its token nobody could start what was made, should the last words of the command be lost.
+      // The token is needed to start the new cluster, even if the command's output is lost.
       const made = runSync(() => recoverDirectory(disk, target, portsOf(3), { ...NEW, token: "new" }));
       expect(made.plan).toMatchObject({
         wasVoter: true,
@@ -79,7 +79,7 @@ describe("recover", () => {
       });
       expect(made.plan.snapshotIndex).toBeGreaterThan(0);
       expect(made.incarnation).not.toBe(runSync(() => scanDirectory(disk)).identity?.incarnation);
-      // The old directory has all that it had, and a word that nobody may start there.
+      // The old directory is unchanged, except for a marker that blocks startup.
       expect(contents(disk).filter((each) => !each.startsWith("do-not-start"))).toEqual(before);
       const again = new VirtualCluster(["a", "b", "c"]);
       expect(() => again.open(name, disk)).toThrow(
@@ -167,7 +167,7 @@ describe("recover", () => {
     log.append(state(1), [entry(1, 1), entry(2, 1)]);
     log.append(state(1, "a#0", 2), [entry(3, 1), entry(4, 1)]);
     const from = end();
-    // Another leader's, acknowledged and committed.
+    // A new leader's entry, which is acknowledged and committed.
     log.append(state(2, "b#0", 2), [entry(3, 2)]);
     const to = end();
     log.append(state(2, "b#0", 3), [entry(4, 2)]);
@@ -184,7 +184,7 @@ describe("recover", () => {
   });
 
   describe("a member that is awaiting repair", () => {
-    /** All that is left of three is one that has lost something, and was started once since: its checksums are whole again. */
+    /** The only survivor of three has lost entries. It has restarted since, so its checksums are valid again. */
     function waiting(writes: number, damage: (disk: BytesDisk) => void): BytesDisk {
       const { disks, leader } = disksOfThree((cluster, leading) => {
         cluster.write(leading, writes);
@@ -213,7 +213,7 @@ describe("recover", () => {
     });
 
     test("does not silently lose entries whose indexes and terms are unknown", () => {
-      // The newest snapshot, and the log that it was the beginning of.
+      // Damage the newest snapshot, on which the log depends.
       const disk = waiting(40, (each) => {
         const snapshots = [...each.files.keys()].filter((path) => path.endsWith(".snapshot")).sort();
         flip(each.bytesOf(snapshots.at(-1) ?? ""), 4096 + 50, 4);
@@ -282,7 +282,7 @@ describe("recover", () => {
         runSync(() => recoverDirectory(source.copy(), disk.mount(), portsOf(6), NEW));
         expect(found, keeps).not.toBe("recovered");
       } catch (error) {
-        // It is complete: nothing is written over.
+        // The directory is complete, so it is not overwritten.
         expect(String(error), keeps).toMatch(/is not empty/);
         expect(found, keeps).toBe("recovered");
       }
@@ -290,12 +290,12 @@ describe("recover", () => {
     }
     expect(outcomes.get("blocked")).toBeGreaterThan(50);
     expect(outcomes.get("recovered")).toBeGreaterThan(0);
-    // Before the word is durable there is nothing at all.
+    // Until the marker is durable, the directory is still fresh.
     expect([...outcomes.keys()].sort()).toEqual(["blocked", "fresh", "recovered"]);
   }, 120_000);
 });
 
-/** What a node finds that is started there. */
+/** What a node finds when it starts in this directory. */
 function startOf(disk: Disk): string {
   let outcome = "nothing";
   runTask(
@@ -330,7 +330,7 @@ describe("backup and restore", () => {
       shelf.bytesOf("one.backup").length,
     ]);
     expect([...shelf.files.keys()]).toEqual(["one.backup"]);
-    // etcdctl saves nothing of another length.
+    // etcdctl rejects a snapshot of any other length.
     expect(backup.bytes % 512).toBe(32);
     const target = new BytesDisk();
     runSync(() => restoreBackup(shelf, "one.backup", target, portsOf(2), NEW));
@@ -420,7 +420,7 @@ describe("backup and restore", () => {
     flip(damaged.bytesOf(victim?.path ?? ""), at, 1);
     expect(() => runSync(() => backUpDirectory(damaged, shelf, "c", OPTIONS))).toThrow(/cannot be read/);
     expect([...shelf.files.keys()]).toEqual(["b"]);
-    // All its snapshots are damaged, and the log begins later: what is left is no state.
+    // All snapshots are damaged and the log is compacted, so no state can be recovered.
     const headless = disk.copy();
     for (const path of [...headless.files.keys()].filter((each) => each.endsWith(".snapshot")))
       flip(headless.bytesOf(path), 4096 + 50, 4);

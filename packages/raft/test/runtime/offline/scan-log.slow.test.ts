@@ -96,7 +96,7 @@ describe("the scan reports what is lost, and continues after it", () => {
     opened.append(state(2, "b#1", 2), [entry(2, 2)]);
     opened.append(state(2, "b#1", 2), [entry(3, 2)]);
     const bytes = log.bytesOf(segmentPath(1));
-    // Of the second batch only the first record is left.
+    // Only the first record of the second batch remains.
     const second = Buffer.from(bytes).indexOf("entry 2 of term 2") - 64;
     bytes.fill(0xee, second, second + 64);
     bytes.fill(0xee, 12288, 12288 + 64);
@@ -107,7 +107,7 @@ describe("the scan reports what is lost, and continues after it", () => {
   test("an entry that was already lost is not read as empty when its batch is corrupted again", () => {
     const copy = disk.copy();
     flip(copy.bytesOf(path), at("entry 2 of term 1"), 1);
-    // Writes the log again, with a record that says what is lost.
+    // Rewrites the log, with a record of what is lost.
     open(copy);
     const anew = copy.bytesOf(segmentPath(3));
     flip(anew, Buffer.from(anew).indexOf("entry 3 of term 1"), 1);
@@ -125,7 +125,7 @@ describe("the scan reports what is lost, and continues after it", () => {
     flip(copy.bytesOf(path), at("entry 1 of term 1"), 1);
     flip(copy.bytesOf(path), at("entry 3 of term 1"), 1);
     expect(scan(copy).findings.map(({ lost }) => lost)).toEqual([[{ index: 1, term: 1 }], [{ index: 3, term: 1 }]]);
-    // Also where the second one is the last.
+    // The same holds if the last batch is damaged too.
     flip(copy.bytesOf(path), at("entry 4 of term 2"), 1);
     const scanned = scan(copy);
     expect(scanned.findings.map(({ lost }) => lost?.map(({ index }) => index))).toEqual([[1], [3], [4]]);

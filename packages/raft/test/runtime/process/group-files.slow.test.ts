@@ -28,12 +28,12 @@ it("a removed group never returns with an empty log, even if the group list is r
   world.create("a", "other");
   remove(world, "a", "old");
   world.until("it is gone everywhere", () => three.every((name) => !has(world, name, "old")));
-  // So much that the log begins a segment, which does not name it any more.
+  // Write enough to start a new segment, whose header omits the group.
   for (let value = 0; value < 40; value += 1) world.write("a", "other", value, 3000);
   const other = world.hosts.find(({ host }) => host.root.running?.raft.role !== "leader")?.name ?? "";
   world.run(2000);
   for (let start = 0; start < 3; start += 1) {
-    // Nobody tells it how far the list is committed.
+    // The process cannot learn the group list's commit index.
     for (const name of three) world.kill(name);
     begun.length = 0;
     world.start(other);
@@ -54,7 +54,7 @@ function removedByOlderList(seed: number): boolean {
   const at = world.at("c");
   const idOf = (name: string): string => (at.host.find(name)?.record.group ?? 0).toString(16).padStart(8, "0");
   const [first, second] = [`groups/${idOf("first")}.group`, `groups/${idOf("second")}.group`];
-  // The second one is removed first, and its file stays: until that of the other is gone, and the process ends.
+  // The second group is removed first, but its file stays until the first group's file is gone and the process exits.
   const isInList = (): boolean => (at.host.root.running?.runner.machine.find("first") ?? null) !== null;
   at.virtualDisk.before = (kind, path) =>
     kind === "rename" && path.endsWith(".removed") && (isInList() || !at.virtualDisk.paths.includes(first)) ? "EIO" : null;
@@ -62,12 +62,12 @@ function removedByOlderList(seed: number): boolean {
   world.run(500);
   remove(world, "a", "first");
   world.until("the first is gone", () => !at.virtualDisk.paths.includes(first) && !has(world, "c", "first"));
-  // So much that the log begins a segment, which does not name it any more.
+  // Write enough to start a new segment, whose header omits the group.
   for (let value = 0; value < 40; value += 1) world.write("a", "other", value, 3000);
   expect(at.virtualDisk.paths).toContain(second);
   for (const name of three) world.kill(name);
   at.virtualDisk.before = null;
-  // Nobody tells it that the list goes on: by what it knows only the second one was removed.
+  // The process receives no later entries of the list, so it knows only of the second group's removal.
   world.start("c");
   world.until("it is open", () => at.opened);
   world.until("the second is gone", () => !has(world, "c", "second"));
@@ -119,7 +119,7 @@ it("a group's file that a killed process left unsynced is made durable before th
   let isFound = false;
   const { virtualDisk } = world.at("b");
   virtualDisk.before = (kind, path) => {
-    // Killed between the renaming and the sync of the folder.
+    // Killed between the rename and the sync of the folder.
     if (kind === "syncDirectory" && path === "groups" && !isFound) {
       isFound = true;
       world.scheduler.schedule(0, () => world.kill("b"));
@@ -131,7 +131,7 @@ it("a group's file that a killed process left unsynced is made durable before th
   virtualDisk.before = null;
   world.start("b");
   for (let value = 0; value < 30; value += 1) world.write("b", "one", value, 3000);
-  // Nothing is kept that was not synced.
+  // All unsynced data is lost.
   world.losePower("b", Object.assign(new SeededRandom(1, 1), { below: () => 0 }));
   world.start("b");
   world.until("it is open", () => world.at("b").opened);

@@ -16,7 +16,7 @@ const raftOf = (world: VirtualHosts, host: string, group: string) => {
   return raft;
 };
 
-/** Leadership of a group goes to this process. */
+/** Transfers a group's leadership to this process. */
 function lead(world: VirtualHosts, hosts: readonly string[], group: string, who: string): void {
   const target = raftOf(world, who, group);
   world.until(
@@ -93,7 +93,7 @@ test("a peer that has moved keeps its connection when the last group learns its 
   world.run(500);
   world.kill("c");
   Object.assign(world.at("c"), { address: "c:8000" });
-  // So the leader of the second group does not hear of it yet.
+  // Keep the second group's leader from learning the new address yet.
   const heals = [world.network.cut("b:7000", "c:8000"), world.network.cut("c:8000", "b:7000")];
   world.start("c");
   world.until("c is there", () => world.at("c").opened && world.at("c").host.find("one")?.state === "open");

@@ -17,7 +17,7 @@ function damage(world: VirtualHosts, name: string, path: string): void {
   });
 }
 
-// 10 writes end with a snapshot of everything, 12 do not; in both an older snapshot is of no use once the old segments are gone.
+// A snapshot covers all of 10 writes, but not all of 12. Either way, an older one is useless without the old segments.
 it.each([8, 9, 10, 11, 12])(
   "a single-member group survives the loss of its newest snapshot after %d writes and a forced compaction",
   (writes) => {
@@ -27,7 +27,7 @@ it.each([8, 9, 10, 11, 12])(
     for (let value = 1; value <= writes; value += 1) world.write("a", "still", value);
     for (let value = 0; value < 300; value += 1) world.write("a", "busy", value, 8000);
     const segments = world.at("a").virtualDisk.paths.filter((path) => path.endsWith(".segment"));
-    // 300 x 8 kB are some 37 segments of 64 KiB.
+    // 300 x 8 kB fill about 37 segments of 64 KiB.
     expect(segments.length).toBeLessThan(20);
     world.kill("a");
     damage(world, "a", snapshotsOf(world, "a", "still").at(-1) ?? "");
@@ -57,7 +57,7 @@ function withLostGroup(): VirtualHosts {
 const segmentsOf = (world: VirtualHosts, ending = ".segment"): readonly string[] =>
   world.at("a").virtualDisk.paths.filter((path) => path.endsWith(ending));
 
-/** Of the segments, put aside or not, and of the snapshots of "lost". */
+/** Covers the segments, including quarantined ones, and the snapshots of "lost". */
 function checksums(world: VirtualHosts): ReadonlyMap<string, number> {
   const snapshots = snapshotsOf(world, "a", "lost");
   const files = [...world.at("a").virtualDisk.files].filter(([path]) => path.includes(".segment") || snapshots.includes(path));
@@ -78,7 +78,7 @@ it("an unrepairable group does not prevent the other groups from opening, and it
   const before = checksums(world);
   for (let life = 1; life <= 3; life += 1) {
     opens(world);
-    // It pins nothing either: 100 x 8 kB are some 13 segments of 64 KiB.
+    // It pins no segments either: 100 x 8 kB fill about 13 segments of 64 KiB.
     for (let value = 0; value < 100; value += 1) world.write("a", "well", 1000 * life + value, 8000);
     expect(world.read("a", "well")).toHaveLength(40 + 100 * life);
     expect(segmentsOf(world).length).toBeLessThan(12);
@@ -110,7 +110,7 @@ it("an unrepairable group's data also survives repeated power losses during star
   expect(starts).toBeGreaterThan(20);
   world.kill("a");
   opens(world);
-  // Old segments are removed when new ones are begun.
+  // Old segments are removed when new ones start.
   for (let value = 0; value < 20; value += 1) world.write("a", "well", value, 8000);
   expect(world.read("a", "well")).toHaveLength(60);
   expect([...checksums(world)]).toEqual(expect.arrayContaining([...before]));
@@ -122,7 +122,7 @@ it("a group whose file cannot be removed does not block other groups, and is rem
   const { host, virtualDisk } = world.at("a");
   const ending = (): readonly string[] =>
     [...host.groups].filter(({ state }) => state === "ending").map(({ record }) => record.name);
-  // The file is renamed to a mark; the one of "stuck" never is.
+  // Removal renames a group's file to a marker. That always fails for "stuck".
   virtualDisk.before = (kind, path) =>
     kind === "rename" && path.endsWith(".removed") && `${ending()}` === "stuck" ? "EIO" : null;
   const remove = (name: string): void => {
@@ -135,7 +135,7 @@ it("a group whose file cannot be removed does not block other groups, and is rem
   );
   remove("other");
   world.until("another one ends", () => [...host.groups].length === 1, 500);
-  // Also one of the same name, which has nothing in common with it.
+  // A new group can reuse the name, and shares no state with the old one.
   world.create("a", "stuck");
   world.write("a", "stuck", 1);
   expect(world.read("a", "stuck")).toEqual([1]);

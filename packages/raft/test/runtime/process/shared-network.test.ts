@@ -40,14 +40,14 @@ it("a process that has been readdressed in only one group is reachable in all gr
   world.create("a", "one");
   change(world, world.at("b").host.root, { kind: "readdress", name: "a", address: "x:7000" });
   restart(world, "a", "x:7000");
-  // It now learns from its directory where each group looks for the others: the list of groups first.
+  // After the restart, b loads each group's peer addresses from disk, starting with the group list.
   restart(world, "b");
   world.run(5000);
   world.kill("c");
   world.write("b", "one", 1);
   world.create("b", "two");
   world.write("a", "two", 2);
-  // Once all look for it there, nobody dials the old address.
+  // Once every group has the new address, the old one is no longer dialed.
   world.start("c");
   change(world, world.node("b", "one"), { kind: "readdress", name: "a", address: "x:7000" });
   world.kill("c");
@@ -81,7 +81,7 @@ it("a quiescent group elects a new leader even if a follower missed the notice t
   world.until("it rests", () => rests(world, "one"));
   const leader = leads(world, "one") ?? "";
   const others = three.filter((name) => name !== leader);
-  // What the leader's process dials there is broken, and is dialled again a moment later.
+  // The leader's outgoing connection to this peer breaks, and is redialed a moment later.
   const mend = world.network.refuse(`${leader}:7000`, `${others[0]}:7000`);
   world.run(10);
   world.node(leader, "one").fail("the machine threw");

@@ -16,7 +16,7 @@ import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import type { WatchedTransport } from "../../../src/sim/ports/virtual-network.js";
 import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "../virtual-world.js";
 
-/** Remembers every command in order, and where it stood. */
+/** Records every command in order, with its log position. */
 export class Ledger implements StateMachine {
   readonly commands = new Map<Index, number>();
   readonly #seen: (index: Index, command: number) => void;
@@ -61,9 +61,9 @@ export interface VirtualHostsOptions {
   readonly standby?: readonly string[];
   readonly options?: Partial<RaftHostOptions<Ledger>>;
   readonly each?: (host: string) => Partial<RaftHostOptions<Ledger>>;
-  /** Every command that any node applies, in any life. */
+  /** Every command that any node applies, across restarts. */
   readonly applied?: (host: string, group: number, index: Index, command: number) => void;
-  /** Whatever leaves a process, by its address. */
+  /** Every outgoing payload, with its sender's address. */
   readonly sent?: (from: string, payload: ReturnType<typeof decodePayload>) => void;
   readonly happened?: (host: string, record: GroupRecord, event: NodeEvent) => void;
 }
@@ -112,7 +112,7 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
     });
   }
 
-  /** Messages of the protocol may be lost by themselves; anything else arrives as long as its connection does. */
+  /** Raft messages may be dropped individually. Other payloads are lost only with their connection. */
   #watch(address: string, transport: WatchedTransport<string>): void {
     transport.send = (peer, channel, payload) => {
       const decoded = decodePayload(payload);
@@ -149,7 +149,7 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
     if (settled !== null && settled.error !== null) throw settled.error;
   }
 
-  /** Proposes, and waits until it is known what became of it. */
+  /** Proposes a command, and waits for its outcome. */
   write(name: string, group: string, value: number, length?: number): void {
     let outcome: { readonly error: RaftError | null } | null = null;
     this.until(`${name} has group ${group}`, () => this.at(name).host.find(group)?.state === "open");
@@ -161,7 +161,7 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
     if (settled !== null && settled.error !== null) throw settled.error;
   }
 
-  /** The commands of a group as one process has them. */
+  /** A group's commands, as applied by one process. */
   read(name: string, group: string): readonly number[] {
     return [...(this.node(name, group).running?.runner.machine.commands.values() ?? [])];
   }

@@ -17,7 +17,7 @@ export function frame(payload: Uint8Array): Uint8Array {
   return bytesOf(header, payload);
 }
 
-/** 32 bits each; Marsaglia's xorshift. */
+/** Marsaglia's 32-bit xorshift. */
 export function seededRandom(seed: number): () => number {
   let state = seed | 1;
   return () => {

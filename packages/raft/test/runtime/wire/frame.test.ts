@@ -112,7 +112,7 @@ describe("frames", () => {
       const found = text(decoder.push(flipped));
       expect(found).toEqual(sent.slice(0, found.length));
       expect(found.length).toBeLessThan(sent.length);
-      // A longer length may still wait for more; then the checksum will tell.
+      // With a larger length, the reader may wait for more bytes. The checksum then detects the damage.
       expect(decoder.failure !== null || decoder.bufferedBytes > 0).toBe(true);
     }
     for (let round = 0; round < 3000; round += 1) {

@@ -277,7 +277,7 @@ describe("invalid input", () => {
   test("every flipped bit is detected", () => {
     const bytes = encodeOpening("main", HELLO);
     for (let bit = 0; bit < bytes.length * 8; bit += 1) {
-      // A changed length makes it wait for more, or end early; the checksum is then looked for elsewhere.
+      // A changed length makes the reader wait for more bytes, or read the checksum at the wrong offset.
       expect(typeof (read(flipBit(bytes, bit)) ?? "more")).toBe("string");
     }
   });

@@ -57,7 +57,7 @@ test("garbage and flipped bits never throw, and an accepted payload re-encodes t
   fc.assert(
     fc.property(flipped, (payload) => {
       const kind = decodePayload(payload);
-      // An absent index is free on the wire; all other fields have one encoding.
+      // The bytes of an absent index are ignored. All other fields have exactly one encoding.
       if (kind.ok && kind.kind === "message" && kind.message.type === "ReadIndexResponse") return;
       if (kind.ok && kind.kind === "message" && kind.message.type === "ChangeRequest" && kind.message.expectedIndex === null)
         return;

@@ -13,7 +13,7 @@ type Options = Partial<RaftNodeOptions<ListMachine>>;
 class Follower {
   readonly harness: NodeHarness;
   readonly told: string[] = [];
-  /** The log as the leader has it. */
+  /** The leader's log. */
   readonly #log: Entry[] = [{ index: 1, term: 1, type: "noop", data: new Uint8Array(0) }];
   #ledFor = 0;
 
@@ -23,13 +23,13 @@ class Follower {
     this.#replicate(0);
   }
 
-  /** What the node has handed on since the last look. */
+  /** The requests that the node has forwarded since the last call. */
   handedOn(): readonly ProposeRequest[] {
     this.harness.clock.run();
     return this.harness.said("ProposeRequest") as readonly ProposeRequest[];
   }
 
-  /** The leader appends them, commits, and says where they stand, unless that message is lost. */
+  /** The leader appends and commits the requests, and responds with their indexes, unless that response is lost. */
   appends(requests: readonly ProposeRequest[], { answers = true, after = 0 } = {}): void {
     this.#ledFor += after * 1000;
     for (const { requestId, commands, entryType } of requests) {
@@ -53,7 +53,7 @@ class Follower {
     }
   }
 
-  /** The leader answers what comes until nothing more does. */
+  /** The leader responds to requests until no more arrive. */
   serves(): void {
     for (let requests = this.handedOn(); requests.length > 0; requests = this.handedOn()) this.appends(requests);
   }
@@ -70,7 +70,7 @@ class Follower {
     });
   }
 
-  /** The leader is heard all the time. */
+  /** Heartbeats continue throughout. */
   passes(millis: number): void {
     for (let passed = 0; passed < millis; passed += 100) {
       this.harness.clock.advance(100);
@@ -135,7 +135,7 @@ describe("a command in a session", () => {
     follower.proposes(session, 7, 4000);
     follower.appends(follower.handedOn(), { answers: false });
     follower.passes(2100);
-    // The repetition is refused, certainly not executed; the first one was.
+    // The retry is refused as not executed, but the first attempt was executed.
     const [again] = follower.handedOn();
     if (again === undefined) throw new Error("it was not repeated");
     follower.harness.hears("b", {
@@ -234,7 +234,7 @@ describe("a command in a session", () => {
       entryTerm: 1,
       refusal: null,
     });
-    // Its place was covered by a snapshot, as far as this node can tell: it asks again, after a pause.
+    // To this node, a snapshot seems to cover the command's index, so it retries after a delay.
     expect(follower.told).toEqual([]);
     expect(follower.harness.host.whenStopped.size).toBe(1);
     follower.harness.close();
@@ -370,7 +370,7 @@ describe("a session", () => {
     follower.proposes(session, 2);
     follower.proposes(session, 3);
     follower.appends(follower.handedOn(), { answers: false });
-    // The client's process ends here; another one reads what it had written down.
+    // The client's process exits here, and another resumes from its saved state.
     const { told } = follower;
     const resumed = follower.opens({ resume: { id: session.id, nextSequence: from } });
     expect([resumed.id, resumed.expireAfter]).toEqual([session.id, session.expireAfter]);
@@ -403,13 +403,13 @@ describe("a session", () => {
     const session = follower.opens({ expireAfterMs: 500 });
     const resumed = follower.opens({ resume: { id: session.id, nextSequence: 1 } });
     follower.proposes(resumed, 1);
-    // Refused at once, it has no number; who repeats it gets the same one, so it may be the one of before.
+    // A refused command uses up no sequence number, but the previous client may have sent it under that number.
     follower.proposes(resumed, 2);
     expect([follower.told, resumed.nextSequence]).toEqual([["2: overloaded, unknown"], 2]);
     follower.serves();
     follower.proposes(resumed, 2);
     follower.serves();
-    // The first client had two under way at most.
+    // The first client had at most two commands in flight.
     follower.proposes(resumed, 3);
     follower.appends(follower.handedOn(), { after: 501 });
     expect(follower.told.slice(1)).toEqual(["1: 1 at 4", "2: 2 at 5", "3: sessionExpired, not-executed"]);

@@ -14,7 +14,7 @@ import { SessionRestore } from "../../../../src/runtime/group/session-table/tabl
 const text = (bytes: Uint8Array): string => String.fromCharCode(...bytes);
 const bytes = (value: string): Uint8Array => Uint8Array.from(value, (letter) => letter.charCodeAt(0));
 
-/** Remembers all it has executed. */
+/** Records every command that it executes. */
 export class EchoMachine implements StateMachine {
   readonly executed: string[] = [];
 
@@ -41,7 +41,7 @@ export function sessionEntry(index: number, term: number, ledFor: number, reques
   return { index, term, type: "session", data: data.finish() };
 }
 
-/** Freezes a host, and restores another from it. */
+/** Snapshots a runner, and restores another from the snapshot. */
 export function throughSnapshot(host: MachineRunner<EchoMachine>): {
   readonly host: MachineRunner<EchoMachine>;
   readonly chunks: readonly SnapshotChunk[];
@@ -58,7 +58,7 @@ export function throughSnapshot(host: MachineRunner<EchoMachine>): {
   return { host: new MachineRunner(machine, sessions.finish()), chunks };
 }
 
-/** All there is to know of a table, in one line a session. */
+/** The table's full state, with one line per session. */
 export function tableLines({ sessions: { sessions, time, term } }: MachineRunner<EchoMachine>): readonly string[] {
   const lines = [`time ${time / 1000} ms in term ${term}, ${sessions.size} open`];
   for (const session of sessions.values()) {
