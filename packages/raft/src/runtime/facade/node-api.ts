@@ -1,5 +1,5 @@
 /**
- * The promise-based API of a node. It submits proposals and reads to the driver, and holds no protocol state. Every promise is
+ * The promise-based API of a node. It submits calls through group/requests.ts, and holds no protocol state. Every promise is
  * eventually settled by the driver, by `timeoutMs`, by the caller's signal or by `close`.
  */
 

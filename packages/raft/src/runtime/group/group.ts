@@ -54,11 +54,11 @@ type StopCode = "closed" | "failed" | "removed";
  *
  * - `starting`: the state is being loaded, or the initial members are finding each other. There is no core yet.
  * - `running`: the core runs, and requests are served.
- * - `handingOver`: `close` was called. New requests are refused, but the core runs until leadership has moved, or `abort` is called.
+ * - `handingOver`: `close` was called. New requests are refused, but the core runs until hand-over.ts is done or aborted.
  * - `stopping`: the core has stopped, and pending requests are settled. The address and the directory are being released.
  * - `stopped`: both are released, and the callbacks of `close` in `waiting` have been called.
  *
- * `code` is what `status().state` reports. Closing a failed or removed group changes only that.
+ * `code` is what `status().state` reports. Closing a failed or removed group changes that, and ends its event stream.
  */
 type Lifecycle =
   | { readonly phase: "starting" }

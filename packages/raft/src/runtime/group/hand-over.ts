@@ -1,6 +1,6 @@
 /**
  * Transfers leadership to the best voter before a leader stops, so that the cluster need not wait for an election timeout. The
- * node keeps running until the new leader is known, because its vote may be needed, and until its pending requests are settled.
+ * node keeps running until the new leader is known, because its vote may be needed, and until its pending proposals are settled.
  * It waits at most an election timeout, capped so that shutdown stays prompt.
  */
 import type { Raft } from "../../core/raft.js";

@@ -3,7 +3,7 @@
  * simulator's clients both use it, so the limits and outcomes that the simulator tests are the ones that programs get.
  *
  * Every `settle` is called exactly once: synchronously on a refusal, by the driver, at the deadline, or when the node closes or
- * fails. Each function returns a way to abandon the request, or null if it was settled synchronously.
+ * fails. Each `submit` function returns a way to abandon the request, or null if it was settled synchronously.
  */
 import type { Index, Micros, Term } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
