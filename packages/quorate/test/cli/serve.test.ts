@@ -51,7 +51,7 @@ const STATUS: NodeStatus = {
   logBytesInMemory: 100,
 };
 
-class PlayedServer implements RunningServer {
+class FakeServer implements RunningServer {
   now: NodeStatus = STATUS;
   closed = false;
   warn: (message: string) => void = () => {};
@@ -89,7 +89,7 @@ class PlayedServer implements RunningServer {
 }
 
 function play(status = STATUS) {
-  const server = new PlayedServer();
+  const server = new FakeServer();
   server.now = status;
   const lines: string[] = [];
   const reports: Report[] = [];
@@ -184,7 +184,7 @@ describe("quorate serve", () => {
   });
 
   it("does not wait forever for a node that fails to close", async () => {
-    const server = new PlayedServer();
+    const server = new FakeServer();
     server.close = () => new Promise(() => {});
     const host = { print: () => {}, report: () => {}, stopRequested: Promise.resolve("SIGTERM") };
     await expect(serve(SETTINGS, async () => server, host, 50)).rejects.toThrow(

@@ -18,7 +18,7 @@ afterEach(async () => {
   await Promise.all(ends.splice(0).map((end) => end()));
 });
 
-interface Played {
+interface FakeStatus {
   readonly memberId: bigint;
   readonly leader: bigint;
   readonly clusterId?: bigint;
@@ -28,21 +28,21 @@ interface Played {
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-function statusResponse(played: Played): Uint8Array {
+function statusResponse(fake: FakeStatus): Uint8Array {
   const writer = new WireWriter();
   const header = writer.beginMessage(1);
-  writer.int64ExactField(1, played.clusterId ?? 99n);
-  writer.int64ExactField(2, played.memberId);
+  writer.int64ExactField(1, fake.clusterId ?? 99n);
+  writer.int64ExactField(2, fake.memberId);
   writer.endMessage(header);
   writer.bytesField(2, utf8("3.4.30"));
   writer.int64Field(3, 20_480);
-  writer.int64ExactField(4, played.leader);
+  writer.int64ExactField(4, fake.leader);
   writer.int64Field(5, 17);
   writer.int64Field(6, 2);
   writer.int64Field(7, 16);
-  for (const error of played.errors ?? []) writer.bytesField(8, utf8(error));
+  for (const error of fake.errors ?? []) writer.bytesField(8, utf8(error));
   writer.int64Field(9, 20_480);
-  writer.boolField(10, played.isLearner === true);
+  writer.boolField(10, fake.isLearner === true);
   writer.bytesField(99, utf8("from a newer version"));
   return writer.finish();
 }

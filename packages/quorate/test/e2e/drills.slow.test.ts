@@ -107,32 +107,35 @@ async function theDayAfter(drill: Drill, lineOf: (name: string) => string): Prom
 }
 
 describe.each(Object.entries(KINDS))("a cluster of %ss", (_name, kind) => {
-  test.each(Object.entries(PROCEDURES))("loses no acknowledged write when members are restarted and replaced after a %s", async (_title, procedure) => {
-    const drill = new Drill(kind, await freePorts(NAMES.length));
-    const directory = (name: string): string => join(drill.folder, name);
-    let isOver = false;
-    let writers: Promise<void>[] = [];
-    try {
-      const original = `a=${drill.address("a")},b=${drill.address("b")}`;
-      for (const name of ["a", "b"]) await drill.start(name, kind.original(name, original, directory(`old-${name}`)));
-      for (let count = 0; count < 10; count += 1) await eventually(() => drill.write("a"));
-      await drill.stop("a", "b");
+  test.each(Object.entries(PROCEDURES))(
+    "loses no acknowledged write when members are restarted and replaced after a %s",
+    async (_title, procedure) => {
+      const drill = new Drill(kind, await freePorts(NAMES.length));
+      const directory = (name: string): string => join(drill.folder, name);
+      let isOver = false;
+      let writers: Promise<void>[] = [];
+      try {
+        const original = `a=${drill.address("a")},b=${drill.address("b")}`;
+        for (const name of ["a", "b"]) await drill.start(name, kind.original(name, original, directory(`old-${name}`)));
+        for (let count = 0; count < 10; count += 1) await eventually(() => drill.write("a"));
+        await drill.stop("a", "b");
 
-      const printed = await procedure(directory("old-a"), drill.address("a"), directory("a"));
-      const [first = "", others = ""] = printed.filter((line) => line.startsWith(kind.prefix));
-      const lineOf = (name: string): string =>
-        name === "a" ? first : kind.fill(others, name, drill.address(name), directory(name));
-      for (const name of NAMES) await drill.start(name, lineOf(name));
-      writers = NAMES.map(async (name) => {
-        for (; !isOver; await pause(20)) await drill.write(name).catch(() => undefined);
-      });
-      for (const name of ["b", "c"]) await eventually(() => drill.member("a").add(drill.address(name)), /already/);
-      await expectNothingLost(drill);
-      await theDayAfter(drill, lineOf);
-    } finally {
-      isOver = true;
-      await Promise.all(writers);
-      await drill.stop(...NAMES);
-    }
-  });
+        const printed = await procedure(directory("old-a"), drill.address("a"), directory("a"));
+        const [first = "", others = ""] = printed.filter((line) => line.startsWith(kind.prefix));
+        const lineOf = (name: string): string =>
+          name === "a" ? first : kind.fill(others, name, drill.address(name), directory(name));
+        for (const name of NAMES) await drill.start(name, lineOf(name));
+        writers = NAMES.map(async (name) => {
+          for (; !isOver; await pause(20)) await drill.write(name).catch(() => undefined);
+        });
+        for (const name of ["b", "c"]) await eventually(() => drill.member("a").add(drill.address(name)), /already/);
+        await expectNothingLost(drill);
+        await theDayAfter(drill, lineOf);
+      } finally {
+        isOver = true;
+        await Promise.all(writers);
+        await drill.stop(...NAMES);
+      }
+    },
+  );
 });

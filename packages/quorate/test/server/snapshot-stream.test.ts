@@ -14,9 +14,9 @@ import type { GrpcError } from "../../src/transport/grpc/status.js";
 import { openSingle } from "./single.js";
 
 /** A mock backend with an endless backup, and a promise that resolves when the backup is released. */
-function play(): { readonly backend: Backend; readonly letGo: Promise<void> } {
+function fakeBackend(): { readonly backend: Backend; readonly released: Promise<void> } {
   let release = (): void => {};
-  const letGo = new Promise<void>((resolve) => {
+  const released = new Promise<void>((resolve) => {
     release = resolve;
   });
   async function* backup(): AsyncGenerator<Uint8Array> {
@@ -26,11 +26,11 @@ function play(): { readonly backend: Backend; readonly letGo: Promise<void> } {
       release();
     }
   }
-  return { backend: { node: { backup }, clusterId: 1n, memberId: 1n, term: 1 } as unknown as Backend, letGo };
+  return { backend: { node: { backup }, clusterId: 1n, memberId: 1n, term: 1 } as unknown as Backend, released };
 }
 
 test("the snapshot is eventually released if the client stops reading", async () => {
-  const { backend, letGo } = play();
+  const { backend, released } = fakeBackend();
   let chunks = 0;
   const failures: GrpcError[] = [];
   const call = {
@@ -45,7 +45,7 @@ test("the snapshot is eventually released if the client stops reading", async ()
     resume: () => {},
   };
   new SnapshotService("quorate", 50).open(call, backend).message(new Uint8Array(0));
-  await letGo;
+  await released;
   expect(chunks).toBe(1);
   expect(failures.map(({ message }) => message)).toEqual(["quorate: the backup was not read for 0.05 seconds; take it again"]);
 });

@@ -25,13 +25,13 @@ export function memberName(id: MemberId): string {
   return id.slice(0, Math.max(0, id.lastIndexOf("#")));
 }
 
-const known = new WeakMap<Hello, MemberId>();
+const cache = new WeakMap<Hello, MemberId>();
 
 /** The member ID in a hello. It is cached, because the same hello accompanies every payload of a connection. */
 export function memberOf(hello: Hello): MemberId {
-  const before = known.get(hello);
+  const before = cache.get(hello);
   if (before !== undefined) return before;
   const member = memberId(hello.name, hello.incarnation);
-  known.set(hello, member);
+  cache.set(hello, member);
   return member;
 }

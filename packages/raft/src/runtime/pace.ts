@@ -12,9 +12,9 @@ export class Pace {
   readonly #clock: Clock;
   readonly #pauseFactor: number;
   readonly #isUrgent: () => boolean;
-  #begun: Micros;
+  #startedAt: Micros;
   /** The time worked since the last pause. */
-  #worked: Micros = 0;
+  #workedMicros: Micros = 0;
   /** Ends the current pause early. Null if there is no pause. */
   #wake: (() => void) | null = null;
 
@@ -23,27 +23,27 @@ export class Pace {
     this.#clock = clock;
     this.#pauseFactor = pauseFactor;
     this.#isUrgent = isUrgent;
-    this.#begun = clock.now();
+    this.#startedAt = clock.now();
   }
 
   /** Starts timing a chunk. The time since the previous chunk does not count as work. */
   begin(): void {
-    this.#begun = this.#clock.now();
+    this.#startedAt = this.#clock.now();
   }
 
   /** Calls `next` when the next chunk may start, either immediately or after a pause. */
   rest(next: () => void): void {
     const now = this.#clock.now();
-    this.#worked += now - this.#begun;
-    this.#begun = now;
-    if (this.#worked < MIN_MICROS || this.#isUrgent()) return next();
+    this.#workedMicros += now - this.#startedAt;
+    this.#startedAt = now;
+    if (this.#workedMicros < MIN_MICROS || this.#isUrgent()) return next();
     const resume = (): void => {
       this.#wake = null;
-      this.#worked = 0;
+      this.#workedMicros = 0;
       this.begin();
       next();
     };
-    const timer = this.#clock.setTimer(now + this.#pauseFactor * this.#worked, resume);
+    const timer = this.#clock.setTimer(now + this.#pauseFactor * this.#workedMicros, resume);
     this.#wake = () => {
       this.#clock.clearTimer(timer);
       resume();

@@ -56,13 +56,13 @@ export function runTask<T>(body: () => Task<T>, finished: (error: Error | null, 
         return finished(asError(thrown), null);
       }
       if (step.done === true) return finished(null, step.value);
-      let atOnce = true;
+      let isSynchronous = true;
       let next = null as Completed | null;
       step.value((operationError, result) => {
-        if (atOnce) next = { error: operationError, value: result };
+        if (isSynchronous) next = { error: operationError, value: result };
         else drive(operationError, result);
       });
-      atOnce = false;
+      isSynchronous = false;
       completed = next;
     }
   };

@@ -22,7 +22,7 @@ import { quorumValue } from "../core/membership/quorum.js";
 import type { MemberId, Micros } from "../core/types.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
 import { memberName } from "../runtime/member-id.js";
-import { agree, compareStates, describeMember, membersOf } from "./checks/agreement.js";
+import { compareStates, describeMember, hasConverged, membersOf } from "./checks/agreement.js";
 import { ApplyOrderChecker } from "./checks/apply-order-checker.js";
 import { watchCheckQuorum } from "./checks/check-quorum.js";
 import { PersistentStateChecker } from "./checks/persistent-state-checker.js";
@@ -301,7 +301,7 @@ export class World<Machine extends StateMachine, State> {
     for (const member of core) this.#cluster.startAfter(member, SECOND / 10);
     this.#healed = { core, away };
     this.#waitFor("a leader and equal logs in the healed majority, without clients", () =>
-      agree(this.#cluster, this.#healed?.core ?? []),
+      hasConverged(this.#cluster, this.#healed?.core ?? []),
     );
     if (this.#plan.clients.count > 0) {
       const writes = this.#clients.writes + CALM_WRITES;
@@ -316,7 +316,7 @@ export class World<Machine extends StateMachine, State> {
     for (const member of inService) this.#cluster.startAfter(member, SECOND / 10);
     this.#waitFor(
       "equal states when all nodes are back",
-      () => !this.#clients.busy && agree(this.#cluster, this.#cluster.inService, true),
+      () => !this.#clients.busy && hasConverged(this.#cluster, this.#cluster.inService, true),
     );
     this.#rollout.complete((what, isDone) => this.#waitFor(what, isDone));
     compareStates(this.#cluster, this.#applyOrder, (complaint) => this.#fail(complaint));
@@ -379,7 +379,7 @@ export class World<Machine extends StateMachine, State> {
       this.#cluster.losePower(member, this.#random);
       this.#cluster.startAfter(member, this.#random.between(1, SECOND));
     }
-    this.#waitFor("equal states after the last power failure", () => agree(this.#cluster, this.#cluster.inService, true));
+    this.#waitFor("equal states after the last power failure", () => hasConverged(this.#cluster, this.#cluster.inService, true));
     compareStates(this.#cluster, this.#applyOrder, (complaint) => this.#fail(complaint));
   }
 

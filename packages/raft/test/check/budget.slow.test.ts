@@ -14,7 +14,7 @@ import {
 } from "../../src/check/index.js";
 import { SeededRandom } from "../../src/sim/ports/random.js";
 import { historyOf, type SimulatedObject } from "./clients.js";
-import { OBJECTS, type Played, withKeys } from "./objects.js";
+import { OBJECTS, type TestObject, withKeys } from "./objects.js";
 import { type Kind, randomHistory } from "./random-histories.js";
 
 const { simplify: _, ...plainRegister } = register;
@@ -70,22 +70,22 @@ describe("a linearizable history of 10,000 operations by 8 clients of another ob
   const [appended] = OBJECTS;
 
   test.each([0, 10])("a key-value store with 50 keys, %i of 1,000 open: at most 50 steps for each operation", (open) => {
-    const result = work("key-value, 50 keys", modelByName("key-value"), open, withKeys(appended as Played, 50));
+    const result = work("key-value, 50 keys", modelByName("key-value"), open, withKeys(appended as TestObject, 50));
     expect(result.groups).toHaveLength(50);
     expect(result.steps).toBeLessThan(50 * 10_000);
   });
 
-  test.each(OBJECTS.map((played, at) => [played.name, at, played] as const))(
+  test.each(OBJECTS.map((subject, at) => [subject.name, at, subject] as const))(
     "%s (%i): at most 100 steps for each operation",
-    (name, _at, played) => {
-      expect(work(name, modelByName(name), 0, played.simulate(false)).steps).toBeLessThan(100 * 10_000);
+    (name, _at, subject) => {
+      expect(work(name, modelByName(name), 0, subject.simulate(false)).steps).toBeLessThan(100 * 10_000);
     },
   );
 
   test.each(OBJECTS.filter(({ name }) => ["set", "queue", "multi-register"].includes(name)))(
     "$name, 20 of 1,000 open: at most 100 steps for each operation",
-    (played) => {
-      expect(work(played.name, modelByName(played.name), 20, played.simulate(false)).steps).toBeLessThan(100 * 10_000);
+    (subject) => {
+      expect(work(subject.name, modelByName(subject.name), 20, subject.simulate(false)).steps).toBeLessThan(100 * 10_000);
     },
   );
 });

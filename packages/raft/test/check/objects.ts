@@ -6,7 +6,7 @@ import type { SeededRandom } from "../../src/sim/ports/random.js";
 import type { Legal } from "./brute-force.js";
 import { borrowedAnswer, LATER, type OtherAnswer, type Request, type SimulatedObject } from "./clients.js";
 
-export interface Played {
+export interface TestObject {
   readonly name: string;
   /** A new object. With `few` values, many operations write the same. */
   simulate(few: boolean): SimulatedObject;
@@ -27,7 +27,7 @@ function values(few: boolean): (random: SeededRandom) => number {
 const FEW_TEXTS = ["a", "b", "ab", ""];
 
 /** A key with text values, because clients append to it. */
-const keyValue: Played = {
+const keyValue: TestObject = {
   name: "key-value",
   simulate: (few) => {
     const value = values(few);
@@ -79,7 +79,7 @@ const keyValue: Played = {
 };
 
 /** A key with any values, because nobody appends to it. */
-const keyValuePlain: Played = {
+const keyValuePlain: TestObject = {
   ...keyValue,
   name: "key-value",
   simulate: (few) => {
@@ -129,7 +129,7 @@ function inOrder(numbers: readonly number[]): string {
   return numbers.toSorted((left, right) => left - right).join();
 }
 
-const set: Played = {
+const set: TestObject = {
   name: "set",
   simulate: (few) => {
     const value = values(few);
@@ -175,7 +175,7 @@ const set: Played = {
   },
 };
 
-const queue: Played = {
+const queue: TestObject = {
   name: "queue",
   simulate: (few) => {
     const value = values(few);
@@ -208,7 +208,7 @@ const queue: Played = {
   },
 };
 
-const counter: Played = {
+const counter: TestObject = {
   name: "counter",
   simulate: (few) => {
     let count = 0;
@@ -240,7 +240,7 @@ const counter: Played = {
 };
 
 /** With few values, a client that finds it held is refused. Otherwise it waits. */
-const mutex: Played = {
+const mutex: TestObject = {
   name: "mutex",
   simulate: (few) => {
     let owner: number | null = null;
@@ -283,7 +283,7 @@ const mutex: Played = {
   otherAnswer: (_random, operation) => (operation.output === false ? null : false),
 };
 
-const multiRegister: Played = {
+const multiRegister: TestObject = {
   name: "multi-register",
   simulate: (few) => {
     const value = values(few);
@@ -324,9 +324,9 @@ const multiRegister: Played = {
 };
 
 /** A store with many keys, each of which is such an object. */
-export function withKeys(played: Played, count: number): SimulatedObject {
-  const objects = Array.from({ length: count }, () => played.simulate(false));
-  const at = (key: unknown): SimulatedObject => objects[Number(key)] ?? played.simulate(false);
+export function withKeys(subject: TestObject, count: number): SimulatedObject {
+  const objects = Array.from({ length: count }, () => subject.simulate(false));
+  const at = (key: unknown): SimulatedObject => objects[Number(key)] ?? subject.simulate(false);
   return {
     ask: (random, client) => {
       const key = random.below(count);
@@ -337,4 +337,4 @@ export function withKeys(played: Played, count: number): SimulatedObject {
   };
 }
 
-export const OBJECTS: readonly Played[] = [keyValue, keyValuePlain, set, queue, counter, mutex, multiRegister];
+export const OBJECTS: readonly TestObject[] = [keyValue, keyValuePlain, set, queue, counter, mutex, multiRegister];

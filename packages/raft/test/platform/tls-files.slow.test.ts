@@ -13,7 +13,7 @@ beforeAll(() => {
 afterEach(() => vi.useRealTimers());
 afterAll(() => folder.remove());
 
-function itIs(time: number): void {
+function setClock(time: number): void {
   vi.useFakeTimers({ toFake: ["Date"], now: time });
 }
 
@@ -28,13 +28,13 @@ describe("replaced TLS files", () => {
     const credentials = new TlsCredentials(files, { patienceMs: 0 });
     const before = credentials.options;
     writeFileSync(files.certFile, "half a certificate");
-    expect(await credentials.look()).toMatch(
+    expect(await credentials.reloadIfChanged()).toMatch(
       /^the (peer )?certificate file is ".*a\.crt", which contains no certificate in PEM format: .*; the previous certificates stay in use until the files are fixed$/,
     );
-    expect(await credentials.look()).toBeNull();
+    expect(await credentials.reloadIfChanged()).toBeNull();
     rmSync(files.keyFile);
     replaceFile(files.certFile, ours.issue("b").certFile);
-    expect(await credentials.look()).toMatch(
+    expect(await credentials.reloadIfChanged()).toMatch(
       /a\.key", which cannot be read: there is no such file; the previous certificates stay in use/,
     );
     expect(credentials.options).toBe(before);
@@ -45,10 +45,10 @@ describe("replaced TLS files", () => {
     const credentials = new TlsCredentials(files);
     const before = credentials.options;
     replaceFile(files.certFile, next.certFile);
-    expect(await credentials.look()).toBeNull();
+    expect(await credentials.reloadIfChanged()).toBeNull();
     expect(credentials.options).toBe(before);
     replaceFile(files.keyFile, next.keyFile);
-    expect(await credentials.look()).toBeNull();
+    expect(await credentials.reloadIfChanged()).toBeNull();
     expect(credentials.options).not.toBe(before);
   });
 
@@ -58,7 +58,7 @@ describe("replaced TLS files", () => {
     const credentials = new TlsCredentials({ ...ours.issue("e"), trustedCaFile }, { patienceMs: 0 });
     const before = credentials.options;
     truncateSync(trustedCaFile, 800);
-    expect(await credentials.look()).toMatch(/^the (peer )?CA file is ".*two\.crt", which is truncated/);
+    expect(await credentials.reloadIfChanged()).toMatch(/^the (peer )?CA file is ".*two\.crt", which is truncated/);
     expect(credentials.options).toBe(before);
   });
 
@@ -75,10 +75,10 @@ describe("replaced TLS files", () => {
     const credentials = new TlsCredentials(files, { patienceMs: 0, isMember: true, host: "127.0.0.1" });
     const before = credentials.options;
     replace(files, issue());
-    expect(await credentials.look()).toMatch(words);
+    expect(await credentials.reloadIfChanged()).toMatch(words);
     expect(credentials.options).toBe(before);
     replace(files, ours.issue("better"));
-    expect(await credentials.look()).toBeNull();
+    expect(await credentials.reloadIfChanged()).toBeNull();
     expect(credentials.options).not.toBe(before);
   });
 });
@@ -87,33 +87,35 @@ describe("a certificate", () => {
   test("that has expired is reported until it is replaced", async () => {
     const files = ours.issue("old", { isExpired: true });
     const credentials = new TlsCredentials(files);
-    expect(await credentials.look()).toMatch(
+    expect(await credentials.reloadIfChanged()).toMatch(
       /^the (peer )?certificate file is ".*old\.crt", whose certificate expired on 20\d\d-.*: replace the file and its key/,
     );
     replace(files, ours.issue("new"));
-    expect(await credentials.look()).toBeNull();
+    expect(await credentials.reloadIfChanged()).toBeNull();
   });
 
   test("that expires soon is reported, as is a CA that expires soon", async () => {
     const files = ours.issue("short");
     const credentials = new TlsCredentials({ certFile: files.certFile, keyFile: files.keyFile });
     const authorities = new TlsCredentials({ trustedCaFile: ours.certFile });
-    expect([await credentials.look(), await authorities.look()]).toEqual([null, null]);
-    itIs(Date.now() + 0.95 * DAY_MS);
-    expect(await credentials.look()).toMatch(/^the (peer )?certificate file is ".*short\.crt", whose certificate expires on 20/);
-    expect(await credentials.look()).toBeNull();
-    expect(await authorities.look()).toMatch(
+    expect([await credentials.reloadIfChanged(), await authorities.reloadIfChanged()]).toEqual([null, null]);
+    setClock(Date.now() + 0.95 * DAY_MS);
+    expect(await credentials.reloadIfChanged()).toMatch(
+      /^the (peer )?certificate file is ".*short\.crt", whose certificate expires on 20/,
+    );
+    expect(await credentials.reloadIfChanged()).toBeNull();
+    expect(await authorities.reloadIfChanged()).toMatch(
       /^the (peer )?CA file is ".*ours\.crt", whose CA certificate expires on .*: add the new CA certificate/,
     );
   });
 
   test("that is not valid yet, or does not name this node, is reported", async () => {
     const files = ours.issue("early");
-    expect(await new TlsCredentials(files, { host: "10.0.0.1" }).look()).toMatch(
+    expect(await new TlsCredentials(files, { host: "10.0.0.1" }).reloadIfChanged()).toMatch(
       /whose certificate is valid for IP Address:127\.0\.0\.1, DNS:localhost, not for 10\.0\.0\.1: issue one whose subjectAltName includes 10\.0\.0\.1, which peers use to reach this node$/,
     );
-    itIs(Date.now() - DAY_MS);
-    expect(await new TlsCredentials(files).look()).toMatch(/is not valid until .*: check this machine's clock$/);
+    setClock(Date.now() - DAY_MS);
+    expect(await new TlsCredentials(files).reloadIfChanged()).toMatch(/is not valid until .*: check this machine's clock$/);
   });
 
   test("of a member must chain to a trusted CA through the intermediates in its file", () => {

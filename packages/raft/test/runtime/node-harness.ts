@@ -120,7 +120,7 @@ class HandClock implements Clock {
 }
 
 /** Records the node's outgoing messages, and simulates read activity. */
-class PlayedTransport implements Transport {
+class FakeTransport implements Transport {
   handler: TransportHandler | null = null;
   activity = false;
   readonly sent: { readonly peer: string; readonly message: Message }[] = [];
@@ -200,7 +200,7 @@ class HeldDisk {
 
 export class NodeHarness {
   readonly clock = new HandClock();
-  readonly transport = new PlayedTransport();
+  readonly transport = new FakeTransport();
   readonly syncs = new HeldDisk();
   readonly events: NodeEvent[] = [];
   readonly host: NodeHost<ListMachine>;

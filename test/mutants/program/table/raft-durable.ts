@@ -6,8 +6,8 @@ export const DURABLE: readonly Mutant[] = [
     {
       id: "DM01",
       title: "callers receive their results before the state machine's transaction commits",
-      find: "      reportResults(batch, this.#applyAtOnce(batch), (...outcome) => outcomes.push(outcome));",
-      replace: "      reportResults(batch, this.#applyAtOnce(batch), applied);",
+      find: "      reportResults(batch, this.#applySync(batch), (...outcome) => outcomes.push(outcome));",
+      replace: "      reportResults(batch, this.#applySync(batch), applied);",
     },
     {
       id: "DM02",

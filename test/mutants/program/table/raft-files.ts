@@ -80,7 +80,7 @@ export const FILES: readonly Mutant[] = [
     {
       id: "FI04",
       title: "a truncated snapshot is accepted as complete",
-      find: "    this.#cutter.finish();\n    if (this.#metadata",
+      find: "    this.#parser.finish();\n    if (this.#metadata",
       replace: "    if (this.#metadata",
     },
   ]),
@@ -127,8 +127,8 @@ export const FILES: readonly Mutant[] = [
     {
       id: "FI12",
       title: "startup keeps a log that conflicts with a newer snapshot",
-      find: "if (termThere === snapshot.lastIncludedTerm) return",
-      replace: "if (termThere !== null) return",
+      find: "if (termInLog === snapshot.lastIncludedTerm) return",
+      replace: "if (termInLog !== null) return",
       caughtBy: { file: "runtime/node" },
     },
     {
@@ -175,8 +175,8 @@ export const FILES: readonly Mutant[] = [
       id: "FI22",
       title: "a recycled segment is overwritten although the directory sync after its rename failed",
       find: `    yield* perform((done) => this.#disk.syncDirectory(LOG_FOLDER, done));
-    if (isKept) this.#hasUsed = true;`,
-      replace: `    if (isKept) this.#hasUsed = true;
+    if (isKept) this.#hasRecycled = true;`,
+      replace: `    if (isKept) this.#hasRecycled = true;
     yield* perform((done) => this.#disk.syncDirectory(LOG_FOLDER, done));`,
     },
   ]),

@@ -14,8 +14,8 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "FL20",
       title: "a late ReadIndex response is discarded",
-      find: "this.#mustRepeat && this.#asked.size >= maxRequests",
-      replace: "this.#mustRepeat && maxRequests > 0",
+      find: "this.#mustRetry && this.#inFlight.size >= maxRequests",
+      replace: "this.#mustRetry && maxRequests > 0",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/reads.ts", "runtime/reads", [
@@ -102,8 +102,8 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV07",
       title: "refused commands suppress a session's keep-alive",
-      find: "if (reply !== null) this.#used = true;",
-      replace: "this.#used = true;",
+      find: "if (reply !== null) this.#wasRenewed = true;",
+      replace: "this.#wasRenewed = true;",
       caughtBy: { file: "sim/slow/overload", test: "keep-alives get through" },
     },
   ]),

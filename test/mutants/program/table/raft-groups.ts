@@ -28,23 +28,23 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR25",
       title: "a restart recreates a removed group while it replays a stale group list",
-      find: "    if (this.#marks.some((mark) => mark > list.knownThrough)) return;",
+      find: "    if (this.#removalMarkers.some((mark) => mark > list.knownThrough)) return;",
       replace: "",
     },
     {
       id: "GR42",
       title: "a removal replayed from a stale group list forgets a higher removal marker from before the restart",
-      find: "this.#marks.filter((mark) => mark >= through)",
-      replace: "this.#marks.filter((mark) => mark === through)",
+      find: "this.#removalMarkers.filter((mark) => mark >= through)",
+      replace: "this.#removalMarkers.filter((mark) => mark === through)",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/process/group-list.ts", "runtime/raft-host", [
     {
       id: "GR12",
       title: "a recreated group reuses the number, and so the log, of a removed group",
-      find: '    this.#byName.set(made.name, made);\n    return encodeOutcome("made", index);',
+      find: '    this.#byName.set(created.name, created);\n    return encodeOutcome("made", index);',
       replace:
-        '    this.#byName.set(made.name, { ...made, group: this.#byName.size + 1 });\n    return encodeOutcome("made", this.#byName.size);',
+        '    this.#byName.set(created.name, { ...created, group: this.#byName.size + 1 });\n    return encodeOutcome("made", this.#byName.size);',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/log-groups", [
@@ -65,9 +65,9 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR16",
       title: "old segments are deleted before the rewritten log that replaces them is durable",
-      find: "    for (const { group, batch } of taken) this.#note(group, batch, active.highest);",
+      find: "    for (const { group, batch } of taken) this.#updateBounds(group, batch, active.highest);",
       replace: `    for (const { group, batch } of taken) {
-      this.#note(group, batch, active.highest);
+      this.#updateBounds(group, batch, active.highest);
       if (batch.logStart?.keepSuffix === false) this.#group(group).beginsIn = active.id;
     }`,
     },
@@ -117,8 +117,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR46",
       title: "old segments that hold the log of an irreparably corrupt group are deleted instead of quarantined",
-      find: "if (givenUp.size > 0) yield* log.quarantine(",
-      replace: "if (givenUp.size < 0) yield* log.quarantine(",
+      find: "if (abandoned.size > 0) yield* log.quarantine(",
+      replace: "if (abandoned.size < 0) yield* log.quarantine(",
     },
     {
       id: "GR47",

@@ -21,7 +21,7 @@ export const LOG: readonly Mutant[] = [
       id: "WL03",
       title: "a failed sync is retried, and a successful retry is trusted",
       find: "if (syncError !== null) return this.#fail(syncError);",
-      replace: "if (syncError !== null) return this.#put(active, bytes, taken);",
+      replace: "if (syncError !== null) return this.#writeAndSync(active, bytes, taken);",
     },
     {
       id: "WL04",

@@ -161,8 +161,8 @@ export const MEMBERS: readonly Mutant[] = [
     {
       id: "MB44",
       title: "a node that has joined a cluster can bootstrap another if its log never reached the disk",
-      find: "hasLived || owner.joined?.takenInAt != null;",
-      replace: "hasLived;",
+      find: "hasHistory || owner.joined?.takenInAt != null;",
+      replace: "hasHistory;",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/strangers", [

@@ -50,7 +50,7 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF06",
       title: "a truncated backup is accepted as complete",
-      find: "    this.#cutter.finish();\n    if (this.#head",
+      find: "    this.#parser.finish();\n    if (this.#head",
       replace: "    if (this.#head",
     },
   ]),
@@ -90,8 +90,8 @@ export const OFFLINE: readonly Mutant[] = [
     {
       id: "OF13",
       title: "a log scan trusts entries that a lost write may have overwritten",
-      find: "if (index > this.#certainUpTo) this.#unsure.add(index);",
-      replace: "if (index < 0) this.#unsure.add(index);",
+      find: "if (index > this.#certainUpTo) this.#uncertain.add(index);",
+      replace: "if (index < 0) this.#uncertain.add(index);",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/offline/source-state.ts", "runtime/offline/recover-covered", [

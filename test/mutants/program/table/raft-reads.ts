@@ -87,7 +87,7 @@ export const READS: readonly Mutant[] = [
     {
       id: "RD11",
       title: "a rejected ReadIndex response is decoded as a success with index 0",
-      find: "return isThere ? value : null;",
+      find: "return isPresent ? value : null;",
       replace: "return value;",
     },
   ]),

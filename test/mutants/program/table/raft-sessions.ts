@@ -65,8 +65,8 @@ export const SESSIONS: readonly Mutant[] = [
     {
       id: "SE23",
       title: "no session expires until the latest expiry time of all sessions",
-      find: "this.#nothingExpiresBefore = Math.min(this.#nothingExpiresBefore, time);",
-      replace: "this.#nothingExpiresBefore = Math.max(time, this.#nothingExpiresBefore % Number.MAX_SAFE_INTEGER);",
+      find: "this.#earliestExpiry = Math.min(this.#earliestExpiry, time);",
+      replace: "this.#earliestExpiry = Math.max(time, this.#earliestExpiry % Number.MAX_SAFE_INTEGER);",
     },
     {
       id: "SE28",

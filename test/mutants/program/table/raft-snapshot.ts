@@ -193,7 +193,7 @@ export const SNAPSHOT: readonly Mutant[] = [
     {
       id: "SN50",
       title: "a membership change is reported as committed when a snapshot covers the entry that replaced it",
-      find: "if (index > 0 && there !== null) pending.isCommitted = true;",
+      find: "if (index > 0 && termAtIndex !== null) pending.isCommitted = true;",
       replace: "if (index > 0) pending.isCommitted = true;",
     },
   ]),

@@ -220,14 +220,14 @@ export const VERSIONED: readonly Mutant[] = [
     {
       id: "VL24",
       title: "a leader runs the rest of its batch after its state machine code was terminated",
-      find: "this.#mustLeave && !wasDamaged;",
+      find: "this.#mustHandOver && !wasDamaged;",
       replace: "wasDamaged && false;",
     },
     {
       id: "VL25",
       title: "members whose state machine code was terminated transfer leadership to each other forever",
-      find: 'this.#hasLeftDamaged = "target" in',
-      replace: 'this.#hasLeftDamaged = "never" in',
+      find: 'this.#hasHandedOverDamaged = "target" in',
+      replace: 'this.#hasHandedOverDamaged = "never" in',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/machine/migration-attempts.ts", "machine/long-migration", [

@@ -83,7 +83,7 @@ async function findHolder(
     const [oldest] = response.kvs;
     if (oldest === undefined || isCandidate(name, oldest)) return { header, holder: oldest };
     try {
-      return { header, holder: await findBehindData(calls, name, header.revision, options) };
+      return { header, holder: await findHolderAmongDataKeys(calls, name, header.revision, options) };
     } catch (error) {
       if (!hasCode(error, "compacted")) throw error;
     }
@@ -91,7 +91,7 @@ async function findHolder(
 }
 
 /** As for waiters, a key that was rewritten without its lease counts as long as that lease exists. */
-async function findBehindData(
+async function findHolderAmongDataKeys(
   calls: Calls,
   name: Uint8Array,
   revision: number,

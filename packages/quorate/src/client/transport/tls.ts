@@ -40,7 +40,7 @@ export function secureOptions(host: string, credentials: TlsCredentials | null):
 
 /** Reloads the certificate files if they were replaced, and warns if they remain invalid. */
 export async function renew(credentials: TlsCredentials | null, log: Log): Promise<void> {
-  const message = (await credentials?.look()) ?? null;
+  const message = (await credentials?.reloadIfChanged()) ?? null;
   if (message !== null) log.warn(message);
 }
 

@@ -27,7 +27,7 @@ const REFUSED_FOR_MS = 5000;
 const NEEDS_TLS =
   "this server requires TLS: use an https:// address, and specify the CA that signed its certificate (quorate and etcdctl: --cacert ca.crt)";
 const NEEDS_CERTIFICATE = "this server requires a client certificate signed by its trusted CA";
-const HOW_TO_SHOW = "provide one (quorate and etcdctl: --cert client.crt --key client.key)";
+const CLIENT_CERT_HINT = "provide one (quorate and etcdctl: --cert client.crt --key client.key)";
 const HAS_NO_TLS =
   "uses TLS, but this port does not: give the client an http:// address, or start the server with a certificate (--cert-file and --key-file, clientTls in a program)";
 
@@ -74,7 +74,7 @@ function withoutTls(log: Log): Guard {
         );
       return this;
     },
-    accept: (socket, speak) => speak(socket, null),
+    accept: (socket, serve) => serve(socket, null),
     refuses(socket, first) {
       if (first[0] !== TLS_FIRST_BYTE) return false;
       log(socket, HAS_NO_TLS);
@@ -106,20 +106,21 @@ function withTls({ credentials, tls, routes, log, warn, refusedForMs }: Parts): 
     );
   const plain = refusalOf(routes, new GrpcError(GrpcCode.FAILED_PRECONDITION, NEEDS_TLS), 400);
   const guardFor = (acceptsPlaintext: boolean): PortGuard => ({
-    accept(socket, speak, preferred) {
+    accept(socket, serve, preferred) {
       acceptors[preferred].accept(socket, {
-        secured(inner, objection) {
-          if (objection === null) return speak(inner, null);
-          log(socket, `is refused: ${objection}`);
+        secured(inner, rejectionReason) {
+          if (rejectionReason === null) return serve(inner, null);
+          log(socket, `is refused: ${rejectionReason}`);
           endAfter(refusedForMs, socket);
-          const why = objection === NO_CERTIFICATE ? HOW_TO_SHOW : `this client was rejected because ${objection}`;
+          const why =
+            rejectionReason === NO_CERTIFICATE ? CLIENT_CERT_HINT : `this client was rejected because ${rejectionReason}`;
           failConnection(inner, `${NEEDS_CERTIFICATE}: ${why}`);
         },
         plain() {
-          if (acceptsPlaintext) return speak(socket, null);
+          if (acceptsPlaintext) return serve(socket, null);
           log(socket, "is refused: it does not use TLS");
           endAfter(refusedForMs, socket);
-          speak(socket, plain);
+          serve(socket, plain);
         },
         failed: (reason) => log(socket, `was not served: ${reason}`),
       });

@@ -20,18 +20,18 @@ export type Outcome = { readonly bytes: number } & (
 );
 
 /** Estimates `Outcome.bytes` for these records, so that the response buffer need not grow. */
-export function* sizing(store: MvccStore, references: readonly number[], keysOnly = false): Steps<number> {
+export function* estimateSizeInSteps(store: MvccStore, references: readonly number[], keysOnly = false): Steps<number> {
   if (references.length <= STEP_KEYS) return 0;
   let bytes = 0;
   for (let from = 0; from < references.length; from += STEP_KEYS) {
     yield;
-    bytes += sizeSome(store, references, from, keysOnly);
+    bytes += estimateChunkSize(store, references, from, keysOnly);
   }
   return bytes;
 }
 
 /** One step, as a separate function because V8 optimizes it sooner than a loop in a generator. */
-function sizeSome(store: MvccStore, references: readonly number[], from: number, keysOnly: boolean): number {
+function estimateChunkSize(store: MvccStore, references: readonly number[], from: number, keysOnly: boolean): number {
   const cursor = new RecordCursor();
   const to = Math.min(from + STEP_KEYS, references.length);
   let bytes = 0;

@@ -29,7 +29,7 @@ import { entryReference, isTombstoneEntry } from "./history.js";
 import { NO_SLOT } from "./key-index.js";
 import type { IndexPage } from "./key-order.js";
 import type { MvccStore } from "./mvcc.js";
-import { type Outcome, sizing } from "./outcome.js";
+import { estimateSizeInSteps, type Outcome } from "./outcome.js";
 import { collecting, MAX_SELECTED_KEYS, selectingRange } from "./range.js";
 import { NO_RECORD, RecordCursor } from "./records.js";
 
@@ -98,7 +98,7 @@ export function* deletingRange(store: MvccStore, request: DeleteRangeRequest, bu
       yield;
     }
   }
-  return { kind: "deleteRange", bytes: yield* sizing(store, previous), deleted, previous, revision: store.revision };
+  return { kind: "deleteRange", bytes: yield* estimateSizeInSteps(store, previous), deleted, previous, revision: store.revision };
 }
 
 /** Returns how many keys existed, and adds their last versions to `previous`. A tombstone keeps its key's slot. */
@@ -226,7 +226,7 @@ function* executingRange(
     return null;
   }
   budget.left -= selection.references.length;
-  return { kind: "range", bytes: yield* sizing(store, selection.references, selection.keysOnly), selection };
+  return { kind: "range", bytes: yield* estimateSizeInSteps(store, selection.references, selection.keysOnly), selection };
 }
 
 /**

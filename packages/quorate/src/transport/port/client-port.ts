@@ -29,12 +29,12 @@ export type Protocol = "h2" | "http/1.1";
 /** Sees each new connection before the port does. */
 export interface PortGuard {
   /**
-   * Calls `speak` with the socket to serve, which may be a TLS socket. If the caller is rejected, `refusal` has the servers that
+   * Calls `serve` with the socket to serve, which may be a TLS socket. If the caller is rejected, `refusal` has the servers that
    * respond to it. `preferred` is the protocol to select for a TLS client that offers both.
    */
-  accept(socket: Socket, speak: (inner: Socket, refusal: ProtocolServers | null) => void, preferred: Protocol): void;
+  accept(socket: Socket, serve: (inner: Socket, refusal: ProtocolServers | null) => void, preferred: Protocol): void;
   /**
-   * Inspects the first bytes of a connection given to `speak`. Returns true if the guard has rejected it, so the port must ignore
+   * Inspects the first bytes of a connection given to `serve`. Returns true if the guard has rejected it, so the port must ignore
    * it.
    */
   refuses(socket: Socket, first: Uint8Array): boolean;
@@ -74,7 +74,7 @@ interface Entrance {
   readonly servesGrpc: boolean;
 }
 
-const NO_GUARD: PortGuard = { accept: (socket, speak) => speak(socket, null), refuses: () => false };
+const NO_GUARD: PortGuard = { accept: (socket, serve) => serve(socket, null), refuses: () => false };
 
 const PREFACE_START = "PRI";
 

@@ -236,7 +236,7 @@ describe("TLS restrictions", () => {
     const urls = { "advertise-client-urls": "http://a:1", "listen-peer-urls": `https://127.0.0.1:${peerPort}` };
     const { options } = await settingsOf(flags({ ...values, ...urls }));
     const credentials = new TlsCredentials(options.peerTls as PeerTlsOptions, { isMember: true });
-    expect(await credentials.look()).toContain("the other members would refuse it");
+    expect(await credentials.reloadIfChanged()).toContain("the other members would refuse it");
   });
 
   it("applies allowed names to peers in both directions, and tells only accepted peers the cluster ID", async () => {

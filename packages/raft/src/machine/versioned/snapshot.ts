@@ -3,7 +3,7 @@
  * writing or reading them never blocks for long. A record is its kind u8, its length u32 and its bytes.
  */
 import { ByteReader, ByteWriter } from "../../core/bytes.js";
-import { ChunkCutter } from "../../runtime/group/snapshots/snapshot-body.js";
+import { StreamParser } from "../../runtime/group/snapshots/snapshot-body.js";
 import { cut } from "../classic/snapshot.js";
 import { SNAPSHOT_PREFIX } from "../classic/versioned-markers.js";
 import { type Capture, emptyLike, TOO_LARGE } from "../values/capture.js";
@@ -128,17 +128,17 @@ export class RecordReader {
   /** The new state that was being logged when the snapshot was taken. */
   incoming: IncomingState | null = null;
   readonly #codec: MachineCodec;
-  readonly #cutter: ChunkCutter;
+  readonly #parser: StreamParser;
 
   constructor(codec: MachineCodec, source: "snapshot" | "state") {
     this.#codec = codec;
-    this.#cutter = new ChunkCutter(this.#read(source === "snapshot"));
+    this.#parser = new StreamParser(this.#read(source === "snapshot"));
   }
 
   /** The chunk must not be modified afterwards. */
   push(chunk: Uint8Array, isLast: boolean): void {
-    this.#cutter.push(chunk);
-    if (isLast) this.#cutter.finish();
+    this.#parser.push(chunk);
+    if (isLast) this.#parser.finish();
   }
 
   *#read(isSnapshot: boolean): Generator<number, void, Uint8Array> {

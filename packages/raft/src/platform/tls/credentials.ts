@@ -88,7 +88,7 @@ export class TlsCredentials {
   }
 
   /** Reloads the files if they have changed. Resolves with a warning for the operator, or null. */
-  look(): Promise<string | null> {
+  reloadIfChanged(): Promise<string | null> {
     this.#refreshing ??= this.#refresh().finally(() => {
       this.#refreshing = null;
     });
@@ -98,7 +98,7 @@ export class TlsCredentials {
   /** Checks the files every second until the returned function is called. */
   watch(warn: (message: string) => void): () => void {
     const timer = setInterval(() => {
-      void this.look().then((message) => {
+      void this.reloadIfChanged().then((message) => {
         if (message !== null) warn(message);
       });
     }, POLL_INTERVAL_MS).unref();
@@ -178,5 +178,10 @@ export class TlsCredentials {
     this.#lastWarning = message;
     this.#warnedAt = now;
     return message;
+  }
+
+  /** @deprecated Use `reloadIfChanged`. */
+  look(): Promise<string | null> {
+    return this.reloadIfChanged();
   }
 }

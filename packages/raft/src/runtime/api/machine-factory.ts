@@ -10,15 +10,16 @@ import type { StateMachine } from "./state-machine.js";
 
 const METHODS = ["apply", "snapshot", "restore"] as const;
 
-const WHY = "the node creates a new instance at each start and for each snapshot that it receives";
+const REASON = "the node creates a new instance at each start and for each snapshot that it receives";
 
 export function checkFactory(given: unknown): void {
   if (typeof given === "function") {
-    if (isClass(given)) throw invalid(`stateMachine is the class ${given.name}: write () => new ${given.name}(), because ${WHY}`);
+    if (isClass(given))
+      throw invalid(`stateMachine is the class ${given.name}: write () => new ${given.name}(), because ${REASON}`);
     return;
   }
   const name = typeof given === "object" && given !== null ? classOf(given) : null;
-  const remedy = `write () => new ${name ?? "Counter"}(), a function that creates an empty state machine, because ${WHY}`;
+  const remedy = `write () => new ${name ?? "Counter"}(), a function that creates an empty state machine, because ${REASON}`;
   throw invalid(`stateMachine is ${given === undefined ? "missing" : shown(given)}: ${remedy}`);
 }
 

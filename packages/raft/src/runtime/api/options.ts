@@ -79,7 +79,7 @@ export interface DiscoveredCluster {
  * The non-numeric options. The type makes an omission a compile error. `logger` and `localSocket` are left out, because released
  * programs may pass keys that would count as misspellings of them.
  */
-const OTHERS: {
+const NON_NUMERIC_OPTIONS: {
   readonly [Name in Exclude<keyof RaftNodeOptions, keyof typeof NUMERIC_OPTIONS | "logger" | "localSocket">]-?: true;
 } = {
   id: true,
@@ -105,7 +105,7 @@ const TLS_OPTION_NAMES = Object.keys({
   readonly [Name in keyof PeerTlsOptions]-?: true;
 });
 
-export const OPTION_NAMES: readonly string[] = [...Object.keys(OTHERS), ...Object.keys(NUMERIC_OPTIONS)];
+export const OPTION_NAMES: readonly string[] = [...Object.keys(NON_NUMERIC_OPTIONS), ...Object.keys(NUMERIC_OPTIONS)];
 
 export const NEEDED =
   '{ id: "a", cluster: [{ name: "a", address: "127.0.0.1:7400" }], directory: "data/a", stateMachine: () => new Counter() }';
@@ -121,7 +121,7 @@ function invalidPart(field: string, part: string, value: unknown, problem: strin
   return invalidOption(field, value, `${part} ${problem}`.trimStart(), value === undefined ? "missingOption" : "invalidValue");
 }
 
-const WANTED: ReadonlyMap<string, string> = new Map([
+const OPTION_HINTS: ReadonlyMap<string, string> = new Map([
   ["id", 'set it to this node\'s name in cluster, such as "a"'],
   ["name", 'set it to this node\'s name in cluster, such as "a"'],
   ["directory", `set it to this node's data directory, such as "data/a"`],
@@ -130,7 +130,7 @@ const WANTED: ReadonlyMap<string, string> = new Map([
 function checkText(field: string, value: unknown, part = ""): void {
   if (typeof value === "string") return;
   if (value !== undefined) throw invalidPart(field, part, value, `is ${shown(value)}: it must be a string`);
-  const wanted = part === "" ? WANTED.get(field) : undefined;
+  const wanted = part === "" ? OPTION_HINTS.get(field) : undefined;
   throw invalidPart(field, part, value, `is missing${wanted === undefined ? "" : `: ${wanted}`}`);
 }
 

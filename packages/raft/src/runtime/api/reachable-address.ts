@@ -5,11 +5,11 @@ import { invalidOption } from "./given-options.js";
 import type { RaftNodeOptions } from "./node-options.js";
 
 /** The spellings of the wildcard host: 0.0.0.0, 0, [::], [0:0::0], [::ffff:0.0.0.0] and *. */
-const EVERY_HOST = /^(\*|0+(\.0+){0,3}|\[[0:]*:[0:]*\]|\[[0:]*:ffff:(0+(\.0+){3}|0+:0+)\])$/i;
+const WILDCARD_HOST = /^(\*|0+(\.0+){0,3}|\[[0:]*:[0:]*\]|\[[0:]*:ffff:(0+(\.0+){3}|0+:0+)\])$/i;
 
 /** @internal Whether the address has a wildcard host, such as 0.0.0.0. */
 export function isEveryAddress(address: string): boolean {
-  return EVERY_HOST.test(address.slice(0, address.lastIndexOf(":")));
+  return WILDCARD_HOST.test(address.slice(0, address.lastIndexOf(":")));
 }
 
 /** Returns an error if `address` is a wildcard address, and null otherwise. */

@@ -4,7 +4,7 @@ import { conflictingOptions, invalidOption } from "./given-options.js";
 /** An eavesdropper can test guesses offline, so the secret must be a random key rather than a password. */
 const MIN_SECRET_LENGTH = 32;
 const MAX_SECRETS = 8;
-const GENERATE = "generate one with: openssl rand -hex 32";
+const GENERATE_HINT = "generate one with: openssl rand -hex 32";
 
 /**
  * Returns the individual secrets, or throws a RaftError. `tlsOption` is the name of the peer TLS option if that is set too, and
@@ -16,17 +16,17 @@ export function checkSecret(given: unknown, tlsOption: string | null): readonly 
     throw conflictingOptions("secret", tlsOption, "members authenticate with a secret or with certificates, so remove one");
   const wrong = (problem: string): Error => invalidOption("secret", undefined, problem);
   const texts: readonly unknown[] = Array.isArray(given) ? given : [given];
-  if (!texts.every((text) => typeof text === "string")) throw wrong(`must be a string or a list of strings: ${GENERATE}`);
+  if (!texts.every((text) => typeof text === "string")) throw wrong(`must be a string or a list of strings: ${GENERATE_HINT}`);
   // Files and environment variables often add a byte order mark or a final line break, and not on every member.
   const secrets = texts.flatMap((text) => text.split(/[,\r\n]/).map((part) => part.trim())).filter((part) => part !== "");
   const [first, ...others] = secrets;
-  if (first === undefined) throw wrong(`is empty: ${GENERATE}`);
+  if (first === undefined) throw wrong(`is empty: ${GENERATE_HINT}`);
   if (secrets.length > MAX_SECRETS)
     throw wrong(`lists ${secrets.length} secrets: at most ${MAX_SECRETS} are allowed, and a rotation needs two`);
   const short = secrets.findIndex((secret) => secret.length < MIN_SECRET_LENGTH);
   if (short >= 0) {
     const which = others.length === 0 ? "" : `${short + 1} of ${secrets.length} (commas and line breaks separate them) `;
-    throw wrong(`${which}has ${secrets[short]?.length} characters, but needs at least ${MIN_SECRET_LENGTH}: ${GENERATE}`);
+    throw wrong(`${which}has ${secrets[short]?.length} characters, but needs at least ${MIN_SECRET_LENGTH}: ${GENERATE_HINT}`);
   }
   return [first, ...others];
 }

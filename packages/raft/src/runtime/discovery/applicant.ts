@@ -87,9 +87,9 @@ export class Applicant {
     // An initial voter is needed for the first election. Any other replica commits only to a cluster that works, so that it
     // remains free to join the result of a recovery.
     const working = members.filter(({ leader }) => leader !== null);
-    const hasNamesake = ({ cluster }: Report): boolean => working.some((other) => haveCollidingIds(cluster, other.cluster));
+    const hasIdCollision = ({ cluster }: Report): boolean => working.some((other) => haveCollidingIds(cluster, other.cluster));
     const clusterIds = new Set(
-      working.map((report) => (hasNamesake(report) ? report.cluster?.soleInitialMember : report.cluster?.id)),
+      working.map((report) => (hasIdCollision(report) ? report.cluster?.soleInitialMember : report.cluster?.id)),
     );
     const chosen = members.find(isOwn) ?? (clusterIds.size === 1 ? working[0] : undefined);
     if (chosen?.cluster != null) {

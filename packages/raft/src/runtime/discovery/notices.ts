@@ -30,7 +30,7 @@ export class Notices {
     const current = [...alarms, ...(reason === null ? [] : [{ type: "waiting" as const, message: `not ready: ${reason}` }])];
     for (const type of this.#conditions.keys()) if (!current.some((each) => each.type === type)) this.#conditions.delete(type);
     const now = this.#clock.now();
-    const patience = GRACE_TIMEOUTS * this.#electionMicros;
+    const graceMicros = GRACE_TIMEOUTS * this.#electionMicros;
     for (const { type, message } of current) {
       const condition = this.#conditions.get(type) ?? { since: now, logged: null };
       this.#conditions.set(type, condition);
@@ -40,8 +40,8 @@ export class Notices {
       const repeatAfter = type === "reducedRedundancy" ? Number.POSITIVE_INFINITY : REPEAT_TIMEOUTS * this.#electionMicros;
       const isDue =
         logged === null
-          ? level === "error" || now - since >= patience
-          : now - logged.at >= (logged.message === message ? repeatAfter : patience);
+          ? level === "error" || now - since >= graceMicros
+          : now - logged.at >= (logged.message === message ? repeatAfter : graceMicros);
       if (!isDue) continue;
       condition.logged = { at: now, message };
       this.#log(level, message);

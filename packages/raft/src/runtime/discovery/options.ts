@@ -76,7 +76,7 @@ const STABILIZATION_TIMEOUTS = 2;
 const REPLACE_AFTER_TIMEOUTS = 10;
 const DAY_MS = 86_400_000;
 
-const NEEDED = '{ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() }';
+const EXAMPLE_OPTIONS = '{ directory: "data", discover: "dns:app-peers:2380", secret, stateMachine: () => new Counter() }';
 
 /** @internal The validated options of a replica. */
 export interface ReplicaSettings {
@@ -100,7 +100,7 @@ export interface ReplicaSettings {
 
 /** @internal Validates the options of a replica and fills in defaults. Throws a RaftError. */
 export function checkReplicaOptions(options: ReplicaOptions, defaultName = "replica"): ReplicaSettings {
-  checkOptionNames("openReplica", options, [...OPTION_NAMES, ...NAMES], NEEDED);
+  checkOptionNames("openReplica", options, [...OPTION_NAMES, ...NAMES], EXAMPLE_OPTIONS);
   const { name = defaultName, address = null, discover: _discover, ...rest } = options;
   const {
     expect = 3,

@@ -163,8 +163,8 @@ function spread(
 ): readonly MemberId[] {
   const chosen: MemberId[] = [];
   while (chosen.length < count) {
-    const crowd = (id: MemberId): number => votersInZoneOf(view, [...voters, ...chosen], id);
-    const [best] = without(standbys, chosen).toSorted((one, other) => crowd(one) - crowd(other));
+    const zoneSize = (id: MemberId): number => votersInZoneOf(view, [...voters, ...chosen], id);
+    const [best] = without(standbys, chosen).toSorted((one, other) => zoneSize(one) - zoneSize(other));
     if (best === undefined) break;
     chosen.push(best);
   }
@@ -178,11 +178,11 @@ function spread(
 function planZones(view: ClusterView, policy: MembershipPolicy): MembersChange | null {
   const { voters, learners } = view.configuration;
   if (!voters.every((id) => isStable(view, policy, id))) return null;
-  const crowd = (id: MemberId): number => votersInZoneOf(view, voters, id);
+  const zoneSize = (id: MemberId): number => votersInZoneOf(view, voters, id);
   const standbys = learners.filter((id) => isStable(view, policy, id) && zoneOf(view, id) !== "");
   const [standby] = spread(view, voters, standbys, 1);
-  const [voter] = voters.filter((id) => id !== view.leader).toSorted((one, other) => crowd(other) - crowd(one));
-  if (standby === undefined || voter === undefined || crowd(voter) < crowd(standby) + 2) return null;
+  const [voter] = voters.filter((id) => id !== view.leader).toSorted((one, other) => zoneSize(other) - zoneSize(one));
+  if (standby === undefined || voter === undefined || zoneSize(voter) < zoneSize(standby) + 2) return null;
   return { ...NO_MEMBERS, promote: [standby], demote: [voter] };
 }
 

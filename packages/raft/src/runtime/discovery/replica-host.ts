@@ -107,7 +107,7 @@ export class ReplicaHost<Machine extends StateMachine> {
   #failure: string | null = null;
   #isStopped = false;
   /** The callbacks of `close`. Null before the first call, and empty once the replica has closed. */
-  #closers: (() => void)[] | null = null;
+  #closeCallbacks: (() => void)[] | null = null;
   /** Null until the replica has committed to a cluster. */
   node: NodeHost<Machine> | null = null;
 
@@ -132,7 +132,7 @@ export class ReplicaHost<Machine extends StateMachine> {
       electionMicros,
       ownReport: () => this.#report,
       probe: (address, request, done) => this.#port?.probe(address, request, done),
-      changed: () => this.#consider(),
+      changed: () => this.#advance(),
     };
     this.#neighbors = new Neighbors(this.#neighborsParts);
   }
@@ -220,11 +220,11 @@ export class ReplicaHost<Machine extends StateMachine> {
     if (this.#port === null) this.#neighbors.lookUp(electionMicros);
     this.#applicant?.tick();
     if (this.node?.isUp === true) this.#member?.tick();
-    this.#consider();
-    if (this.#closers === null) this.#notices.update(this.status());
+    this.#advance();
+    if (this.#closeCallbacks === null) this.#notices.update(this.status());
   }
 
-  #consider(): void {
+  #advance(): void {
     if (this.#isStopped) return;
     if (this.#port === null) this.#findAddress();
     this.#considerRelocation();
@@ -308,7 +308,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     const { clock, random } = this.#ports;
     const decide = (cluster: ClusterSeed): void => this.#decide(cluster);
     this.#applicant = new Applicant({ settings: this.#settings, state, neighbors: this.#neighbors, clock, random, decide });
-    this.#consider();
+    this.#advance();
   }
 
   #probed(bytes: Uint8Array, respond: (response: Uint8Array | null) => void): void {
@@ -376,7 +376,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     const transport = port.lend((proceed) => this.#update(() => ({ hasNode: true }), proceed));
     const node = this.#newNode(
       { ...options, id: name, address: port.address, discovered },
-      { clock, random, transport, disk: lent(disk), heap },
+      { clock, random, transport, disk: withoutLocking(disk), heap },
     );
     this.node = node;
     const addressCheck = new DiscoveryAddressCheck(this.#neighbors, clock, options.electionTimeoutMs * 1000);
@@ -386,7 +386,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     this.#isOpeningNode = true;
     node.open((error) => {
       this.#isOpeningNode = false;
-      if (this.#closers !== null) return this.#release();
+      if (this.#closeCallbacks !== null) return this.#release();
       if (error !== null) return this.#fail(error);
       if (node.running === null || this.#isStopped) return;
       const info = (message: string): void => this.#listener.log?.("info", message);
@@ -413,7 +413,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     this.#failure = error.message;
     this.#isOpeningNode = false;
     this.#stop();
-    if (this.#closers === null) this.#listener.failed?.(error);
+    if (this.#closeCallbacks === null) this.#listener.failed?.(error);
     else this.#release();
   }
 
@@ -424,9 +424,9 @@ export class ReplicaHost<Machine extends StateMachine> {
 
   /** With `leave`, a running member first waits a bounded time to be relieved of its vote. Call it only after `open` is done. */
   close(done: () => void, leave = true): void {
-    if (this.#closers?.length === 0) return done();
-    if (this.#closers !== null) return void this.#closers.push(done);
-    this.#closers = [done];
+    if (this.#closeCallbacks?.length === 0) return done();
+    if (this.#closeCallbacks !== null) return void this.#closeCallbacks.push(done);
+    this.#closeCallbacks = [done];
     if (!leave || this.#isStopped || this.#member === null) return this.#release();
     this.#member.leave();
     this.#tick();
@@ -444,13 +444,13 @@ export class ReplicaHost<Machine extends StateMachine> {
       yield* perform((done) => updates.run(() => perform((unlocked) => disk.unlock(unlocked)), done));
     };
     runTask(release, () => {
-      for (const closer of this.#closers?.splice(0) ?? []) closer();
+      for (const closer of this.#closeCallbacks?.splice(0) ?? []) closer();
     });
   }
 }
 
 /** The disk as the node sees it. The replica holds the lock. */
-function lent(disk: Disk): Disk {
+function withoutLocking(disk: Disk): Disk {
   return overriding(disk, {
     lock: (done) => done(null),
     checkLock: () => disk.checkLock?.() ?? null,

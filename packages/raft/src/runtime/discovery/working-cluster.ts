@@ -14,7 +14,7 @@ const MAX_PROBES_IN_FLIGHT = 64;
 const ELECTION_TIMEOUTS = 5;
 
 /** No replica has these settings, so all of them respond with their report, and none takes note of the caller. */
-const ONLOOKER: Report = {
+const OBSERVER: Report = {
   name: "-",
   incarnation: 0n,
   address: "-",
@@ -37,7 +37,7 @@ export function* findWorkingCluster(
   { clock, lookup, probe }: { readonly clock: Clock; readonly lookup: Lookup; readonly probe: NonNullable<Transport["probe"]> },
 ): Task<string | null> {
   const addresses = yield* call<readonly string[]>((done) => lookup((_error, found) => done(null, found ?? [])));
-  const request = requestCodec.encode({ from: ONLOOKER, prepare: null, accept: null });
+  const request = requestCodec.encode({ from: OBSERVER, prepare: null, accept: null });
   const reportOf = function* (address: string): Task<Report | null> {
     const bytes = yield* call<Uint8Array | null>((done) => probe(address, request, (_error, response) => done(null, response)));
     const report = bytes === null ? undefined : responseCodec.decode(bytes)?.from;

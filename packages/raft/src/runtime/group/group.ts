@@ -497,8 +497,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       // that no other member has.
       this.#started?.driver.feed((raft, now) => raft.dismiss(now));
       if (this.mayReturn) return;
-      const stays = FINAL_HEARTBEATS * this.options.heartbeatIntervalMs * 1000;
-      this.clock.setTimer(this.clock.now() + stays, () => this.#left(configurationIndex));
+      const lingerMicros = FINAL_HEARTBEATS * this.options.heartbeatIntervalMs * 1000;
+      this.clock.setTimer(this.clock.now() + lingerMicros, () => this.#left(configurationIndex));
     });
   }
 

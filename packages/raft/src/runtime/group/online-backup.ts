@@ -91,7 +91,7 @@ function sourceOf(
   completed: () => void,
 ): BackupSource {
   const position = head.snapshot;
-  const letGo = files.hold(position);
+  const release = files.hold(position);
   const writer = new BackupWriter();
   let stage: "head" | "body" | "end" | "over" = "head";
   let offset = 0;
@@ -127,6 +127,6 @@ function sourceOf(
         done(null, writer.snapshot(chunk.data));
       });
     },
-    close: letGo,
+    close: release,
   };
 }

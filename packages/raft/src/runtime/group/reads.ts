@@ -26,7 +26,7 @@ export interface LimitedQuery {
   run(stopwatch: Stopwatch): void;
 }
 
-interface Question {
+interface IndexRequest {
   /** The reads that arrived since the previous request. */
   readonly reads: Read[];
 }
@@ -38,11 +38,11 @@ interface Waiting {
 
 export class Reads {
   /** Linearizable reads for which no read index has been requested yet. */
-  #unasked: Read[] = [];
+  #unsent: Read[] = [];
   /** The requests in the order in which they were sent. */
-  readonly #asked = new Map<number, Question>();
-  #lastAskedAt: Micros = 0;
-  #mustRepeat = false;
+  readonly #inFlight = new Map<number, IndexRequest>();
+  #lastSentAt: Micros = 0;
+  #mustRetry = false;
   /** Reads that are confirmed or use `atLeast`, and wait until `index` is applied. */
   #waiting: Waiting[] = [];
   /** Reads whose index is applied, and whose queries wait for a slice. */
@@ -64,20 +64,20 @@ export class Reads {
     return this.#count;
   }
   get hasUnasked(): boolean {
-    return this.#unasked.length > 0 || (this.#mustRepeat && this.#asked.size > 0);
+    return this.#unsent.length > 0 || (this.#mustRetry && this.#inFlight.size > 0);
   }
   get nextExpiry(): Micros {
     return this.#nextExpiry;
   }
   get hasAsked(): boolean {
-    return this.#asked.size > 0;
+    return this.#inFlight.size > 0;
   }
 
   /** `atLeast` is the index that must be applied first, or null for a linearizable read. */
   add(read: Read, atLeast: Index | null): void {
     this.#count += 1;
     if (read.expiresAt < this.#nextExpiry) this.#nextExpiry = read.expiresAt;
-    if (atLeast === null) this.#unasked.push(read);
+    if (atLeast === null) this.#unsent.push(read);
     else this.#waiting.push({ index: atLeast, reads: [read] });
   }
 
@@ -98,31 +98,31 @@ export class Reads {
 
   /** Requests one read index for all new reads, under a fresh ID. */
   ask(now: Micros, question: (id: number) => "accepted" | "notLeader" | "overloaded"): void {
-    this.#unasked = this.#unasked.filter((read) => !read.settled);
+    this.#unsent = this.#unsent.filter((read) => !read.settled);
     if (!this.hasUnasked) return;
     const id = this.takeNumber();
     if (question(id) !== "accepted") return;
-    this.#asked.set(id, { reads: this.#unasked });
-    this.#lastAskedAt = now;
-    this.#mustRepeat = false;
-    this.#unasked = [];
+    this.#inFlight.set(id, { reads: this.#unsent });
+    this.#lastSentAt = now;
+    this.#mustRetry = false;
+    this.#unsent = [];
   }
 
   confirmed(id: number, index: Index): void {
-    if (!this.#asked.has(id)) return;
-    for (const [each, { reads }] of this.#asked) {
+    if (!this.#inFlight.has(id)) return;
+    for (const [each, { reads }] of this.#inFlight) {
       if (reads.length > 0) this.#waiting.push({ index, reads: reads.splice(0) });
       if (each === id) break;
     }
-    this.#asked.delete(id);
+    this.#inFlight.delete(id);
   }
 
   /** The core abandoned the request. It is retried as soon as there is a leader. */
   failed(id: number): void {
-    const question = this.#asked.get(id);
+    const question = this.#inFlight.get(id);
     if (question === undefined) return;
-    this.#asked.delete(id);
-    this.#unasked.push(...question.reads);
+    this.#inFlight.delete(id);
+    this.#unsent.push(...question.reads);
   }
 
   /**
@@ -130,10 +130,10 @@ export class Reads {
    * longer serve a read, and the oldest if there would otherwise be more than `maxRequests`.
    */
   retry(now: Micros, age: Micros, maxRequests = Number.POSITIVE_INFINITY): readonly number[] {
-    this.#mustRepeat = now - this.#lastAskedAt >= age;
+    this.#mustRetry = now - this.#lastSentAt >= age;
     const abandoned: number[] = [];
-    for (const [id, { reads }] of this.#asked) {
-      const needsSlot = this.#mustRepeat && this.#asked.size >= maxRequests;
+    for (const [id, { reads }] of this.#inFlight) {
+      const needsSlot = this.#mustRetry && this.#inFlight.size >= maxRequests;
       if (!needsSlot && reads.some((read) => !read.settled)) break;
       this.failed(id);
       abandoned.push(id);
@@ -198,7 +198,7 @@ export class Reads {
     });
     this.#nextExpiry = earliest;
     for (const read of expired) this.settle(read, error());
-    this.#unasked = this.#unasked.filter((read) => !read.settled);
+    this.#unsent = this.#unsent.filter((read) => !read.settled);
     this.#runnable = this.#runnable.filter((read) => !read.settled);
     this.#waiting = this.#waiting.filter((each) => each.reads.some((read) => !read.settled));
   }
@@ -206,17 +206,17 @@ export class Reads {
   settleAll(error: () => RaftError): void {
     const all: Read[] = [];
     this.#each((read) => all.push(read));
-    this.#unasked = [];
-    this.#asked.clear();
+    this.#unsent = [];
+    this.#inFlight.clear();
     this.#waiting = [];
     this.#runnable = [];
     for (const read of all) this.settle(read, error());
   }
 
   #each(visit: (read: Read) => void): void {
-    for (const read of this.#unasked) visit(read);
+    for (const read of this.#unsent) visit(read);
     for (const read of this.#runnable) visit(read);
-    for (const { reads } of this.#asked.values()) for (const read of reads) visit(read);
+    for (const { reads } of this.#inFlight.values()) for (const read of reads) visit(read);
     for (const { reads } of this.#waiting) for (const read of reads) visit(read);
   }
 

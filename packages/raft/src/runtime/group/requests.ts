@@ -200,12 +200,12 @@ export function submitQuery<Machine extends StateMachine, T>(
     readWithoutLease(consistency === "lease" ? "linearizable" : consistency, timeoutMs);
     return giveUp;
   }
-  const begun = node.clock.now();
+  const startedAt = node.clock.now();
   let isOver = false;
   const checkLease: Settle<QueryResult<T>> = (error, result) => {
     isOver = true;
     if (result === null || node.running?.driver.leaseHolds() === true) return settle(error, result);
-    const leftMs = (timeoutMs ?? DEFAULT_TIMEOUT_MS) - (node.clock.now() - begun) / 1000;
+    const leftMs = (timeoutMs ?? DEFAULT_TIMEOUT_MS) - (node.clock.now() - startedAt) / 1000;
     readWithoutLease("linearizable", Math.max(1, leftMs));
   };
   const waiting = readAndQuery(node, { atLeast: index }, timeoutMs, query, checkLease, timeLimit);

@@ -60,7 +60,7 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
   /** Creates the state machine. `openMachine` calls this too, because an exception in user code must fail only this group. */
   makeMachine(): Machine {
     // Storage opened after the close would never be closed, and the log cannot be validated without it.
-    if (this.#isClosed) throw closedMeanwhile();
+    if (this.#isClosed) throw closedError();
     if (this.#machine === null) {
       this.#machine = this.#group.newMachine();
       this.#durable = this.#machine.durable ?? null;
@@ -79,7 +79,7 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
   }
 
   syncMachine(done: (error: Error | null) => void): void {
-    if (this.#durable === null) return done(this.#isClosed ? closedMeanwhile() : null);
+    if (this.#durable === null) return done(this.#isClosed ? closedError() : null);
     try {
       this.#durable.sync(done);
     } catch (thrown) {
@@ -142,7 +142,7 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
   }
 }
 
-function closedMeanwhile(): Error {
+function closedError(): Error {
   return new Error("the node was closed while it was being opened");
 }
 
@@ -170,7 +170,7 @@ export function reconcile(
     snapshot.lastIncludedTerm > recovered.hardState.currentTerm
       ? { ...recovered.hardState, currentTerm: snapshot.lastIncludedTerm, votedFor: null }
       : recovered.hardState;
-  const termThere = at === start.index ? start.term : (entries[at - start.index - 1]?.term ?? null);
-  if (termThere === snapshot.lastIncludedTerm) return { hardState, snapshot, logStart: start, entries, logReset: false };
+  const termInLog = at === start.index ? start.term : (entries[at - start.index - 1]?.term ?? null);
+  if (termInLog === snapshot.lastIncludedTerm) return { hardState, snapshot, logStart: start, entries, logReset: false };
   return { hardState, snapshot, logStart: { index: at, term: snapshot.lastIncludedTerm }, entries: [], logReset: true };
 }

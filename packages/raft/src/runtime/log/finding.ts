@@ -18,9 +18,9 @@ export interface Finding {
   readonly lost?: readonly { readonly index: number; readonly term: number }[];
 }
 
-const DEGREES: readonly Degree[] = ["note", "torn", "doubtful", "damage"];
+const SEVERITIES: readonly Degree[] = ["note", "torn", "doubtful", "damage"];
 
 /** @internal The highest severity among the findings, or `note` if there are none. */
 export function worstOf(findings: readonly Finding[]): Degree {
-  return DEGREES[Math.max(0, ...findings.map(({ degree }) => DEGREES.indexOf(degree)))] ?? "note";
+  return SEVERITIES[Math.max(0, ...findings.map(({ degree }) => SEVERITIES.indexOf(degree)))] ?? "note";
 }

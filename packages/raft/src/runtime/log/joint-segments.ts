@@ -144,7 +144,7 @@ export function* writeSegment(
  * Returns the segments in order, with the last one still open. An error before the commit leaves the log unchanged. A later error
  * must not be retried, because only a restart can tell whether the commit took effect.
  */
-export function* writeJointly(
+export function* writeMultiSegment(
   { disk, owner, segmentBytes }: JointLog,
   from: LogEnd,
   batches: readonly (readonly GroupWrite[])[],

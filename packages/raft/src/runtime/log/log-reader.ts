@@ -57,7 +57,7 @@ export interface Damaged {
 }
 
 export class LogReader {
-  readonly #space: PayloadArena | null;
+  readonly #arena: PayloadArena | null;
   /** The highest sequence number that any marker so far reports as synced. That record may not have been read yet. */
   durableThrough = 0;
   /** The expected sequence number of the next batch. */
@@ -76,7 +76,7 @@ export class LogReader {
 
   /** `room` receives the copies of entry payloads. */
   constructor(space: PayloadArena | null = null) {
-    this.#space = space;
+    this.#arena = space;
   }
 
   /**
@@ -111,7 +111,7 @@ export class LogReader {
   #readNext(path: string): Reading | null {
     const at = this.#position;
     const follows = this.#expected;
-    const reading = readBatch(this.#bytes, at, follows, this.#space);
+    const reading = readBatch(this.#bytes, at, follows, this.#arena);
     if (!reading.ok) return this.#classify(path, reading.bad);
     const { batch } = reading;
     if (batch.nextSequence > this.#end) return contradiction(path, `a batch at byte ${at} extends into the next segment`);

@@ -63,21 +63,21 @@ export function* openLog(options: OpenOptions): Task<OpenedLog> {
     if (unreached !== null) damage.push(unreached);
   }
   const groups = new Map([...replay.groups].map(([group, replayed]) => [group, recoveredFrom(replayed)]));
-  const givenUp = options.accept?.(groups, damage) ?? new Set();
+  const abandoned = options.accept?.(groups, damage) ?? new Set();
   let isLeftBehind = false;
-  for (const [group, replayed] of replay.groups) if (givenUp.has(group) && giveUpLog(replayed)) isLeftBehind = true;
+  for (const [group, replayed] of replay.groups) if (abandoned.has(group) && giveUpLog(replayed)) isLeftBehind = true;
   if (options.beforeWriting !== undefined) yield* options.beforeWriting();
   // The first modification. A log that is unreadable or rejected must stay untouched.
   if (folder.pending !== null) yield* nameSegments(disk, folder.pending);
   for (const path of folder.others) if (path.endsWith(".tmp")) yield* perform((done) => disk.remove(path, done));
   // Rewrite even without new corruption if a snapshot has replaced entries, because they must not precede new writes.
   const mustRewrite = damage.length > 0 || isCovered || isLeftBehind;
-  const begun = mustRewrite ? writtenAgain(replay) : { ...synced, contents: synced.unsynced.map(toWrites) };
+  const initial = mustRewrite ? planRewrite(replay) : { ...synced, contents: synced.unsynced.map(toWrites) };
   const newest = segments.at(-1)?.id ?? 0;
-  const log = new WriteAheadLog(options, { ...begun, id: newest + (mustRewrite ? 2 : 1) }, segments);
-  yield* log.begin(begun.contents, replay.groups);
+  const log = new WriteAheadLog(options, { ...initial, id: newest + (mustRewrite ? 2 : 1) }, segments);
+  yield* log.begin(initial.contents, replay.groups);
   // This includes segments left by an earlier startup that crashed at this point.
-  if (givenUp.size > 0) yield* log.quarantine(mustRewrite ? segments.length : stale.length);
+  if (abandoned.size > 0) yield* log.quarantine(mustRewrite ? segments.length : stale.length);
   return { log, groups, torn: replay.torn, damage };
 }
 
@@ -85,7 +85,7 @@ export function* openLog(options: OpenOptions): Task<OpenedLog> {
  * The content of a rewritten log: everything that was salvaged, with placeholders for lost entries. The new segments' IDs do not
  * continue the old run, so the old segments remain valid until the new ones exist, and are ignored afterwards.
  */
-function writtenAgain({ groups, nextSequence }: LogReplay): Omit<LogEnd, "id"> & { readonly contents: readonly GroupWrite[][] } {
+function planRewrite({ groups, nextSequence }: LogReplay): Omit<LogEnd, "id"> & { readonly contents: readonly GroupWrite[][] } {
   const before = new Map<number, GroupBounds>();
   const contents: GroupWrite[][] = [];
   for (const [group, replayed] of groups) {

@@ -132,10 +132,10 @@ export class LogReplay {
   }
 
   /** The following data is unreadable, and may have changed any group's log, vote or term. */
-  #lose(): void {
+  #markGap(): void {
     this.#lost = true;
     for (const [group, replayed] of this.groups) {
-      breakLog(replayed);
+      markBroken(replayed);
       this.#unseen.add(group);
     }
   }
@@ -165,7 +165,7 @@ export class LogReplay {
     if (!isFollowed)
       throw new LogDamage(place, `${what}; it may have held the latest vote, and no other copy of the vote is readable`);
     this.damage.push(`${place}: ${what}${isComplete ? "" : ", and some of its contents are unknown"}`);
-    if (!isComplete) this.#lose();
+    if (!isComplete) this.#markGap();
     if (hardStates !== null) this.#take({ hardStates, steps: isComplete ? steps : [] }, path, highest);
   }
 
@@ -234,7 +234,7 @@ export class LogReplay {
   }
 }
 
-function breakLog(group: ReplayedGroup): void {
+function markBroken(group: ReplayedGroup): void {
   group.broken = true;
   group.entries = [];
   group.first = group.start.index + 1;
@@ -244,7 +244,7 @@ function breakLog(group: ReplayedGroup): void {
 function restartLog(group: ReplayedGroup, position: LogPosition, keepSuffix: boolean): void {
   group.start = position;
   if (group.broken) {
-    breakLog(group);
+    markBroken(group);
     group.broken = keepSuffix;
     return;
   }
@@ -304,7 +304,7 @@ export function coverWithSnapshot(group: ReplayedGroup, position: LogPosition): 
  */
 export function giveUpLog(group: ReplayedGroup): boolean {
   const hadMore = group.entries.length > 0 || group.hardState.recovering !== true;
-  breakLog(group);
+  markBroken(group);
   return hadMore;
 }
 
@@ -326,7 +326,7 @@ function finishGroup(replayed: ReplayedGroup): string | null {
   }
   if (replayed.first !== start.index + 1 || replayed.last.index !== start.index + replayed.entries.length) {
     const missing = `needs the entries from index ${start.index + 1}, but the log has only ${replayed.first} to ${replayed.last.index}`;
-    breakLog(replayed);
+    markBroken(replayed);
     return missing;
   }
   return null;

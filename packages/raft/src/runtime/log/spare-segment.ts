@@ -13,7 +13,7 @@ import { createEmpty, remove } from "./replace-file.js";
 import { LOG_FOLDER } from "./segment.js";
 
 export const SPARE_PATH = `${LOG_FOLDER}/prepared.tmp`;
-const USED_PATH = `${LOG_FOLDER}/used.tmp`;
+const RECYCLED_PATH = `${LOG_FOLDER}/used.tmp`;
 /** The log's syncs queue behind the sync of a slice, so slices are small enough to take no longer than a log sync. */
 const SLICE_BYTES = 128 * 1024;
 /** Larger slices are used when the log is already waiting for the segment, because only the total time matters then. */
@@ -32,8 +32,8 @@ interface Spare {
 export class SpareSegment {
   readonly #disk: Disk;
   #spare: Spare | null = null;
-  /** True if an obsolete segment is waiting at USED_PATH to be overwritten. */
-  #hasUsed = false;
+  /** True if an obsolete segment is waiting at RECYCLED_PATH to be overwritten. */
+  #hasRecycled = false;
 
   readonly #pace: Pace;
   /** True if the current segment is full. */
@@ -61,7 +61,7 @@ export class SpareSegment {
    * recycled. Recycling can start at any time, because it takes no extra space.
    */
   get isDue(): boolean {
-    return this.#spare === null && (this.#usedRatio > 1 / 2 || this.#hasUsed);
+    return this.#spare === null && (this.#usedRatio > 1 / 2 || this.#hasRecycled);
   }
 
   /**
@@ -101,10 +101,10 @@ export class SpareSegment {
     // If the file is missing, an earlier rename could not be synced. A later sync would prove nothing (rule: a failed sync is
     // final).
     const isKept =
-      fits && !this.#hasUsed && (yield* ifThere(perform((done) => this.#disk.rename(path, USED_PATH, done)))) !== null;
+      fits && !this.#hasRecycled && (yield* ifThere(perform((done) => this.#disk.rename(path, RECYCLED_PATH, done)))) !== null;
     if (!isKept) yield* remove(this.#disk, path);
     yield* perform((done) => this.#disk.syncDirectory(LOG_FOLDER, done));
-    if (isKept) this.#hasUsed = true;
+    if (isKept) this.#hasRecycled = true;
   }
 
   /** Prepares the spare, unless it is ready. A failure is reported when the spare is taken. */
@@ -136,7 +136,7 @@ export class SpareSegment {
 
   /** Writes and syncs zeros in slices, with pauses in between, so that the log's syncs rarely have to wait. */
   *#fillWithZeros(size: number): Task<Spare> {
-    const file = (yield* this.#takeUsed(size)) ?? (yield* createEmpty(this.#disk, SPARE_PATH));
+    const file = (yield* this.#takeRecycled(size)) ?? (yield* createEmpty(this.#disk, SPARE_PATH));
     try {
       this.#filling = { size, at: 0, firstPart: this.#usedRatio };
       this.#pace.begin();
@@ -162,10 +162,10 @@ export class SpareSegment {
   /**
    * Opens the recycled file, which may be smaller than `size` and is then extended. Null if there is none, or if it is larger.
    */
-  *#takeUsed(size: number): Task<DiskFile | null> {
-    if (!this.#hasUsed) return null;
-    yield* ifThere(perform((done) => this.#disk.rename(USED_PATH, SPARE_PATH, done)));
-    this.#hasUsed = false;
+  *#takeRecycled(size: number): Task<DiskFile | null> {
+    if (!this.#hasRecycled) return null;
+    yield* ifThere(perform((done) => this.#disk.rename(RECYCLED_PATH, SPARE_PATH, done)));
+    this.#hasRecycled = false;
     const file = yield* ifThere(call<DiskFile>((done) => this.#disk.open(SPARE_PATH, "write", done)));
     if (file === null || (yield* sizeOf(file)) <= size) return file;
     yield* perform((done) => file.close(done));
@@ -181,6 +181,6 @@ export class SpareSegment {
     const spare = this.#spare;
     this.#spare = null;
     if (spare !== null) yield* perform((closed) => spare.file.close(() => closed(null)));
-    for (const path of [SPARE_PATH, USED_PATH]) yield* perform((removed) => this.#disk.remove(path, () => removed(null)));
+    for (const path of [SPARE_PATH, RECYCLED_PATH]) yield* perform((removed) => this.#disk.remove(path, () => removed(null)));
   }
 }

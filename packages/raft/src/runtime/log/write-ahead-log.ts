@@ -23,7 +23,7 @@ import {
   type LogEnd,
   recordedBounds,
   type WrittenSegment,
-  writeJointly,
+  writeMultiSegment,
   writeSegment,
 } from "./joint-segments.js";
 import type { Owner } from "./owner-block.js";
@@ -34,6 +34,9 @@ import { SPARE_PATH, SpareSegment } from "./spare-segment.js";
 
 /** A batch is closed at this size; a single write of a group may make it larger. */
 const MAX_BATCH_BYTES = 8 * 1024 * 1024;
+/** Estimates for that limit: an entry's header, padding and listing in the end record, and a write's hard state. */
+const ENTRY_OVERHEAD_BYTES = 96;
+const WRITE_OVERHEAD_BYTES = 256;
 /** The buffer in which batches are encoded grows in steps of this size. */
 const SCRATCH_STEP_BYTES = 1024 * 1024;
 /** The delay before retrying a write that failed on a full disk. */
@@ -87,7 +90,7 @@ interface GroupState extends CarriedGroup {
   finalCommit: Index;
 }
 
-interface Waiting {
+interface QueuedWrite {
   readonly group: number;
   readonly batch: PersistBatch;
   readonly since: Micros;
@@ -118,9 +121,9 @@ export class WriteAheadLog {
   #sequence: number;
   #checksum: number;
 
-  readonly #queue: Waiting[] = [];
+  readonly #queue: QueuedWrite[] = [];
   /** The batches in the write that is in flight. */
-  #writing: readonly Waiting[] = [];
+  #writing: readonly QueuedWrite[] = [];
   #state: WriterState = "idle";
   /** Set in the state `awaitingSpace`. */
   #retryTimer: TimerHandle | null = null;
@@ -170,7 +173,7 @@ export class WriteAheadLog {
   *begin(contents: readonly (readonly GroupWrite[])[], groups: ReadonlyMap<number, GroupBounds>): Task<void> {
     const batches = contents.flatMap((writes) => this.#inBatches(writes));
     const needed = batches.reduce((sum, writes) => sum + batchBytes(writes), 0);
-    if (needed > this.#options.segmentBytes && batches.length > 1) yield* this.#beginJointly(batches);
+    if (needed > this.#options.segmentBytes && batches.length > 1) yield* this.#beginMultiSegment(batches);
     else yield* this.#beginSegment(needed, batches);
     for (const [group, { hardState, start, last }] of groups) Object.assign(this.#group(group), { hardState, start, last });
   }
@@ -228,7 +231,7 @@ export class WriteAheadLog {
   }
 
   #group(group: number, { hardState, start, last }: GroupBounds = EMPTY_BOUNDS): GroupState {
-    const unknown = {
+    const initial = {
       hardState,
       start,
       last,
@@ -239,7 +242,7 @@ export class WriteAheadLog {
       finalCommit: 0,
       unreadableAt: 0,
     };
-    const state = this.#groups.get(group) ?? unknown;
+    const state = this.#groups.get(group) ?? initial;
     this.#groups.set(group, state);
     return state;
   }
@@ -275,13 +278,13 @@ export class WriteAheadLog {
     if (this.#queue.length > 0) this.#write(this.#takeBatch());
   }
 
-  #write(taken: readonly Waiting[]): void {
+  #write(taken: readonly QueuedWrite[]): void {
     if (!this.#beginWrite()) return;
     this.#writing = taken;
     const needed = batchBytes(taken);
     const active = this.#active;
     if (needed > this.#options.segmentBytes && this.#inBatches(taken).length > 1) {
-      this.#writeJointly(taken);
+      this.#writeMultiSegment(taken);
     } else if (active === null || active.position + needed > active.size) {
       this.#switchSegment(needed, () => this.#writeBatch(taken, needed));
     } else {
@@ -289,12 +292,12 @@ export class WriteAheadLog {
     }
   }
 
-  #takeBatch(): readonly Waiting[] {
+  #takeBatch(): readonly QueuedWrite[] {
     const max = Math.min(MAX_BATCH_BYTES, this.#options.segmentBytes / 2);
     let bytes = 0;
     let count = 0;
     for (const { batch } of this.#queue) {
-      const size = batch.entries.reduce((sum, entry) => sum + entry.data.length + 96, 256);
+      const size = batch.entries.reduce((sum, entry) => sum + entry.data.length + ENTRY_OVERHEAD_BYTES, WRITE_OVERHEAD_BYTES);
       if (count > 0 && bytes + size > max) break;
       bytes += size;
       count += 1;
@@ -302,10 +305,10 @@ export class WriteAheadLog {
     return this.#queue.splice(0, count);
   }
 
-  #writeBatch(waiting: readonly Waiting[], needed: number): void {
+  #writeBatch(waiting: readonly QueuedWrite[], needed: number): void {
     const active = this.#active;
     if (active === null) return;
-    const taken = this.#known(waiting);
+    const taken = this.#withoutRemovedGroups(waiting);
     if (taken.length === 0) return this.#finished(taken, active.id);
     if (this.#scratch.length < needed) this.#scratch = new Uint8Array(aligned(needed, SCRATCH_STEP_BYTES));
     const bytes = this.#scratch.subarray(0, needed);
@@ -313,8 +316,8 @@ export class WriteAheadLog {
     const written = encodeBatch(bytes, active.position, this.#slotIn(active.id), taken);
     this.#sequence = written.nextSequence;
     this.#checksum = written.checksum;
-    for (const { group, batch } of taken) this.#note(group, batch, active.highest);
-    this.#put(active, bytes.subarray(0, written.length), taken);
+    for (const { group, batch } of taken) this.#updateBounds(group, batch, active.highest);
+    this.#writeAndSync(active, bytes.subarray(0, written.length), taken);
   }
 
   #slotIn(segment: number): BatchSlot {
@@ -326,33 +329,33 @@ export class WriteAheadLog {
    * Drops writes of groups that were removed while waiting for a segment. The new header omits them, so there is no log to append
    * to.
    */
-  #known(waiting: readonly Waiting[]): readonly Waiting[] {
+  #withoutRemovedGroups(waiting: readonly QueuedWrite[]): readonly QueuedWrite[] {
     return waiting.filter(({ group }) => this.#groups.has(group));
   }
 
   /** Writes data that does not fit in one segment to several, which are committed atomically. */
-  #writeJointly(waiting: readonly Waiting[]): void {
-    const taken = this.#known(waiting);
+  #writeMultiSegment(waiting: readonly QueuedWrite[]): void {
+    const taken = this.#withoutRemovedGroups(waiting);
     const first = this.#nextId;
     if (taken.length === 0) return this.#finished(taken, first);
     const batches = this.#inBatches(taken);
     runTask(
-      () => this.#beginJointly(batches),
+      () => this.#beginMultiSegment(batches),
       (error) => {
         const active = this.#active;
         if (error === null && active !== null) {
-          for (const { group, batch } of this.#known(taken)) this.#note(group, batch, active.highest);
+          for (const { group, batch } of this.#withoutRemovedGroups(taken)) this.#updateBounds(group, batch, active.highest);
           this.#count(batchBytes(taken));
           this.#finished(taken, first);
           this.#purge();
         } else {
-          this.#notWritten(error, () => this.#writeJointly(taken));
+          this.#retryOrFail(error, () => this.#writeMultiSegment(taken));
         }
       },
     );
   }
 
-  #note(group: number, batch: PersistBatch, highest: Map<number, Index>): void {
+  #updateBounds(group: number, batch: PersistBatch, highest: Map<number, Index>): void {
     const state = this.#group(group);
     Object.assign(state, boundsAfter(state, batch));
     const last = batch.entries.at(-1);
@@ -361,10 +364,10 @@ export class WriteAheadLog {
     this.counters.entries += batch.entries.length;
   }
 
-  #put(active: ActiveSegment, bytes: Uint8Array, taken: readonly Waiting[]): void {
+  #writeAndSync(active: ActiveSegment, bytes: Uint8Array, taken: readonly QueuedWrite[]): void {
     active.file.write(active.position, bytes, (writeError) => {
       // Retry later with the same bytes at the same position, which overwrites any partial write.
-      if (writeError !== null) return this.#notWritten(writeError, () => this.#put(active, bytes, taken));
+      if (writeError !== null) return this.#retryOrFail(writeError, () => this.#writeAndSync(active, bytes, taken));
       active.file.sync((syncError) => {
         // A write to a directory that is gone must not be acknowledged, because no restart would find it.
         const lost = this.#disk.checkLock?.() ?? null;
@@ -386,7 +389,7 @@ export class WriteAheadLog {
     this.#batchBytes = bytes;
   }
 
-  #finished(taken: readonly Waiting[], segment: number): void {
+  #finished(taken: readonly QueuedWrite[], segment: number): void {
     if (this.#queue.length > 0) this.#progressedAt = this.#options.clock.now();
     this.#writing = [];
     this.#enter("idle");
@@ -421,7 +424,7 @@ export class WriteAheadLog {
   }
 
   /** Retries the write if it failed only for lack of space (rule: no space is not a failure). */
-  #notWritten(cause: Error | null, again: () => void): void {
+  #retryOrFail(cause: Error | null, again: () => void): void {
     const error = asDiskError(cause);
     if (error.code !== "ENOSPC") return this.#fail(error);
     for (const { handler } of this.#groups.values()) handler?.onError(error, false);
@@ -449,7 +452,7 @@ export class WriteAheadLog {
       () => this.#beginSegment(needed, [], size),
       (error) => {
         this.#enter("writing");
-        if (error !== null) return this.#notWritten(error, () => this.#switchSegment(needed, then, size));
+        if (error !== null) return this.#retryOrFail(error, () => this.#switchSegment(needed, then, size));
         this.#progressedAt = this.#options.clock.now();
         then();
         this.#purge();
@@ -489,8 +492,8 @@ export class WriteAheadLog {
     return inBatches(writes, Math.min(MAX_BATCH_BYTES, this.#options.segmentBytes / 4));
   }
 
-  *#beginJointly(batches: readonly (readonly GroupWrite[])[]): Task<void> {
-    yield* this.#activate(yield* writeJointly(this.#options, this.#end(), batches));
+  *#beginMultiSegment(batches: readonly (readonly GroupWrite[])[]): Task<void> {
+    yield* this.#activate(yield* writeMultiSegment(this.#options, this.#end(), batches));
   }
 
   /** A segment is renamed only once it is fully durable, so it takes effect atomically. */
@@ -602,7 +605,7 @@ export class WriteAheadLog {
   }
 
   /** A write on behalf of a stopped group. Ticket 0 is never reported. */
-  #ownWrite(group: number, batch: Pick<PersistBatch, "hardState" | "logStart" | "entries">): Waiting {
+  #ownWrite(group: number, batch: Pick<PersistBatch, "hardState" | "logStart" | "entries">): QueuedWrite {
     return { group, batch: { ticket: 0, hardStateChanged: false, ...batch }, since: this.#options.clock.now() };
   }
 
@@ -630,7 +633,7 @@ export class WriteAheadLog {
     this.#settleClosing();
   }
 
-  #finalCommits(): readonly Waiting[] {
+  #finalCommits(): readonly QueuedWrite[] {
     if (this.#state === "failed" || this.#active === null) return [];
     const writes = [...this.#groups].flatMap(([group, { hardState, finalCommit: commitIndex }]) =>
       commitIndex > hardState.commitIndex && hardState.recovering !== true

@@ -26,7 +26,7 @@ export class FoundLog {
   last: LogPosition = NO_POSITION;
   readonly #entries = new Map<Index, FoundEntry>();
   /** The indexes of entries that a record in a gap may have overwritten. */
-  readonly #unsure = new Set<Index>();
+  readonly #uncertain = new Set<Index>();
   /** The commit index before the first gap. Entries up to this index cannot have been overwritten. */
   #certainUpTo: Index = 0;
   #hasGap = false;
@@ -57,7 +57,7 @@ export class FoundLog {
   gap(): void {
     this.#hasGap = true;
     this.endIsLost = true;
-    for (const index of this.#entries.keys()) if (index > this.#certainUpTo) this.#unsure.add(index);
+    for (const index of this.#entries.keys()) if (index > this.#certainUpTo) this.#uncertain.add(index);
   }
 
   state(path: string, hardState: HardState): void {
@@ -98,12 +98,12 @@ export class FoundLog {
 
   #forget(index: Index): void {
     this.#entries.delete(index);
-    this.#unsure.delete(index);
+    this.#uncertain.delete(index);
   }
 
   /** The range of intact entries that lost records may have overwritten. */
   get unsure(): { readonly first: Index; readonly last: Index } | null {
-    const indexes = [...this.#unsure].filter((index) => index > this.start.index).sort((a, b) => a - b);
+    const indexes = [...this.#uncertain].filter((index) => index > this.start.index).sort((a, b) => a - b);
     const [first, last] = [indexes[0], indexes.at(-1)];
     return first === undefined || last === undefined ? null : { first, last };
   }

@@ -85,11 +85,11 @@ export function* prepareRecovery(
   const { last } = yield* scanForRecovery(disk);
   yield* deleteFolder(disk, PREPARED);
   const target = disk.subdirectory(SCRATCH);
-  const made = yield* recoverDirectory(readOnly(disk), target, ports, request, rewrite);
+  const recovered = yield* recoverDirectory(readOnly(disk), target, ports, request, rewrite);
   yield* perform((done) => target.makeDirectory(SNAPSHOT_FOLDER, done));
   yield* replaceFile(target, OLD_END, encodeUtf8(endText(last)) ?? new Uint8Array(0));
   yield* move(disk, SCRATCH, PREPARED);
-  return { ...made, unmarked: null };
+  return { ...recovered, unmarked: null };
 }
 
 /** Returns false if no recovery was waiting. */

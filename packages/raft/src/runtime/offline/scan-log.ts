@@ -38,12 +38,12 @@ export interface ScannedLog {
   readonly endIsLost: boolean;
 }
 
-type Headed = SegmentHead & { readonly path: string; readonly id: number };
+type SegmentWithHeader = SegmentHead & { readonly path: string; readonly id: number };
 
 /** If `owner` is null, it is taken from the first readable segment. `keeps` selects the entries whose data is loaded. */
 export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) => boolean, group = GROUP): Task<ScannedLog> {
   const findings: Finding[] = [];
-  const { headed, owner: is } = yield* readHeads(disk, owner, findings);
+  const { heads, owner: resolvedOwner } = yield* readHeads(disk, owner, findings);
   const logs = new Map<number, FoundLog>();
   /** Whether records are missing since the latest header, which lists all groups. They may have held a new group's first entries. */
   let isAfterGap = false;
@@ -65,10 +65,10 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
     for (const [number, hardState] of hardStates ?? []) logOf(number).state(path, hardState);
   };
   const segments: FoundSegment[] = [];
-  const runStart = newestRun(headed);
+  const runStart = newestRun(heads);
   const reader = new LogReader();
   let isFirst = true;
-  for (const [position, { path, id, size, segment }] of headed.entries()) {
+  for (const [position, { path, id, size, segment }] of heads.entries()) {
     const stale = position < runStart;
     let batches = 0;
     let entries: FoundSegment["entries"] = null;
@@ -81,7 +81,7 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
       for (const [number, bounds] of segment.header.groups) logOf(number).bounds(path, isFirst, bounds);
       isFirst = false;
       isAfterGap = false;
-      const next = headed[position + 1];
+      const next = heads[position + 1];
       const bytes = yield* readWhole(disk, path);
       for (const reading of reader.read(segment, bytes, next?.segment?.header ?? null, next === undefined)) {
         if (reading.kind === "batch") {
@@ -103,7 +103,7 @@ export function* scanLog(disk: Disk, owner: Owner | null, keeps: (index: Index) 
   }
   findings.push(...log.findings());
   const otherGroups = [...logs.keys()].filter((number) => number !== group);
-  return { log, logOf, segments, findings, otherGroups, owner: is, endIsLost: log.endIsLost };
+  return { log, logOf, segments, findings, otherGroups, owner: resolvedOwner, endIsLost: log.endIsLost };
 }
 
 function contentOf(item: LogItem, isKept: boolean): Omit<FoundEntry, "path" | "at"> {
@@ -123,9 +123,9 @@ function* readHeads(
   disk: Disk,
   owner: Owner | null,
   findings: Finding[],
-): Task<{ readonly headed: readonly Headed[]; readonly owner: Owner | null }> {
-  const headed: Headed[] = [];
-  let is = owner;
+): Task<{ readonly heads: readonly SegmentWithHeader[]; readonly owner: Owner | null }> {
+  const heads: SegmentWithHeader[] = [];
+  let resolvedOwner = owner;
   const { segments, others } = yield* readLogFolder(disk);
   for (const place of others) {
     const what = place.endsWith(".tmp") ? "a partly preallocated segment; it is removed at startup" : "not a log file";
@@ -135,13 +135,13 @@ function* readHeads(
     let head = yield* readHead(disk, file);
     if (head.segment !== null) {
       const { clusterId, name, incarnation } = head.segment.header;
-      is ??= { clusterId, name, incarnation };
-      const wrong = foreignOwner(is, head.segment.header);
+      resolvedOwner ??= { clusterId, name, incarnation };
+      const wrong = foreignOwner(resolvedOwner, head.segment.header);
       if (wrong !== null) head = { size: head.size, segment: null, wrong };
     }
     if (head.segment === null)
       findings.push({ degree: "damage", place: file.path, what: `it ${head.wrong}; its contents are unknown` });
-    headed.push({ ...head, ...file });
+    heads.push({ ...head, ...file });
   }
-  return { headed, owner: is };
+  return { heads, owner: resolvedOwner };
 }

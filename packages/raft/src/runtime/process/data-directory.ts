@@ -53,7 +53,7 @@ export const STORAGE_WARNINGS = {
 } as const;
 
 /** The recovered state of a group that does not appear in the log. */
-const NOTHING: RecoveredGroup = { ...EMPTY_BOUNDS, entries: [] };
+const EMPTY_GROUP: RecoveredGroup = { ...EMPTY_BOUNDS, entries: [] };
 
 /** Exceeds any plausible number of restarts between taking a disk image and restoring it. */
 const FORGOTTEN_BOOTS = 4096;
@@ -169,7 +169,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () =>
   };
   yield* together([own, ...(others === undefined ? [] : yield* others())].map((group) => () => findGroup(group)));
   /** Groups whose state machine opened but that cannot be recovered. The new log omits their entries. */
-  const givenUp = new Set<number>();
+  const abandoned = new Set<number>();
   const { groups: replayed, ...opened } = yield* openLog({
     disk,
     clock,
@@ -201,20 +201,20 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () =>
           number,
           new Error(`group ${number} in ${disk.location}${wrong.what}. Its remaining data is kept in ${kept}. ${wrong.remedy}`),
         );
-        givenUp.add(number);
+        abandoned.add(number);
       }
-      return givenUp;
+      return abandoned;
     },
     // A snapshot must be durable before the log is reset to follow it.
     *beforeWriting() {
-      const accepted = [...groups.values()].filter(({ group }) => !givenUp.has(group.number));
+      const accepted = [...groups.values()].filter(({ group }) => !abandoned.has(group.number));
       yield* together(accepted.map(({ cleanUp }) => cleanUp));
     },
   });
   const recovered = new Map(replayed);
-  const hasLived = (recovered.get(own.number)?.hardState.currentTerm ?? 0) > 0 || groups.get(own.number)?.reached != null;
+  const hasHistory = (recovered.get(own.number)?.hardState.currentTerm ?? 0) > 0 || groups.get(own.number)?.reached != null;
   // The record of this node's membership may have become durable before the log did.
-  const isDecided = hasLived || owner.joined?.takenInAt != null;
+  const isDecided = hasHistory || owner.joined?.takenInAt != null;
   const identity = { ...owner, joined: isDecided ? owner.joined : joins ? { takenInAt: null } : null, boot: owner.boot + 1 };
   try {
     yield* writeIdentity(disk, identity);
@@ -222,7 +222,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () =>
     yield* perform((done) => opened.log.close(() => done(null)));
     throw error;
   }
-  for (const group of refusals.keys()) if (recovered.has(group)) recovered.set(group, NOTHING);
+  for (const group of refusals.keys()) if (recovered.has(group)) recovered.set(group, EMPTY_GROUP);
   return directoryOf(disk, own.number, identity, { ...opened, groups, refusals, recovered, findGroup });
 }
 
@@ -260,8 +260,8 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
         snapshot: at.newest,
         checkpoint: at.checkpoint,
         takeRecovered: () => {
-          const had = recovered.get(group) ?? NOTHING;
-          recovered.set(group, NOTHING);
+          const had = recovered.get(group) ?? EMPTY_GROUP;
+          recovered.set(group, EMPTY_GROUP);
           return had;
         },
         files: at.store,

@@ -33,7 +33,7 @@ const DEFAULT_TIMEOUT_MS = 5000;
 /** Loading a restored state takes as long as its size requires. */
 const LOAD_TIMEOUT_MS = 86_400_000;
 /** The number of groups that are created together, sharing their syncs. */
-const MAX_AT_ONCE = 64;
+const MAX_CREATE_BATCH = 64;
 /** The delay before retrying a directory change that failed, for example for lack of space. */
 const RETRY_MICROS = 1_000_000;
 const STORAGE_IN_USE =
@@ -70,8 +70,8 @@ export class GroupHost<Machine extends StateMachine> {
   /** Callers waiting until a group has opened locally, or has failed to. */
   readonly #waiting = new Set<{ readonly group: number; readonly settle: SettleGroup<Machine> }>();
   /** The indexes of the removal markers, including those from before a restart. The last one is current. */
-  #marks: readonly Index[] = [];
-  #following = false;
+  #removalMarkers: readonly Index[] = [];
+  #isReconciling = false;
   /** Applies changes from the group list to the directory, one at a time. */
   readonly #changes = new OneByOne();
   #retry: TimerHandle | null = null;
@@ -97,7 +97,10 @@ export class GroupHost<Machine extends StateMachine> {
           `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the stopped group "${this.#groups.get(group)?.record.name ?? group}" cannot be read (${why}): fix the group's state machine and restart this host, or call host.removeGroup`,
         ),
     });
-    this.root = new Group(this.#process, { newMachine: () => new GroupList(() => this.#follow()), placement: this.#placement });
+    this.root = new Group(this.#process, {
+      newMachine: () => new GroupList(() => this.#reconcile()),
+      placement: this.#placement,
+    });
     // The first group owns the log and the transport, so the other groups cannot outlive it.
     this.root.onFailure = (reason) => {
       for (const { node } of this.#groups.values()) node.fail(reason);
@@ -120,7 +123,7 @@ export class GroupHost<Machine extends StateMachine> {
 
   *#knownGroups(): Task<readonly StoredGroup[]> {
     const { records, marks } = yield* readGroupFiles(this.#ports.disk);
-    this.#marks = marks;
+    this.#removalMarkers = marks;
     return records.map((record) => this.#host(record).node.loader);
   }
 
@@ -149,7 +152,7 @@ export class GroupHost<Machine extends StateMachine> {
       }),
     );
     // It may have been removed while it was being opened.
-    this.#follow();
+    this.#reconcile();
   }
 
   #settleWaiting(hosted: HostedGroup<Machine>): void {
@@ -159,11 +162,11 @@ export class GroupHost<Machine extends StateMachine> {
   // ---- Reconciling with the group list ----
 
   /** Reconciles the local groups with the group list, regardless of which process changed it. */
-  #follow(): void {
-    if (this.#following || this.#closed) return;
-    this.#following = true;
+  #reconcile(): void {
+    if (this.#isReconciling || this.#closed) return;
+    this.#isReconciling = true;
     this.#ports.clock.setImmediate(() => {
-      this.#following = false;
+      this.#isReconciling = false;
       this.#changeNext();
     });
   }
@@ -187,10 +190,10 @@ export class GroupHost<Machine extends StateMachine> {
       if (group <= list.knownThrough && !list.has(group) && !this.#groups.has(group))
         settle(executed("failed", "the group was created, but has since been removed", "never"), null);
     // After a restart, the list is replayed from an older state, which may include groups that were already removed here.
-    if (this.#marks.some((mark) => mark > list.knownThrough)) return;
+    if (this.#removalMarkers.some((mark) => mark > list.knownThrough)) return;
     const missing = [...list.groups]
       .filter(({ group }) => !this.#groups.has(group) && !this.#failed.has(group))
-      .slice(0, MAX_AT_ONCE);
+      .slice(0, MAX_CREATE_BATCH);
     const what = missing.length === 1 ? `group "${missing[0]?.name}"` : `${missing.length} groups`;
     if (missing.length > 0) this.#change(`${what} cannot be started on this node`, missing, () => this.#add(directory, missing));
   }
@@ -198,7 +201,7 @@ export class GroupHost<Machine extends StateMachine> {
   /** `what` is the warning to emit if the change fails. */
   #change(what: string, records: readonly GroupRecord[], body: () => Task<unknown>): void {
     this.#changes.run(body, (error) => {
-      this.#follow();
+      this.#reconcile();
       if (error === null || this.#closed) return;
       this.root.warning(`${what}: ${error.message}; retrying`);
       for (const { group } of records) this.#failed.add(group);
@@ -206,7 +209,7 @@ export class GroupHost<Machine extends StateMachine> {
       this.#retry ??= clock.setTimer(clock.now() + RETRY_MICROS, () => {
         this.#retry = null;
         this.#failed.clear();
-        this.#follow();
+        this.#reconcile();
       });
     });
   }
@@ -249,10 +252,10 @@ export class GroupHost<Machine extends StateMachine> {
     hosted.state = "ending";
     yield* perform((done) => hosted.node.close(() => done(null)));
     // The marker may exist even if the attempt fails.
-    this.#marks = [...this.#marks.filter((mark) => mark !== through), through];
-    yield* removeGroupFile(this.#ports.disk, group, through, this.#marks);
+    this.#removalMarkers = [...this.#removalMarkers.filter((mark) => mark !== through), through];
+    yield* removeGroupFile(this.#ports.disk, group, through, this.#removalMarkers);
     // The new marker supersedes lower ones. A higher marker from before a restart stays.
-    this.#marks = this.#marks.filter((mark) => mark >= through);
+    this.#removalMarkers = this.#removalMarkers.filter((mark) => mark >= through);
     directory.forgetGroup(group);
     this.#groups.delete(group);
   }
@@ -310,7 +313,7 @@ export class GroupHost<Machine extends StateMachine> {
   #createCommand(name: string, members: readonly string[] | null): Uint8Array | RaftError {
     const { running } = this.root;
     if (running === null) return notExecuted("closed", "the process is closing");
-    const refusal = this.#refuseOneMore(name);
+    const refusal = this.#checkGroupLimit(name);
     if (refusal !== null) return refusal;
     const { members: known, voters } = running.raft.configuration;
     const chosen = known.filter((each) => (members === null ? voters.includes(each.id) : members.includes(each.name)));
@@ -321,8 +324,9 @@ export class GroupHost<Machine extends StateMachine> {
         `${missing === undefined ? "members is empty" : `${missing} is not a member`}: the members are ${known.map((each) => each.name).join(", ")}`,
       );
     // A placeholder's ID will change when the process connects, so it could never act as a member of the new group.
-    const unheard = chosen.find(({ id }) => isPlaceholder(id));
-    if (unheard !== undefined) return refused("unknownMember", `${unheard.name} has not connected yet: start it, and try again`);
+    const placeholder = chosen.find(({ id }) => isPlaceholder(id));
+    if (placeholder !== undefined)
+      return refused("unknownMember", `${placeholder.name} has not connected yet: start it, and try again`);
     const sorted = chosen.toSorted((a, b) => (a.id < b.id ? -1 : 1));
     const voting = {
       ...NO_CONFIGURATION,
@@ -333,7 +337,7 @@ export class GroupHost<Machine extends StateMachine> {
     return encodeCreate(name, voting);
   }
 
-  #refuseOneMore(name: string): RaftError | null {
+  #checkGroupLimit(name: string): RaftError | null {
     const list = this.root.running?.runner.machine;
     if (list === undefined || list.size < this.#options.maxGroups || list.find(name) !== null) return null;
     return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
@@ -364,13 +368,13 @@ export class GroupHost<Machine extends StateMachine> {
       throw restoreFailure(name, thrown, this.#closed || empty?.state === "ending");
     } finally {
       this.#restoring.delete(name);
-      this.#follow();
+      this.#reconcile();
     }
   }
 
   /** Replaces the group of an interrupted restore, which may hold a part of another backup. */
   *#createEmpty(name: string, founding: Configuration): Task<HostedGroup<Machine>> {
-    const refusal = this.#refuseOneMore(name);
+    const refusal = this.#checkGroupLimit(name);
     if (refusal !== null) throw refusal;
     const [outcome, group] = yield* call<[ListOutcome | null, number]>((done) =>
       this.#submit(encodeCreate(name, founding), undefined, (error, ...result) => done(error, result)),
@@ -419,7 +423,7 @@ export class GroupHost<Machine extends StateMachine> {
 
   #whenOpen(group: number, expiresAt: Micros, settle: SettleGroup<Machine>): void {
     const hosted = this.#groups.get(group);
-    if (this.#closed) return settle(closedMeanwhile(), null);
+    if (this.#closed) return settle(closedError(), null);
     if (hosted !== undefined && hosted.state !== "opening") return settleOpened(hosted, settle);
     const { clock } = this.#ports;
     const waiter = {
@@ -437,7 +441,7 @@ export class GroupHost<Machine extends StateMachine> {
       ),
     );
     this.#waiting.add(waiter);
-    this.#follow();
+    this.#reconcile();
   }
 
   /** Closes all groups, transferring leadership first if requested, and then closes the shared resources. */
@@ -445,7 +449,7 @@ export class GroupHost<Machine extends StateMachine> {
     this.#closed = true;
     this.#ports.disk.waitForDescriptors?.(false);
     if (this.#retry !== null) this.#ports.clock.clearTimer(this.#retry);
-    for (const { settle } of [...this.#waiting]) settle(closedMeanwhile(), null);
+    for (const { settle } of [...this.#waiting]) settle(closedError(), null);
     let left = this.#groups.size + 1;
     const ended = (): void => {
       left -= 1;
@@ -479,6 +483,6 @@ function numbersUsedUp(name: string): RaftError {
   return notExecuted("overloaded", `the group "${name}" cannot be created: all group numbers are used up`);
 }
 
-function closedMeanwhile(): RaftError {
+function closedError(): RaftError {
   return unknownOutcome("closed", "the process was closed");
 }

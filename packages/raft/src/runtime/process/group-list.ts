@@ -94,13 +94,13 @@ export class GroupList implements StateMachine {
       return removed === undefined ? encodeOutcome("unknown", 0) : encodeOutcome("removed", removed.group);
     }
     if (kind !== CREATE) throw new DecodeError("has an unknown type");
-    const made = readGroup(reader, index);
+    const created = readGroup(reader, index);
     reader.end();
-    const known = this.#byName.get(made.name);
+    const known = this.#byName.get(created.name);
     if (known !== undefined) return encodeOutcome("exists", known.group);
-    if (made.founding.voters.length === 0 || made.name === "") throw new DecodeError("lists no members");
+    if (created.founding.voters.length === 0 || created.name === "") throw new DecodeError("lists no members");
     if (index > MAX_GROUP) return encodeOutcome("tooMany", 0);
-    this.#byName.set(made.name, made);
+    this.#byName.set(created.name, created);
     return encodeOutcome("made", index);
   }
 

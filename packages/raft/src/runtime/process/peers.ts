@@ -109,11 +109,6 @@ export class Peers {
     this.renewSoon();
   }
 
-  /** @deprecated Use `setNeeded`. */
-  look(group: number, members: readonly MemberRecord[], extra?: readonly PeerAddress[]): void {
-    this.setNeeded(group, members, extra);
-  }
-
   #count(member: MemberRecord, groups: number): void {
     const key = keyOf(member);
     const wanted = this.#wanted.get(key) ?? { member, groups: 0 };
@@ -176,10 +171,10 @@ export class Peers {
       if ((known === undefined || known.name === name) && !isElsewhere) list.set(address, { name, address });
       else addAddress(address);
     };
-    const takesPart = this.#members.size > 0;
-    const members = takesPart ? [...this.#wanted.values()].map(({ member }) => member) : cluster;
+    const participates = this.#members.size > 0;
+    const members = participates ? [...this.#wanted.values()].map(({ member }) => member) : cluster;
     for (const member of members) if (member.name === ownName || member.address !== ownAddress) add(member);
-    if (!takesPart) return [...list.values()];
+    if (!participates) return [...list.values()];
     for (const caller of this.#callers.values()) {
       const { id, name, address } = caller;
       if (address === ownAddress) continue;
@@ -194,8 +189,8 @@ export class Peers {
       if (name === ownName || address === ownAddress) continue;
       if (this.connectedAs(name) !== null || this.connectedAs(address) !== null) continue;
       // The process at that address may now be another member, or belong to another cluster. The handshake will show which.
-      const there = list.get(address);
-      if (there === undefined || (there.name !== name && this.connectedAs(there.name) === null)) addAddress(address);
+      const existing = list.get(address);
+      if (existing === undefined || (existing.name !== name && this.connectedAs(existing.name) === null)) addAddress(address);
     }
     return [...list.values()];
   }
@@ -244,10 +239,10 @@ export class Peers {
 
   #pruneLater(): void {
     if (this.#pruning !== null || this.#nonMembers.length === 0) return;
-    const patience = NON_MEMBER_TIMEOUTS * this.#options.electionTimeoutMs * 1000;
-    this.#pruning = this.#clock.setTimer(this.#clock.now() + patience, () => {
+    const idleMicros = NON_MEMBER_TIMEOUTS * this.#options.electionTimeoutMs * 1000;
+    this.#pruning = this.#clock.setTimer(this.#clock.now() + idleMicros, () => {
       this.#pruning = null;
-      const since = this.#clock.now() - patience;
+      const since = this.#clock.now() - idleMicros;
       const silent = this.#nonMembers.filter(({ activeAt }) => activeAt <= since);
       for (const { name } of silent) this.#callers.delete(name);
       if (silent.length > 0) this.renew();
@@ -409,11 +404,6 @@ export class Peers {
     return link === undefined || link[channel] === null ? null : link.name;
   }
 
-  /** @deprecated Use `connectionTo`. */
-  wayTo(to: MemberId, channel: Channel): string | null {
-    return this.connectionTo(to, channel);
-  }
-
   /** Sends on the connection dialed under this name. Returns false if the payload was dropped and will certainly not arrive. */
   send(name: string, payload: Uint8Array, channel: Channel = "main"): boolean {
     return this.#transport.send(name, channel, payload);
@@ -422,6 +412,16 @@ export class Peers {
   /** See `Transport.free`. */
   free(bytes: Uint8Array): void {
     this.#transport.free?.(bytes);
+  }
+
+  /** @deprecated Use `setNeeded`. */
+  look(group: number, members: readonly MemberRecord[], extra?: readonly PeerAddress[]): void {
+    this.setNeeded(group, members, extra);
+  }
+
+  /** @deprecated Use `connectionTo`. */
+  wayTo(to: MemberId, channel: Channel): string | null {
+    return this.connectionTo(to, channel);
   }
 }
 

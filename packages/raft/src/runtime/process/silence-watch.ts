@@ -94,6 +94,6 @@ export class SilenceWatch {
       peer.isSilent = true;
       this.#process.lost(member);
     }
-    this.#process.watched();
+    this.#process.afterSilenceCheck();
   }
 }

@@ -81,9 +81,9 @@ export const optionalU64: Field<number | null> = {
     writer.u64(value ?? 0);
   },
   read(reader) {
-    const isThere = reader.flag();
+    const isPresent = reader.flag();
     const value = reader.u64();
-    return isThere ? value : null;
+    return isPresent ? value : null;
   },
 };
 

@@ -208,8 +208,8 @@ export class HandshakeReader {
   /** Identifies common foreign protocols, so that the error can point to the misconfiguration. */
   get #diagnosis(): string {
     const start = this.#bytes.subarray(0, Math.min(this.length, 8));
-    const spoken = Array.from(start, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
-    const what = `it does not speak the peer protocol (it begins with ${spoken})`;
+    const hexBytes = Array.from(start, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+    const what = `it does not speak the peer protocol (it begins with ${hexBytes})`;
     if (/^(GET|POST|PUT|HEAD|PRI|OPTI)/.test(String.fromCharCode(...start)))
       return `${what}: this is HTTP, so a client is probably using the peer port`;
     return start[0] === 0x16 && start[1] === 3 ? `${what}: this is TLS, which is not enabled on this port` : what;

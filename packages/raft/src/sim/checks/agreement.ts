@@ -14,7 +14,7 @@ import type { ApplyOrderChecker } from "./apply-order-checker.js";
  * "No change is left half done" (docs/internals/invariants.md): the configuration is not joint and, if all members are up, no
  * change is staged.
  */
-export function agree<Machine extends StateMachine>(
+export function hasConverged<Machine extends StateMachine>(
   cluster: Cluster<Machine>,
   members: readonly Member<Machine>[],
   areAllUp = false,
@@ -70,10 +70,10 @@ export function compareStates<Machine extends StateMachine>(
   const leader = cluster.inService.map((member) => cluster.raftOf(member)).find((raft) => raft?.role === "leader");
   let sessions: number | null = null;
   for (const member of leader == null ? [] : membersOf(leader.configuration, cluster.inService)) {
-    const host = member.instance?.host.running?.runner;
-    if (host === undefined) fail(`${member.name} is down after the faults ended`);
-    const { machine } = host;
-    const digest = digestOfSessions(host.sessions);
+    const runner = member.instance?.host.running?.runner;
+    if (runner === undefined) fail(`${member.name} is down after the faults ended`);
+    const { machine } = runner;
+    const digest = digestOfSessions(runner.sessions);
     sessions ??= digest;
     if (digest !== sessions) fail(`the session table of ${member.name} differs from another node's after the same log`);
     if (machine.position !== applyOrder.order.length)

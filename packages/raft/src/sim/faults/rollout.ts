@@ -8,7 +8,7 @@
 import type { CodeVersion, Executor } from "../../runtime/api/executor.js";
 import { EXECUTOR } from "../../runtime/api/executor.js";
 import type { StateMachine } from "../../runtime/api/state-machine.js";
-import { agree, membersOf } from "../checks/agreement.js";
+import { hasConverged, membersOf } from "../checks/agreement.js";
 import { isOutdated } from "../checks/checked-executor.js";
 import type { Cluster } from "../cluster.js";
 import type { Member } from "../member.js";
@@ -93,7 +93,7 @@ export class Rollout<Machine extends StateMachine> {
   /** Deploys the remaining definitions. `waitFor` runs the cluster until a condition holds, or fails. */
   complete(waitFor: (what: () => string, isDone: () => boolean) => void): void {
     const { cluster, codes } = this.#options;
-    const isSettled = (): boolean => agree(cluster, cluster.inService, true);
+    const isSettled = (): boolean => hasConverged(cluster, cluster.inService, true);
     for (const [deployed, { allowed }] of codes.entries()) {
       if (!cluster.members.some((member) => this.#mayRun(member, deployed))) return;
       for (const member of cluster.members) {

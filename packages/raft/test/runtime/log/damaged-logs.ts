@@ -98,7 +98,7 @@ function groups(): Log {
   return logIn(disk, 1);
 }
 
-/** The damage cases, each with a unique name. */
+/** The logs to damage, by name. */
 export const LOGS: Readonly<Record<string, () => Log>> = {
   "three batches": plain,
   "the first of three segments": () => overStarts(1),

@@ -124,7 +124,7 @@ describe("D7 a corrupt length field", () => {
     const count = disk.copy();
     const bytes = count.bytesOf(path);
     const view = new DataView(bytes.buffer);
-    // It follows the cluster ID, the name "a", the incarnation, four numbers and a checksum.
+    // The group count follows the cluster ID, the name "a", the incarnation, four numbers and a checksum.
     view.setUint32(14 + 16 + 3 + 8 + 32 + 4, 0xfffffff0, true);
     view.setUint32(10, crc32c(bytes, 14, 14 + view.getUint32(6, true)), true);
     refused(count, "the number of groups");

@@ -6,7 +6,7 @@
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
 import { CallCode, CallError, type ClientStream, HttpError, RefusedCall, type StreamListener } from "../channel.js";
 import { describeConnectionError } from "./connection-errors.js";
-import { FrameCutter, frame } from "./frames.js";
+import { frame, MessageDeframer } from "./frames.js";
 import type { Uploads } from "./uploads.js";
 
 const HEADERS = {
@@ -55,7 +55,7 @@ export class GrpcCall {
   readonly #stream: ClientHttp2Stream;
   readonly #host: CallHost;
   readonly #listener: StreamListener;
-  readonly #cutter = new FrameCutter();
+  readonly #deframer = new MessageDeframer();
   #headers: IncomingHttpHeaders | null = null;
   #trailers: IncomingHttpHeaders | null = null;
   #failure: Error | null = null;
@@ -125,7 +125,7 @@ export class GrpcCall {
     if (this.#isOver) return;
     this.#listener.heard?.();
     try {
-      this.#cutter.push(chunk, (message) => {
+      this.#deframer.push(chunk, (message) => {
         if (!this.#isOver) this.#listener.message(message);
       });
     } catch (error) {
@@ -138,7 +138,7 @@ export class GrpcCall {
   #result(): CallError | null {
     const { "grpc-status": code, "grpc-message": text = "" } = this.#trailers ?? this.#headers ?? {};
     if (code !== undefined && code !== "0") return new RefusedCall(Number(code), decodeText(String(text)));
-    if (this.#cutter.isMidMessage) return new CallError(CallCode.UNAVAILABLE, "the response was truncated");
+    if (this.#deframer.isMidMessage) return new CallError(CallCode.UNAVAILABLE, "the response was truncated");
     if (code === "0") return null;
     // etcd with TLS ends its streams like this when it shuts down, and so do proxies.
     if (this.#headers !== null && this.#failure === null)

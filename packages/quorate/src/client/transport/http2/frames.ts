@@ -19,7 +19,7 @@ export function frame(message: Uint8Array): Buffer {
 }
 
 /** Splits received bytes into messages. */
-export class FrameCutter {
+export class MessageDeframer {
   #chunks: Buffer[] = [];
   #heldBytes = 0;
   /** The number of buffered bytes needed to complete the next header or message. */

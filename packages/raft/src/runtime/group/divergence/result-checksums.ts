@@ -46,7 +46,7 @@ export class ResultChecksums {
     let block: number[] | null = null;
     let start = 0;
     for (let position = 0; position < commands.length; position += 1) {
-      const checksum = given === null ? ofResult(results[position]) : ofGiven(given[position]);
+      const checksum = given === null ? resultChecksum(results[position]) : machineChecksum(given[position]);
       if (checksum === UNKNOWN) continue;
       const { index } = commands[position] as CommittedEntry;
       if (block === null || index >= start + BLOCK_ENTRIES) {
@@ -108,12 +108,12 @@ function blockStart(index: Index): Index {
   return index - ((index - 1) & (BLOCK_ENTRIES - 1));
 }
 
-function ofResult(result: Uint8Array | null | undefined): number {
+function resultChecksum(result: Uint8Array | null | undefined): number {
   if (result === undefined || result === null || result.length === 0) return FROM_RESULT;
   return isV8Serialized(result) ? UNKNOWN : (mixedBytes(0, result) & HASH_MASK) | FROM_RESULT;
 }
 
-function ofGiven(checksum: unknown): number {
+function machineChecksum(checksum: unknown): number {
   return typeof checksum === "number" ? (mixed(0, checksum) & HASH_MASK) | FROM_MACHINE : UNKNOWN;
 }
 

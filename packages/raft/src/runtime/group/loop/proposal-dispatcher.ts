@@ -91,7 +91,7 @@ export class ProposalDispatcher {
     if (!proposals.hasWaiting) return;
     while (!this.#isBlocked && admission.hasAdmissible && raft.leaderId !== null && !raft.failed) {
       if (raft.role === "leader") {
-        if (execution === null && this.#proposeHere() && admission.hasAdmissible) schedule();
+        if (execution === null && this.#proposeLocally() && admission.hasAdmissible) schedule();
         break;
       }
       if (!this.#forward()) break;
@@ -126,14 +126,14 @@ export class ProposalDispatcher {
     if (raft.role !== "leader" && this.#admission.flights.dropUnanswered(sentUpTo)) this.#lostAt = clock.now();
   }
 
-  #proposeHere(): boolean {
+  #proposeLocally(): boolean {
     const { raft, clock } = this.#parts;
     const now = clock.now();
     // This is unique within the term, and uses up no request ID.
     const id = -raft.lastLogIndex;
     const batch = this.#admission.take(id, MAX_PER_TURN, this.#admission.window.batchBytes, now);
     const commands = batch.map((proposal) => proposal.command);
-    this.#conclude(id, batch, raft.propose(now, commands, batch[0]?.entryType));
+    this.#handleOutcome(id, batch, raft.propose(now, commands, batch[0]?.entryType));
     return !this.#isBlocked;
   }
 
@@ -152,7 +152,7 @@ export class ProposalDispatcher {
       from: raft.id,
       entryType: batch[0]?.entryType ?? "command",
       commands: batch.map((proposal) => proposal.command),
-      respond: (outcome) => this.#conclude(requestId, proposals.takeForwarded(requestId), outcome),
+      respond: (outcome) => this.#handleOutcome(requestId, proposals.takeForwarded(requestId), outcome),
     };
   };
 
@@ -164,7 +164,7 @@ export class ProposalDispatcher {
     const batch = this.#admission.take(requestId, BATCH_COUNT, this.#admission.window.batchBytes, now);
     const commands = batch.map((proposal) => proposal.command);
     if (leaderId === null || !raft.forward(now, requestId, commands, batch[0]?.entryType)) {
-      this.#conclude(requestId, batch, { refusal: "notLeader" });
+      this.#handleOutcome(requestId, batch, { refusal: "notLeader" });
       return false;
     }
     proposals.forwarded(requestId, batch, leaderId, leadership(), now);
@@ -183,7 +183,7 @@ export class ProposalDispatcher {
   handleResponse({ requestId, firstIndex, entryTerm, refusal }: ProposeResponse): void {
     const { raft, clock, proposals } = this.#parts;
     const batch = proposals.takeForwarded(requestId);
-    this.#conclude(requestId, batch, refusal === null ? { firstIndex, term: entryTerm } : { refusal });
+    this.#handleOutcome(requestId, batch, refusal === null ? { firstIndex, term: entryTerm } : { refusal });
     if (refusal !== null) return;
     this.linkBusyAt = clock.now();
     // The leader appends requests in order, so the responses to earlier ones would have come first.
@@ -194,7 +194,7 @@ export class ProposalDispatcher {
   }
 
   /** `batch` is empty if all its callers have given up. */
-  #conclude(requestId: number, batch: readonly Proposal[], outcome: ProposeOutcome): void {
+  #handleOutcome(requestId: number, batch: readonly Proposal[], outcome: ProposeOutcome): void {
     if ("refusal" in outcome) {
       this.#admission.flights.drop(requestId);
       if (batch.length > 0) this.#refused(batch, outcome.refusal);

@@ -161,21 +161,21 @@ export class MachineRunner<Machine extends StateMachine> {
         invariant(false, "entries are applied once, in order", `${entries.length} up to ${last.index} after ${this.#index}`);
       this.#index = last.index;
     }
-    if (durable === null || context === null) return this.#begin(this.#sort(entries), applied, null);
+    if (durable === null || context === null) return this.#begin(this.#classify(entries), applied, null);
     const records = (): readonly KeptRecord[] => {
       return changedRecords(context.owner, context.metadataAt(last.index, last.term), this.#sessions);
     };
     if (this.#machine.applyInSteps !== undefined && durable.beginTransaction !== undefined && !this.isRestoring) {
       const commit = guard("durable.beginTransaction", () => durable.beginTransaction?.());
-      return this.#begin(this.#sort(entries), applied, () =>
+      return this.#begin(this.#classify(entries), applied, () =>
         guard("the commit function of durable.beginTransaction", () => commit?.(records())),
       );
     }
     // Results are reported only after the transaction has committed.
     const outcomes: Parameters<AppliedCallback>[] = [];
     inTransaction(durable, () => {
-      const batch = this.#sort(entries);
-      reportResults(batch, this.#applyAtOnce(batch), (...outcome) => outcomes.push(outcome));
+      const batch = this.#classify(entries);
+      reportResults(batch, this.#applySync(batch), (...outcome) => outcomes.push(outcome));
       return records();
     });
     for (const outcome of outcomes) applied(...outcome);
@@ -205,7 +205,7 @@ export class MachineRunner<Machine extends StateMachine> {
         return this.applyNext();
       }
     }
-    end({ batch, applied, commit }, this.#applyAtOnce(batch));
+    end({ batch, applied, commit }, this.#applySync(batch));
     return true;
   }
 
@@ -216,7 +216,7 @@ export class MachineRunner<Machine extends StateMachine> {
     return (machine as WithExecutor).applyInSteps?.(commands, () => this.#clock.now() - this.#stepStart >= SLICE_MICROS);
   }
 
-  #applyAtOnce(batch: Batch): Results {
+  #applySync(batch: Batch): Results {
     const { entries, commands } = batch;
     if (commands.length === 0) return [];
     const returned = guardApply("apply", entries, commands, () => this.#machine.apply(commands));
@@ -229,7 +229,7 @@ export class MachineRunner<Machine extends StateMachine> {
     return results;
   }
 
-  #sort(entries: readonly Entry[]): Batch {
+  #classify(entries: readonly Entry[]): Batch {
     const commands: CommittedEntry[] = [];
     let requests: Map<Index, SessionStep> | null = null;
     for (const entry of entries) {

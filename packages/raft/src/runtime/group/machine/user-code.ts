@@ -51,7 +51,7 @@ export function checkResults(results: unknown, entries: readonly Entry[], comman
 
 function wrongResults(results: unknown, count: number): string | null {
   const rule = "it must return an array with a result for each command, in order";
-  if (!Array.isArray(results)) return `${named(results)}: ${rule}`;
+  if (!Array.isArray(results)) return `${describeValue(results)}: ${rule}`;
   if (results.length !== count) return `${results.length} results for ${count} commands: ${rule}`;
   for (let index = 0; index < count; index += 1) {
     const result: unknown = results[index];
@@ -59,7 +59,7 @@ function wrongResults(results: unknown, count: number): string | null {
     const remedy = results.filter(isPromise).includes(result)
       ? NO_PROMISES
       : "a result must be a Uint8Array, or undefined for an empty result";
-    return `${named(result)} as the result of command ${index + 1} of ${count}: ${remedy}`;
+    return `${describeValue(result)} as the result of command ${index + 1} of ${count}: ${remedy}`;
   }
   return null;
 }
@@ -67,13 +67,13 @@ function wrongResults(results: unknown, count: number): string | null {
 /** Validates a snapshot chunk. */
 export function checkChunk(chunk: unknown): Uint8Array {
   if (chunk instanceof Uint8Array) return chunk;
-  throw new StateMachineFailure(`snapshot yielded ${named(chunk)} as a chunk: each chunk must be a Uint8Array`);
+  throw new StateMachineFailure(`snapshot yielded ${describeValue(chunk)} as a chunk: each chunk must be a Uint8Array`);
 }
 
 export function checkIterable<T>(what: string, value: Iterable<T>): Iterable<T> {
   if (typeof value === "object" && value !== null && Symbol.iterator in value) return value;
   throw new StateMachineFailure(
-    `${what} returned ${named(value)}: it must return an array or another iterable, such as a generator`,
+    `${what} returned ${describeValue(value)}: it must return an array or another iterable, such as a generator`,
   );
 }
 
@@ -94,7 +94,7 @@ function describeBatch(entries: readonly Entry[], commands: readonly CommittedEn
 
 /** Describes an error, including the line that threw it. */
 function describeError(error: unknown): string {
-  if (!(error instanceof Error)) return named(error);
+  if (!(error instanceof Error)) return describeValue(error);
   const line = error.stack?.split("\n").find((each) => each.startsWith("    at "));
   return `${error.name}: ${error.message}${line === undefined ? "" : ` (${line.trim()})`}`;
 }
@@ -106,7 +106,7 @@ function isPromise(value: unknown): boolean {
   return true;
 }
 
-function named(value: unknown): string {
+function describeValue(value: unknown): string {
   if (value === undefined) return "nothing (undefined)";
   if (value === null) return "null";
   if (typeof value === "string") return `the string "${value.slice(0, 40)}"`;

@@ -108,12 +108,12 @@ export class MembershipWork {
     const asked = { requestId: null, askedOf: "", index: 0, term: 0, isCommitted: false };
     const pending: Pending = { wanted, settle, onProgress, untilCommitted, timer, ...asked };
     this.#pending.add(pending);
-    if (change !== null) this.#ask(pending, change, expectedIndex);
+    if (change !== null) this.#requestChange(pending, change, expectedIndex);
     if (this.#pending.has(pending)) this.consider();
     return (error) => this.#finish(pending, error);
   }
 
-  #ask(pending: Pending, change: MembershipChange, expectedIndex: Index | null): void {
+  #requestChange(pending: Pending, change: MembershipChange, expectedIndex: Index | null): void {
     const { driver } = this.#parts;
     driver.feed((raft, now) => {
       if (raft.role === "leader") return this.#placed(pending, raft.changeMembership(now, change, expectedIndex));
@@ -176,11 +176,6 @@ export class MembershipWork {
     this.consider();
   }
 
-  /** @deprecated Use `recordPastMembership`. */
-  heardPast(id: MemberId, wasMember: boolean): void {
-    this.recordPastMembership(id, wasMember);
-  }
-
   /** Called when the commit index advances. A leader cannot take a step until it has committed an entry in its term. */
   committed(): void {
     const { raft, moved } = this.#parts;
@@ -208,10 +203,10 @@ export class MembershipWork {
     if (commitIndex < index) return;
     // Null if the index has been compacted. The snapshot may cover this entry or one that replaced it, unless the entry was seen
     // committed earlier.
-    const there = raft.termAt(index);
-    if (index > 0 && there !== null && there !== term)
+    const termAtIndex = raft.termAt(index);
+    if (index > 0 && termAtIndex !== null && termAtIndex !== term)
       return this.#finish(pending, notExecuted("notLeader", NOT_COMMITTED, this.#parts.group.leader()));
-    if (index > 0 && there !== null) pending.isCommitted = true;
+    if (index > 0 && termAtIndex !== null) pending.isCommitted = true;
     if (pending.isCommitted && pending.untilCommitted) return this.#finish(pending, null, { configurationIndex: index });
     // Once no further step is pending, the current configuration is the change's outcome.
     if (commitIndex < configurationIndex || isJoint(configuration) || configuration.staged !== null) return;
@@ -378,6 +373,11 @@ export class MembershipWork {
   settleAll(error: () => RaftError): void {
     if (this.#progressTimer !== null) this.#parts.group.clock.clearTimer(this.#progressTimer);
     for (const pending of this.#pending) this.#finish(pending, error());
+  }
+
+  /** @deprecated Use `recordPastMembership`. */
+  heardPast(id: MemberId, wasMember: boolean): void {
+    this.recordPastMembership(id, wasMember);
   }
 }
 

@@ -24,7 +24,7 @@ interface Claim {
   readonly from: string;
 }
 
-const NOBODY: readonly Moved[] = [];
+const NO_MOVES: readonly Moved[] = [];
 
 export class MovedMembers {
   readonly #group: number;
@@ -120,7 +120,7 @@ export class MovedMembers {
    */
   get due(): readonly Moved[] {
     // Fast path, because this runs on every commit.
-    if (this.#claims.size === 0) return NOBODY;
+    if (this.#claims.size === 0) return NO_MOVES;
     this.#forget();
     const raft = this.#raft;
     const isAlone = raft.configuration.members.length === 1;

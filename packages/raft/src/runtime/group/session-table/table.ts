@@ -91,7 +91,7 @@ export class SessionTable {
   /** The sessions opened, used or ended since the last `takeChanged`. Null if changes are not tracked. */
   #changed: Set<Index> | null = null;
   /** No session expires before this time; saves looking at all of them for every entry. */
-  #nothingExpiresBefore: Micros = Number.MAX_SAFE_INTEGER;
+  #earliestExpiry: Micros = Number.MAX_SAFE_INTEGER;
   /** The index of the latest command whose second pass has run. */
   #finished: Index = 0;
 
@@ -104,7 +104,7 @@ export class SessionTable {
   begin(entry: Entry): SessionStep {
     const stamp = readStamp(entry.data);
     if (stamp === null) return replyStep({ type: "malformed" });
-    this.#passTime(entry.term, stamp.ledFor);
+    this.#advanceTime(entry.term, stamp.ledFor);
     const request = decodeSessionRequest(stamp.request);
     return request === null ? replyStep({ type: "malformed" }) : this.#decide(entry, request);
   }
@@ -124,7 +124,7 @@ export class SessionTable {
         copy.sessions.set(session.id, { ...session, executed: new Map(session.executed) });
         copy.#expiresAt(expiryOf(session));
       }
-      copy.#passTime(term, stamp);
+      copy.#advanceTime(term, stamp);
       return copy.#decide({ index, term }, request).command !== null;
     };
     for (const logged of unapplied) decide(logged.request, logged.index, logged.ledFor);
@@ -152,13 +152,13 @@ export class SessionTable {
   }
 
   /** Advances cluster time, which never goes backwards. A new term starts at the time of the last stamp. */
-  #passTime(term: Term, ledFor: Micros): void {
+  #advanceTime(term: Term, ledFor: Micros): void {
     if (term > this.term) {
       this.term = term;
       this.termBegan = this.time;
     }
     this.time = Math.max(this.time, Math.min(this.termBegan + ledFor, Number.MAX_SAFE_INTEGER));
-    if (this.time <= this.#nothingExpiresBefore) return;
+    if (this.time <= this.#earliestExpiry) return;
     for (const session of this.sessions.values()) {
       if (this.time <= expiryOf(session)) continue;
       this.sessions.delete(session.id);
@@ -170,17 +170,12 @@ export class SessionTable {
 
   /** Recomputes the earliest expiry. Also call it after adding sessions to the table directly. */
   updateNextExpiry(): void {
-    this.#nothingExpiresBefore = Number.MAX_SAFE_INTEGER;
+    this.#earliestExpiry = Number.MAX_SAFE_INTEGER;
     for (const session of this.sessions.values()) this.#expiresAt(expiryOf(session));
   }
 
-  /** @deprecated Use `updateNextExpiry`. */
-  lookForNextExpiry(): void {
-    this.updateNextExpiry();
-  }
-
   #expiresAt(time: Micros): void {
-    this.#nothingExpiresBefore = Math.min(this.#nothingExpiresBefore, time);
+    this.#earliestExpiry = Math.min(this.#earliestExpiry, time);
   }
 
   #open(id: Index, { expireAfter, maxSessions, maxRequests, maxResultBytes }: SessionLimits): SessionStep {
@@ -257,6 +252,11 @@ export class SessionTable {
     const changed = [...(this.#changed ?? [])];
     this.#changed?.clear();
     return changed;
+  }
+
+  /** @deprecated Use `updateNextExpiry`. */
+  lookForNextExpiry(): void {
+    this.updateNextExpiry();
   }
 }
 

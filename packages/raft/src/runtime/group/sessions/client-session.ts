@@ -61,9 +61,9 @@ export class ClientSession<Machine extends StateMachine> {
   /** The pending sequence numbers, lowest first. */
   readonly #waiting = new Set<number>();
   /** The error for all further requests, once the session has ended. */
-  #over: RaftError | null = null;
+  #endError: RaftError | null = null;
   /** True if a command has reached the session table since the timer was set. One that was refused or shed renews nothing. */
-  #used = true;
+  #wasRenewed = true;
   #timer: TimerHandle | null = null;
 
   /** `resumedAt` is the next sequence number of a resumed session, or null for a new one. */
@@ -94,7 +94,7 @@ export class ClientSession<Machine extends StateMachine> {
     const sequence = this.#nextSequence;
     const [lowestWaiting = sequence] = this.#waiting;
     const refusal =
-      this.#over ??
+      this.#endError ??
       checkTimeout(timeoutMs) ??
       refuseSize(this.#node, command) ??
       (sequence - lowestWaiting >= this.maxRequests
@@ -112,9 +112,9 @@ export class ClientSession<Machine extends StateMachine> {
     this.#waiting.add(sequence);
     let asked = false;
     const request = { kind: "command", session: this.id, sequence, lowestWaiting, command } as const;
-    const giveUp = this.#ask(request, timeoutMs, (error, reply) => {
+    const giveUp = this.#request(request, timeoutMs, (error, reply) => {
       this.#waiting.delete(sequence);
-      if (reply !== null) this.#used = true;
+      if (reply !== null) this.#wasRenewed = true;
       // The command was refused before being submitted, so its sequence number can be reused.
       if (!asked && error?.outcome === "not-executed") this.#nextSequence = sequence;
       if (reply?.type === "result") settle(null, reply);
@@ -136,9 +136,9 @@ export class ClientSession<Machine extends StateMachine> {
 
   /** Closes the session. Succeeds even if the session has already ended. */
   close(timeoutMs: number | undefined, settle: (error: RaftError | null) => void): GiveUp | null {
-    if (this.#over !== null) return settleNow(settle, null);
+    if (this.#endError !== null) return settleNow(settle, null);
     return this.#sendControl("close", timeoutMs, (error) => {
-      this.#end(ended(this.id, "was closed", false));
+      this.#end(expiredError(this.id, "was closed", false));
       settle(error?.code === "sessionExpired" ? null : error);
     });
   }
@@ -148,13 +148,13 @@ export class ClientSession<Machine extends StateMachine> {
     timeoutMs: number | undefined,
     settle: (error: RaftError | null) => void,
   ): GiveUp | null {
-    const refusal = this.#over ?? checkTimeout(timeoutMs);
-    return refusal === null ? this.#ask({ kind, session: this.id }, timeoutMs, settle) : settleNow(settle, refusal);
+    const refusal = this.#endError ?? checkTimeout(timeoutMs);
+    return refusal === null ? this.#request({ kind, session: this.id }, timeoutMs, settle) : settleNow(settle, refusal);
   }
 
-  #ask(request: SessionRequest, timeoutMs: number | undefined, settle: Settle<SessionReply>): GiveUp {
+  #request(request: SessionRequest, timeoutMs: number | undefined, settle: Settle<SessionReply>): GiveUp {
     return retryUntilKnown(this.#node, request, timeoutMs, (error, reply, inDoubt) => {
-      if (reply?.type === "expired") this.#end(ended(this.id, "has expired", false));
+      if (reply?.type === "expired") this.#end(expiredError(this.id, "has expired", false));
       const failure = error ?? (reply === null || isSuccess(reply) ? null : errorOf(reply, this.id, inDoubt));
       settle(failure, reply);
     });
@@ -167,17 +167,17 @@ export class ClientSession<Machine extends StateMachine> {
     const { clock } = this.#node;
     this.#timer = clock.setTimer(clock.now() + Math.max(1000, Math.floor(this.expireAfter / 4)), () => {
       this.#timer = null;
-      if (this.#over !== null) return;
-      const idle = !this.#used;
+      if (this.#endError !== null) return;
+      const idle = !this.#wasRenewed;
       this.#setTimer();
       // Bypass `keepAlive`, which rejects timeouts longer than a day.
-      if (idle) this.#ask({ kind: "keepAlive", session: this.id }, Math.max(1, this.expireAfter / 4000), ignore);
-      this.#used = false;
+      if (idle) this.#request({ kind: "keepAlive", session: this.id }, Math.max(1, this.expireAfter / 4000), ignore);
+      this.#wasRenewed = false;
     });
   }
 
   #end(reason: RaftError): void {
-    this.#over ??= reason;
+    this.#endError ??= reason;
     this.#stopTimer();
   }
 
@@ -198,7 +198,7 @@ function isSuccess({ type }: SessionReply): boolean {
 export function errorOf(reply: SessionReply | null, session: Index, inDoubt: boolean): RaftError {
   switch (reply?.type) {
     case "expired":
-      return ended(session, "has expired, was closed, or never existed", inDoubt);
+      return expiredError(session, "has expired, was closed, or never existed", inDoubt);
     case "full":
       return notExecuted("overloaded", `${reply.open} sessions are already open (maxSessions): close some, or let them expire`);
     case "resultNotKept":
@@ -218,7 +218,7 @@ export function errorOf(reply: SessionReply | null, session: Index, inDoubt: boo
   }
 }
 
-function ended(session: Index, how: string, inDoubt: boolean): RaftError {
+function expiredError(session: Index, how: string, inDoubt: boolean): RaftError {
   const command = inDoubt ? "it is unknown whether this command was executed earlier" : "the command was not executed";
   return new RaftError("sessionExpired", `session ${session} ${how}: open a new session; ${command}`, {
     outcome: inDoubt ? "unknown" : "not-executed",

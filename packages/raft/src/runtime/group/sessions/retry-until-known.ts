@@ -29,7 +29,7 @@ export function retryUntilKnown(
   const pause = Math.ceil((options.heartbeatIntervalMs * 1000) / 2);
   // Messages can be lost silently, so each attempt times out after about the length of an election, and later attempts wait
   // longer. An attempt that is known to be only slow continues instead.
-  let patience = 2 * options.electionTimeoutMs * 1000;
+  let attemptMicros = 2 * options.electionTimeoutMs * 1000;
   let inDoubt = false;
   let settled = false;
   let timer: TimerHandle | null = null;
@@ -44,16 +44,16 @@ export function retryUntilKnown(
   const attempt = (): void => {
     timer = null;
     node.whenStopped.delete(resume);
-    const begun = clock.now();
+    const startedAt = clock.now();
     const until: Moment = {
-      time: Math.min(expiresAt, begun + patience),
+      time: Math.min(expiresAt, startedAt + attemptMicros),
       call,
       extend(proposal) {
-        if (node.running?.driver.dispatcher.mayBeLost(proposal, begun) === false)
+        if (node.running?.driver.dispatcher.mayBeLost(proposal, startedAt) === false)
           until.time = Math.min(expiresAt, clock.now() + 2 * pause);
       },
     };
-    patience *= 2;
+    attemptMicros *= 2;
     let responded = false;
     const onReply: SettleProposal = (error, _position, reply) => {
       responded = true;

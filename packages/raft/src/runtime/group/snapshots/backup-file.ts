@@ -14,7 +14,7 @@ import { crc32c } from "../../crc32c.js";
 import { ENTRY_TYPES } from "../../log/record.js";
 import type { Task } from "../../task.js";
 import { big64, raw, struct, text, u64 } from "../../wire/fields.js";
-import { BodyReader, ChunkCutter } from "./snapshot-body.js";
+import { BodyReader, StreamParser } from "./snapshot-body.js";
 
 const BACKUP_FORMAT = 1;
 const MAGIC = "QuorateBackup";
@@ -49,7 +49,7 @@ const backupHead = struct<BackupHead>({
 });
 
 const LENGTH_UNIT = 512;
-const LENGTH_REST = 32;
+const LENGTH_REMAINDER = 32;
 
 /** @internal Encodes a backup. */
 export class BackupWriter {
@@ -83,7 +83,7 @@ export class BackupWriter {
     writer.u64(this.#frames);
     position.write(writer, last);
     const length = this.#bytes + HEADER_BYTES + writer.length;
-    writer.raw(new Uint8Array((LENGTH_UNIT + LENGTH_REST - (length % LENGTH_UNIT)) % LENGTH_UNIT));
+    writer.raw(new Uint8Array((LENGTH_UNIT + LENGTH_REMAINDER - (length % LENGTH_UNIT)) % LENGTH_UNIT));
     return this.#frame(FrameType.end, writer.finish());
   }
 
@@ -140,7 +140,7 @@ export interface BackupContent {
 export class BackupReader {
   readonly #content: BackupContent;
   readonly #body = new BodyReader();
-  readonly #cutter = new ChunkCutter(this.#read());
+  readonly #parser = new StreamParser(this.#read());
   #frames = 0;
   #head: BackupHead | null = null;
   #last = NO_POSITION;
@@ -158,7 +158,7 @@ export class BackupReader {
 
   push(input: Uint8Array): void {
     this.#bytes += input.length;
-    this.#cutter.push(input);
+    this.#parser.push(input);
   }
 
   *#read(): Generator<number, void, Uint8Array> {
@@ -180,7 +180,7 @@ export class BackupReader {
   /** To be called after the last chunk. */
   finish(): BackupSummary {
     if (this.#bytes === 0) throw new DecodeError("is empty");
-    this.#cutter.finish();
+    this.#parser.finish();
     if (this.#head === null) throw new DecodeError("is truncated");
     return {
       head: this.#head,

@@ -18,7 +18,7 @@ import type { SnapshotChunk, SnapshotPart } from "../machine/machine-runner.js";
 const MAGIC = 0x534e5351;
 const VERSION = 1;
 const CHUNK_HEADER_BYTES = 8;
-const OF_SESSIONS = 0x80000000;
+const SESSIONS_FLAG = 0x80000000;
 const END = 0xffffffff;
 const END_BYTES = 16;
 const MAX_METADATA_BYTES = 256 * 1024;
@@ -30,7 +30,7 @@ export class BodyWriter {
   #checksum = 0;
   #chunks = 0;
   readonly #reusesMemory: boolean;
-  #space = new Uint8Array(0);
+  #buffer = new Uint8Array(0);
 
   /**
    * With `reusesMemory`, each encoded chunk is valid only until the next call. This avoids much garbage collection for large
@@ -59,12 +59,12 @@ export class BodyWriter {
     this.#checksum = crc32c(bytes, 0, bytes.length, seedOf(part, this.#checksum));
     this.#chunks += 1;
     const length = CHUNK_HEADER_BYTES + bytes.length;
-    if (!this.#reusesMemory || this.#space.length < length) this.#space = new Uint8Array(length);
-    const header = new DataView(this.#space.buffer);
-    header.setUint32(0, part === "sessions" ? bytes.length + OF_SESSIONS : bytes.length, true);
+    if (!this.#reusesMemory || this.#buffer.length < length) this.#buffer = new Uint8Array(length);
+    const header = new DataView(this.#buffer.buffer);
+    header.setUint32(0, part === "sessions" ? bytes.length + SESSIONS_FLAG : bytes.length, true);
     header.setUint32(4, this.#checksum, true);
-    this.#space.set(bytes, CHUNK_HEADER_BYTES);
-    return this.#space.subarray(0, length);
+    this.#buffer.set(bytes, CHUNK_HEADER_BYTES);
+    return this.#buffer.subarray(0, length);
   }
 
   end(): Uint8Array {
@@ -84,7 +84,7 @@ function seedOf(part: SnapshotPart, checksum: number): number {
  * Regroups chunks of any size into the parts that a generator requests. The generator yields the number of bytes that it needs,
  * and receives a copy. If it yields -n, it receives between 1 and n bytes, as a view that is valid until its next request.
  */
-export class ChunkCutter {
+export class StreamParser {
   readonly #reader: Iterator<number, void, Uint8Array>;
   /** The generator's current request, or null once it has finished. */
   #wanted: number | null = 0;
@@ -141,7 +141,7 @@ export class ChunkCutter {
 /** Reads a body from consecutive chunks of any size. Throws a DecodeError at the first problem. */
 export class BodyReader {
   readonly #returnsChunks: boolean;
-  readonly #cutter = new ChunkCutter(this.#read());
+  readonly #parser = new StreamParser(this.#read());
   readonly #chunks: SnapshotChunk[] = [];
   #metadata: SnapshotMetadata | null = null;
 
@@ -152,14 +152,14 @@ export class BodyReader {
 
   /** Returns the snapshot chunks that this input completes. They are copies, so the caller may reuse the input. */
   push(input: Uint8Array): readonly SnapshotChunk[] {
-    this.#cutter.push(input);
-    this.#cutter.copyRest();
+    this.#parser.push(input);
+    this.#parser.copyRest();
     return this.#chunks.splice(0);
   }
 
   /** To be called after the last chunk. */
   finish(): SnapshotMetadata {
-    this.#cutter.finish();
+    this.#parser.finish();
     if (this.#metadata === null) throw new DecodeError("is truncated");
     return this.#metadata;
   }
@@ -182,9 +182,9 @@ export class BodyReader {
         if (expected !== checksum || end.u64() !== count) throw new DecodeError("fails its final checksum");
         return;
       }
-      const length = first % OF_SESSIONS;
+      const length = first % SESSIONS_FLAG;
       if (length > MAX_CHUNK_BYTES) throw new DecodeError(`has a chunk with an invalid length of ${length} bytes`);
-      const part = first >= OF_SESSIONS ? "sessions" : "machine";
+      const part = first >= SESSIONS_FLAG ? "sessions" : "machine";
       checksum = seedOf(part, checksum);
       const bytes = this.#returnsChunks ? new Uint8Array(length) : EMPTY_BYTES;
       for (let at = 0; at < length; ) {

@@ -151,7 +151,7 @@ export class Verification {
   readonly #restore: EarlyRestore | undefined;
   readonly #hashes = new ByteWriter();
   #body = new BodyReader(false);
-  #spaces: readonly Uint8Array[] | null = null;
+  #buffers: readonly Uint8Array[] | null = null;
   #length = 0;
 
   constructor(restore?: EarlyRestore) {
@@ -172,7 +172,7 @@ export class Verification {
       for (const chunk of this.#body.push(input)) this.#restore?.take(chunk);
       return after(input.length);
     };
-    const begin = (length: number) => (this.#spaces ??= this.#begin(length));
+    const begin = (length: number) => (this.#buffers ??= this.#begin(length));
     return readBody(disk, path, checkOwner, each, { from: this.#length, begin, ...(to !== undefined && { to }) });
   }
 

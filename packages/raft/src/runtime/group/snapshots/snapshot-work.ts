@@ -125,7 +125,7 @@ export class SnapshotWork implements Snapshotter {
   /** Reports the position of a snapshot that covers every applied entry, taking a new one if necessary. */
   takeNow(done: (error: Error | null, position: LogPosition | null) => void): void {
     const { raft, runner } = this.parts;
-    if (this.isStopped) return done(this.#nothingToTake(), null);
+    if (this.isStopped) return done(this.#unavailableError(), null);
     if (runner.isBusy) return void this.#postponed.push(() => this.takeNow(done));
     const action = decideRequest(this.observe());
     if (action === "reuse") return done(null, positionOf(raft.snapshot));
@@ -141,7 +141,7 @@ export class SnapshotWork implements Snapshotter {
     if (this.isStopped || index !== this.parts.raft.snapshot.lastIncludedIndex) return;
     if (this.#writer !== null) return this.#writer.hurry();
     this.parts.group.warning(`the snapshot at ${index} is missing or damaged and was not sent; taking a new snapshot`);
-    this.#begin(true);
+    this.#startWriter(true);
   }
 
   readChunk(request: SnapshotReadRequest): void {
@@ -172,7 +172,7 @@ export class SnapshotWork implements Snapshotter {
     this.#writer?.hurry();
     this.resume();
     this.compaction.stop();
-    this.#end(this.#nothingToTake());
+    this.#endWriter(this.#unavailableError());
     this.takeover.dropPartial();
   }
 
@@ -181,9 +181,9 @@ export class SnapshotWork implements Snapshotter {
   /** Starts a snapshot while none is in progress. `done` gets an error at once if it cannot start now. */
   take(done?: (error: Error | null) => void): void {
     // The file of an on-disk state machine is only ever written for someone who is waiting.
-    this.#begin(this.parts.runner.durable !== null);
+    this.#startWriter(this.parts.runner.durable !== null);
     if (done === undefined) return;
-    if (this.#writer === null) done(this.#nothingToTake());
+    if (this.#writer === null) done(this.#unavailableError());
     else this.#writer.waiting.push(done);
   }
 
@@ -196,7 +196,7 @@ export class SnapshotWork implements Snapshotter {
   releaseState(): void {
     if (this.#writer?.holdsState !== true) return;
     this.#writer.hurry();
-    this.#end(new StateDropped("a snapshot from the leader replaces the state"));
+    this.#endWriter(new StateDropped("a snapshot from the leader replaces the state"));
   }
 
   /** Whether `writer`, or by default any writer, is still at work. */
@@ -204,9 +204,9 @@ export class SnapshotWork implements Snapshotter {
     return !this.isStopped && writer !== null && writer === this.#writer;
   }
 
-  #begin(isUrgent: boolean): void {
+  #startWriter(isUrgent: boolean): void {
     const { runner } = this.parts;
-    if (runner.isBusy) return this.whenIdle(() => this.isWriting() || this.#begin(isUrgent));
+    if (runner.isBusy) return this.whenIdle(() => this.isWriting() || this.#startWriter(isUrgent));
     const metadata = this.#appliedMetadata();
     if (metadata === null) return;
     const chunks = this.orFail(() => {
@@ -229,18 +229,18 @@ export class SnapshotWork implements Snapshotter {
     const index = metadata.lastIncludedIndex;
     if (error !== null) {
       this.#failedAt = group.clock.now();
-      this.#end(error);
+      this.#endWriter(error);
       return group.warning(`a snapshot at ${index} could not be written: ${error.message}; keeping the log and retrying later`);
     }
     group.publish({ type: "snapshotTaken", lastIncludedIndex: index, bytes });
     driver.feed((core, now) => core.snapshotTaken(now, metadata));
-    this.#end(null);
+    this.#endWriter(null);
     this.compaction.afterFile();
     // The next snapshot may already be due, and there may be no later entry to trigger it.
     this.considerTaking();
   }
 
-  #end(error: Error | null): void {
+  #endWriter(error: Error | null): void {
     const writer = this.#writer;
     if (error !== null) writer?.abort();
     this.#writer = null;
@@ -283,7 +283,7 @@ export class SnapshotWork implements Snapshotter {
     return metadata.configuration.voters.length === 0 ? null : metadata;
   }
 
-  #nothingToTake(): Error {
+  #unavailableError(): Error {
     return new Error(this.isStopped ? "the node was closed" : "this node is not a member yet, so it has no state to snapshot");
   }
 

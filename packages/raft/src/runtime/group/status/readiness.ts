@@ -55,7 +55,7 @@ export class Readiness {
   get isReady(): boolean {
     this.#check();
     const isOverdue = this.#group.clock.now() - this.#healthyAt > GRACE_TIMEOUTS * this.#electionMicros;
-    return isAble(this.#group) && this.hasServed && !isOverdue;
+    return canServe(this.#group) && this.hasServed && !isOverdue;
   }
 
   /** Why a node that is not ready cannot serve. */
@@ -86,11 +86,11 @@ export class Readiness {
   }
 
   #check(): void {
-    this.#isInDoubt ||= this.#showsTrouble();
+    this.#isInDoubt ||= this.#seemsUnhealthy();
     if (!this.#isInDoubt) this.#healthyAt = this.#group.clock.now();
   }
 
-  #showsTrouble(): boolean {
+  #seemsUnhealthy(): boolean {
     const { running, clock, hostProcess } = this.#group;
     if (running === null) return true;
     const { role, leaderId, leaderHeardAt, quiescent, configuration } = running.raft;
@@ -124,12 +124,12 @@ export class Readiness {
 
 /** Checks with a single read, and leaves nothing running. `done` receives why the node is not ready, or null if it is. */
 export function probeReadiness(group: Context, timeoutMs: number, done: (reason: string | null) => void): void {
-  const settle = (error: RaftError | null): void => done(error === null && isAble(group) ? null : blockerOf(group));
+  const settle = (error: RaftError | null): void => done(error === null && canServe(group) ? null : blockerOf(group));
   submitQuery(group, "linearizable", timeoutMs, () => null, settle);
 }
 
 /** The conditions that a successful read does not prove. */
-function isAble(group: Context): boolean {
+function canServe(group: Context): boolean {
   return group.isUp && (group.executor?.refusal ?? null) === null && group.stall === null;
 }
 

@@ -6,7 +6,7 @@ import { EchoMachine, replyText, sessionEntry, throughSnapshot } from "./table-s
 const LIMITS = { expireAfter: 1_000_000, maxSessions: 4, maxRequests: 8, maxResultBytes: 1000 };
 
 /** A session whose client waits for all of its commands, which reach the log in this order. */
-function play(sequences: readonly number[]): { readonly executed: readonly string[]; readonly replies: readonly string[] } {
+function replay(sequences: readonly number[]): { readonly executed: readonly string[]; readonly replies: readonly string[] } {
   const host = new MachineRunner(new EchoMachine());
   const replies: string[] = [];
   const apply = (entry: ReturnType<typeof sessionEntry>): void => {
@@ -23,14 +23,14 @@ function play(sequences: readonly number[]): { readonly executed: readonly strin
 }
 
 test("a command that arrives after later ones is executed, and gets its own result", () => {
-  expect(play([2, 3, 1])).toEqual({
+  expect(replay([2, 3, 1])).toEqual({
     executed: ["b", "c", "a"],
     replies: ['"b#1" of index 2/1', '"c#2" of index 3/1', '"a#3" of index 4/1'],
   });
 });
 
 test("in any order, each command is executed once and keeps its first result", () => {
-  expect(play([3, 1, 3, 2, 1, 2, 4])).toEqual({
+  expect(replay([3, 1, 3, 2, 1, 2, 4])).toEqual({
     executed: ["c", "a", "b", "d"],
     replies: [
       '"c#1" of index 2/1',

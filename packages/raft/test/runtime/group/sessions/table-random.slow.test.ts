@@ -71,7 +71,7 @@ interface Outcome {
   readonly table: readonly string[];
 }
 
-function play(log: readonly Entry[], cutAfter: (index: number) => Step["cut"]): Outcome {
+function replay(log: readonly Entry[], cutAfter: (index: number) => Step["cut"]): Outcome {
   let host = new MachineRunner(new EchoMachine());
   const replies: string[] = [];
   let batch: Entry[] = [];
@@ -104,9 +104,9 @@ test("the session table does not depend on how the log is split into batches and
   fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 80 }), (steps) => {
       const log = logOf(steps);
-      const one = play(log, () => "batch");
-      expect(play(log, (index) => steps[index]?.cut ?? "goOn")).toEqual(one);
-      expect(play(log, () => "goOn")).toEqual(one);
+      const one = replay(log, () => "batch");
+      expect(replay(log, (index) => steps[index]?.cut ?? "goOn")).toEqual(one);
+      expect(replay(log, () => "goOn")).toEqual(one);
       for (const [position, reply] of one.replies.entries()) {
         if (reply.includes("of index") && !reply.includes(`of index ${position + 1}/`)) repeated += 1;
         if (reply === "expired") expired += 1;
