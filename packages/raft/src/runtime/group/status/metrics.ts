@@ -1,9 +1,9 @@
 /** A node's Prometheus metrics, which docs/guides/monitoring.md lists. They are computed on request, from its status. */
 import type { NodeEvent, NodeStatus, PeerStatus } from "../../api/node.js";
 import { exposition, type Labels, type Metric } from "../../prometheus.js";
-import type { GroupContext } from "../context.js";
 import type { RequestTarget } from "../requests.js";
 import type { Readiness } from "./readiness.js";
+import type { StatusSource } from "./status.js";
 
 /** Counts the events that the status does not reflect. */
 export class EventCounts {
@@ -103,7 +103,7 @@ function perPeer(
 
 interface MetricsSource
   extends Pick<RequestTarget, "executor" | "options" | "proposals" | "running">,
-    Pick<GroupContext, "storage"> {
+    Pick<StatusSource, "storage"> {
   readonly isReady: boolean | null;
   readonly readiness: Readiness;
   readonly name: string | null;
