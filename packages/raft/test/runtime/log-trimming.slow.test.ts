@@ -134,10 +134,10 @@ describe("the directory, while commands arrive one at a time", () => {
 
   test("stays in proportion to the state, with few snapshots", () => {
     const { world, write, trims } = memberWith(4);
-    expect(write(15_000)).toBeLessThan(7 * 4 + 24);
+    expect(write(12_000)).toBeLessThan(6 * 4 + 24);
     expect(trims()).toBe(2);
     world.kill("a");
-    expect(countAfterRestart(world, "a")).toBe(15_000 & 255);
+    expect(countAfterRestart(world, "a")).toBe(12_000 & 255);
   });
 
   test.each([

@@ -119,9 +119,9 @@ export function* readBody(
 }
 
 /** Like `readBody`, for a file that has already been verified. */
-export function* eachChunk(disk: Disk, path: string, each: (chunk: Uint8Array) => Task<void>, scan?: BodyScan): Task<void> {
+export function* eachChunk(disk: Disk, path: string, each: (chunk: Uint8Array) => Task<void>): Task<void> {
   try {
-    yield* readBody(disk, path, () => undefined, each, scan);
+    yield* readBody(disk, path, () => undefined, each);
   } catch (error) {
     throw ofFile(path, error);
   }

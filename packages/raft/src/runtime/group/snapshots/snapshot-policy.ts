@@ -45,8 +45,8 @@ export const PAUSE_FACTOR = 3;
 export const RETRY_MICROS: Micros = 10_000_000;
 /** Keeps a tiny state from taking a snapshot for every segment. */
 const SLACK_BYTES = 8 * MEBIBYTE;
-/** An early snapshot is stored twice, so at this multiple, snapshots write half as many bytes as the log that they free. */
-const LOG_MULTIPLE = 4;
+/** An early snapshot is stored twice, so this is the smallest multiple at which it writes less than the log that it frees. */
+const LOG_MULTIPLE = 3;
 /** A state up to this size is cheap enough to keep a log of only its own size while it is idle, or if the free space is unknown. */
 const MAX_FRUGAL_STATE_BYTES = 64 * MEBIBYTE;
 

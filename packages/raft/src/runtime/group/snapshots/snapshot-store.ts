@@ -310,7 +310,7 @@ export class SnapshotStore {
         yield* draft.write(input);
         if (rest !== undefined) yield* perform((next) => rest(input.length, () => next(null)));
       };
-      draft.run(() => eachChunk(this.#disk, path, copyChunk, { begin: readSpaces }), ignore);
+      draft.run(() => eachChunk(this.#disk, path, copyChunk), ignore);
       // Use whichever of the two names is free. The original may have been set aside as corrupt.
       const free = path === this.#pathOf(position) ? this.#copyPathOf(position) : this.#pathOf(position);
       this.#finish(draft, position, free, table?.content ?? null, finished, { rest });
