@@ -168,15 +168,29 @@ describe("the directory, while commands arrive one at a time", () => {
     expect(write(280, { bytes: 100_000, pauseMs: 25 })).toBeLessThan(56);
   });
 
-  test("is not trimmed again at once after a failure", () => {
+  test("is trimmed again after a failure, at once and then rarely", () => {
     const { world, write } = memberWith(1);
     const { virtualDisk, events } = world.node("a");
     virtualDisk.before = (kind, path) => (kind === "open" && path.includes("taking") ? "ENOSPC" : null);
     write(250, { bytes: 100_000, pauseMs: 60 });
-    expect(events.filter(({ type }) => type === "warning")).toHaveLength(1);
+    expect(events.filter(({ type }) => type === "warning")).toHaveLength(2);
     virtualDisk.before = null;
     world.run(15_000);
     expect(bytesOnDisk(world, "a")).toBeLessThan(8 * MEBIBYTE);
+  });
+
+  test("loses its obsolete snapshots before it needs space for another", () => {
+    const { world, write, trims } = memberWith(1);
+    const { virtualDisk } = world.node("a");
+    const snapshots = (): number => virtualDisk.paths.filter((path) => path.endsWith(".snapshot")).length;
+    virtualDisk.before = (kind, path) => (kind === "remove" && path.endsWith(".snapshot") ? "EIO" : null);
+    write(12, { bytes: MEBIBYTE });
+    world.run(5000);
+    expect([trims(), snapshots()]).toEqual([1, 3]);
+    virtualDisk.before = (kind, path) => (kind === "write" && path.includes("taking") && snapshots() > 2 ? "ENOSPC" : null);
+    write(12, { bytes: MEBIBYTE });
+    world.run(5000);
+    expect([trims(), snapshots()]).toEqual([2, 2]);
   });
 
   test("of an on-disk state machine holds 4 KiB for each entry since its last sync", () => {

@@ -46,7 +46,8 @@ export class EarlySnapshots {
   #overdueBytes: number | null = null;
   /** The last reading, or null if the disk does not report its free space. */
   #freeBytes: number | null = null;
-  #retryAt: Micros = 0;
+  /** Null unless the last attempt has failed. */
+  #retryAt: Micros | null = null;
   #busyAt: Micros = Number.NEGATIVE_INFINITY;
   /** The applied index when the last attempt began. */
   #trimmedIndex = -1;
@@ -95,7 +96,7 @@ export class EarlySnapshots {
     }
     this.#overdueBytes ??= overdueLogOnDisk(log.bytesOnDisk, seen.snapshotBytes, this.#freeBytes);
     const mayBeMigrating = seen.isMigrating || (seen.applied === before.applied && this.#expectsMigration());
-    if (!mayBeMigrating && group.clock.now() >= this.#retryAt) this.#begin();
+    if (!mayBeMigrating && group.clock.now() >= (this.#retryAt ?? 0)) this.#begin();
     this.review();
   }
 
@@ -129,23 +130,31 @@ export class EarlySnapshots {
 
   #mayBeTooLong(): boolean {
     const { applied, snapshotBytes } = this.#work.observe();
-    // If trimming has not helped, for example because the disk is full, wait for new entries.
+    // If a trim has not helped, for example because the log could not shrink, wait for new entries.
     if (!this.#isEnabled || this.#isTrimming || this.#work.isStopped || applied === this.#trimmedIndex) return false;
     return this.#parts.log.bytesOnDisk > minLogOnDisk(snapshotBytes);
   }
 
   #begin(): boolean {
-    const { group, log, raft } = this.#parts;
     this.#isTrimming = true;
-    const hasBegun = this.#compaction.trim((hasFailed) => {
-      this.#isTrimming = false;
-      this.#overdueBytes = null;
-      if (hasFailed) this.#retryAt = group.clock.now() + RETRY_MICROS;
-      else log.shrink();
-    }, this.#copyPace);
-    if (hasBegun) this.#trimmedIndex = raft.lastApplied;
+    const hasBegun = this.#compaction.trim((hasFailed) => this.#ended(hasFailed), this.#copyPace);
+    if (hasBegun) this.#trimmedIndex = this.#parts.raft.lastApplied;
     else this.#isTrimming = false;
     return hasBegun;
+  }
+
+  #ended(hasFailed: boolean): void {
+    const { group, log } = this.#parts;
+    this.#isTrimming = false;
+    this.#overdueBytes = null;
+    if (!hasFailed) {
+      this.#retryAt = null;
+      return log.shrink();
+    }
+    // The first retry does not wait, because the log would take the space that it needs.
+    this.#retryAt = group.clock.now() + (this.#retryAt === null ? 0 : RETRY_MICROS);
+    this.#trimmedIndex = -1;
+    this.review();
   }
 
   stop(): void {

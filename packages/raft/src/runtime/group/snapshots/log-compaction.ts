@@ -95,6 +95,8 @@ export class LogCompaction {
     const work = this.#work;
     const { raft, runner } = this.#parts;
     if (work.isWriting() || this.#abortCopy !== null || runner.isBusy || runner.isRestoring) return false;
+    // A finished transfer or a crash may have left old files in the space that the snapshot needs.
+    this.#prune(() => undefined);
     const release = (older: Index | null): void => {
       if (older === null) return done(true);
       this.#compact(() => {
