@@ -122,6 +122,12 @@ test("a member that announces a loopback address where it cannot be reached is r
   expect(cluster.warnings("a")).toBe("");
 });
 
+test("a member behind a proxy on another port is not reported", () => {
+  const cluster = new Cluster({ c: { address: "127.0.0.1:7001" } });
+  expect(cluster.node("c").host.status().leader?.name).toBe("a");
+  for (const name of "abc") expect(cluster.warnings(name)).toBe("");
+});
+
 test("a leader does not replicate its former wrong address, which only its own snapshot has", () => {
   const address = "127.0.0.1:7000";
   const list = [{ name: "a", address }, ...["b", "c"].map((name) => ({ name, ...at(name) }))];

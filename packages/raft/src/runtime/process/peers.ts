@@ -283,13 +283,18 @@ export class Peers {
   }
 
   /**
-   * Checks a peer that announces a loopback address, although it was dialed at another. That is correct if the announced address
-   * leads to the same member, as with an alias or a proxy on one machine. Otherwise `onUnreachable` is called.
+   * Checks a peer that announces a loopback address, although it was dialed at another host. That is correct if the announced
+   * address leads to the same member, as with an alias. Otherwise `onUnreachable` is called.
+   *
+   * A different port indicates a proxy or a tunnel, where there may be no address that works for every member. It is not checked,
+   * which also keeps a peer from choosing the local port that is probed.
    */
   checkAnnounced(name: string, hello: PeerHello, onUnreachable: () => void): void {
     const { address = "" } = hello;
-    const host = parseAddress(address)?.host ?? "";
-    if (address === this.#addressOf(name) || !(isLoopback(host) || isLocalhost(host))) return;
+    const announced = parseAddress(address);
+    const dialed = parseAddress(this.#addressOf(name) ?? "");
+    if (announced === null || announced.port !== dialed?.port || announced.host === dialed.host) return;
+    if (!isLoopback(announced.host) && !isLocalhost(announced.host)) return;
     this.#transport.identify?.(address, (occupant) => {
       if (occupant === "unknown" || (occupant !== "nobody" && memberOf(occupant) === memberOf(hello))) return;
       this.#misannounced.add(hello);
