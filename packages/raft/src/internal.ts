@@ -72,7 +72,7 @@ export { isEveryAddress } from "./runtime/api/reachable-address.js";
 export { checkSecret } from "./runtime/api/secret.js";
 export { type ErrorSubject, type OptionNamer, StructuredError, type Wording } from "./runtime/api/structured-error.js";
 export { clusterIdOf, hexadecimal } from "./runtime/cluster-id.js";
-export { reclaimSpace } from "./runtime/facade/node-api.js";
+export { hazardsOf, reclaimSpace } from "./runtime/facade/node-api.js";
 export { IF_QUORUM_LOST } from "./runtime/group/outcomes.js";
 export { decodeSessionEntry } from "./runtime/group/session-table/request.js";
 export { type BackupHead, BackupReader } from "./runtime/group/snapshots/backup-file.js";

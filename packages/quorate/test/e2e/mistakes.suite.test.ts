@@ -117,8 +117,7 @@ const DRILLS: Record<string, (cluster: OperatedCluster) => Promise<void>> = {
     cluster.shared = { cluster: cluster.list("abc", () => real) };
     for (const name of "abc") {
       const peerAddress = cluster.address(name, real);
-      const peer = cluster.at(name === "a" ? "b" : "a");
-      await eventually(() => expect(peer.status().warnings.join()).toContain(`Restart ${name} with ${peerAddress}`));
+      await cluster.expectStatus(name === "a" ? "b" : "a", new RegExp(`Restart ${name} with ${peerAddress}`));
       await cluster.start(name, { peerAddress });
     }
     await cluster.expectHealthy("abc");

@@ -1,6 +1,7 @@
 /** etcdserverpb.Maintenance/Status. A member's ID is its incarnation: 64 random bits stored in its data directory. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { NodeStatus } from "@quorate/raft";
+import { hazardsOf } from "@quorate/raft/internal";
 import type { StatusRequest, StatusResponseSchema } from "../../protocol/gen/maintenance_pb.js";
 import { GrpcCode, GrpcError } from "../../transport/grpc/status.js";
 import type { Backend } from "../backend.js";
@@ -31,7 +32,7 @@ export async function status(backend: Backend, request: StatusRequest): Promise<
     leader === undefined ? NO_LEADER.message : "",
     ...node.obstacles.filter((each) => each !== node.recovering),
     // Only for `quorate status`, because etcd's tools can take any error to mean that this member is unhealthy.
-    ...(request.quorateVersion ? node.members.map(({ obstacle = "" }) => obstacle) : []),
+    ...(request.quorateVersion ? [...hazardsOf(backend.node), ...node.members.map(({ obstacle = "" }) => obstacle)] : []),
     ...store.alarms.map(alarmText),
     node.state === "joining" ? "joining: this node is not a member yet, and is waiting to be added to the cluster" : "",
     // A member that has lost entries responds as usual, but neither votes nor leads. The status must show that.

@@ -173,6 +173,11 @@ export function reclaimSpace(node: RaftNode<StateMachine>, stateBytes: number): 
   GROUPS.get(node)?.running?.snapshots.earlySnapshots.request(stateBytes);
 }
 
+/** @internal The warnings about options that put the cluster at risk. Unlike some others, each needs an operator's attention. */
+export function hazardsOf(node: RaftNode<StateMachine>): readonly string[] {
+  return GROUPS.get(node)?.hazards.warnings ?? [];
+}
+
 /** @internal Like `node.readiness()`, but does not start the background check, which would keep an idle group awake for good. */
 export async function checkReadinessOnce(node: RaftNode<StateMachine>, timeoutMs: number): Promise<NodeReadiness> {
   const group = GROUPS.get(node);
