@@ -79,7 +79,7 @@ describe("quorate member, with real nodes", () => {
       () => adding.lines.length > 0,
       () => "a line of progress",
     );
-    expect(adding.lines).toEqual([`waits for ${addressB} to start (quorate serve --join)`]);
+    expect(adding.lines).toEqual([`waiting for ${addressB} to start (quorate serve --join)`]);
     const listed = run([endpoint], null);
     expect(await listed.code).toBe(0);
     expect(listed.lines.find((line) => line.startsWith("-"))).toContain("not started, becomes a voter");
@@ -391,28 +391,28 @@ describe("the output of quorate member", () => {
   const learner = { name: "d", matchIndex: 500, lastLogIndex: 1000, receivesSnapshot: false };
 
   it.each([
-    [progress({ catchingUp: [learner] }), "d catches up [###############---------------]  50 % (500 of 1,000 entries)"],
+    [progress({ catchingUp: [learner] }), "d is catching up [###############---------------]  50 % (500 of 1,000 entries)"],
     [
       progress({ catchingUp: [{ ...learner, matchIndex: 0, receivesSnapshot: true }] }),
-      "d catches up [------------------------------]   0 % (receives a snapshot)",
+      "d is catching up [------------------------------]   0 % (receiving a snapshot)",
     ],
     [
       progress({ catchingUp: [{ ...learner, matchIndex: null }], waitingFor: ["e"] }),
-      "waits for e to start (quorate serve --join); d catches up",
+      "waiting for e to start (quorate serve --join); d is catching up",
     ],
     [
       progress({ waitingFor: ["d:1"], obstacles: ["d at d:1 cannot join: …; delete the directory, and restart the node"] }),
       "d at d:1 cannot join: …; delete the directory, and restart the node",
     ],
-    [progress({ joint: true }), "old and new voters decide together (configuration 9)"],
-    [progress({ committed: false }), "configuration 9 waits for a majority"],
+    [progress({ joint: true }), "in joint consensus (configuration 9)"],
+    [progress({ committed: false }), "configuration 9 is waiting for a majority"],
     [progress({}), "configuration 9 is committed"],
   ])("%j", (shown, line) => {
     expect(renderProgress(shown, true)).toBe(line);
   });
 
   it("has no progress bar in a pipe, but a line for every 10 percent", () => {
-    expect(renderProgress(progress({ catchingUp: [learner] }), false)).toBe("d catches up 50 % (500 of 1,000 entries)");
+    expect(renderProgress(progress({ catchingUp: [learner] }), false)).toBe("d is catching up 50 % (500 of 1,000 entries)");
     const at = (matchIndex: number): string => stageOf(progress({ catchingUp: [{ ...learner, matchIndex }] }));
     expect(at(510)).toBe(at(599));
     expect(at(599)).not.toBe(at(600));

@@ -67,25 +67,25 @@ export function renderProgress(progress: ChangeProgress, bar: boolean, howToJoin
   // Obstacles take precedence, because a member whose connection was rejected will never catch up.
   if (obstacles.length > 0) return obstacles.join("; ");
   const parts = [
-    ...waitingFor.map((name) => `waits for ${name} to start (${howToJoin})`),
+    ...waitingFor.map((name) => `waiting for ${name} to start (${howToJoin})`),
     ...catchingUp.map((learner) => catchUpLine(learner, bar)),
   ];
   if (parts.length > 0) return parts.join("; ");
-  if (joint) return `old and new voters decide together (configuration ${configurationIndex})`;
-  return `configuration ${configurationIndex} ${committed ? "is committed" : "waits for a majority"}`;
+  if (joint) return `in joint consensus (configuration ${configurationIndex})`;
+  return `configuration ${configurationIndex} ${committed ? "is committed" : "is waiting for a majority"}`;
 }
 
 function catchUpLine(
   { name, matchIndex, lastLogIndex, receivesSnapshot }: ChangeProgress["catchingUp"][number],
   bar: boolean,
 ): string {
-  if (matchIndex === null) return `${name} catches up`;
+  if (matchIndex === null) return `${name} is catching up`;
   const share = lastLogIndex === 0 ? 1 : Math.min(1, matchIndex / lastLogIndex);
   const percent = `${String(Math.floor(share * 100)).padStart(bar ? 3 : 0)} %`;
-  const count = receivesSnapshot ? "receives a snapshot" : `${grouped(matchIndex)} of ${grouped(lastLogIndex)} entries`;
+  const count = receivesSnapshot ? "receiving a snapshot" : `${grouped(matchIndex)} of ${grouped(lastLogIndex)} entries`;
   const filled = Math.floor(share * BAR_CELLS);
   const cells = bar ? `[${"#".repeat(filled)}${"-".repeat(BAR_CELLS - filled)}] ` : "";
-  return `${name} catches up ${cells}${percent} (${count})`;
+  return `${name} is catching up ${cells}${percent} (${count})`;
 }
 
 /** A coarse summary of the progress. When the output is piped, a line is printed only if this summary changes. */
