@@ -111,7 +111,7 @@ Add a member by its peer address, either before or after you start it:
   quorate serve --name d --join --peer-address 10.0.0.4:2380 --data ./d \\
     --cluster (as on the other nodes)
 A new member starts as a learner, and becomes a voter once it has caught up. A removed member exits by itself, and you can then
-delete its data directory.
+move its data directory aside.
 
 For an embedded store or your own state machine, pass the directory of a running member with --data, and open the new member with
 join: true.

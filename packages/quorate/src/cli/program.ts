@@ -90,7 +90,7 @@ Every option can also be set by a variable, such as QUORATE_CLIENT_LISTEN, or in
 which override the file.
 
 Exits with 0 after a requested shutdown, 1 if the node failed, 2 if an option is invalid, and 3 if the node was removed from its
-cluster. Do not restart a removed node; you can delete its data directory.
+cluster. Do not restart a removed node; you can move its data directory aside.
 `;
 
 /** Runs a command line (without the program name) and returns the exit code. Never throws for a user error. */

@@ -319,7 +319,7 @@ async function recoverInPlace(command: Command<"recoverInPlace">, host: OfflineH
     ...(bump?.lines ?? []),
     `${directory}: prepared; the next start makes it the only member of the new cluster ${hexadecimal(made.clusterId)}`,
     "  1. restart this replica on the same directory; in a pod, run kill 1, and do not delete the pod",
-    "  2. once it is ready, empty the directories of the other survivors; empty replicas join it and copy its data",
+    "  2. once it is ready, move the other survivors' data aside; empty replicas join it and copy its data",
     ...(isCustom ? [ON_DISK_STEP] : []),
   ];
   report(host, command, lines, {

@@ -98,7 +98,7 @@ export class Applicant {
       return `joining the cluster of ${chosen.name}`;
     }
     if (clusterIds.size > 1)
-      return `discovery shows ${clusterIds.size} separate clusters (${listOf(working)}): stop the replicas of all but one, and empty their directories`;
+      return `discovery shows ${clusterIds.size} separate clusters (${listOf(working)}): stop the replicas of all but one, and move their data aside`;
     // This replica has no state machine yet, so it does not know which procedure applies.
     const advice = members.some(({ details }) => details?.needsRecovery === true)
       ? `. ${RECOVERY_ADVICE}. For an on-disk state machine, follow that replica's own status instead`

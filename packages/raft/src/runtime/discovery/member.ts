@@ -288,14 +288,14 @@ export class Member {
     if (foreign.length > 0)
       alarms.push({
         type: "secondCluster",
-        message: `discovery shows a second cluster: ${listOf(foreign)}. Locks and data are not shared with it, and the clusters never merge. Stop the replicas of one cluster and empty their directories`,
+        message: `discovery shows a second cluster: ${listOf(foreign)}. Locks and data are not shared with it, and the clusters never merge. Stop the replicas of one cluster, and move their data aside: it may hold writes that the other cluster lacks`,
       });
     const own = ownReport();
     const copies = reports.filter((report) => isTwin(report, own));
     if (copies.length > 0)
       alarms.push({
         type: "copiedDirectory",
-        message: `${listOf(copies)} and this replica run on copies of one data directory. Stop the one that is not the original, and empty its directory`,
+        message: `${listOf(copies)} and this replica run on copies of one data directory. Stop the one that is not the original, and move its data aside`,
       });
     const view = this.#autopilot.view();
     const healthy =

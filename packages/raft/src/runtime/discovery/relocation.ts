@@ -59,5 +59,5 @@ export function isTwin(report: Report, own: Report): boolean {
 }
 
 function undecidable(twins: readonly Report[]): string {
-  return `${listOf(twins)} runs on a copy of the same data directory. Keep the replica that has the original, and empty the directories of the others`;
+  return `${listOf(twins)} runs on a copy of the same data directory. Keep the replica that has the original. Stop the others, and move their data aside`;
 }

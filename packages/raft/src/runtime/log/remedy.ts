@@ -1,6 +1,6 @@
 /** What to do about an unusable data directory. Every such error ends with this text. */
 export const REMEDY =
-  "Remove this member from the cluster, move its directory aside, and add the member again with an empty directory. If it is the only member, follow docs/guides/disaster.md instead";
+  "Remove this member from the cluster, move its directory aside, and add the member again with an empty directory and, unless it uses discovery, the join option. If it is the only member, follow docs/guides/disaster.md instead";
 
 /** The remedy if the node is known to be the only member. */
 export const REMEDY_ALONE =

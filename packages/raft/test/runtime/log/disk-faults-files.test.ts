@@ -9,7 +9,8 @@ import { BytesDisk, methodsOf } from "./bytes-disk.js";
 import { OWNER } from "./log-harness.js";
 
 const IDENTITY: Identity = { ...OWNER, boot: 3, founders: [{ name: "b", incarnation: 5n }], joined: null };
-const REMEDY = /Remove this member from the cluster, move its directory aside, and add the member again with an empty directory/;
+const REMEDY =
+  /Remove this member from the cluster, move its directory aside, and add the member again with an empty directory.*join option/;
 
 function withIdentity(): BytesDisk {
   const disk = new BytesDisk();
