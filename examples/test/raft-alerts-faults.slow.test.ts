@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { defineMachine, openRaftHost, openRaftNode, openReplica, type StateMachine, writeBackupFile } from "@quorate/raft";
 import { createTestCluster, type TestClusterOptions } from "@quorate/raft/testing";
 import { freePorts, Processes, present } from "@quorate/test-support";
+import { openStore } from "quorate";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { missing, testRules } from "./promtool.js";
+import { missing, type RuleSet, testRules } from "./promtool.js";
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
@@ -41,7 +42,7 @@ class Timeline {
   }
 
   /** Promtool's report of wrong alerts, or null if there are none. */
-  mismatches(): string | null {
+  mismatches(ruleSet?: RuleSet): string | null {
     const names = new Set(this.#scrapes.flatMap((samples) => [...samples.keys()]));
     const input = [...names].map((series) => ({
       series,
@@ -53,6 +54,7 @@ class Timeline {
       `${this.#intervalMinutes}m`,
       input,
       this.#expected,
+      ruleSet,
     );
     return status === 0 ? null : stdout + stderr;
   }
@@ -69,7 +71,7 @@ const notes = defineMachine({
     },
   },
 });
-const logger = { info() {}, warn() {}, error() {} };
+const logger = { debug() {}, info() {}, warn() {}, error() {} };
 
 function closedLater<T extends { close(): Promise<void> }>(opened: T): T {
   onTestFinished(() => opened.close());
@@ -221,11 +223,35 @@ describe.skipIf(missing)("on sockets and files", () => {
     timeline.scrape({ a }).firing();
     listed.push(foreign);
     await metricsOf(a).toContain("secondCluster");
+    expect(a.status().alarms[0]?.message).toContain("move their data aside");
     timeline.scrape({ a }).firing("ReplicaConflict");
     await other.close();
     await metricsOf(a).not.toContain("secondCluster");
     timeline.scrape({ a }).firing();
     expect(timeline.mismatches()).toBeNull();
+  });
+
+  test("a store has too few replicas, and then finds a second cluster", async () => {
+    const timeline = new Timeline();
+    const [first = "", second = "", third = "", foreign = ""] = await addresses(4);
+    const listed = [first];
+    const options = { ...common, expect: 1, voters: 3, insecure: true, metrics: true };
+    const open = (peerAddress: string, discover = () => listed) =>
+      openStore({ ...options, peerAddress, discover, directory: processes.folder() }).then(closedLater);
+    const [store, other] = await Promise.all([open(first), open(foreign, () => [foreign])]);
+    const scrapeWith = async (alarms: string[]) => {
+      await expect.poll(async () => (await store.metrics()).match(/(?<=discovery_alarm\{type=")\w+/g) ?? []).toEqual(alarms);
+      const text = await store.metrics();
+      return timeline.scrape({ store: { metrics: () => text } });
+    };
+    (await scrapeWith(["reducedRedundancy"])).firing("ReducedRedundancy");
+    listed.push(second, third);
+    await Promise.all([open(second), open(third)]);
+    listed.push(foreign);
+    (await scrapeWith(["secondCluster"])).firing("ReplicaConflict");
+    await other.close();
+    (await scrapeWith([])).firing();
+    expect(timeline.mismatches("Store")).toBeNull();
   });
 
   test("a host needs backups only once it has a group", async () => {
