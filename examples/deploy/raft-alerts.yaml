@@ -14,8 +14,8 @@ groups:
           summary: The member at {{ $labels.instance }} cannot be scraped.
           description: Restart its process. If you have removed the member, remove its target too.
 
-      # This rule works even if the member's target has disappeared. It uses the leader's view, because followers send each other
-      # too little to notice a hung process. A host's groups share its connections.
+      # This rule works even if the member's target has disappeared. It uses the leader's view, because followers exchange
+      # too few messages to detect a hung process. A host's groups share its connections.
       - alert: QuorateRaftMemberUnreachable
         expr: |
           max by (job, peer) (
@@ -28,14 +28,14 @@ groups:
           summary: The leader of {{ $labels.job }} cannot reach member {{ $labels.peer }}.
           description: Start the member, or repair its network. If it is permanently lost, replace it. See docs/guides/membership.md.
 
-      # Usually only the leader reports an alarm, so these two rules ignore which replica does.
+      # Usually only the leader reports an alarm, so these two rules aggregate over all replicas.
       - alert: QuorateRaftReducedRedundancy
         expr: max by (job) (quorate_raft_replica_alarms{type="reducedRedundancy"}) == 1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: Cluster {{ $labels.job }} has fewer available voters than its `voters` option asks for.
+          summary: Cluster {{ $labels.job }} has fewer available voters than its `voters` option specifies.
           description: Start more replicas, or lower `voters`.
 
       - alert: QuorateRaftReplicaConflict
@@ -45,7 +45,7 @@ groups:
           severity: critical
         annotations:
           summary: Replicas of {{ $labels.job }} report the alarm {{ $labels.type }}.
-          description: Their logs name the replicas, which may hold different data, so back up both sides. See docs/guides/discovery.md.
+          description: The logs name the conflicting replicas. Their data may differ, so back up both sides. See docs/guides/discovery.md.
 
       # The other rules are silent without their metrics. This one also fires for a week after you remove a cluster.
       - alert: QuorateRaftMetricsMissing
