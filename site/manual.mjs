@@ -13,6 +13,7 @@ const CODE_OR_LINK = /^ *```.*?^ *```|`[^`\n]*`|\[((?:`[^`\n]*`|[^[\]`])*)\]\(([
 
 export const PAGES = [
   ...readdirSync(ROOT),
+  "examples/ledger/README.md",
   ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" }).map((name) => `docs/${name}`),
 ].filter((path) => path.endsWith(".md"));
 

@@ -1,4 +1,4 @@
-/** A ledger whose commands and statements never scan the state. docs/guides/ledger.md explains it. */
+/** A ledger whose commands and statements never scan the state. README.md explains it. */
 import { randomBytes } from "node:crypto";
 import { inspect } from "node:util";
 import { defineMachine, Rejection } from "@quorate/raft";

@@ -13,6 +13,7 @@ const PAGES = [
   ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".md"))
     .map((name) => `docs/${name}`),
+  "examples/ledger/README.md",
 ];
 
 /** The files that a page links to, relative to the repository's root. External URLs are omitted. */

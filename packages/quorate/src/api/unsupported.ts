@@ -1,5 +1,5 @@
 /**
- * The parts of etcd's API that this server does not implement (also listed in docs/reference/etcd-api.md). A client that uses one
+ * The parts of etcd's API that this server does not implement (see docs/reference/etcd-compatibility.md). A client that uses one
  * gets an explanation, and the operator gets a warning the first time.
  */
 

@@ -1,4 +1,4 @@
-/** The supported and unsupported methods in docs/reference/etcd-api.md must match the server's routes. */
+/** The supported and unsupported methods in docs/reference/etcd-compatibility.md must match the server's routes. */
 
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -17,7 +17,7 @@ afterAll(() => single.close());
 
 /** The methods that the page lists as supported (column 2) or unsupported (column 3), by service. */
 function onPage(column: 2 | 3): ReadonlyMap<string, readonly string[]> {
-  const page = readFileSync(new URL("../../../../docs/reference/etcd-api.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/reference/etcd-compatibility.md", import.meta.url), "utf8");
   const rows = page.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
   return new Map(rows.map((cells) => [cells[1] ?? "", (cells[column] ?? "").split(", ").filter((name) => name !== "")]));
 }
