@@ -189,7 +189,8 @@ function hasCaughtUp(state: RaftState, progress: Progress): boolean {
   const { round, target } = catchUp;
   const tookMicros = state.now - catchUp.since;
   const inTime = tookMicros < electionTimeoutMicros;
-  if (progress.matchIndex < target) {
+  // While the log does not grow, a learner that is down would otherwise complete every round at once.
+  if (silent || progress.matchIndex < target) {
     if (!inTime) progress.catchUp = { ...catchUp, done: false };
     return catchUp.done && inTime;
   }
