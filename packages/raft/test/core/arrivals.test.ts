@@ -24,3 +24,13 @@ test("memory stays bounded with any number of requests and unknown senders", () 
   expect(arrivals.size).toBeLessThan(100);
   expect(isFirstArrival(arrivals, "stranger 999", 1)).toBe(false);
 });
+
+test("no request is accepted twice when old request IDs are forgotten", () => {
+  const arrivals = new Map<string, Arrivals>();
+  const repeated: number[] = [];
+  for (let id = 1; id <= 2000; id += 1) {
+    isFirstArrival(arrivals, "b", id);
+    for (let age = 1; age < id; age *= 2) if (isFirstArrival(arrivals, "b", id - age)) repeated.push(id - age);
+  }
+  expect(repeated).toEqual([]);
+});

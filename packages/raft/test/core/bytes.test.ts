@@ -71,3 +71,27 @@ test("UTF-8 encoding matches the platform's, and invalid sequences are rejected"
     expect(decodeUtf8(Uint8Array.from(wrong))).toBeNull();
   }
 });
+
+test("the smallest number that needs more than 32 bits round-trips", () => {
+  const writer = new ByteWriter();
+  writer.u64(2 ** 32);
+  expect(new ByteReader(writer.finish()).u64()).toBe(2 ** 32);
+});
+
+test("a writer refuses a string that could not be read back", () => {
+  for (const text of ["\ud800", "x".repeat(2 ** 16)]) expect(() => new ByteWriter().text(text)).toThrow(RangeError);
+});
+
+test("a reader checks each field against the bytes that remain, and a count against its limit", () => {
+  const reader = (start = 0): ByteReader => new ByteReader(Uint8Array.of(2, 0, 0, 0, 1, 2), start);
+  expect(reader().count(1, 2)).toBe(2);
+  expect(() => reader().count(1, 1)).toThrow(DecodeError);
+  expect(() => reader().count(2, 2)).toThrow(DecodeError);
+  expect(() => reader(3).u32()).toThrow(DecodeError);
+});
+
+test("UTF-8 is exact at the edges of its ranges", () => {
+  expect([encodeUtf8("\u0080"), decodeUtf8(Uint8Array.of(0xc2, 0x80))]).toEqual([Uint8Array.of(0xc2, 0x80), "\u0080"]);
+  expect(encodeUtf8("\udfff")).toBeNull();
+  expect([Uint8Array.of(0xed, 0xbf, 0xbf), Uint8Array.of(0xf0, 0x8f, 0xbf, 0xbf)].map(decodeUtf8)).toEqual([null, null]);
+});

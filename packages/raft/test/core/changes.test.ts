@@ -8,9 +8,26 @@ import {
   type Message,
   type Output,
   type Raft,
+  type RaftOptions,
 } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";
-import { becomeLeader, command, configurationEntry, hears, noop, settle, snapshotAt, startCore } from "./one-core.js";
+import {
+  ABC,
+  acknowledged,
+  append,
+  becomeLeader,
+  command,
+  configurationEntry,
+  hears,
+  heartbeat,
+  messagesOf,
+  noop,
+  settle,
+  snapshotAt,
+  startCore,
+  startFollower,
+  startLeader,
+} from "./one-core.js";
 
 const MEMBERS = { kind: "members", add: [], addLearners: [], promote: [], demote: [], remove: [] } as const;
 const learner = (id: string): MembershipChange => ({ ...MEMBERS, addLearners: [{ id, name: id, address: `${id}:1` }] });
@@ -248,4 +265,158 @@ test("a node without a configuration grants no votes", () => {
   const question = { term: 1, lastLogIndex: 9, lastLogTerm: 1, leadershipTransfer: false } as const;
   const [output] = hears(raft, "b", { type: "RequestVote", ...question });
   expect([output?.persist?.hardState.votedFor, raft.votedFor]).toEqual([null, null]);
+});
+
+describe("in a cluster with the learners d and e", () => {
+  const start = (options: Partial<RaftOptions> = {}): Raft =>
+    startLeader({ options, snapshot: snapshotAt(0, 0, configurationOf(["a", "b", "c"], ["d", "e"])) });
+  const learners = (count: number): MembershipChange => ({
+    ...MEMBERS,
+    addLearners: Array.from({ length: count }, (_, index) => ({ id: `m${index}`, name: `m${index}`, address: `m:${index}` })),
+  });
+
+  test.each<[string, string, MembershipChange]>([
+    ["moving a stranger", "unknownMember", { kind: "readdress", id: "x", address: "x:1" }],
+    ["disabling leases again", "nothingToDo", { kind: "leases", on: false }],
+    ["adding an ID under a second name", "alreadyMember", { ...MEMBERS, add: [{ id: "b", name: "x", address: "x:1" }] }],
+    ["demoting a learner", "nothingToDo", { ...MEMBERS, demote: ["d"] }],
+    ["demoting every voter", "noVoterLeft", { ...MEMBERS, demote: ["a", "b", "c"] }],
+    ["a 65th member", "tooManyMembers", learners(60)],
+    ["changing a voter's ID", "unknownMember", { kind: "identify", from: "b", to: "x", name: "x" }],
+    ["giving a learner another member's ID", "alreadyMember", { kind: "identify", from: "d", to: "b", name: "x" }],
+    ["giving a learner another member's name", "alreadyMember", { kind: "identify", from: "d", to: "x", name: "b" }],
+  ])("%s is refused as %s", (_what, refusal, change) => {
+    expect(start().changeMembership(0, change)).toEqual({ refusal });
+  });
+
+  test.each<[string, MembershipChange]>([
+    ["a 64th member", learners(59)],
+    ["a name of 64 bytes", learner("n".repeat(64))],
+  ])("%s is accepted", (_what, change) => {
+    expect(start().changeMembership(0, change)).toEqual({ index: 2, term: 1 });
+  });
+
+  test("one learner can get a new ID and keep its name", () => {
+    const raft = start();
+    raft.changeMembership(0, { kind: "identify", from: "d", to: "x", name: "d" });
+    expect(raft.configuration.learners).toEqual(["e", "x"]);
+  });
+
+  test("options can allow a shared address, and the return of a removed member", () => {
+    const raft = start({ addressesMayRepeat: 1, formerMembersReturn: 1 });
+    raft.changeMembership(0, { ...MEMBERS, remove: ["d"] });
+    acknowledge(raft, "b");
+    const change = { ...MEMBERS, addLearners: [{ id: "d", name: "d", address: "e:1" }] };
+    expect(raft.changeMembership(0, change)).toEqual({ index: 3, term: 1 });
+  });
+
+  test("the leader stays connected to a removed member until that member knows of its removal", () => {
+    const raft = start();
+    const connectedAfter = (now: number, from: string, matchIndex: number): string => {
+      raft.receive(now, from, acknowledged(1, matchIndex));
+      settle(raft);
+      settle(raft);
+      return raft.reachable.map(({ id }) => id).join("");
+    };
+    raft.changeMembership(0, { ...MEMBERS, remove: ["d"] });
+    settle(raft);
+    expect(connectedAfter(1_000_001, "b", 2)).toBe("abcde");
+    for (const now of [1_000_002, 1_000_003]) expect(connectedAfter(now, "d", 1)).toBe("abcde");
+    expect(connectedAfter(1_000_004, "d", 2)).toBe("abcde");
+    expect(connectedAfter(1_000_005, "d", 2)).toBe("abce");
+  });
+
+  test("a member that has the entry of its removal is still replicated to until that entry is committed", () => {
+    const raft = start();
+    raft.changeMembership(0, { ...MEMBERS, remove: ["d"] });
+    for (const now of [1_000_001, 1_000_002]) {
+      raft.receive(now, "d", acknowledged(1, 2));
+      settle(raft);
+    }
+    expect(raft.progress.has("d")).toBe(true);
+  });
+
+  test("the address of a removed member does not hide that of its successor with the same name", () => {
+    const raft = start();
+    raft.changeMembership(0, { kind: "identify", from: "d", to: "x", name: "d" });
+    acknowledge(raft, "b");
+    expect(raft.reachable.map(({ id }) => id)).toEqual(["a", "b", "c", "e", "x"]);
+  });
+
+  test.each([
+    ["still counts if it lags for a moment", 1_100_000, true, ["d", "e"]],
+    ["no longer counts if it lags for an election timeout", 2_100_000, true, []],
+    ["no longer counts if it has gone silent", 2_100_000, false, []],
+  ])("a learner that had caught up %s", (_what, until, responds, promoted) => {
+    const raft = start();
+    raft.changeMembership(0, { ...MEMBERS, promote: ["d", "e"] });
+    acknowledge(raft, "b", "c", "d");
+    if (responds) raft.propose(0, [Uint8Array.of(1)]);
+    for (let now = 1_000_000; now <= until; now += 100_000) {
+      if (responds) raft.receive(now, "d", acknowledged(1, 2));
+      for (const from of ["b", "c"]) raft.receive(now, from, acknowledged(1, raft.lastLogIndex));
+      settle(raft);
+    }
+    acknowledge(raft, "e", "e");
+    expect(raft.configuration.voters).toEqual(["a", "b", "c", ...promoted]);
+  });
+});
+
+test("a voter whose log has not been matched does not count as ready for the new quorum", () => {
+  const raft = startLeader({}, ["b"]);
+  expect(raft.changeMembership(0, { ...MEMBERS, remove: ["b"] })).toEqual({ refusal: "votersNotReady" });
+});
+
+test("a leader that has removed itself steps down even if it has no successor to name", () => {
+  const raft = startLeader();
+  for (const id of ["b", "c"]) raft.peerLog(0, id, 1, false, 0);
+  raft.changeMembership(0, { ...MEMBERS, remove: ["a"] });
+  acknowledge(raft, "b", "c");
+  acknowledge(raft, "b", "c");
+  expect([raft.role, raft.configuration.voters]).toEqual(["follower", ["b", "c"]]);
+});
+
+test("a follower forwards a change, and the leader responds with its position", () => {
+  const follower = startFollower({ id: "c" });
+  const raft = startLeader({ id: "b" }, ["c"]);
+  expect([follower, raft].map((each) => each.forwardChange(0, 7, learner("d"), null))).toEqual([true, false]);
+  const responses = messagesOf(settle(follower)).flatMap((request) => messagesOf(hears(raft, "c", request)));
+  expect(responses).toContainEqual({ type: "ChangeResponse", term: 1, requestId: 7, index: 2, entryTerm: 1, refusal: null });
+});
+
+test("a follower stays connected to a member until its removal is committed", () => {
+  const raft = startFollower();
+  hears(raft, "b", append(1, [0, 0], [configurationEntry(1, 1, ["a", "b"])]));
+  expect(raft.reachable).toEqual(ABC.members);
+  hears(raft, "b", heartbeat(1, 1));
+  expect(raft.reachable).toEqual(ABC.members.slice(0, 2));
+});
+
+test("a configuration that omits a member removes it, unless its own log shows that it was added again", () => {
+  const entries = ["ab", "bc", "ab", "bc"].map((voters, position) => configurationEntry(position + 1, 1, voters.split("")));
+  const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 1 }, entries });
+  expect([1, 2, 3, 4, 5].map((index) => raft.isLeftOutBy(index))).toEqual([false, false, true, true, true]);
+});
+
+test("a voter that has reconnected is ready for the new quorum only if its log still matches", () => {
+  const outcomes = [2, 1].map((lastTerm) => {
+    const raft = startLeader({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [noop(1, 1)] });
+    raft.peerUnreachable(0, "c");
+    raft.peerLog(0, "c", 2, false, 1, lastTerm);
+    hears(raft, "c", { type: "HeartbeatResponse", term: 2, readRound: 0, grantsLease: false });
+    return raft.changeMembership(0, { ...MEMBERS, remove: ["b"] });
+  });
+  expect(outcomes).toEqual([{ index: 3, term: 2 }, { refusal: "votersNotReady" }]);
+});
+
+test("a learner that finishes its round in time is promoted, although the leader has committed more since", () => {
+  const raft = startLeader({ options: { maxInflightMessages: 1 }, snapshot: snapshotAt(0, 0, configurationOf(["a"], ["b"])) }, [
+    "b",
+  ]);
+  raft.changeMembership(0, { ...MEMBERS, promote: ["b"] });
+  settle(raft);
+  raft.propose(0, [Uint8Array.of(1)]);
+  settle(raft);
+  hears(raft, "b", acknowledged(1, 2));
+  expect(raft.configuration.voters).toEqual(["a", "b"]);
 });

@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { type Configuration, DEFAULT_OPTIONS, type Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";
-import { becomeLeader, settle, snapshotAt, startCore } from "./one-core.js";
+import { acknowledged, becomeLeader, settle, snapshotAt, startCore, startLeader } from "./one-core.js";
 
 const { electionTimeoutMicros: TIMEOUT, heartbeatIntervalMicros: INTERVAL } = DEFAULT_OPTIONS;
 const ELECTED_AT = TIMEOUT;
@@ -81,4 +81,30 @@ it("a pause of the leader does not make a long-silent follower eligible for a le
   }
   raft.reportPause(now, INTERVAL);
   expect(raft.transferLeadership(now, null)).toEqual({ target: "b" });
+});
+
+it("a healthy leader's deadline is in the future after a quorum check, and after a pause", () => {
+  const raft = startLeader();
+  raft.receive(1_900_000, "b", acknowledged(1, 1));
+  raft.advance(2_000_000);
+  expect(raft.take().deadline).toBeGreaterThan(2_000_000);
+  raft.reportPause(2_000_010, 10);
+  expect(raft.take().deadline).toBeGreaterThan(2_000_010);
+  expect([raft.leaderHeardAt, raft.electionDeadline]).toEqual([1_900_000, null]);
+});
+
+it("data for an unreachable follower does not keep a leader in office", () => {
+  const raft = startLeader();
+  raft.peerUnreachable(0, "b");
+  raft.signOfLife(1_900_000, "b", "outbound");
+  raft.advance(2_000_000);
+  expect(raft.role).toBe("follower");
+});
+
+it("moving data excuses a follower's silence, however long the leader has led", () => {
+  const raft = startLeader();
+  raft.receive(100_000_000, "b", acknowledged(1, 1));
+  raft.signOfLife(100_900_000, "b", "outbound");
+  raft.advance(101_000_000);
+  expect(raft.role).toBe("leader");
 });

@@ -27,3 +27,13 @@ test("the leader timestamps every request, including those that a follower forwa
     ["session", { ledFor: 9, request: REQUEST }],
   ]);
 });
+
+test("a timestamp stays exact however long the leader has led", () => {
+  const raft = leader();
+  raft.propose(Number.MAX_SAFE_INTEGER, [REQUEST], "session");
+  expect(readStamp(raft.entryAt(2)?.data ?? REQUEST)?.ledFor).toBe(Number.MAX_SAFE_INTEGER - ELECTED_AT);
+});
+
+test("a truncated or impossible timestamp is rejected", () => {
+  expect([readStamp(new Uint8Array(7)), readStamp(new Uint8Array(8).fill(255))]).toEqual([null, null]);
+});

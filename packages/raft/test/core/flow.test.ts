@@ -1,7 +1,19 @@
 /** Flow control and log backtracking between a leader and each follower (Raft section 5.3, dissertation section 10.2). */
 import { describe, expect, test } from "vitest";
 import type { AppendEntries, Output, Raft, RaftOptions } from "../../src/core/index.js";
-import { becomeLeader, command, hears, noop, settle, startCore } from "./one-core.js";
+import {
+  acknowledged,
+  append,
+  becomeLeader,
+  command,
+  hears,
+  heartbeat,
+  noop,
+  settle,
+  startCore,
+  startFollower,
+  startLeader,
+} from "./one-core.js";
 
 const bytes = (length: number): Uint8Array => new Uint8Array(length);
 
@@ -103,4 +115,72 @@ test("a report of applied entries that goes backwards causes an event, and a rep
   acknowledge(raft);
   for (const index of [3, 3, 2]) raft.applied(0, index);
   expect(raft.take().events).toEqual([{ type: "appliedOutOfOrder", index: 2, lastApplied: 3 }]);
+});
+
+test("an entry that exceeds the limits for a message and for uncommitted bytes is still replicated on its own", () => {
+  const raft = leader({ maxEntryBytes: 100, maxBytesPerMessage: 10, maxUncommittedBytes: 10 });
+  expect(indexesIn(sentToB(propose(raft, 1, 100)))).toEqual([2]);
+});
+
+test("a session's header does not count toward maxEntryBytes", () => {
+  expect(leader({ maxEntryBytes: 100 }).propose(0, [bytes(101)], "session")).toHaveProperty("firstIndex");
+});
+
+test("applying some entries frees exactly their bytes for further deliveries", () => {
+  const entries = [6, 1, 9, 1].map((length, position) => command(position + 1, 1, "x".repeat(length)));
+  const raft = startFollower({ options: { maxUnappliedBytes: 9 } });
+  hears(raft, "b", append(1, [0, 0], entries, 1));
+  raft.receive(0, "b", heartbeat(1, 4));
+  const deliveredAfter = (applied: number): number[] => {
+    raft.applied(0, applied);
+    return settle(raft, false).flatMap(({ committed }) => committed.map(({ index }) => index));
+  };
+  expect([1, 2, 3].map(deliveredAfter)).toEqual([[2, 3], [], [4]]);
+});
+
+describe("a follower that lags by many megabytes", () => {
+  const MEGABYTE = bytes(2 ** 20);
+
+  function lagging(): Raft {
+    const raft = startLeader({ options: { maxInflightBytes: 2 ** 30 } }, ["c"]);
+    raft.propose(
+      0,
+      Array.from({ length: 60 }, () => MEGABYTE),
+    );
+    hears(raft, "c", acknowledged(1, raft.lastLogIndex));
+    return raft;
+  }
+
+  test("is sent more at a time while it acknowledges promptly, and less again when it is late", () => {
+    const raft = lagging();
+    let matchIndex = 1;
+    const [first = 0, second = 0, late] = [1_000_000, 1_000_001, 9_000_000].map((now) => {
+      raft.receive(now, "b", acknowledged(1, matchIndex));
+      const { length } = indexesIn(sentToB(settle(raft)));
+      matchIndex += length;
+      return length;
+    });
+    expect(second).toBeGreaterThan(first);
+    expect(late).toBe(first);
+  });
+
+  test("is probed without a large entry, which it might refuse", () => {
+    const raft = lagging();
+    acknowledge(raft, 1);
+    raft.peerUnreachable(0, "b");
+    expect(sentToB(settle(raft)).map(({ entries }) => entries.length)).toEqual([0]);
+  });
+});
+
+test("a follower is probed again as soon as it reconnects", () => {
+  const raft = startLeader({}, []);
+  raft.peerConnected(0, "b");
+  expect(indexesIn(sentToB(settle(raft)))).toEqual([1]);
+});
+
+test("a rejection whose hint does not lead backwards is ignored", () => {
+  const raft = leader();
+  propose(raft, 2, 1);
+  hears(raft, "b", { ...acknowledged(1, 0), success: false, prevLogIndex: 2, hintIndex: 2, hintTerm: 1 });
+  expect(raft.progress.get("b")).toMatchObject({ state: "replicate", nextIndex: 4 });
 });

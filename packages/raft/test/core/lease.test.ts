@@ -3,7 +3,7 @@
  * candidate, and each promise counts from when its heartbeat was sent. lease-promise.test.ts covers the follower's side.
  */
 import { describe, expect, it } from "vitest";
-import { type Configuration, DEFAULT_OPTIONS, type Message, type Raft } from "../../src/core/index.js";
+import { type Configuration, DEFAULT_OPTIONS, encodeConfiguration, type Message, type Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";
 import { becomeLeader, settle, snapshotAt, startCore } from "./one-core.js";
 
@@ -152,4 +152,38 @@ describe("a lease ends", () => {
       expect(raft.readByLease(SENT_AT, 2)).toBeNull();
     }
   });
+});
+
+it("a lease holds until its end, which a response to an earlier round does not move back", () => {
+  const { raft, readRound } = heartbeatSent();
+  const later = SENT_AT + heartbeatIntervalMicros;
+  for (const round of [heartbeatAt(raft, later), readRound, 0]) raft.receive(later, "b", answerTo(raft, round));
+  expect([raft.leaseHolds(later + LEASE - 1), raft.leaseHolds(later + LEASE), raft.leaseUntil]).toEqual([true, false, null]);
+});
+
+it("a lease outlasts a change of configuration that keeps leases enabled", () => {
+  const { raft, readRound } = heartbeatSent();
+  raft.receive(SENT_AT, "b", answerTo(raft, readRound));
+  expect(raft.changeMembership(SENT_AT, { kind: "readdress", id: "c", address: "c:2" })).toHaveProperty("index");
+  expect(raft.leaseUntil).toBe(SENT_AT + LEASE);
+});
+
+it("a sole voter serves no lease reads while leases are disabled", () => {
+  const raft = leader(configurationOf(["a"]), []);
+  expect([raft.readByLease(ELECTED_AT, 1), raft.take().events]).toEqual([null, []]);
+});
+
+it("a restarted sole voter campaigns at once only if it can never have promised a lease", () => {
+  const alone = snapshotAt(0, 0, withLeases("a"));
+  const shrunk = { index: 1, term: 1, type: "configuration", data: encodeConfiguration(withLeases("a")) } as const;
+  const roles = [
+    { snapshot: alone },
+    { snapshot: snapshotAt(0, 0, withLeases("a", "b")), entries: [shrunk] },
+    { snapshot: { ...snapshotAt(1, 1, withLeases("a")), configurationIndex: 1 }, entries: [shrunk] },
+  ].map((start) => {
+    const raft = startCore({ ...start, hardState: { currentTerm: 1, votedFor: null, commitIndex: 1 } });
+    raft.campaign(0);
+    return raft.role;
+  });
+  expect(roles).toEqual(["candidate", "follower", "follower"]);
 });

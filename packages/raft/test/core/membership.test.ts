@@ -2,7 +2,19 @@
 import { describe, expect, test } from "vitest";
 import { EMPTY_BYTES, type MemberRecord, type MembershipChange, type Output, type Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";
-import { becomeLeader, command, configurationEntry, hears, noop, settle, snapshotAt, startCore } from "./one-core.js";
+import {
+  append,
+  becomeLeader,
+  command,
+  configurationEntry,
+  hears,
+  heartbeat,
+  noop,
+  settle,
+  snapshotAt,
+  startCore,
+  startFollower,
+} from "./one-core.js";
 
 const events = (outputs: readonly Output[]): readonly string[] =>
   outputs.flatMap((output) => output.events.map(({ type }) => type));
@@ -328,4 +340,15 @@ describe("learner catch-up", () => {
     acknowledge(raft, "c", 2_000_000);
     expect(raft.configuration.votersOutgoing).toEqual(["a", "b", "c"]);
   });
+});
+
+test.each([
+  ["removes a member of an earlier committed configuration", ["a", "b"], true],
+  ["does not remove a node that only the replaced entry listed", ["b"], false],
+])("a snapshot that replaces an uncommitted configuration %s", (_what, voters, isRemoved) => {
+  const raft = startFollower({ snapshot: snapshotAt(0, 0, configurationOf(voters)) });
+  hears(raft, "b", append(1, [0, 0], [noop(1, 1), configurationEntry(2, 1, ["a", "b", "c"])]));
+  hears(raft, "b", heartbeat(2));
+  raft.snapshotInstalled(0, { ...snapshotAt(3, 2, configurationOf(["b"])), configurationIndex: 2 });
+  expect(events(settle(raft)).includes("memberRemoved")).toBe(isRemoved);
 });

@@ -3,6 +3,7 @@
  * once.
  */
 import {
+  type AppendEntriesResponse,
   type Configuration,
   EMPTY_BYTES,
   type Entry,
@@ -95,4 +96,40 @@ export function standing(raft: Raft): {
 } {
   const { role, currentTerm, commitIndex, lastApplied, lastLogIndex, lastLogTerm } = raft;
   return { role, currentTerm, commitIndex, lastApplied, last: [lastLogIndex, lastLogTerm] };
+}
+
+export function messagesOf(outputs: readonly Output[]): readonly Message[] {
+  return outputs.flatMap(({ messages }) => messages.map(({ message }) => message));
+}
+
+export function heartbeat(term: number, leaderCommit = 0, leases = false): Message {
+  return { type: "Heartbeat", term, leaderCommit, readRound: 0, leases };
+}
+
+export function append(
+  term: number,
+  [prevLogIndex, prevLogTerm]: readonly [number, number],
+  entries: readonly Entry[],
+  leaderCommit = 0,
+) {
+  return { type: "AppendEntries", term, prevLogIndex, prevLogTerm, entries, leaderCommit, leases: false } as const;
+}
+
+export function acknowledged(term: number, matchIndex: number): AppendEntriesResponse {
+  return { type: "AppendEntriesResponse", term, success: true, prevLogIndex: 0, matchIndex, hintIndex: 0, hintTerm: 0 };
+}
+
+/** Starts a leader that is elected at 1 s, and whose whole log `followers` have acknowledged. */
+export function startLeader(start: Partial<RaftStart> = {}, followers: readonly string[] = ["b", "c"]): Raft {
+  const raft = startCore(start);
+  becomeLeader(raft, raft.configuration.voters);
+  for (const from of followers) hears(raft, from, acknowledged(raft.currentTerm, raft.lastLogIndex));
+  return raft;
+}
+
+/** Starts a follower of `b` in term 1. */
+export function startFollower(start: Partial<RaftStart> = {}): Raft {
+  const raft = startCore(start);
+  hears(raft, "b", heartbeat(1));
+  return raft;
 }

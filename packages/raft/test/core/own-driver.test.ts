@@ -5,7 +5,18 @@ import { expect, test } from "vitest";
 import { type Message, TABLE } from "../../src/core/index.js";
 import { isMessage } from "../../src/core/message-shape.js";
 import { message } from "./any-message.js";
-import { becomeLeader, command, hears, startCore } from "./one-core.js";
+import {
+  append,
+  becomeLeader,
+  command,
+  hears,
+  messagesOf,
+  settle,
+  snapshotAt,
+  startCore,
+  startFollower,
+  startLeader,
+} from "./one-core.js";
 
 const SAMPLES = fc.sample(message, { seed: 1, numRuns: 300 });
 const APPEND = { type: "AppendEntries", term: 1, prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 1, leases: false } as const;
@@ -78,4 +89,88 @@ test("a command that followers would ignore is refused before anything is append
   expect(() => raft.propose(0, commands)).toThrow("a command has the type string: encode it as a Uint8Array");
   expect(() => raft.forward(0, 1, commands)).toThrow(TypeError);
   expect([raft.lastLogIndex, raft.failed]).toEqual([lastLogIndex, false]);
+});
+
+test.each([{ maxInflightMessages: 0 }, { priority: 101 }, { maxEntryBytes: 1.5 }, { heartbeatIntervalMicros: 500_001 }])(
+  "a core does not start with the option %j",
+  (options) => {
+    expect(() => startCore({ options })).toThrow(Object.entries(options).flat().join(" is "));
+  },
+);
+
+test("a core does not start with a gap between its snapshot and its log", () => {
+  expect(() => startCore({ logStart: { index: 3, term: 0 } })).toThrow("purged <= snapshot: 3 > 0");
+});
+
+test.each<Message>([
+  { type: "ReadIndexResponse", term: 1, requestId: 1, readIndex: 0 },
+  { type: "ReadIndexResponse", term: 1, requestId: 1, readIndex: null },
+  { type: "ProposeResponse", term: 1, requestId: 1, firstIndex: 1, entryTerm: 1, refusal: null },
+  { type: "ChangeResponse", term: 1, requestId: 1, index: 1, entryTerm: 1, refusal: null },
+])("a $type alone is work for the driver", (response) => {
+  const raft = startFollower();
+  raft.read(0, 1);
+  settle(raft);
+  expect(raft.hasWork).toBe(false);
+  raft.receive(0, "b", response);
+  expect(raft.hasWork).toBe(true);
+});
+
+test("with defersProposals, a leader leaves a forwarded proposal to the driver, and a follower refuses it", () => {
+  const options = { defersProposals: 1 };
+  const request = { type: "ProposeRequest", term: 1, requestId: 7, entryType: "command", commands: [Uint8Array.of(1)] } as const;
+  const raft = startLeader({ options });
+  raft.receive(0, "c", request);
+  expect([raft.hasWork, raft.lastLogIndex, raft.take().proposeRequests]).toEqual([true, 1, [{ from: "c", request }]]);
+  raft.respondToProposal(0, "c", 7, { refusal: "overloaded" });
+  expect(raft.take().messages).toMatchObject([{ to: "c", message: { requestId: 7, refusal: "overloaded" } }]);
+  expect(messagesOf(hears(startFollower({ options }), "c", request))).toMatchObject([{ refusal: "notLeader" }]);
+});
+
+test.each([
+  ["follower", startFollower],
+  ["leader", startLeader],
+])("reports about an unknown peer or a finished transfer have no effect on a %s", (_role, start) => {
+  const raft = start();
+  const idle = raft.take();
+  raft.peerLog(0, "x", 0, false);
+  raft.signOfLife(0, "x", "inbound");
+  for (const id of ["b", "x"]) raft.snapshotChunkLost(0, id);
+  raft.snapshotChunkWritten(0, 3, 1);
+  raft.snapshotRejected(0, 3, 1);
+  expect(raft.take()).toEqual(idle);
+});
+
+test("a follower keeps its leader when it is paused or told to step down", () => {
+  const raft = startFollower({ now: 5 });
+  raft.reportPause(10, 5);
+  raft.stepDown(10, "its disk has stalled");
+  expect([raft.leaderId, raft.leaderHeardAt]).toEqual(["b", 5]);
+});
+
+test("a core that has failed refuses every request", () => {
+  const raft = startLeader();
+  raft.applied(0, 99);
+  for (const outcome of [raft.propose(0, []), raft.changeMembership(0, { kind: "cancel" }), raft.transferLeadership(0, "b")])
+    expect(outcome).toEqual({ refusal: "notLeader" });
+  expect([raft.leaseHolds(0), raft.forward(0, 1, []), raft.snapshotInstalled(0, snapshotAt(9, 1))]).toEqual([
+    false,
+    false,
+    false,
+  ]);
+});
+
+test("an error in the driver's own function reaches the driver, and is no invariant violation", () => {
+  let random = (): number => 0;
+  const raft = startCore({ random: () => random() });
+  random = () => {
+    throw new Error("no entropy");
+  };
+  expect(() => raft.campaign(0)).toThrow("no entropy");
+});
+
+test("the size of the log includes the entries that it started with", () => {
+  const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [command(1, 1, "abc")] });
+  hears(raft, "b", append(1, [1, 1], [command(2, 1, "de")]));
+  expect([raft.logBytes, raft.bytesAt(2)]).toEqual([5, 2]);
 });

@@ -1,7 +1,7 @@
 /** Quiescence: when a leader may quiesce its group, and how a quiescent follower behaves. */
 import { describe, expect, it } from "vitest";
 import type { Message, Raft } from "../../src/core/index.js";
-import { becomeLeader, command, hears, settle, startCore } from "./one-core.js";
+import { becomeLeader, command, hears, settle, startCore, startFollower, startLeader } from "./one-core.js";
 
 const OPTIONS = { idleHeartbeatMicros: 10_000_000 };
 
@@ -190,4 +190,71 @@ it("a quiescent leader resumes heartbeats as soon as a member suspects it", () =
   const reported = hears(raft, "b", question).flatMap(({ messages }) => messages);
   expect(reported.filter(({ message }) => message.type === "Heartbeat").map(({ to }) => to)).toEqual(["b", "c"]);
   expect(raft.quiescent).toBe(false);
+});
+
+it("a leader does not quiesce before its own log is durable", () => {
+  const raft = leading();
+  raft.propose(clock, [Uint8Array.of(1)]);
+  // This batch is never reported as durable.
+  raft.take();
+  for (const from of ["b", "c"]) acknowledges(raft, from);
+  rounds(raft, 30, ["b", "c"]);
+  expect([raft.commitIndex, raft.quiescent]).toEqual([2, false]);
+});
+
+it("a leader does not quiesce while a read is unconfirmed", () => {
+  const raft = leading();
+  raft.read(clock, 1);
+  rounds(raft, 30, ["b", "c"]);
+  expect(raft.quiescent).toBe(false);
+});
+
+it("a leader does not quiesce while a connected follower is silent", () => {
+  const raft = leading();
+  rounds(raft, 30, ["b"]);
+  expect([raft.role, raft.quiescent]).toEqual(["leader", false]);
+});
+
+it("a leader that loses its quorum steps down instead of quiescing", () => {
+  const raft = startLeader({ options: { ...OPTIONS, electionTimeoutMicros: 5_000_000 } });
+  clock = 5_000_000;
+  for (const id of ["b", "c"]) raft.peerUnreachable(clock, id);
+  rounds(raft, 51, []);
+  expect(raft.role).toBe("follower");
+});
+
+it("a leader does not quiesce unless quiescence is enabled", () => {
+  const raft = startLeader();
+  clock = 1_000_000;
+  rounds(raft, 30, ["b", "c"]);
+  expect(raft.quiescent).toBe(false);
+});
+
+it("a leadership transfer wakes the leader, whose next deadline is in the future", () => {
+  const raft = leading();
+  rounds(raft, 30, ["b", "c"]);
+  expect(raft.quiescent).toBe(true);
+  raft.transferLeadership(clock, "b");
+  expect(raft.take().deadline).toBeGreaterThan(clock);
+  expect(raft.quiescent).toBe(false);
+});
+
+it.each([
+  ["quiescence is disabled", { options: {} }, 1],
+  ["it is recovering", { recovering: { remaining: null, firstRequestId: 1 } }, 1],
+  ["its last entry is not known to be committed", { entries: [command(1, 1), command(2, 1)] }, 2],
+  ["it lacks an entry", {}, 2],
+])("a follower stays awake if %s", (_why, start, lastLogIndex) => {
+  const hardState = { currentTerm: 1, votedFor: null, commitIndex: 1 };
+  const raft = startCore({ options: OPTIONS, hardState, entries: [command(1, 1)], ...start });
+  hears(raft, "b", { type: "Quiesce", term: 1, lastLogIndex, lastLogTerm: 1 });
+  expect(raft.quiescent).toBe(false);
+});
+
+it("a quiescent follower eventually campaigns if it hears nothing at all", () => {
+  const raft = startFollower({ options: OPTIONS, random: () => 0.99 });
+  hears(raft, "b", { type: "Quiesce", term: 1, lastLogIndex: 0, lastLogTerm: 0 });
+  expect(raft.quiescent).toBe(true);
+  raft.advance(100 * OPTIONS.idleHeartbeatMicros);
+  expect(raft.role).toBe("preCandidate");
 });

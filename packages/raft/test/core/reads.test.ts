@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Message, Output, Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";
-import { becomeLeader, hears, noop, settle, snapshotAt, startCore } from "./one-core.js";
+import { becomeLeader, hears, heartbeat, noop, settle, snapshotAt, startCore, startFollower, startLeader } from "./one-core.js";
 
 /** Leads term 1 of `voters`. Its no-op is on its own disk only. */
 function leader(voters: readonly string[] = ["a", "b", "c"], learners: readonly string[] = []): Raft {
@@ -106,4 +106,32 @@ test("the number of pending reads is limited, on the leader and on a follower", 
   hears(follows, "b", { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false });
   for (const raft of [leads, follows])
     expect([1, 2, 3].map((id) => raft.read(0, id))).toEqual(["accepted", "accepted", "overloaded"]);
+});
+
+test("a follower refuses a read without a leader, and fails one that the leader refuses", () => {
+  expect(startCore().read(0, 1)).toBe("notLeader");
+  const raft = startFollower();
+  raft.read(0, 1);
+  const outputs = hears(raft, "b", { type: "ReadIndexResponse", term: 1, requestId: 1, readIndex: null });
+  expect(outputs).toMatchObject([{ readsReady: [], readsFailed: [1] }]);
+});
+
+test("an abandoned read frees its slot", () => {
+  const raft = startFollower({ options: { maxPendingReads: 1 } });
+  expect([raft.read(0, 1), raft.read(0, 2)]).toEqual(["accepted", "overloaded"]);
+  raft.forgetRead(0, 1);
+  expect(raft.read(0, 3)).toBe("accepted");
+});
+
+test("one heartbeat round confirms all reads that arrived together", () => {
+  const raft = startLeader();
+  raft.read(0, 1);
+  expect(ready(hears(raft, "b", answer(ask(raft, 2)))).map(([id]) => id)).toEqual([1, 2]);
+});
+
+test("a deposed leader does not mistake a follower's read for its own", () => {
+  const raft = startLeader();
+  ask(raft, 1);
+  hears(raft, "c", { type: "ReadIndexRequest", term: 1, requestId: 2 });
+  expect(hears(raft, "b", heartbeat(2)).flatMap(({ readsFailed }) => readsFailed)).toEqual([1]);
 });

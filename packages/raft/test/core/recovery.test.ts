@@ -9,11 +9,23 @@ import {
   encodeConfiguration,
   type LogItem,
   type Message,
-  type Output,
   type Raft,
 } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";
-import { becomeLeader, command, configurationEntry, hears, noop, settle, snapshotAt, startCore } from "./one-core.js";
+import {
+  append,
+  becomeLeader,
+  command,
+  configurationEntry,
+  hears,
+  heartbeat,
+  messagesOf,
+  noop,
+  settle,
+  snapshotAt,
+  startCore,
+  startLeader,
+} from "./one-core.js";
 
 const FIRST_QUESTION = 2001;
 
@@ -27,9 +39,6 @@ function damaged(between: readonly LogItem[] = []): Raft {
     recovering: { remaining: [...between, lost], firstRequestId: FIRST_QUESTION },
   });
 }
-
-const messagesOf = (outputs: readonly Output[]): readonly Message[] =>
-  outputs.flatMap(({ messages }) => messages.map(({ message }) => message));
 
 /** Fires the node's timer, so that it asks the other members for the lost entry. */
 function asks(raft: Raft): void {
@@ -230,4 +239,151 @@ test("a follower whose commit index from the leader exceeds its log detects a di
   const later = 3_000_000;
   raft.receive(later, "c", { type: "RequestVote", term: 2, lastLogIndex: 9, lastLogTerm: 1, leadershipTransfer: false });
   expect(messagesOf(settle(raft))).toMatchObject([{ type: "RequestVoteResponse", voteGranted: false }]);
+});
+
+describe("a recovering node", () => {
+  const lost = (index: number): LogItem => ({ index, term: 2, type: "lost" });
+  const question = (index: number): Message => ({
+    type: "EntryStatusRequest",
+    term: 2,
+    requestId: 1,
+    durableIndex: 0,
+    index,
+    entryTerm: 2,
+  });
+
+  /** Has the entries 1/1 and 2/1, followed by `remaining`, and has asked its peers. */
+  function asking(remaining: readonly LogItem[] | null = [lost(3)]): Raft {
+    const raft = startCore({
+      id: "c",
+      hardState: { currentTerm: 2, votedFor: "c", commitIndex: 0, recovering: true },
+      entries: [noop(1, 1), command(2, 1)],
+      recovering: { remaining, firstRequestId: FIRST_QUESTION },
+    });
+    asks(raft);
+    return raft;
+  }
+
+  test.each([
+    ["another index", says("dontHave", 2, { index: 4 })],
+    ["another term's entry", says("dontHave", 2, { entryTerm: 1 })],
+    ["an earlier term", says("dontHave", 1)],
+    ["a request that it has not sent", says("dontHave", 2, { requestId: FIRST_QUESTION + 2 })],
+    ["a copy that is missing", says("have", 2)],
+    ["a copy of another entry", says("have", 2, { entry: command(4, 2) })],
+    ["an unreadable configuration", says("have", 2, { entry: { ...command(3, 2), type: "configuration" } })],
+  ])("disregards a response about %s", (_what, response) => {
+    const raft = asking();
+    expect(messagesOf(hears(raft, "a", response))).toEqual([]);
+    expect(raft.recovering).toEqual({ lost: { index: 3, term: 2 }, answers: [] });
+  });
+
+  test("discards the intact entries after a lost entry together with it", () => {
+    const raft = asking([lost(3), command(4, 2)]);
+    for (const from of ["a", "b"]) hears(raft, from, says("dontHave", 3));
+    expect([raft.recovering, raft.lastLogIndex, raft.failed]).toEqual([null, 2, false]);
+  });
+
+  test("keeps recovering if the leader sends only the first of two lost entries", () => {
+    const raft = asking([lost(3), lost(4)]);
+    hears(raft, "a", append(2, [2, 1], [command(3, 2)]));
+    expect([raft.recovering, raft.lastLogIndex]).toEqual([{ lost: null, answers: [] }, 3]);
+  });
+
+  test("accepts a copy after an empty append, but not after the leader has replaced the entry", () => {
+    const [kept, replaced] = [asking(), asking()];
+    hears(kept, "a", append(3, [2, 1], []));
+    hears(replaced, "a", append(3, [2, 1], [command(3, 3)]));
+    for (const raft of [kept, replaced]) hears(raft, "b", says("have", 3, { entry: command(3, 2) }));
+    expect([kept.termAt(3), replaced.termAt(3), replaced.failed]).toEqual([2, 3, false]);
+  });
+
+  test("gives a peer an intact entry that follows its own lost entry", () => {
+    expect(messagesOf(hears(asking([lost(3), command(4, 2)]), "a", question(4)))).toMatchObject([
+      { status: "have", entry: command(4, 2) },
+    ]);
+    expect(messagesOf(hears(asking(null), "a", question(4)))).toMatchObject([{ status: "haveFaulty" }]);
+  });
+
+  const matches = (term: number): Message => append(term, [2, 1], []);
+  const leads = (term: number, lastLogIndex = 2): Message => says("dontHave", term, { leading: true, lastLogIndex });
+  test.each([
+    ["a follower's log", [matches(3), says("dontHave", 3)]],
+    ["the log of an earlier leader, whose response is late", [matches(3), leads(2)]],
+    ["the end that an earlier leader reported", [leads(2), matches(3)]],
+    ["the leader's end, but only an earlier leader has compared the logs", [matches(2), leads(3)]],
+  ])("is not repaired if it has caught up with %s", (_what, messages) => {
+    const raft = asking(null);
+    for (const message of messages) hears(raft, "a", message);
+    expect(raft.recovering).not.toBeNull();
+    for (const message of [leads(3), matches(3)]) hears(raft, "a", message);
+    expect(raft.recovering).toBeNull();
+  });
+
+  test("needs only the entries that the leader had when it first responded", () => {
+    const raft = asking(null);
+    for (const message of [leads(3), leads(3, 9), leads(2, 9), matches(3)]) hears(raft, "a", message);
+    expect(raft.recovering).toBeNull();
+  });
+
+  test("is not set back by a delayed append", () => {
+    const raft = asking(null);
+    for (const message of [matches(3), append(3, [1, 1], []), leads(3)]) hears(raft, "a", message);
+    expect(raft.recovering).toBeNull();
+  });
+
+  test("starts only one new term in order to discard an entry", () => {
+    const raft = asking();
+    for (const from of ["a", "b"]) hears(raft, from, says("dontHave", 2));
+    asks(raft);
+    asks(raft);
+    expect(raft.currentTerm).toBe(3);
+  });
+
+  test("does not take its quorum from a command that looks like a configuration", () => {
+    const raft = asking([{ ...configurationEntry(3, 2, ["a"]), type: "command" }, lost(4)]);
+    hears(raft, "a", says("dontHave", 3, { index: 4 }));
+    expect(raft.recovering?.answers).toHaveLength(1);
+  });
+
+  test("discards nothing while it knows no voters", () => {
+    const raft = startCore({
+      hardState: { currentTerm: 2, votedFor: null, commitIndex: 0, recovering: true },
+      snapshot: snapshotAt(0, 0, configurationOf([])),
+      recovering: { remaining: [lost(1)], firstRequestId: FIRST_QUESTION },
+    });
+    for (const message of [heartbeat(3), says("dontHave", 3, { index: 1 })]) hears(raft, "b", message);
+    expect(raft.recovering?.answers).toHaveLength(1);
+  });
+
+  test("does not campaign when the leader transfers leadership to it", () => {
+    const raft = asking();
+    hears(raft, "a", heartbeat(2));
+    hears(raft, "a", { type: "TimeoutNow", term: 2 });
+    expect([raft.role, raft.currentTerm]).toEqual(["follower", 2]);
+  });
+
+  test("does not rewrite its log, which would erase the record of the lost entries", () => {
+    const raft = asking();
+    raft.rewriteLog(0, 9);
+    expect(raft.take().persist).toBeNull();
+  });
+
+  test("is not told that an entry is absent by a peer that has promised a lease", () => {
+    const peer = startCore();
+    hears(peer, "b", heartbeat(2, 0, true));
+    expect(messagesOf(hears(peer, "c", question(3)))).toEqual([]);
+  });
+});
+
+test("a log that a later leader has truncated is not mistaken for a disk rollback", () => {
+  const raft = startLeader({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [noop(1, 1)] });
+  raft.peerLog(0, "b", 1, false, 1, 3);
+  expect([raft.take().events, raft.progress.get("b")?.matchIndex]).toEqual([[], 2]);
+});
+
+test("a follower that has acknowledged nothing of this term may have a log of an earlier term", () => {
+  const raft = startLeader({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [noop(1, 1)] }, []);
+  raft.peerLog(0, "b", 1, false, 1, 1);
+  expect(raft.take().events).toEqual([]);
 });

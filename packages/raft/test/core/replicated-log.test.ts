@@ -3,28 +3,22 @@
  * durable on a majority.
  */
 import { describe, expect, test } from "vitest";
-import type { Entry, Message, Output, Raft } from "../../src/core/index.js";
+import type { Output, Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";
-import { becomeLeader, command, hears, noop, settle, snapshotAt, standing, startCore } from "./one-core.js";
-
-function append(
-  term: number,
-  [prevLogIndex, prevLogTerm]: readonly [number, number],
-  entries: readonly Entry[],
-  leaderCommit = 0,
-) {
-  return { type: "AppendEntries", term, prevLogIndex, prevLogTerm, entries, leaderCommit, leases: false } as const;
-}
-
-const acknowledged = (term: number, matchIndex: number): Message => ({
-  type: "AppendEntriesResponse",
-  term,
-  success: true,
-  prevLogIndex: 0,
-  matchIndex,
-  hintIndex: 0,
-  hintTerm: 0,
-});
+import {
+  acknowledged,
+  append,
+  becomeLeader,
+  broken,
+  command,
+  hears,
+  messagesOf,
+  noop,
+  settle,
+  snapshotAt,
+  standing,
+  startCore,
+} from "./one-core.js";
 
 /** The index that each response in these outputs acknowledges. */
 function acknowledgements(outputs: readonly Output[]): readonly number[] {
@@ -272,4 +266,43 @@ describe("the state machine is given", () => {
     });
     expect([raft.commitIndex, appliedIn(settle(raft))]).toEqual([2, []]);
   });
+});
+
+test("an append that follows an entry of a future term is ignored", () => {
+  const raft = follower(1, 1);
+  expect([messagesOf(hears(raft, "b", append(1, [1, 2], []))), raft.failed]).toEqual([[], false]);
+});
+
+test("a leader that disagrees with the last entry of the snapshot stops the follower", () => {
+  const hardState = { currentTerm: 2, votedFor: null, commitIndex: 3 };
+  const raft = startCore({ hardState, snapshot: snapshotAt(3, 1), logStart: { index: 3, term: 1 } });
+  expect(broken(hears(raft, "b", append(2, [3, 2], [command(4, 2)])))).toEqual(["leader completeness"]);
+});
+
+test("entries that replace those of several pending batches are durable only with their own batch", () => {
+  const raft = follower(1);
+  const appends = [2, 3, 4].map((index) => append(1, [index - 1, 1], [command(index, 1)]));
+  const tickets = [...appends, append(2, [2, 1], [command(3, 2)])].map((message) => {
+    raft.receive(0, "b", message);
+    return raft.take().persist?.ticket ?? 0;
+  });
+  const durable = tickets.map((ticket) => {
+    raft.persisted(0, ticket);
+    return raft.durableIndex;
+  });
+  expect(durable).toEqual([2, 2, 2, 3]);
+});
+
+test("a pending batch that is replaced in part makes only its remaining entries durable", () => {
+  const raft = follower(1);
+  for (const message of [
+    append(1, [1, 1], [command(2, 1), command(3, 1)]),
+    append(1, [3, 1], [command(4, 1)]),
+    append(2, [2, 1], [command(3, 2)]),
+  ]) {
+    raft.receive(0, "b", message);
+    raft.take();
+  }
+  raft.persisted(0, 1);
+  expect(raft.durableIndex).toBe(2);
 });

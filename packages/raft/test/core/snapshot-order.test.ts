@@ -2,11 +2,24 @@
  * Races in which a slow snapshot, local or received, completes after the node has moved on. Nothing that is committed, applied or
  * covered by a newer snapshot may be rolled back (Raft section 7).
  */
-import { expect, test } from "vitest";
-import type { Message, Output, Raft } from "../../src/core/index.js";
+import { describe, expect, test } from "vitest";
+import type { InstallSnapshot, Message, Output, Raft } from "../../src/core/index.js";
 import { BytesDisk } from "../runtime/log/bytes-disk.js";
 import { open } from "../runtime/log/log-harness.js";
-import { becomeLeader, broken, command, hears, settle, snapshotAt, standing, startCore } from "./one-core.js";
+import { configurationOf } from "./golden-cluster.js";
+import {
+  append,
+  becomeLeader,
+  broken,
+  command,
+  hears,
+  heartbeat,
+  messagesOf,
+  settle,
+  snapshotAt,
+  standing,
+  startCore,
+} from "./one-core.js";
 
 /** A follower that has received a complete snapshot at index 3 from `b`, but has not installed it yet. */
 function receiving(): Raft {
@@ -239,4 +252,112 @@ test("a new leader resumes a partial snapshot transfer only if its snapshot has 
     ["writes", 0],
     ["wants", 10],
   ]);
+});
+
+test.each([
+  ["is kept if the snapshot's last entry is in an earlier batch", 3, true],
+  ["is discarded if the snapshot's last entry is the first one that no batch contains", 2, false],
+])("the log on disk %s", (_what, savedUpTo, keepSuffix) => {
+  const raft = receiving();
+  const entries = [2, 3, 4].map((index) => command(index, 1));
+  hears(raft, "b", append(1, [1, 1], entries.slice(0, savedUpTo - 1)));
+  raft.receive(0, "b", append(1, [1, 1], entries));
+  raft.snapshotInstalled(0, snapshotAt(3, 1));
+  expect(raft.take().persist).toMatchObject({ logStart: { keepSuffix }, entries: [command(4, 1)] });
+});
+
+test("batches that are pending when a snapshot is installed make only the entries after it durable", () => {
+  const raft = receiving();
+  const tickets = [2, 3, 4].map((index) => {
+    raft.receive(0, "b", append(1, [index - 1, 1], [command(index, 1)]));
+    return raft.take().persist?.ticket ?? 0;
+  });
+  raft.snapshotInstalled(0, snapshotAt(3, 1));
+  const durable = tickets.map((ticket) => {
+    raft.persisted(0, ticket);
+    return raft.durableIndex;
+  });
+  expect(durable).toEqual([3, 3, 4]);
+});
+
+test("a snapshot is not installed if exactly its entries have been committed meanwhile", () => {
+  const raft = receiving();
+  hears(raft, "b", append(1, [1, 1], [command(2, 1), command(3, 1)], 3));
+  expect(raft.snapshotInstalled(0, snapshotAt(3, 1))).toBe(false);
+});
+
+test("an installed snapshot overtakes a late report of applied entries, and a late compaction", () => {
+  const raft = receiving();
+  raft.snapshotInstalled(0, snapshotAt(3, 1));
+  settle(raft);
+  raft.applied(0, 1);
+  expect([raft.compact(0, 1).index, raft.lastApplied, raft.take().events]).toEqual([3, 3, []]);
+});
+
+test("a snapshot's configuration replaces those of the entries that it covers", () => {
+  const raft = receiving();
+  hears(raft, "b", append(1, [1, 1], [command(2, 1), command(3, 1)]));
+  raft.snapshotInstalled(0, snapshotAt(3, 1, configurationOf(["a", "b"])));
+  expect(raft.configuration.voters).toEqual(["a", "b"]);
+});
+
+describe("a follower that has the first chunk of a snapshot", () => {
+  const FIRST: InstallSnapshot = {
+    type: "InstallSnapshot",
+    term: 2,
+    lastIncludedIndex: 3,
+    lastIncludedTerm: 1,
+    content: { length: 20, hash: "one" },
+    offset: 0,
+    data: new Uint8Array(10),
+    done: false,
+  };
+  const LAST = { ...FIRST, offset: 10, done: true };
+  const writesIn = (outputs: readonly Output[]): number => outputs.flatMap(({ snapshotWrites }) => snapshotWrites).length;
+
+  function begun(): Raft {
+    const raft = startCore();
+    hears(raft, "b", FIRST);
+    return raft;
+  }
+
+  test.each([
+    ["another index", { lastIncludedIndex: 4 }],
+    ["another term", { lastIncludedTerm: 2 }],
+    ["another length", { content: { length: 30, hash: "one" } }],
+    ["no hash", { content: null }],
+    ["a future term", { offset: 0, lastIncludedTerm: 3 }],
+    ["no entries", { offset: 0, lastIncludedIndex: 0 }],
+  ])("does not write a chunk of a snapshot with %s", (_what, other) => {
+    const raft = begun();
+    expect([writesIn(hears(raft, "b", { ...LAST, ...other })), writesIn(hears(raft, "b", LAST))]).toEqual([0, 1]);
+  });
+
+  test("continues when an earlier snapshot is rejected or installed", () => {
+    const raft = begun();
+    raft.snapshotRejected(0, 2, 1);
+    raft.snapshotInstalled(0, snapshotAt(2, 1));
+    expect([messagesOf(settle(raft)), writesIn(hears(raft, "b", LAST))]).toEqual([[], 1]);
+  });
+
+  test("reports the installation to a leader that was reelected during the transfer", () => {
+    const raft = begun();
+    hears(raft, "b", { ...LAST, term: 3 });
+    raft.snapshotInstalled(0, snapshotAt(3, 1));
+    expect(messagesOf(settle(raft))).toMatchObject([{ term: 3, status: "installed" }]);
+  });
+
+  test("does not respond in a new term to a chunk of the previous one", () => {
+    const raft = begun();
+    hears(raft, "b", LAST);
+    hears(raft, "c", heartbeat(3));
+    raft.snapshotInstalled(0, snapshotAt(3, 1));
+    expect(messagesOf(settle(raft))).toEqual([]);
+  });
+
+  test("asks for nothing more while it installs the last chunk", () => {
+    const raft = begun();
+    raft.receive(0, "b", LAST);
+    expect([raft.hasWork, messagesOf(hears(raft, "b", FIRST))]).toEqual([true, []]);
+  });
 });

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "vitest";
 import type { InstallSnapshotResponse, Message, Output, Raft, RaftOptions } from "../../src/core/index.js";
-import { becomeLeader, command, hears, settle, snapshotAt, startCore } from "./one-core.js";
+import { acknowledged, becomeLeader, command, hears, heartbeat, settle, snapshotAt, startCore, startLeader } from "./one-core.js";
 
 const TIMEOUT = 1_000_000;
 const CONTENT = { length: 100, hash: "one" };
@@ -146,4 +146,130 @@ describe("a follower", () => {
     const outputs = at(raft, TIMEOUT, "c", chunk(2));
     expect([raft.role, outputs.flatMap(({ snapshotWrites }) => snapshotWrites).length]).toEqual(["follower", 1]);
   });
+});
+
+describe("during a transfer of the snapshot at index 5", () => {
+  const CHUNK = { data: new Uint8Array(10), done: false, content: CONTENT };
+  const ALIVE = { type: "HeartbeatResponse", term: 2, readRound: 0, grantsLease: false } as const;
+  const REFUSAL = { ...acknowledged(2, 0), success: false, prevLogIndex: 5 };
+  const INSTALLED = {
+    type: "InstallSnapshotResponse",
+    term: 2,
+    lastIncludedIndex: 5,
+    lastIncludedTerm: 1,
+    status: "installed",
+    offset: 0,
+  } as const;
+  const CONTINUE = { ...INSTALLED, status: "continue", offset: 10 } as const;
+
+  /** The leader's log ends at 6, and it is reading the first chunk for `b`. */
+  function reading(options: Partial<RaftOptions> = {}): Raft {
+    const hardState = { currentTerm: 1, votedFor: null, commitIndex: 5 };
+    const raft = startLeader({ options, hardState, snapshot: snapshotAt(5, 1), logStart: { index: 5, term: 1 } }, ["c"]);
+    raft.receive(0, "b", REFUSAL);
+    expect([raft.hasWork, asked(settle(raft))]).toEqual([true, [["b", 0]]]);
+    return raft;
+  }
+
+  function completeRead(raft: Raft, index = 5, offset = 0): number {
+    raft.snapshotChunkRead(0, "b", index, offset, CHUNK);
+    return messagesIn(settle(raft)).length;
+  }
+
+  test("only the chunk that was requested is sent, and only once", () => {
+    const raft = reading();
+    expect([completeRead(raft, 4), completeRead(raft, 5, 10), completeRead(raft), completeRead(raft)]).toEqual([0, 0, 1, 0]);
+  });
+
+  test("a late read of the previous chunk is not sent", () => {
+    const raft = reading();
+    completeRead(raft);
+    hears(raft, "b", CONTINUE);
+    expect([completeRead(raft), completeRead(raft, 5, 10)]).toEqual([0, 1]);
+  });
+
+  test("a deposed leader does not send the chunk that it was reading", () => {
+    const raft = reading();
+    hears(raft, "c", heartbeat(3));
+    expect(completeRead(raft)).toBe(0);
+  });
+
+  test("a failed read starts the transfer again", () => {
+    const raft = reading();
+    raft.snapshotChunkRead(0, "b", 5, 0, null);
+    expect(completeRead(raft)).toBe(0);
+    expect(asked(hears(raft, "b", ALIVE))).toEqual([["b", 0]]);
+  });
+
+  test("a read that never completes is repeated", () => {
+    expect(asked(at(reading(), 10 * TIMEOUT, "b", ALIVE))).toEqual([["b", 0]]);
+  });
+
+  test.each([
+    ["is sent again when the follower responds", ALIVE, 0],
+    ["is not sent again if it has arrived after all", CONTINUE, 10],
+  ])("a chunk that was reported lost %s", (_what, response, offset) => {
+    const raft = reading();
+    completeRead(raft);
+    raft.snapshotChunkLost(0, "b");
+    expect(asked(hears(raft, "b", response))).toEqual([["b", offset]]);
+  });
+
+  test("the leader switches to a newer snapshot if no chunk has arrived", () => {
+    const raft = reading();
+    completeRead(raft);
+    raft.snapshotTaken(0, snapshotAt(6, 2));
+    raft.snapshotChunkLost(0, "b");
+    expect(hears(raft, "b", ALIVE)[0]?.snapshotReads).toMatchObject([{ lastIncludedIndex: 6 }]);
+  });
+
+  test("the leader's deadline includes the next chunk that the rate limit allows", () => {
+    const raft = reading({ snapshotBytesPerSecond: 100_000, snapshotChunkBytes: 10 });
+    completeRead(raft);
+    expect(hears(raft, "b", CONTINUE).at(-1)?.deadline).toBe(TIMEOUT + 100);
+  });
+
+  test.each([
+    ["a repeated rejection", REFUSAL],
+    ["a late acknowledgement of compacted entries", acknowledged(2, 4)],
+    ["a response about another term's snapshot", { ...CONTINUE, lastIncludedTerm: 2 }],
+    ["a claim to have a snapshot beyond the log", { ...INSTALLED, lastIncludedIndex: 7 }],
+  ])("%s does not disturb it", (_what, message) => {
+    const raft = reading();
+    completeRead(raft);
+    expect(asked(hears(raft, "b", message))).toEqual([]);
+    expect(asked(hears(raft, "b", CONTINUE))).toEqual([["b", 10]]);
+  });
+
+  test("an acknowledgement that reaches the log ends it", () => {
+    expect(messagesIn(hears(reading(), "b", acknowledged(2, 5)))).toMatchObject([{ type: "AppendEntries", prevLogIndex: 5 }]);
+  });
+
+  test("a repeated report of the installation neither resends entries nor lowers matchIndex", () => {
+    const raft = reading();
+    hears(raft, "b", INSTALLED);
+    expect(messagesIn(hears(raft, "b", INSTALLED))).toEqual([]);
+    hears(raft, "b", acknowledged(2, 6));
+    hears(raft, "b", INSTALLED);
+    expect(raft.progress.get("b")?.matchIndex).toBe(6);
+  });
+
+  test("a further compaction leads to a second transfer", () => {
+    const raft = reading();
+    raft.snapshotTaken(0, snapshotAt(6, 2));
+    raft.compact(0, 6);
+    hears(raft, "b", INSTALLED);
+    expect(hears(raft, "b", ALIVE)[0]?.snapshotReads).toMatchObject([{ lastIncludedIndex: 6 }]);
+  });
+});
+
+test("a follower that is being replicated to gets a snapshot if its next entry is compacted", () => {
+  const raft = startLeader({ options: { maxInflightMessages: 1 } });
+  for (const index of [2, 3]) {
+    raft.propose(0, [Uint8Array.of(1)]);
+    hears(raft, "c", acknowledged(1, index));
+  }
+  raft.snapshotTaken(0, snapshotAt(3, 1));
+  raft.compact(0, 3);
+  expect(asked(hears(raft, "b", acknowledged(1, 2)))).toEqual([["b", 0]]);
 });

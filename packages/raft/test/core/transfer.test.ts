@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { Message, Output, Raft } from "../../src/core/index.js";
 import { configurationOf } from "./golden-cluster.js";
-import { becomeLeader, hears, settle, snapshotAt, startCore } from "./one-core.js";
+import { becomeLeader, hears, heartbeat, messagesOf, settle, snapshotAt, startCore, startLeader } from "./one-core.js";
 
 function acknowledges(raft: Raft, from: string): void {
   const { currentTerm: term, lastLogIndex: matchIndex } = raft;
@@ -128,4 +128,30 @@ test("a transfer is rejected for a learner, for an unnamed target of priority 0,
   const joint = startCore({ snapshot: snapshotAt(0, 0, configurationOf(["a", "b", "c"], [], ["a", "b"])) });
   becomeLeader(joint);
   expect(joint.transferLeadership(0, "b")).toEqual({ refusal: "configurationChanging" });
+});
+
+test("a voter that has acknowledged nothing in this term is not chosen, because it may be down", () => {
+  expect(startLeader({}, []).transferLeadership(0, null)).toEqual({ refusal: "noTarget" });
+});
+
+test("a transfer ends when its target becomes unreachable, but not when another member does", () => {
+  const raft = startLeader();
+  raft.transferLeadership(0, "b");
+  raft.peerUnreachable(0, "c");
+  expect(raft.transferTarget).toBe("b");
+  raft.peerUnreachable(0, "b");
+  expect(raft.transferTarget).toBeNull();
+});
+
+test("a follower that requested a transfer is not told of a failure when the leader steps down", () => {
+  const raft = startLeader();
+  hears(raft, "c", { type: "TransferRequest", term: 1, requestId: 1, target: "b" });
+  expect(messagesOf(hears(raft, "b", heartbeat(2)))).toMatchObject([{ type: "HeartbeatResponse" }]);
+  expect([raft.transferring, raft.transferTarget, raft.progress.size]).toEqual([false, null, 0]);
+});
+
+test("by default, a leader steps down without naming a successor", () => {
+  const raft = startLeader();
+  raft.stepDown(0, "its disk has stalled");
+  expect([raft.role, messagesOf(settle(raft))]).toEqual(["follower", []]);
 });

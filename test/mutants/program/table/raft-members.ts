@@ -4,6 +4,12 @@ import { bugsIn, type Mutant } from "../mutant.js";
 export const MEMBERS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/membership/membership.ts", "core/changes", [
     {
+      id: "MT02",
+      title: "a learner that caught up and then went down is promoted",
+      find: "silent || progress.matchIndex < target",
+      replace: "progress.matchIndex < target",
+    },
+    {
       id: "MB01",
       title: "a configuration change is accepted before an entry of the leader's term is committed",
       find: 'if (state.commitIndex < leadership.firstIndexOfTerm) return { refusal: "termNotCommitted" };',

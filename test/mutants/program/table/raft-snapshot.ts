@@ -4,6 +4,12 @@ import { bugsIn, type Mutant } from "../mutant.js";
 export const SNAPSHOT: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/snapshot/snapshot.ts", "core/snapshot-order", [
     {
+      id: "MT01",
+      title: "the log on disk is kept although it lacks the snapshot's last entry",
+      find: "unsavedFrom > lastIncludedIndex",
+      replace: "unsavedFrom >= lastIncludedIndex",
+    },
+    {
       id: "SN01",
       title: "a snapshot at or below the commit index is installed",
       find: 'if (lastIncludedIndex <= state.commitIndex || state.role === "leader") return false;',
