@@ -1,6 +1,14 @@
 /** Which cluster a client uses, step by step. */
 import { expect, test } from "vitest";
-import { admits, advance, type Identity, isInDoubt, UNPINNED, type View } from "../../src/client/transport/cluster-pin.js";
+import {
+  admits,
+  advance,
+  describeConflict,
+  type Identity,
+  isInDoubt,
+  UNPINNED,
+  type View,
+} from "../../src/client/transport/cluster-pin.js";
 
 /** One word per endpoint: `A` is a member of cluster A that has a leader, `a` one that has none, and `A*` an old response. */
 function viewsOf(words: string, now: number): View[] {
@@ -110,4 +118,36 @@ test("what a proxy's connection reported before a restore is no conflict", () =>
 
 test("servers whose ID cannot be learned are used if there are no others", () => {
   expect([new Client().sees("failed dialing"), new Client().sees("failed asking")]).toEqual(["0", ""]);
+});
+
+test("the wait for other endpoints starts with the first response, however late that is", () => {
+  const client = new Client();
+  client.pause(60_000);
+  expect([client.sees("A failed dialing", 99), client.sees("A failed dialing", 1)]).toEqual(["", "0"]);
+});
+
+test("a cluster that was pinned during its election is asked again before the client leaves it", () => {
+  const client = new Client();
+  expect([client.sees("a dialing", 100), client.sees("a B"), client.sees("A B")]).toEqual(["0", "0", "conflict 0"]);
+});
+
+test("the pin does not move to a cluster that has lost its leader", () => {
+  const client = pinnedToA();
+  expect([client.sees("a B"), client.sees("dialing b", 500)]).toEqual(["0", ""]);
+});
+
+test("the cluster that the pin has left causes no further questions", () => {
+  const client = pinnedToA();
+  expect([client.sees("B B B"), client.doubts]).toEqual(["0 1 2", 0]);
+});
+
+test("a server that could not tell its ID is asked again, and not used during another's login", () => {
+  const client = new Client();
+  expect([client.sees("failed loggingIn"), client.doubts]).toEqual(["", 1]);
+});
+
+test("calls are refused only during a conflict, with the addresses of each cluster", () => {
+  const refusal = (words: string) => describeConflict(advance(UNPINNED, viewsOf(words, 0), 0));
+  expect(refusal("A b A")).toBeNull();
+  expect(refusal("A B A")).toContain("cluster a at 0, 2; cluster b at 1");
 });

@@ -1,24 +1,12 @@
 /** The delivery of events: order, fairness, retries and closing. */
 import { GENEROUS_MS } from "@quorate/test-support";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { defineMachine, type EventContext, type HandleOptions } from "../../src/index.js";
-import { distantCluster, ROUND_TRIP_MS } from "./distant.js";
+import type { HandleOptions } from "../../src/index.js";
+import { distantCluster } from "./distant.js";
 import { LocalLeader, localNode } from "./local.js";
+import { type Handler, post } from "./post.js";
 
 const eventually = <Value>(read: () => Value) => expect.poll(read, { timeout: GENEROUS_MS, interval: 5 });
-
-const post = defineMachine({
-  version: 1,
-  initial: {},
-  events: Object.create(null) as Record<string, number>,
-  commands: {
-    send(_state, name: string, count: number) {
-      for (let index = 0; index < count; index += 1) this.emit(name, index);
-    },
-  },
-});
-
-type Handler = (payload: number, context: EventContext) => unknown;
 
 function start(backlog: readonly [name: string, count: number][], handlers: Record<string, Handler>, options?: HandleOptions) {
   const leader = new LocalLeader(post, post(), { maxEntryBytes: 2 ** 21 });
@@ -123,43 +111,6 @@ test("a lost leadership aborts the handlers that close is waiting for", async ()
   status.role = "follower";
   await closed;
   expect(pending()).toBe(1);
-});
-
-test("handlers do not wait for acknowledgements, which share entries, and settle waits for those", async () => {
-  const { cluster, leader } = await distantCluster(post, { nodeOptions: { maxEntryBytes: 1024 } });
-  await Promise.all(Array.from({ length: 20 }, () => post.client(leader).send("mail", 25)));
-  const { lastLogIndex } = leader.status();
-  const mail = vi.fn<Handler>();
-  post.handle(leader, { mail });
-  await cluster.advance(1.5 * ROUND_TRIP_MS);
-  expect([mail.mock.calls.length, leader.status().machine?.events]).toEqual([500, 500]);
-  await cluster.settle();
-  expect(leader.status()).toMatchObject({ lastLogIndex: lastLogIndex + 5, machine: { events: 0 } });
-});
-
-test("an event that is handled after an acknowledgement was proposed gets one of its own", async () => {
-  const { cluster, leader } = await distantCluster(post);
-  const handling = post.handle(leader, { mail: () => undefined });
-  for (let round = 0; round < 2; round += 1) {
-    await post.client(leader).send("mail", 1);
-    await cluster.advance(5 * ROUND_TRIP_MS);
-    expect(leader.status().machine?.events).toBe(0);
-  }
-  await handling.close();
-});
-
-test.each([
-  [1, 1],
-  [16, 528],
-])("with concurrency %i, at most %i events are unacknowledged, and close waits for them", async (concurrency, bound) => {
-  const { cluster, leader } = await distantCluster(post);
-  await post.client(leader).send("mail", 1000);
-  const mail = vi.fn<Handler>();
-  const handling = post.handle(leader, { mail }, { concurrency });
-  await cluster.advance(1.5 * ROUND_TRIP_MS);
-  expect(mail).toHaveBeenCalledTimes(bound);
-  await handling.close();
-  expect(leader.status().machine?.events).toBe(1000 - bound);
 });
 
 test("a member warns of an overdue event only once it has caught up", async () => {

@@ -131,6 +131,20 @@ export const OFFLINE: readonly Mutant[] = [
       replace: "if (hasPeers && this.#group.mayReturn) return false;",
     },
   ]),
+  ...bugsIn("packages/quorate/src/cli/offline/leader-check.ts", "cli/leader-check", [
+    {
+      id: "MT04",
+      title: "a recovery in place accepts a node that follows a leader",
+      find: "hasLeader: leader !== null",
+      replace: 'hasLeader: (await node.describe(STATUS_TIMEOUT_MS)).status.role === "leader"',
+    },
+    {
+      id: "MT05",
+      title: "a recovery in place accepts a server that follows a leader",
+      find: "hasLeader: leader !== 0n",
+      replace: "hasLeader: leader === header?.memberId",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/offline/in-place-decisions.ts", "platform/in-place", [
     {
       id: "OF19",

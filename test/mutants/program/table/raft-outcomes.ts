@@ -253,7 +253,7 @@ export const OUTCOMES: readonly Mutant[] = [
       },
     ],
   ),
-  ...bugsIn("packages/raft/src/machine/api/event-delivery.ts", "machine/events", [
+  ...bugsIn("packages/raft/src/machine/api/event-delivery.ts", "machine/event-acknowledgements", [
     {
       id: "OU36",
       title: "an event whose handler failed is acknowledged",

@@ -301,6 +301,8 @@ export const VERSIONED: readonly Mutant[] = [
       find: 'this.#leave("closing");',
       replace: "this.#stop();",
     },
+  ]),
+  ...bugsIn("packages/raft/src/machine/api/event-delivery.ts", "machine/event-acknowledgements", [
     {
       id: "VP01",
       title: "with concurrency 1, an event starts before the previous one is acknowledged",

@@ -155,6 +155,14 @@ export const SERVER_LOCKS: readonly Mutant[] = [
       replace: "[wasCreatedAt(key, revision)].slice(1)",
     },
   ]),
+  ...bugsIn("packages/quorate/src/api/locks/contenders.ts", "server/lock-contenders", [
+    {
+      id: "MT03",
+      title: "a write to a deleted key counts toward the cleanup of its successor",
+      find: "if (abandoned.token > token) return abandoned;",
+      replace: "",
+    },
+  ]),
   ...bugsIn("packages/quorate/src/api/locks/leader.ts", "server/lock-queue", [
     {
       id: "SL20",
