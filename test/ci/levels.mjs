@@ -83,4 +83,5 @@ export const RELEASE = [
   ...OTHER_NODES.flatMap((version) => ["platform", "etcdctl"].map((name) => onNode(version, suite(name)))),
 
   ...Array.from({ length: MUTANT_PARTS }, (_, index) => suite(`mutants --part ${index + 1}/${MUTANT_PARTS}`)),
+  suite("mutation --min-score 90"),
 ];

@@ -277,4 +277,9 @@ export const SUITES = {
     ],
   },
   mutants: { about: "seeded bugs, each of which a test must catch", program: "test/mutants/program/dist/main.js" },
+  mutation: {
+    about: "mechanical edits of the core or of one file, which its tests should catch",
+    program: "test/mutation/run.mjs",
+    synopsis: "[<file or folder>] [--tests <file or folder>]… [--sample <n>] [--min-score <percent>] [--resume]",
+  },
 };
