@@ -114,6 +114,16 @@ test.each(["fails", "succeeds"])(
   },
 );
 
+const untilAborted: Handler = (_, { signal }) => new Promise((_done, fail) => signal.addEventListener("abort", fail));
+
+test("close aborts a handler after its timeout, and the event stays pending", async () => {
+  const { cluster, handling, mail, pending } = await start(untilAborted, { concurrency: 1 });
+  const closed = handling.close({ timeoutMs: 200 });
+  await cluster.advance(300);
+  expect([mail.mock.calls[0]?.[1].signal.aborted, pending()]).toEqual([true, 2]);
+  await closed;
+});
+
 test("after close, events wait for the next call of handle", async () => {
   const { cluster, leader, handling, handled, pending } = await start(() => undefined, { concurrency: 1 });
   await handling.close();

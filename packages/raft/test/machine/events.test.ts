@@ -113,6 +113,14 @@ test("a lost leadership aborts the handlers that close is waiting for", async ()
   expect(pending()).toBe(1);
 });
 
+test("a leader that finds itself in a later term starts its deliveries over", async () => {
+  const hook = vi.fn<Handler>(untilAborted);
+  const { status } = start([["hook", 1]], { hook }, { timeoutMs: 10 * GENEROUS_MS });
+  await eventually(() => hook.mock.calls.length).toBe(1);
+  status.currentTerm += 2;
+  await eventually(() => hook.mock.calls.map(([, { signal }]) => signal.aborted)).toEqual([true, false]);
+});
+
 test("a member warns of an overdue event only once it has caught up", async () => {
   const { cluster, leader, follower } = await distantCluster(post);
   const warnings = () => cluster.node(follower.id).status().warnings.join();
