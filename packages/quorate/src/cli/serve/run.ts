@@ -174,7 +174,7 @@ function greeting(settings: ServeSettings): string {
   const others = (settings.cluster ?? [])
     .filter(({ name }) => name !== settings.name)
     .map(({ name, address }) => `${name}=${address}`);
-  const peers = others.length === 0 ? "the only initial member" : `peers ${others.join(", ")}`;
+  const peers = others.length === 0 ? "no other initial members" : `peers ${others.join(", ")}`;
   return `serves clients at ${clientUrlsOf(settings).join(", ")}, peers at ${settings.listenPeer ?? own}${(settings.peerTls ?? settings.secret) === undefined && settings.peerAutoTls !== true ? "" : " through TLS"} (${peers}), data in ${settings.directory}`;
 }
 
