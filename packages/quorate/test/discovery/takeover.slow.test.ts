@@ -86,7 +86,7 @@ test.concurrent("separate single-member stores are separate clusters, although t
   );
   const empty = await discover(2, { waitUntilReady: false });
   const isDecided = (): boolean => empty.readiness().ready || empty.readiness().reason?.includes("2 separate clusters") === true;
-  await until(isDecided, () => `a decision, not: ${empty.readiness().reason}`, 10_000);
+  await until(isDecided, () => `a decision, not: ${empty.readiness().reason}`);
   expect(stores.filter((store) => store.node.status().members.length > 1).length).toBeLessThan(2);
 });
 
