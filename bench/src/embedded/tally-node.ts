@@ -22,7 +22,8 @@ export async function openTallyNode(order: OpenOrder): Promise<TallyNode> {
   if (order.machine === "versioned wallets") {
     const machine = defineMachine({ version: 1, strict: true, initial: initialWallets(order.accounts), commands: { transfer } });
     const node = await openRaftNode({ ...options, stateMachine: machine });
-    const client = machine.client(node);
+    // The first command waits until the initial state has been logged, which takes long for a large one.
+    const client = machine.client(node, order.accounts === undefined ? {} : { timeoutMs: 60_000 });
     return {
       node,
       propose: () => client.transfer(randomTransfer(order.accounts)),
