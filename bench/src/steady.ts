@@ -93,7 +93,7 @@ function cellsOf(samples: readonly (readonly number[])[]): string[] {
 
 await runBench({
   name: "steady",
-  about: "Writes at a fixed rate, to the library beside the Go libraries, and to the server beside etcd. It needs Go.",
+  about: "Compares the library with the Go libraries, and the server with etcd, at a fixed write rate. It needs Go.",
   numbers: {
     rounds: { meaning: "rounds in which the systems take turns; the median is shown", standard: 3, low: 1, high: 100 },
     seconds: { meaning: "the length of each measurement", standard: 150, low: 1, high: 600 },
