@@ -224,6 +224,19 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
     }),
     "4a020000000300000000000000010700000000000000010300642331fdffff7f",
   ],
+  ["codeVersion", encodeNote(2, { kind: "codeVersion", code: { version: 3, allowed: 2 } }), "48020000000300000002000000"],
+  ["groupsRequest", encodeNote(0, { kind: "groupsRequest", requestId: 5 }), "4b000000000500000000000000"],
+  [
+    "groupsResponse",
+    encodeNote(0, {
+      kind: "groupsResponse",
+      requestId: 5,
+      remaining: 1,
+      reports: [{ group: 2, isRunning: true, lastIndex: 7, lastTerm: 3, voters: ["d#1"], votersOutgoing: ["e#2"] }],
+    }),
+    "4c0000000005000000000000000100000001020000000107000000000000000300000000000000010300642331010300652332",
+  ],
+  ["runCost", encodeNote(2, { kind: "runCost", mean: 1500, proven: 258 }), "4d02000000dc050000000000000201000000000000"],
 ];
 
 test.each(MESSAGES)("a message's encoding is stable, and decodes: %o", (message, bytes) => {
