@@ -1,7 +1,6 @@
-/** What test/partitions/run.mjs measured, as tables for docs/reference/benchmarks.md. */
+/** What test/partitions/run.mjs measured, as tables. */
 import { cpus } from "node:os";
 import { RELEASE } from "./machine-facts.js";
-import { updateDocument } from "./output.js";
 
 interface Cut {
   readonly kind: "quorate" | "etcd";
@@ -17,11 +16,11 @@ const KINDS = [
   { kind: "etcd", name: "etcd" },
 ] as const;
 
-/** One line of JSON for each cut. Returns the tables, and puts them into the document if that is wanted. */
-export function reportCuts(lines: readonly string[], updatesDocument: boolean): string {
+/** Takes one line of JSON for each partition. */
+export function reportCuts(lines: readonly string[]): string {
   const cuts = lines.map((line) => JSON.parse(line) as Cut);
   const machine = `${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.version}`;
-  const report = [
+  return [
     ...table(cuts, "Seconds from the end of the partition until all servers have caught up", ({ levelMs }) => levelMs),
     "",
     ...table(cuts, "Longest interval without an acknowledged write, in seconds", ({ pauseMs }) => pauseMs),
@@ -29,8 +28,6 @@ export function reportCuts(lines: readonly string[], updatesDocument: boolean): 
     `${RELEASE}, ${new Date().toISOString().slice(0, 10)}; ${machine}`,
     "",
   ].join("\n");
-  if (updatesDocument) updateDocument(report, "cuts");
-  return report;
 }
 
 function table(cuts: readonly Cut[], what: string, pick: (cut: Cut) => number): string[] {

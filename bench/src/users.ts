@@ -14,7 +14,7 @@ import { CATCH_UP, IDLE, RESTARTS } from "./users/lifecycle.js";
 import { NODE_CLIENTS } from "./users/node-clients.js";
 import { PACED } from "./users/paced.js";
 import { findPostgres } from "./users/postgres.js";
-import { type Names, type RowResult, report } from "./users/report.js";
+import { cpuReport, type Names, type RowResult, report } from "./users/report.js";
 import type { Setup, System } from "./users/workload.js";
 
 const WORKLOADS = [...NODE_CLIENTS, FRESH_PUTS, RESTARTS, IDLE, DISK_USE, CATCH_UP, PACED];
@@ -33,7 +33,7 @@ A peer that is missing is skipped.
   --json                   print every measurement as JSON instead of the tables
   --dir <directory>        where the servers keep their data; must be on a disk (default bench-data)
   --cpu-prof <directory>   write CPU profiles of the Node.js processes there
-  --update-docs            put the tables into docs/reference/benchmarks.md
+  --update-docs            put the first table into docs/reference/benchmarks.md
   --help                   this text
 
 Rows:
@@ -115,9 +115,10 @@ async function bench(given: Given): Promise<void> {
   } finally {
     rmSync(setup.directory, { recursive: true, force: true });
   }
-  const tables = `${[...report(results, names), "", describeRun(facts)].join("\n")}\n`;
+  const table = `${[...report(results, names), "", describeRun(facts)].join("\n")}\n`;
+  const tables = table + cpuReport(results, names).join("\n");
   process.stdout.write(given["json"] === true ? `${JSON.stringify({ facts, versions, rows: results }, null, 2)}\n` : tables);
-  if (given["update-docs"] === true) updateDocument(tables, "users");
+  if (given["update-docs"] === true) updateDocument(table, "users");
 }
 
 try {

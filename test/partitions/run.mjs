@@ -1,5 +1,5 @@
 // Partitions the network between real servers:
-// `npm run suite -- partitions [--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd] [--update-docs]`.
+// `npm run suite -- partitions [--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd]`.
 // Runs packages/quorate/test/partitions in its own network, mount and PID namespaces. It therefore needs no privileges on the machine's
 // network, and the kernel cleans up when the first process in the namespaces exits, for whatever reason.
 import { spawn, spawnSync } from "node:child_process";
@@ -30,13 +30,11 @@ function listOf(option, given, known) {
 
 /** @type {{ kinds: string[], cuts: { shape: string, seconds: number }[] }} */
 let plan;
-let updatesDocs = false;
 try {
   const [text, flag] = /** @type {const} */ ([{ type: "string" }, { type: "boolean" }]);
   const { values } = parseArgs({
-    options: { short: flag, "update-docs": flag, shapes: text, seconds: text, kinds: text },
+    options: { short: flag, shapes: text, seconds: text, kinds: text },
   });
-  updatesDocs = values["update-docs"] === true;
   const shapes = listOf("shapes", values.shapes ?? SHAPES.join(","), SHAPES);
   const lengths = (values.seconds ?? "3,8,20").split(",").map(Number);
   if (!lengths.every((each) => each > 0 && each <= 600))
@@ -105,7 +103,7 @@ try {
   if (status !== null && existsSync(results)) {
     const { reportCuts } = await import("../../bench/dist/partitions-report.js");
     // Not on standard output, whose last line is the count of the tests.
-    process.stderr.write(`\n${reportCuts(readFileSync(results, "utf8").trim().split("\n"), updatesDocs)}`);
+    process.stderr.write(`\n${reportCuts(readFileSync(results, "utf8").trim().split("\n"))}`);
   }
 } finally {
   rmSync(folder, { recursive: true, force: true, maxRetries: 10 });

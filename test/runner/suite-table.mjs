@@ -160,7 +160,7 @@ export const SUITES = {
   partitions: {
     about: "network partitions between servers in network namespaces",
     program: "test/partitions/run.mjs",
-    synopsis: "[--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd] [--update-docs]",
+    synopsis: "[--short] [--shapes follower,all] [--seconds 3,13] [--kinds quorate,etcd]",
   },
   upgrade: {
     about: "a rolling upgrade from an older revision, and back",

@@ -49,12 +49,15 @@ function tableOf(rows: readonly RowResult[], names: Names, cell: typeof resultCe
 }
 
 export function report(rows: readonly RowResult[], names: Names): string[] {
-  const cpuRows = rows.map((row) => ({ ...row, title: row.title.replace("Median latency at ", "") }));
-  const cpu = tableOf(cpuRows, names, cpuCell);
   return [
     "The factor after a peer's figure is Quorate's advantage. Below 1×, the peer is better.",
     "",
     ...tableOf(rows, names, resultCell),
-    ...(cpu.length === 0 ? [] : ["", "CPU time per operation, of all servers + the Node.js client:", "", ...cpu]),
   ];
+}
+
+export function cpuReport(rows: readonly RowResult[], names: Names): string[] {
+  const cpuRows = rows.map((row) => ({ ...row, title: row.title.replace("Median latency at ", "") }));
+  const cpu = tableOf(cpuRows, names, cpuCell);
+  return cpu.length === 0 ? [] : ["", "CPU time per operation, of all servers + the Node.js client:", "", ...cpu, ""];
 }
