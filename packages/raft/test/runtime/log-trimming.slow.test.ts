@@ -165,7 +165,7 @@ describe("the directory, while commands arrive one at a time", () => {
   test("is trimmed without waiting for a turn if the volume is nearly full", () => {
     const { world, write } = memberWith(10, {}, ["a", "b", "c", "d", "e"]);
     for (const { virtualDisk } of world.nodes) virtualDisk.capacity = 56 * MEBIBYTE;
-    expect(write(280, { bytes: 100_000, pauseMs: 25 })).toBeLessThan(56);
+    expect(write(450, { bytes: 100_000, pauseMs: 25 })).toBeLessThan(56);
   });
 
   test("is trimmed again after a failure, at once and then rarely", () => {
@@ -173,10 +173,21 @@ describe("the directory, while commands arrive one at a time", () => {
     const { virtualDisk, events } = world.node("a");
     virtualDisk.before = (kind, path) => (kind === "open" && path.includes("taking") ? "ENOSPC" : null);
     write(250, { bytes: 100_000, pauseMs: 60 });
-    expect(events.filter(({ type }) => type === "warning")).toHaveLength(2);
+    expect(events.filter(({ type }) => type === "warning").length).toBeOneOf([5, 6]);
     virtualDisk.before = null;
     world.run(15_000);
     expect(bytesOnDisk(world, "a")).toBeLessThan(8 * MEBIBYTE);
+  });
+
+  test("is trimmed soon after a brief lack of space", () => {
+    const { world, write, trims } = memberWith(1);
+    const { virtualDisk, events } = world.node("a");
+    virtualDisk.before = (kind, path) => (kind === "open" && path.includes("taking") ? "ENOSPC" : null);
+    write(12, { bytes: MEBIBYTE });
+    world.until("three failures", () => events.filter(({ type }) => type === "warning").length === 3);
+    virtualDisk.before = null;
+    world.run(2500);
+    expect(trims()).toBe(1);
   });
 
   test("loses its obsolete snapshots before it needs space for another", () => {

@@ -46,8 +46,9 @@ export class EarlySnapshots {
   #overdueBytes: number | null = null;
   /** The last reading, or null if the disk does not report its free space. */
   #freeBytes: number | null = null;
-  /** Null unless the last attempt has failed. */
-  #retryAt: Micros | null = null;
+  #retryAt: Micros = 0;
+  /** The wait after the next failure. */
+  #retryMicros: Micros = 0;
   #busyAt: Micros = Number.NEGATIVE_INFINITY;
   /** The applied index when the last attempt began. */
   #trimmedIndex = -1;
@@ -96,7 +97,7 @@ export class EarlySnapshots {
     }
     this.#overdueBytes ??= overdueLogOnDisk(log.bytesOnDisk, seen.snapshotBytes, this.#freeBytes);
     const mayBeMigrating = seen.isMigrating || (seen.applied === before.applied && this.#expectsMigration());
-    if (!mayBeMigrating && group.clock.now() >= (this.#retryAt ?? 0)) this.#begin();
+    if (!mayBeMigrating && group.clock.now() >= this.#retryAt) this.#begin();
     this.review();
   }
 
@@ -148,11 +149,13 @@ export class EarlySnapshots {
     this.#isTrimming = false;
     this.#overdueBytes = null;
     if (!hasFailed) {
-      this.#retryAt = null;
+      this.#retryAt = 0;
+      this.#retryMicros = 0;
       return log.shrink();
     }
-    // The first retry does not wait, because the log would take the space that it needs.
-    this.#retryAt = group.clock.now() + (this.#retryAt === null ? 0 : RETRY_MICROS);
+    // The first retries come quickly, because the log would take the space that they need.
+    this.#retryAt = group.clock.now() + this.#retryMicros;
+    this.#retryMicros = Math.min(Math.max(2 * this.#retryMicros, WATCH_MICROS), RETRY_MICROS);
     this.#trimmedIndex = -1;
     this.review();
   }
