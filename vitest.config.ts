@@ -29,6 +29,7 @@ const ISOLATED = [
   "packages/quorate/test/cli/status.test.ts",
   "packages/quorate/test/server/client-port.test.ts",
   "packages/quorate/test/server/fault-log.test.ts",
+  "packages/quorate/test/server/leader-watch.test.ts",
   "packages/quorate/test/server/feature-gate.test.ts",
   "packages/quorate/test/server/health-watch.test.ts",
   "packages/quorate/test/server/lease-host.test.ts",

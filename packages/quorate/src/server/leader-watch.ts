@@ -8,7 +8,8 @@ export class LeaderWatch implements LeaderState {
   leaderSince: number | null = null;
   /** The number of leader changes seen, including a leader's return after a time without one. */
   changes = 0;
-  #timer: NodeJS.Timeout | null = null;
+  #timer: NodeJS.Timeout | undefined;
+  #isStopped = false;
   readonly #timeoutMs: number;
   readonly #listeners: (() => void)[] = [];
 
@@ -38,9 +39,10 @@ export class LeaderWatch implements LeaderState {
     else if (event.type === "dropped" && this.hasLeader !== (status().leader !== null)) this.#set(!this.hasLeader);
   }
 
+  /** Events can still follow, because a leader steps down while it closes. */
   stop(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
   }
 
   #setRole(role: NodeStatus["role"]): void {
@@ -48,10 +50,10 @@ export class LeaderWatch implements LeaderState {
   }
 
   #set(hasLeader: boolean): void {
-    this.stop();
+    clearTimeout(this.#timer);
     this.hasLeader = hasLeader;
     if (hasLeader) this.changes += 1;
-    else this.#timer = setTimeout(() => this.#lost(), this.#timeoutMs).unref();
+    else if (!this.#isStopped) this.#timer = setTimeout(() => this.#lost(), this.#timeoutMs).unref();
   }
 
   #lost(): void {
