@@ -76,6 +76,8 @@ await report({});
 server.closeIdleConnections();
 await member?.close();
 member = null;
+// The process-wide watch of the thread pool ends at its next tick, within 50 ms. Timers fire in order, however late they are.
+await sleep(60);
 const closed = { ...(await retained()), ...sample() };
 server.close();
 const measurements = { before, early, samples, late, closed, health, problems };

@@ -75,8 +75,9 @@ async function start(kind, load, heap) {
   const [ready, peers] = await Promise.all([nextReport(), Promise.all(opening)]);
   const { port } = /** @type {{ port: number }} */ (ready);
 
-  async function measure() {
-    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+
+  async function sendRequests() {
     const ended = nextReport(seconds * 1000 + PHASE_MS);
     child.send("run");
     let isOver = false;
@@ -92,6 +93,9 @@ async function start(kind, load, heap) {
       });
     }
     await ended;
+  }
+
+  async function close() {
     child.send("close");
     const measurements = /** @type {import("./application.mjs").Measurements} */ (await nextReport());
     await within(exited, "exit after close", 30_000);
@@ -100,14 +104,16 @@ async function start(kind, load, heap) {
     rmSync(folder, { recursive: true });
     return measurements;
   }
-  return { name, kind, heap, measure };
+  return { name, kind, heap, sendRequests, close };
 }
 
 const counts = { passed: 0, failed: 0 };
 for (const load of loads) {
   const cases = [];
   for (const heap of heaps) for (const kind of [null, ...kinds]) cases.push(await start(kind, load, heap));
-  const results = await Promise.all(cases.map(async (each) => ({ ...each, run: await each.measure() })));
+  // Closing a case stalls the peers of all others, which share this thread and the disk, so their requests must end first.
+  await Promise.all(cases.map((each) => each.sendRequests()));
+  const results = await Promise.all(cases.map(async (each) => ({ ...each, run: await each.close() })));
   for (const { name, kind, heap, run } of results) {
     const alone = results.find((other) => other.kind === null && other.heap === heap)?.run;
     if (kind === null || alone === undefined) continue;
