@@ -43,7 +43,8 @@ async function observe() {
       () => seen.has("warned"),
       () => node.propose(command(1), PATIENCE),
     );
-  await node.propose(command(0), PATIENCE);
+  // A restore can block the thread until the leader drops its connection. A session retries if that loses the response.
+  await (await node.openSession(PATIENCE)).propose(command(0), PATIENCE);
   const records = await node.read(({ state }) => state.size, PATIENCE);
   clearInterval(application);
   await node.close();
