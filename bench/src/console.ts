@@ -71,5 +71,6 @@ await runBench({
     keys: { meaning: "keys in the large store", standard: 1_000_000, low: 100, high: 10_000_000 },
     locks: { meaning: "locks held in the large store", standard: 10_000, low: 0, high: 100_000 },
   },
+  printsOnly: true,
   measure: ({ keys, locks }, { directory }) => latency(directory, keys, locks),
 });
