@@ -46,15 +46,13 @@ export function judge({ before, early, samples, late, closed, health, problems }
   const first = { ...summarize(samples.slice(0, half)), ...early };
   const second = { ...summarize(samples.slice(half)), ...late };
   const maxAdded = { ...MAX_ADDED, residentMib: MAX_ADDED.residentMib + (hasFullLog ? FULL_LOG_MIB : 0) };
-  // The application keeps data of its own, including the samples, which grow with the length of the run.
-  const left = { ...closed, heapDataMib: closed.heapDataMib - (alone.closed.heapDataMib - alone.before.heapDataMib) };
   const failures = [
     ...new Set(problems),
     // A busy machine may cause an election.
     ...(health.passed > 10 * health.failed ? [] : [`${health.failed} health checks failed, and ${health.passed} passed`]),
     ...exceeded("exceeds the application alone", maxAdded, base, whole),
     ...exceeded("keeps growing", MAX_GROWTH, first, second),
-    ...exceeded("is not given back", MAX_LEFT, before, left),
+    ...exceeded("is not given back", MAX_LEFT, before, closed),
   ];
   /** @param {keyof typeof whole} name @param {string} unit */
   const added = (name, unit, digits = 0) => `+${(whole[name] - base[name]).toFixed(digits)} ${unit}`.replace("+-", "-");
@@ -64,7 +62,6 @@ export function judge({ before, early, samples, late, closed, health, problems }
     added("timers", "timers"),
     added("cpuPercent", "% CPU", 1),
     `longest block ${whole.blockMs.toFixed(0)} ms (alone ${base.blockMs.toFixed(0)})`,
-    `${(left.heapDataMib - before.heapDataMib).toFixed(1)} MiB of heap left after close`,
   ];
   return { figures: figures.join(", "), failures };
 }
