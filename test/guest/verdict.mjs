@@ -62,6 +62,7 @@ export function judge({ before, early, samples, late, closed, health, problems }
     added("timers", "timers"),
     added("cpuPercent", "% CPU", 1),
     `longest block ${whole.blockMs.toFixed(0)} ms (alone ${base.blockMs.toFixed(0)})`,
+    `${(closed.heapDataMib - before.heapDataMib).toFixed(1)} MiB of heap left after close`,
   ];
   return { figures: figures.join(", "), failures };
 }

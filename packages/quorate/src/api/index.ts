@@ -12,6 +12,6 @@ export { Lane } from "./lanes.js";
 export { isSnapshotFormat, type SnapshotFormat } from "./maintenance/snapshot.js";
 export type { LeaderState } from "./pipeline/interceptors.js";
 export { type Endpoint, type HttpEndpoint, type Interceptor, withCheck, withErrorMapper } from "./pipeline/pipeline.js";
-export { createServices } from "./services.js";
+export { createServices, type Services } from "./services.js";
 export type { AutoCompaction } from "./space/auto-compaction.js";
 export { API_VERSION } from "./version.js";

@@ -2,7 +2,6 @@
 import { abortedBy, type Codec, type Log, logOf, Store, StoreError, text } from "../client/index.js";
 import type { Readiness } from "../server/index.js";
 import { readOptions } from "./given-options.js";
-import { openHosted } from "./hosted-member.js";
 import { openInProcess } from "./in-process-member.js";
 import type { Member, StoreNode } from "./member.js";
 import { checkStoreOptions, memberOptionsOf, type StoreOptions, warnIfClusterIsMissing } from "./options.js";
@@ -67,7 +66,7 @@ async function open(
   const placement = { shared: options.shared === true, thread: options.thread === true };
   const member =
     placement.shared || placement.thread
-      ? await openHosted(memberOptionsOf(options), placement, log)
+      ? await (await import("./hosted-member.js")).openHosted(memberOptionsOf(options), placement, log)
       : await openInProcess(memberOptionsOf(options), log);
   const closed = new AbortController();
   const startFailure = Promise.race([member.ready.then(() => null), member.failed]);

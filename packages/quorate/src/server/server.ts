@@ -19,17 +19,12 @@ import type { SpaceOptions } from "../api/space/data-quota.js";
 import type { KvMachine } from "../store/index.js";
 import type { Routes } from "../transport/grpc/router.js";
 import { GrpcServer } from "../transport/grpc/server.js";
-import { httpRouter } from "../transport/http/router.js";
-import { ClientPort } from "../transport/port/client-port.js";
 import { ConnectionLimit, chooseConnectionLimit, descriptorLimit } from "../transport/port/connection-limit.js";
 import { authSettingsOf } from "./auth-settings.js";
 import { Consoles } from "./console/consoles.js";
 import type { ProcessControl } from "./console/options.js";
-import { Gateway } from "./gateway/gateway.js";
-import { withHostCheck } from "./gateway/guard.js";
 import { httpRoutes } from "./http/routes.js";
 import { LeaderWatch } from "./leader-watch.js";
-import { listen, listenOnAll } from "./listen.js";
 import { openDiscoveredMember, openStaticMember, type ServerMember } from "./member.js";
 import { follow, hasCaughtUpOnce, publish, untilReplayed } from "./member-tasks.js";
 import { checkFits } from "./memory/check.js";
@@ -43,8 +38,6 @@ import { blameMemory, nodeOptions } from "./options/node-options.js";
 import { withoutPeerSchemes } from "./options/peer-addresses.js";
 import type { ServerOptions } from "./options/table.js";
 import { resetRootPasswordIfAsked } from "./password-reset.js";
-import { guardOf } from "./tls/guard.js";
-import { clientHostOf } from "./tls/options.js";
 
 /** Whether a member is ready, and if not, what it is waiting for. */
 export interface Readiness {
@@ -132,7 +125,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
   checkFits(options.directory, memory.maxDataBytes);
   const setup: Setup = { options, listenClient, extras, warn, memory, memoryLimitBytes, member: null, backend: null };
   const front = await openFrontEnd(setup);
-  const { leaders, metrics, consoles, guard, gateway, port, clientAddress, notReadyReason } = front;
+  const { leaders, metrics, consoles, port, notReadyReason } = front;
   const { pipeline, authority, passwords, backendNow } = front.services;
   const opened = await openMember(setup, front);
   setup.member = opened;
@@ -154,7 +147,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
       front.setReady();
     });
     nodeFailed = follow(backend, leaders);
-    const clientUrls = front.hasClientPort ? clientUrlsOf(options, clientAddress, opened.peerAddress()) : [];
+    const clientUrls = port === null ? [] : clientUrlsOf(options, port.address, opened.peerAddress());
     consoles.start(clientUrls);
     void resetRootPasswordIfAsked(node, options.directory, warn, publishing.signal);
     published = publish(backend, options.publishedName ?? node.status().id, clientUrls, publishing.signal);
@@ -174,9 +167,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
       stopGrowing?.();
       leaders.stop();
       consoles.stop();
-      guard.stop();
-      await gateway.stop(GRACE_MS);
-      await port.stop(GRACE_MS);
+      await port?.stop(GRACE_MS);
       passwords.stop();
       await opened.close(leave);
       await published;
@@ -189,7 +180,7 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
       if (backend === null) throw new Error(`the node has not started (${notReadyReason()}): await server.started first`);
       return backend.node;
     },
-    clientAddress,
+    clientAddress: port?.address ?? "",
     routes: pipeline.methods,
     localHttp: async () => (await import("./local-http.js")).createLocalHttp(await consoles.localRoutes(), notReadyReason),
     endpoints: pipeline.endpoints,
@@ -212,7 +203,6 @@ export async function openServer(given: ServerOptions, extras: ServerExtras = {}
 async function openFrontEnd(setup: Setup) {
   const { options, listenClient, extras, warn, memory, memoryLimitBytes } = setup;
   const backend = (): Backend | null => setup.backend;
-  const hasClientPort = extras.clientPort !== false;
   const electionTimeoutMs = options.electionTimeoutMs ?? DEFAULT_ELECTION_MS;
   const leaders = new LeaderWatch(NO_LEADER_TIMEOUTS * electionTimeoutMs);
   const maxConnections = chooseConnectionLimit(options.maxConnections, memory.maxConnections, descriptorLimit(), warn);
@@ -228,7 +218,7 @@ async function openFrontEnd(setup: Setup) {
     interceptors: extras.interceptors ?? [],
     warn,
   });
-  const { pipeline, watches, unsupported, backendNow } = services;
+  const { pipeline, watches, backendNow } = services;
   const routes = pipeline.methods;
   const grpc = new GrpcServer({
     routes,
@@ -252,33 +242,17 @@ async function openFrontEnd(setup: Setup) {
     methods: routes,
     processes: extras.processes,
   });
-  const hasOneAddress = hasClientPort && options.clientListeners === undefined;
-  const guard = guardOf(options.clientTls, routes, warn, hasOneAddress ? clientHostOf(options, listenClient) : {});
   let setReady = (): void => undefined;
   const ready = new Promise<void>((resolve) => {
     setReady = resolve;
   });
-  const gateway = new Gateway(hasClientPort && (options.gateway ?? true), grpc.host, ready);
-  pipeline.register(gateway.routes(pipeline.endpoints));
-  const port = new ClientPort({
-    grpc,
-    http: withHostCheck(
-      httpRouter(pipeline.httpRoutes, (path) => gateway.page(path) ?? unsupported.page(path)),
-      options.gateway,
-    ),
-    guard,
-    ready,
-    connections,
-    warn,
-  });
-  const clientAddress = hasOneAddress
-    ? await listen(port, listenClient)
-    : await listenOnAll(port, options.clientListeners ?? [], guard, pipeline.httpRoutes);
-  return { services, leaders, metrics, consoles, guard, gateway, port, hasClientPort, clientAddress, notReadyReason, setReady };
+  const parts = { listenClient, services, grpc, connections, ready, warn };
+  const port = extras.clientPort === false ? null : await (await import("./open-client-port.js")).openClientPort(options, parts);
+  return { services, leaders, metrics, consoles, port, notReadyReason, setReady };
 }
 
 /** Opens the Raft node. If that fails, it closes the client port again. */
-async function openMember(setup: Setup, { services, leaders, metrics, consoles, guard, port }: FrontEnd): Promise<ServerMember> {
+async function openMember(setup: Setup, { services, leaders, metrics, consoles, port }: FrontEnd): Promise<ServerMember> {
   const { options, extras, warn, memory } = setup;
   const { discover } = options;
   const common = nodeOptions(withoutPeerSchemes(options), memory, {
@@ -302,8 +276,7 @@ async function openMember(setup: Setup, { services, leaders, metrics, consoles, 
       ? openStaticMember(common, { onHazard: warn, ...extras, wrapPorts, keepsNoBuffers })
       : openDiscoveredMember({ ...common, discover }, { wrapPorts, keepsNoBuffers, log }));
   } catch (error) {
-    guard.stop();
-    await port.stop(0);
+    await port?.stop(0);
     throw blameMemory(error, options, memory);
   }
 }
