@@ -104,7 +104,7 @@ describe.each([
 
   test("a stack trace names our functions and their files", () => {
     const text = `await (${load}("quorate")).openStore({ directory: "x", console: true }).catch((error) => console.log(error.stack));`;
-    expect(evaluate(text, flags)).toMatch(new RegExp(`at checkStoreOptions \\(.*/quorate/dist/chunks/\\w+\\.${extension}:`));
+    expect(evaluate(text, flags)).toMatch(new RegExp(`at checkStoreOptions \\(.*/quorate/dist/chunks/[\\w-]+\\.${extension}:`));
   });
 
   test("a store finds its thread, its console and the dependencies that it loads on first use", () => {

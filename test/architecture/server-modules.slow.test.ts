@@ -1,7 +1,9 @@
 /** Every module that a server loads delays its restarts and stays in its memory. One careless import can add dozens. */
 import { execFileSync } from "node:child_process";
+import { cpSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
 import { Processes } from "@quorate/test-support";
-import { expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { ROOT } from "./layout.js";
 
 const HOOKS = `
@@ -15,13 +17,19 @@ const REGISTER_HOOKS = `
   import { register } from "node:module";
   register(${JSON.stringify(`data:text/javascript,${encodeURIComponent(HOOKS)}`)});`;
 
-/** Returns one URL per line. */
-function modulesLoadedBy(program: string): string {
-  return execFileSync(process.execPath, ["--input-type=module", "--eval", REGISTER_HOOKS + program], {
+const processes = new Processes();
+afterAll(() => processes.endAll());
+
+function run(program: string): string {
+  return execFileSync(process.execPath, ["--input-type=module", "--eval", program], {
     cwd: ROOT,
     encoding: "utf8",
+    timeout: 60_000,
   });
 }
+
+/** Returns one URL per line. */
+const modulesLoadedBy = (program: string): string => run(REGISTER_HOOKS + program);
 
 const SERVER = `
   const { run } = await import("./packages/quorate/dist/cli/program.js");
@@ -39,8 +47,6 @@ test("a server does not load other commands, the checker, the simulator, defineM
 });
 
 test("a store with default options does not load the client port, the gateway, or the code for `shared` and `thread`", () => {
-  const processes = new Processes();
-  onTestFinished(() => processes.endAll());
   const loaded = modulesLoadedBy(`
     const { openStore } = await import("./packages/quorate/dist/index.js");
     const store = await openStore({ directory: ${JSON.stringify(processes.folder())} });
@@ -48,4 +54,23 @@ test("a store with default options does not load the client port, the gateway, o
   expect(loaded).toContain("/dist/server/server.js");
   const unwanted = /\/(client-port|gateway|shared-host|thread)\.js$/;
   expect(loaded.split("\n").filter((url) => unwanted.test(url))).toEqual([]);
+});
+
+test("a standby with a client port takes over after a deploy has removed its modules", () => {
+  const release = processes.folder();
+  for (const name of ["dist", "package.json"])
+    cpSync(new URL(`packages/quorate/${name}`, ROOT), join(release, name), { recursive: true });
+  symlinkSync(new URL("node_modules", ROOT), join(release, "node_modules"));
+  const dist = JSON.stringify(join(release, "dist"));
+  const output = run(`
+    import { rmSync } from "node:fs";
+    const options = { directory: ${JSON.stringify(processes.folder())}, shared: true, listenClient: "127.0.0.1:0" };
+    const owner = await (await import("./packages/quorate/dist/index.js")).openStore(options);
+    const standby = await (await import(${dist} + "/index.js")).openStore(options);
+    await owner.put("key", "value");
+    rmSync(${dist}, { recursive: true });
+    await owner.close();
+    console.log(await standby.get("key"));
+    await standby.close();`);
+  expect(output).toContain("value");
 });

@@ -4,13 +4,14 @@
  */
 import { resolve } from "node:path";
 import { invalid, type Log, StoreError } from "../client/index.js";
+import { loadClientPort } from "../server/index.js";
 import { ControlClient } from "./control/client.js";
 import { remoteNode } from "./control/remote-node.js";
 import { type Host, startHost } from "./host.js";
 import { type Member, notStartedError } from "./member.js";
 import { checkMemberOptions } from "./open-member.js";
 import { describeDifference, digestsOf } from "./option-digests.js";
-import type { MemberOptions } from "./options.js";
+import { hasClientPort, type MemberOptions } from "./options.js";
 import { SharedHost } from "./shared-host.js";
 import { SocketChannel } from "./socket-channel.js";
 import { checkWorkerFile, threadLauncher } from "./thread.js";
@@ -30,6 +31,7 @@ export async function openHosted(given: MemberOptions, { shared, thread }: Place
   // The working directory may change before a takeover.
   const directory = resolve(given.directory);
   const options = { ...given, directory };
+  if (!thread && hasClientPort(options)) await loadClientPort();
   const launcher = thread ? threadLauncher(options, log) : { start: () => startHost(options, log) };
   const host = shared
     ? await SharedHost.open({ directory, launcher, mayLeave: options.discover !== undefined, log })

@@ -1,8 +1,10 @@
 /** The entry point of the worker thread that runs the member with `thread: true`. */
 import { parentPort, workerData } from "node:worker_threads";
 import { createLog, createLogger } from "../client/index.js";
+import { loadClientPort } from "../server/index.js";
 import { errorToData } from "./control/protocol.js";
 import { type Host, startHost } from "./host.js";
+import { hasClientPort } from "./options.js";
 import type { FromThread, ThreadData, ToThread } from "./thread-messages.js";
 
 const { options, functions, hasLogger } = workerData as ThreadData;
@@ -43,4 +45,6 @@ parentPort?.on("message", (message: ToThread) => {
     else call?.reject(new Error(message.message));
   }
 });
-post({ type: "loaded" });
+const loading = hasClientPort(options) ? loadClientPort() : Promise.resolve();
+// If loading has failed, "open" reports the error.
+void Promise.allSettled([loading]).then(() => post({ type: "loaded" }));

@@ -19,5 +19,5 @@ export { foreignOption, warningIfInvalid } from "./options/foreign.js";
 export { grpcLimitsOf, largestRequestBytes } from "./options/limits.js";
 export { PEER_AUTO_TLS_KEY } from "./options/node-options.js";
 export { SERVER_OPTIONS, type ServerOptions } from "./options/table.js";
-export { openServer, type QuorateServer, type Readiness } from "./server.js";
+export { loadClientPort, openServer, type QuorateServer, type Readiness } from "./server.js";
 export type { ClientTlsOptions } from "./tls/options.js";

@@ -43,7 +43,7 @@ export async function listen(
   }
 }
 
-/** Binds all addresses or none. Resolves with the first one. */
+/** Resolves with the first address. After a failure, the caller must stop the port. */
 export async function listenOnAll(
   port: ClientPort,
   listeners: readonly Listener[],
@@ -58,19 +58,13 @@ export async function listenOnAll(
     monitoring: { servesGrpc: false, http: only(routes.filter(({ path }) => MONITORING_PATH.test(path))) },
   };
   const bound: string[] = [];
-  try {
-    for (const { address, accepts, serves = "everything", option = "clientListeners" } of listeners)
-      bound.push(
-        await listen(port, address, option, {
-          ...services[serves],
-          guard: accepts === undefined ? guard : guard.forAddress(accepts),
-        }),
-      );
-  } catch (error) {
-    guard.stop();
-    await port.stop(0);
-    throw error;
-  }
+  for (const { address, accepts, serves = "everything", option = "clientListeners" } of listeners)
+    bound.push(
+      await listen(port, address, option, {
+        ...services[serves],
+        guard: accepts === undefined ? guard : guard.forAddress(accepts),
+      }),
+    );
   return bound[0] ?? "";
 }
 

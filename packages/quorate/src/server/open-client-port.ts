@@ -39,16 +39,19 @@ export async function openClientPort(options: ServerOptions, parts: Parts): Prom
   pipeline.register(gateway.routes(pipeline.endpoints));
   const router = httpRouter(pipeline.httpRoutes, (path) => gateway.page(path) ?? unsupported.page(path));
   const port = new ClientPort({ grpc, http: withHostCheck(router, options.gateway), guard, ready, connections, warn });
-  const address =
-    clientListeners === undefined
-      ? await listen(port, listenClient)
-      : await listenOnAll(port, clientListeners, guard, pipeline.httpRoutes);
-  return {
-    address,
-    async stop(graceMs) {
-      guard.stop();
-      await gateway.stop(graceMs);
-      await port.stop(graceMs);
-    },
+  const stop = async (graceMs: number): Promise<void> => {
+    guard.stop();
+    await gateway.stop(graceMs);
+    await port.stop(graceMs);
   };
+  try {
+    const address =
+      clientListeners === undefined
+        ? await listen(port, listenClient)
+        : await listenOnAll(port, clientListeners, guard, pipeline.httpRoutes);
+    return { address, stop };
+  } catch (error) {
+    await stop(0);
+    throw error;
+  }
 }

@@ -116,6 +116,14 @@ interface Setup {
 
 type FrontEnd = Awaited<ReturnType<typeof openFrontEnd>>;
 
+let clientPortModule: Promise<typeof import("./open-client-port.js")> | undefined;
+
+/** A standby calls this in advance, because a deploy may remove the module's file before the takeover. */
+export function loadClientPort(): NonNullable<typeof clientPortModule> {
+  clientPortModule ??= import("./open-client-port.js");
+  return clientPortModule;
+}
+
 export async function openServer(given: ServerOptions, extras: ServerExtras = {}): Promise<QuorateServer> {
   const warn = extras.warn ?? ((message: string) => process.emitWarning(message, "QuorateWarning"));
   const options = withoutForeignOptions(given, warn);
@@ -247,7 +255,7 @@ async function openFrontEnd(setup: Setup) {
     setReady = resolve;
   });
   const parts = { listenClient, services, grpc, connections, ready, warn };
-  const port = extras.clientPort === false ? null : await (await import("./open-client-port.js")).openClientPort(options, parts);
+  const port = extras.clientPort === false ? null : await (await loadClientPort()).openClientPort(options, parts);
   return { services, leaders, metrics, consoles, port, notReadyReason, setReady };
 }
 

@@ -35,7 +35,10 @@ export async function openSingle(
     heartbeatIntervalMs: 20,
     ...more,
   };
-  const server = await openServer(options, extras);
+  const server = await openServer(options, extras).catch((error: unknown) => {
+    rmSync(directory, { recursive: true, force: true });
+    throw error;
+  });
   if (alone) {
     await until(
       () => server.node.status().leader !== null,

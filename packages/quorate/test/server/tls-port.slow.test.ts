@@ -6,8 +6,9 @@ import { connect } from "node:http2";
 import { request as httpsRequest } from "node:https";
 import { connect as connectPlain } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { TlsCredentials } from "@quorate/raft/internal";
 import { type Authority, type Certificate, CertificateFolder, replaceFile, until } from "@quorate/test-support";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { clientCredentials } from "../../src/client/index.js";
 import { httpRequest as httpRequestOfCli } from "../../src/embedded/http-request.js";
 import { GrpcServer, type ServerOptions } from "../../src/server/index.js";
@@ -304,4 +305,13 @@ describe("unusable TLS files", () => {
       message: expect.stringMatching(/^peerTls\.certFile is ".*server\.crt", whose certificate is not valid for both/),
     });
   });
+});
+
+test("a server whose client port is taken stops watching its certificate", async () => {
+  const listenClient = `127.0.0.1:${await start({})}`;
+  const stopWatching = vi.fn<() => void>();
+  const watch = vi.spyOn(TlsCredentials.prototype, "watch").mockReturnValue(stopWatching);
+  onTestFinished(() => watch.mockRestore());
+  await expect(start({ clientTls: server, listenClient })).rejects.toThrow("the address is already in use");
+  expect(stopWatching).toHaveBeenCalledOnce();
 });
