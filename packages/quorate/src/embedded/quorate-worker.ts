@@ -46,5 +46,5 @@ parentPort?.on("message", (message: ToThread) => {
   }
 });
 const loading = hasClientPort(options) ? loadClientPort() : Promise.resolve();
-// If loading has failed, "open" reports the error.
+// If loading fails, "open" reports the error.
 void Promise.allSettled([loading]).then(() => post({ type: "loaded" }));

@@ -101,7 +101,7 @@ function spawnThread(options: MemberOptions, log: Log): Thread {
   // A thread that is discarded is never opened.
   opened.catch(() => undefined);
   return {
-    // The first message is "loaded".
+    // Until it is opened, a thread sends only "loaded".
     loaded: Promise.race([new Promise((resolve) => worker.once("message", resolve)), exited]),
     open() {
       post({ type: "open" });
