@@ -18,12 +18,24 @@ let requests = 0;
 const health = { passed: 0, failed: 0 };
 const rows = Array.from({ length: 20_000 }, (_, id) => ({ id, name: `customer ${id}`, total: id * 1.5 }));
 
+/**
+ * Not an object literal: if a collection happens to find most objects of a literal alive, V8 allocates all later ones in the old
+ * generation (pretenuring). The garbage would then cost far more memory and CPU time in that one case, with or without a member.
+ */
+class Line {
+  /** @param {number} id @param {unknown[]} cells */
+  constructor(id, ...cells) {
+    this.id = id;
+    this.cells = cells;
+  }
+}
+
 /** Makes about 10 MB of short-lived garbage. */
 function render() {
   let count = 0;
   for (let from = 0; from < 4 * rows.length; from += 200) {
     const page = rows.slice(from % rows.length, (from % rows.length) + 200);
-    count += page.map(({ id, name, total }) => ({ id, line: [name, total * 1.2] })).filter(({ id }) => id % 2 === 1).length;
+    count += page.map(({ id, name, total }) => new Line(id, name, total * 1.2)).filter(({ id }) => id % 2 === 1).length;
   }
   return count;
 }
