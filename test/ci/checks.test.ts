@@ -49,14 +49,22 @@ test.each([
 });
 
 const RESULTS = [
-  { command: "first", seconds: 1, passed: 2, failed: 0, skipped: ["a", "b"], passedTests: [] },
-  { command: "second", seconds: 2, passed: 1, failed: 0, skipped: ["b"], passedTests: ["a"] },
+  { command: "first", seconds: 1, output: "all is well", passed: 2, failed: 0, skipped: ["a", "b"], passedTests: [] },
+  { command: "second", seconds: 2, output: "", passed: 1, failed: 0, skipped: ["b"], passedTests: ["a"] },
 ];
 
 test("CI counts and names each test that passed in no step", () => {
   const { report, succeeded } = summarize(RESULTS, { skipsFail: false });
   expect(report).toMatch(/in total\nskipped: b\n3 passed, 0 failed, 1 skipped$/);
   expect(succeeded).toBe(true);
+});
+
+test("the report repeats the end of a failed step's output, and still ends with the totals", () => {
+  const output = `the start\n${"progress\n".repeat(1000)}the reason\n0 passed, 4 failed\n`;
+  const failure = { command: "early", seconds: 1, output, passed: 0, failed: 4, skipped: [], passedTests: [] };
+  const { report } = summarize([failure, ...RESULTS], { skipsFail: false });
+  expect(report).toMatch(/^FAILED: early\n.*\| the reason\n.*\n3 passed, 4 failed, 1 skipped$/s);
+  expect(report).not.toMatch(/the start|all is well/);
 });
 
 test("a skip fails the release check", () => {
@@ -67,6 +75,6 @@ test("a skip fails the release check", () => {
 
 test("a pass on one version of Node.js does not make up for a skip on another", () => {
   const command = "bash test/tools/with-node.sh 24 npm test";
-  const other = { command, seconds: 1, passed: 1, failed: 0, skipped: onRuntime(command, ["a"]), passedTests: [] };
+  const other = { command, seconds: 1, output: "", passed: 1, failed: 0, skipped: onRuntime(command, ["a"]), passedTests: [] };
   expect(summarize([...RESULTS, other], { skipsFail: true }).report).toContain("because it was skipped: a (Node.js 24)");
 });

@@ -4,11 +4,14 @@
  * @typedef {object} StepResult
  * @property {string} command
  * @property {number} seconds
+ * @property {string} output
  * @property {number} passed
  * @property {number} failed
  * @property {readonly string[]} skipped what the step reported on lines that start with `skipped: `
  * @property {readonly string[]} passedTests the names of its Vitest tests that passed
  */
+
+const REPEATED_LINES = 40;
 
 /**
  * A step reports its counts on its last line of the form `N passed, N failed`. Without such a line, it counts as one test.
@@ -33,6 +36,12 @@ export function onRuntime(command, names) {
   return version === undefined ? names : names.map((name) => `${name} (Node.js ${version})`);
 }
 
+/** Repeats the end of a failed step's output, which the later steps have buried. @param {StepResult} result */
+function recap({ command, output }) {
+  const lines = output.trimEnd().split("\n").slice(-REPEATED_LINES);
+  return [`FAILED: ${command}`, ...lines.map((line) => `  | ${line}`), ""];
+}
+
 /**
  * Returns the closing report, whose last line has the totals. A test that one step skips and another passes has not been skipped:
  * some tests need a program that only their suite provides, or apply only to an upgrade from certain releases.
@@ -45,6 +54,7 @@ export function summarize(results, { skipsFail }) {
   const sum = (column) => results.reduce((total, result) => total + result[column], 0);
   const failed = sum("failed") + (skipsFail ? skipped.length : 0);
   const lines = [
+    ...results.filter((result) => result.failed > 0).flatMap(recap),
     ...results.map(
       (result) => `${String(result.seconds).padStart(6)} s  ${result.failed > 0 ? "FAILED  " : ""}${result.command}`,
     ),

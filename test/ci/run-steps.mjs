@@ -59,18 +59,26 @@ async function run(command, print) {
   const stop = () => child.kill();
   process.once("exit", stop);
   let output = "";
-  child.stdout.setEncoding("utf8").on("data", (/** @type {string} */ text) => {
+  const append = (/** @type {string} */ text) => {
     output += text;
     print(text);
-  });
+  };
+  child.stdout.setEncoding("utf8").on("data", append);
   await once(child, "close");
   const status = child.exitCode;
   process.off("exit", stop);
-  if (status !== 0) print(status === 124 ? `FAILED: no result after ${limit} s\n` : `FAILED: exit code ${status}\n`);
+  if (status !== 0) append(status === 124 ? `FAILED: no result after ${limit} s\n` : `FAILED: exit code ${status}\n`);
   const seconds = Math.round((performance.now() - began) / 1000);
   const { skipped, ...counts } = countsOf(output, status === 0);
   const passedTests = readFileSync(record, "utf8").split("\n");
-  return { command, seconds, ...counts, skipped: onRuntime(command, skipped), passedTests: onRuntime(command, passedTests) };
+  return {
+    command,
+    seconds,
+    output,
+    ...counts,
+    skipped: onRuntime(command, skipped),
+    passedTests: onRuntime(command, passedTests),
+  };
 }
 
 /**
