@@ -1,6 +1,6 @@
 // What the application measures about its own process. Importing this file starts counting timers.
 import { getEventListeners } from "node:events";
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import timersModule from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -46,13 +46,24 @@ function cpuMs() {
   return (user + system) / 1000;
 }
 
-// A gap between two ticks counts only as far as this process has used the CPU, because other processes compete for it.
+/** The second field of this file is the main thread's total wait for a core, in nanoseconds. Some kernels lack the file. */
+const SCHEDSTAT = "/proc/self/schedstat";
+const hasSchedstat = existsSync(SCHEDSTAT);
+
+function readClocks() {
+  const queuedMs = hasSchedstat ? Number(readFileSync(SCHEDSTAT, "utf8").split(" ")[1]) / 1e6 : 0;
+  return { at: performance.now(), cpuMs: cpuMs(), queuedMs };
+}
+
+// Other processes compete for the cores, so each gap between ticks is capped at this process's CPU time. That time includes V8's
+// background threads, which keep running while the main thread waits for a core, so the wait is subtracted from the gap.
 let longestBlockMs = 0;
-let tick = { at: performance.now(), cpuMs: cpuMs() };
+let tick = readClocks();
 original
   .setInterval(() => {
-    const next = { at: performance.now(), cpuMs: cpuMs() };
-    longestBlockMs = Math.max(longestBlockMs, Math.min(next.at - tick.at, next.cpuMs - tick.cpuMs));
+    const next = readClocks();
+    const gapMs = next.at - tick.at - (next.queuedMs - tick.queuedMs);
+    longestBlockMs = Math.max(longestBlockMs, Math.min(gapMs, next.cpuMs - tick.cpuMs));
     tick = next;
   }, 20)
   .unref();
@@ -83,7 +94,7 @@ export async function retained() {
   const { heapUsed, arrayBuffers } = process.memoryUsage();
   const code = getHeapCodeStatistics();
   const dataBytes = heapUsed - code.code_and_metadata_size - code.bytecode_and_metadata_size;
-  tick = { at: performance.now(), cpuMs: cpuMs() };
+  tick = readClocks();
   longestBlockMs = 0;
   return { heapMib: heapUsed / MIB, heapDataMib: dataBytes / MIB, buffersMib: arrayBuffers / MIB };
 }
