@@ -1,5 +1,6 @@
 // Runs an application beside each kind of member, and alone: `npm run suite -- guest [--sample]`. Every member belongs to a cluster of
-// three, whose other members run in this process. The cases of one load run side by side.
+// three, whose other members run in this process. Cases with the same load and heap limit run side by side. Running more at
+// once would saturate two cores, and each process would then get the same CPU share regardless of its member's cost.
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -104,23 +105,27 @@ async function start(kind, load, heap) {
     rmSync(folder, { recursive: true });
     return measurements;
   }
-  return { name, kind, heap, sendRequests, close };
+  return { name, kind, sendRequests, close };
 }
 
 const counts = { passed: 0, failed: 0 };
-for (const load of loads) {
+
+/** @param {string} load @param {string} heap */
+async function compare(load, heap) {
   const cases = [];
-  for (const heap of heaps) for (const kind of [null, ...kinds]) cases.push(await start(kind, load, heap));
+  for (const kind of [null, ...kinds]) cases.push(await start(kind, load, heap));
   // Closing a case stalls the peers of all others, which share this thread and the disk, so their requests must end first.
   await Promise.all(cases.map((each) => each.sendRequests()));
   const results = await Promise.all(cases.map(async (each) => ({ ...each, run: await each.close() })));
-  for (const { name, kind, heap, run } of results) {
-    const alone = results.find((other) => other.kind === null && other.heap === heap)?.run;
+  const alone = results.find(({ kind }) => kind === null)?.run;
+  for (const { name, kind, run } of results) {
     if (kind === null || alone === undefined) continue;
     const { figures, failures } = judge(run, alone, kind === "host" && load === "light");
     counts[failures.length === 0 ? "passed" : "failed"] += 1;
     console.log([`${failures.length === 0 ? "ok    " : "FAILED"}  ${name}: ${figures}`, ...failures].join("\n        "));
   }
 }
+
+for (const load of loads) for (const heap of heaps) await compare(load, heap);
 console.log(`${counts.passed} passed, ${counts.failed} failed`);
 process.exitCode = counts.failed === 0 ? 0 : 1;
