@@ -77,10 +77,10 @@ await report({ port: /** @type {import("node:net").AddressInfo} */ (server.addre
 
 await sleep(WARM_UP * seconds * 1000);
 const early = await retained();
-const samples = [sample()];
+const samples = [{ ...sample(), requests }];
 for (const end = performance.now() + (1 - WARM_UP) * seconds * 1000; performance.now() < end; ) {
   await sleep(500);
-  samples.push(sample());
+  samples.push({ ...sample(), requests });
 }
 const late = await retained();
 await report({});

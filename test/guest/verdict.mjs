@@ -7,7 +7,8 @@ const MAX_ADDED = { residentMib: 100, descriptors: 40, cpuPercent: 20, blockMs: 
 /** A host's log budget, and as much again for the buffers that wait for a major collection. */
 const FULL_LOG_MIB = 256;
 /** The growth that is noise: a segment or a snapshot in progress, calls in flight, compiled code and the allocator. */
-const MAX_GROWTH = { residentMib: 25, heapMib: 5, buffersMib: 10, descriptors: 2, timers: 4, listeners: 2, cpuPercent: 3 };
+const MAX_GROWTH = { residentMib: 25, heapMib: 5, buffersMib: 10, descriptors: 2, timers: 4, listeners: 2 };
+const MAX_CPU_GROWTH = { cpuPercent: 3 };
 /** Modules that were loaded on demand stay after `close`. So does compiled code, whose size depends on the optimizer. */
 const MAX_LEFT = { heapDataMib: 6, buffersMib: 4, descriptors: 0, timers: 0, listeners: 0 };
 
@@ -16,15 +17,34 @@ function summarize(samples) {
   /** @param {keyof Samples[number]} name @param {number} share */
   const quantile = (name, share) =>
     samples.map((each) => each[name]).sort((a, b) => a - b)[Math.floor(share * (samples.length - 1))] ?? 0;
-  const span = (/** @type {"at" | "cpuMs"} */ name) => quantile(name, 1) - quantile(name, 0);
+  const span = (/** @type {"at" | "cpuMs" | "requests"} */ name) => quantile(name, 1) - quantile(name, 0);
   return {
     residentMib: quantile("residentMib", 1),
     descriptors: quantile("descriptors", 0.5),
     timers: quantile("timers", 0.5),
     listeners: quantile("listeners", 0.5),
     cpuPercent: (100 * span("cpuMs")) / span("at"),
+    cpuMsPerRequest: span("cpuMs") / span("requests"),
+    requestsPerSecond: (1000 * span("requests")) / span("at"),
     blockMs: quantile("blockMs", 1),
   };
+}
+
+/** @param {Samples} samples */
+function halvesOf(samples) {
+  const half = Math.floor(samples.length / 2);
+  return { first: summarize(samples.slice(0, half)), second: summarize(samples.slice(half)) };
+}
+
+/**
+ * Returns the CPU use that the first half predicts for the second. It corrects for a machine that slows down, measured by the run
+ * without a member, and for requests that a busy disk has delayed. Neither lowers the prediction: the run without a member may speed up
+ * by itself, and heartbeats cost the same at any rate. So the check is less sensitive when the request rates of the halves differ.
+ * @param {ReturnType<typeof halvesOf>} run @param {ReturnType<typeof halvesOf>} alone
+ */
+function expectedCpuPercent({ first, second }, alone) {
+  const slowdown = alone.second.cpuMsPerRequest / alone.first.cpuMsPerRequest;
+  return first.cpuPercent * Math.max(1, slowdown) * Math.max(1, second.requestsPerSecond / first.requestsPerSecond);
 }
 
 /**
@@ -42,21 +62,25 @@ function exceeded(what, limits, from, to) {
 /** Returns the figures for the table, and the failed checks. @param {Measurements} run @param {Measurements} alone @param {boolean} hasFullLog */
 export function judge({ before, early, samples, late, closed, health, problems }, alone, hasFullLog) {
   const [whole, base] = [summarize(samples), summarize(alone.samples)];
-  const half = Math.floor(samples.length / 2);
-  const first = { ...summarize(samples.slice(0, half)), ...early };
-  const second = { ...summarize(samples.slice(half)), ...late };
+  const [halves, baseHalves] = [halvesOf(samples), halvesOf(alone.samples)];
+  const first = { ...halves.first, ...early };
+  const second = { ...halves.second, ...late };
+  const hasStalled = [first, second, baseHalves.first, baseHalves.second].some((half) => half.requestsPerSecond === 0);
   const maxAdded = { ...MAX_ADDED, residentMib: MAX_ADDED.residentMib + (hasFullLog ? FULL_LOG_MIB : 0) };
   const failures = [
     ...new Set(problems),
+    ...(hasStalled ? ["no request was served for half of the run"] : []),
     // A busy machine may cause an election.
     ...(health.passed > 10 * health.failed ? [] : [`${health.failed} health checks failed, and ${health.passed} passed`]),
     ...exceeded("exceeds the application alone", maxAdded, base, whole),
     ...exceeded("keeps growing", MAX_GROWTH, first, second),
+    ...exceeded("grows beyond its prediction", MAX_CPU_GROWTH, { cpuPercent: expectedCpuPercent(halves, baseHalves) }, second),
     ...exceeded("is not given back", MAX_LEFT, before, closed),
   ];
   /** @param {keyof typeof whole} name @param {string} unit */
   const added = (name, unit, digits = 0) => `+${(whole[name] - base[name]).toFixed(digits)} ${unit}`.replace("+-", "-");
   const figures = [
+    `${first.requestsPerSecond.toFixed(0)} then ${second.requestsPerSecond.toFixed(0)} requests/s`,
     added("residentMib", "MiB"),
     added("descriptors", "descriptors"),
     added("timers", "timers"),
