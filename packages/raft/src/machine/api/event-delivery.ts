@@ -63,6 +63,7 @@ export class EventDelivery implements EventHandling {
   readonly #options: Required<HandleOptions>;
   readonly #running = new Set<Promise<void>>();
   readonly #acknowledgements = new Set<Promise<void>>();
+  readonly #stopped = new AbortController();
   #unacknowledged = 0;
   #sliceEndsAt = 0;
   #hasUsedSlice = false;
@@ -111,6 +112,7 @@ export class EventDelivery implements EventHandling {
 
   #stop(): void {
     this.#leave("closed");
+    this.#stopped.abort();
     this.#endTerm();
   }
 
@@ -118,8 +120,9 @@ export class EventDelivery implements EventHandling {
     while (this.#state !== "closed") {
       try {
         const seen = feed.count;
-        await this.#refresh();
-        if (feed.count === seen) await feed.wait();
+        if (feed.wasLeader) await this.#refresh();
+        else this.#endTerm();
+        if (feed.count === seen) await feed.wait(this.#stopped.signal);
       } catch (error) {
         // A node that has stopped or is outdated reports that itself, and another member takes over its events.
         if (!(error instanceof RaftError) || error.retry !== "now") return this.#stop();
@@ -129,12 +132,13 @@ export class EventDelivery implements EventHandling {
   }
 
   async #refresh(): Promise<void> {
-    const { role, currentTerm } = this.#node.status();
+    const { role, currentTerm, machine } = this.#node.status();
     if (role !== "leader" || this.#term?.number !== currentTerm) this.#endTerm();
-    if (role !== "leader") return;
+    // Without events, the first read can wait, which keeps an idle group quiescent.
+    if (role !== "leader" || (this.#term === null && machine?.events === 0)) return;
     // A new leader first applies the acknowledgements that its predecessor logged, to avoid needless duplicates.
     const consistency = this.#term === null ? "linearizable" : "stale";
-    const events = await this.#node.read((machine) => (machine as unknown as Applied).events, { consistency });
+    const events = await this.#node.read((applied) => (applied as unknown as Applied).events, { consistency });
     if (this.#state !== "open") return;
     this.#events = events;
     this.#term ??= newTerm(currentTerm, this.#handlers.size);

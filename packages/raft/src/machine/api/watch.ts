@@ -2,7 +2,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
+import { DAY_MS } from "../../runtime/api/machine-options.js";
 import type { RaftNode, ReadOptions } from "../../runtime/api/node.js";
+import { type Standing, standingOf, WHILE_STANDING } from "../../runtime/api/node-call-options.js";
 import type { Stopwatch } from "../../runtime/api/time-limit.js";
 import type { DefinedMachine, Machine } from "../classic/machine.js";
 import { copyDateOrBytes } from "../values/leaves.js";
@@ -15,8 +17,7 @@ import { type Background, backgroundOf, type Timing } from "./timing.js";
 export type WatchedNode<State = unknown> = Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">;
 
 const NOT_LOGGED = Symbol("the initial state has not been logged yet");
-/** How long one wait for an entry lasts. A wait that nobody needs any more ends after this time. */
-const WAIT_MS = 1000;
+const OVERLOAD_RETRY_MS = 100;
 
 export async function readState<State, Result>(
   node: Pick<WatchedNode<State>, "propose" | "read">,
@@ -38,14 +39,20 @@ export async function readState<State, Result>(
   return node.read(run, options);
 }
 
-/** Counts the times that a node's state may have changed. All watchers of a node share one pending read. */
+/**
+ * Counts the times that a node's state, leadership or membership may have changed. All watchers of a node share one pending read,
+ * which costs nothing while the group is idle.
+ */
 export class ChangeFeed {
   static readonly #feeds = new WeakMap<object, ChangeFeed>();
   count = 0;
   readonly timing: Timing;
   readonly #node: WatchedNode;
   #appliedIndex = 0;
-  #waiting: Promise<void> | null = null;
+  #standing: Standing = "member";
+  readonly #waiters = new Set<(outcome?: Promise<void>) => void>();
+  #isReading = false;
+  #unneeded: AbortController | null = null;
 
   private constructor({ node, timing }: Background<WatchedNode>) {
     this.timing = timing;
@@ -58,24 +65,54 @@ export class ChangeFeed {
     return feed;
   }
 
-  /** Resolves when `count` has grown, or after a second. Rejects if the node has stopped serving reads. */
-  wait(): Promise<void> {
-    this.#waiting ??= this.#read().finally(() => {
-      this.#waiting = null;
-    });
-    return this.#waiting;
+  /** Whether the node led when `count` last grew. If that has changed since, `wait` resolves promptly. */
+  get wasLeader(): boolean {
+    return typeof this.#standing === "number";
   }
 
-  async #read(): Promise<void> {
+  /** Resolves when `count` may have grown, or `signal` is aborted. Rejects if the node has stopped serving reads. */
+  wait(signal?: ReadOptions["signal"]): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (outcome?: Promise<void>): void => {
+        this.#waiters.delete(wake);
+        signal?.removeEventListener("abort", leave);
+        resolve(outcome);
+      };
+      const leave = (): void => {
+        wake();
+        if (this.#waiters.size === 0) this.#unneeded?.abort();
+      };
+      if (signal?.aborted === true) return resolve();
+      signal?.addEventListener("abort", leave);
+      this.#waiters.add(wake);
+      if (!this.#isReading) this.#startRead();
+    });
+  }
+
+  #startRead(): void {
+    this.#isReading = true;
+    if (this.#unneeded?.signal.aborted !== false) this.#unneeded = new AbortController();
+    const outcome = this.#read(this.#unneeded.signal);
+    const finish = (): void => {
+      this.#isReading = false;
+      for (const wake of this.#waiters) wake(outcome);
+    };
+    outcome.then(finish, finish);
+  }
+
+  async #read(signal: AbortSignal): Promise<void> {
     const advance = (): void => {
-      this.#appliedIndex = this.#node.status().lastApplied;
+      const status = this.#node.status();
+      this.#appliedIndex = status.lastApplied;
+      this.#standing = standingOf(status);
       this.count += 1;
     };
+    const consistency = { atLeast: this.#appliedIndex + 1, [WHILE_STANDING]: this.#standing };
     try {
-      await this.#node.read(advance, { consistency: { atLeast: this.#appliedIndex + 1 }, timeoutMs: WAIT_MS });
+      await this.#node.read(advance, { consistency, timeoutMs: DAY_MS, signal });
     } catch (error) {
-      if (hasCode(error, "overloaded")) await this.timing.sleep(WAIT_MS / 10);
-      else if (!hasCode(error, "timeout")) throw error;
+      if (hasCode(error, "overloaded")) await this.timing.sleep(OVERLOAD_RETRY_MS);
+      else if (!hasCode(error, "timeout") && !hasCode(error, "aborted")) throw error;
     }
   }
 }
@@ -122,10 +159,7 @@ export async function* watch<State, Result>(
 ): AsyncGenerator<Result, void> {
   if (typeof query !== "function") throw invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`);
   const feed = ChangeFeed.of(node);
-  let wake = (): void => undefined;
-  const onAbort = (): void => wake();
   const isAborted = (): boolean => signal?.aborted === true;
-  signal?.addEventListener("abort", onAbort);
   try {
     // The first read is linearizable. Local reads suffice afterwards, because a member's state never goes back.
     for (let last: { readonly listed: unknown } | null = null; !isAborted(); ) {
@@ -138,15 +172,9 @@ export async function* watch<State, Result>(
         last = { listed };
         yield result;
       }
-      while (feed.count === seen && !isAborted())
-        await new Promise<void>((resolve, reject) => {
-          wake = resolve;
-          feed.wait().then(resolve, reject);
-        }).finally(feed.timing.begin("subscription"));
+      while (feed.count === seen && !isAborted()) await feed.wait(signal).finally(feed.timing.begin("subscription"));
     }
   } catch (error) {
     if (!hasCode(error, "closed") && !hasCode(error, "aborted")) throw error;
-  } finally {
-    signal?.removeEventListener("abort", onAbort);
   }
 }

@@ -1,4 +1,5 @@
 /** The rules for the options of a node's calls. Each request checks the ranges of its own numbers. */
+import type { NodeStatus } from "./node.js";
 import { asNumber, BOOLEAN, coercing, FUNCTION, ignoring, type OptionRule, type OptionRules } from "./option-rules.js";
 
 const NUMBER: OptionRule = {
@@ -33,3 +34,17 @@ export const NODE_CALL_OPTIONS = {
  * capacity of their own, and are never shed.
  */
 export const URGENT_CALLER = "quorate: urgent";
+
+/**
+ * A key beside `atLeast`, for watches and event handlers. Its value is a result of `standingOf`, and the read stops waiting for its
+ * index as soon as the node's standing differs. As a part of `read`, it also reaches a node that a program has wrapped.
+ */
+export const WHILE_STANDING: unique symbol = Symbol.for("quorate.whileStanding");
+
+/** The term in which a node leads, or else whether it is a member. */
+export type Standing = number | "member" | "joining";
+
+export function standingOf({ state, role, currentTerm }: Pick<NodeStatus, "currentTerm" | "role" | "state">): Standing {
+  if (role === "leader") return currentTerm;
+  return state === "joining" ? state : "member";
+}

@@ -17,6 +17,8 @@ export interface Read {
   settled: boolean;
   /** Runs before the read is settled. */
   readonly query?: LimitedQuery | undefined;
+  /** For a read with `atLeast` that can wait for hours: whether it should complete without its index. */
+  readonly isDue?: (() => boolean) | undefined;
 }
 
 /** User code that has no side effects, and can therefore be stopped at a time limit. */
@@ -148,9 +150,10 @@ export class Reads {
   }
 
   #release(index: Index): void {
-    const ready = this.#waiting.filter((each) => each.index <= index);
+    const isReady = (each: Waiting): boolean => each.index <= index || each.reads[0]?.isDue?.() === true;
+    const ready = this.#waiting.filter(isReady);
     if (ready.length === 0) return;
-    this.#waiting = this.#waiting.filter((each) => each.index > index);
+    this.#waiting = this.#waiting.filter((each) => !isReady(each));
     for (const read of ready.flatMap(({ reads }) => reads))
       if (read.query === undefined) this.settle(read, null);
       else this.#runnable.push(read);

@@ -10,6 +10,7 @@ import { RaftError } from "../api/errors.js";
 import type { Executor } from "../api/executor.js";
 import { invalid, shown } from "../api/given-options.js";
 import type { Consistency, MembershipProgress, MembershipResult, NodeStatus, ReadOptions } from "../api/node.js";
+import { type Standing, standingOf, WHILE_STANDING } from "../api/node-call-options.js";
 import { checkAddress, checkName } from "../api/options.js";
 import { checkReachable } from "../api/reachable-address.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -154,10 +155,12 @@ export function submitRead<Machine extends StateMachine>(
       settle,
       notExecuted("overloaded", `${reads.count} reads are already pending (maxPendingReads): try again shortly`),
     );
+  const standing = (consistency as { readonly [WHILE_STANDING]?: Standing })[WHILE_STANDING];
   const read: Read = {
     expiresAt: deadline(node, timeoutMs),
     settled: false,
     query,
+    isDue: standing === undefined ? undefined : () => read.settled || currentStanding(node) !== standing,
     settle(error) {
       const now = node.running;
       if (error !== null || now === null) settle(error ?? unexplained(), null);
@@ -168,6 +171,10 @@ export function submitRead<Machine extends StateMachine>(
   if (running === null) expireWithoutDriver(node, read.expiresAt);
   else running.driver.schedule();
   return () => reads.settle(read, notExecuted("aborted", "the signal was aborted before the read was confirmed"));
+}
+
+function currentStanding({ state, running }: RequestTarget): Standing {
+  return standingOf({ state, role: running?.raft.role ?? "follower", currentTerm: running?.raft.currentTerm ?? 0 });
 }
 
 /** The result of a query. */

@@ -62,7 +62,6 @@ export function statusOf(group: StatusSource): NodeStatus {
     pendingProposals: group.proposals.count,
     pendingReads: group.reads.count,
     sessions: { open: sessions.size, ...counts },
-    ...(executor !== null && { machine: machineStatusOf(group, executor) }),
     voters,
     learners,
     peers: peersOf(group, raft),
@@ -86,6 +85,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     divergences,
     logBytesInMemory: raft?.logBytes ?? 0,
     log: storage?.counters() ?? { syncs: 0, batches: 0, entries: 0, bytes: 0 },
+    ...(executor !== null && { machine: machineStatusOf(group, executor) }),
   };
 }
 
