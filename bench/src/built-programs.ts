@@ -7,7 +7,7 @@ export const ETCD = "3.7.5";
 
 /** Returns the path of the program, or null if it cannot be built. The script has then printed the reason. */
 export function buildProgram(
-  script: "build-etcd.mjs" | "build-go-load.mjs" | "build-go-raft.mjs",
+  script: "build-etcd.mjs" | "build-go-groups.mjs" | "build-go-load.mjs" | "build-go-raft.mjs",
   argument: string,
 ): string | null {
   const path = fileURLToPath(new URL(`../../test/tools/${script}`, import.meta.url));

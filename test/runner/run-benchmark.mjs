@@ -19,7 +19,7 @@ const BENCHMARKS = {
   console: { about: "the web console's requests on a large store", program: "bench/dist/console.js" },
   machines: { about: "commands, snapshots and scans of a large defineMachine state", program: "bench/dist/machines.js" },
   "http-spike": { about: "a spike of HTTP clients that retry, on examples/seats", program: "bench/dist/http-spike.js" },
-  groups: { about: "the cost of 1,000 idle Raft groups", program: "bench/dist/groups.js" },
+  groups: { about: "many Raft groups: idle, busy, and while a host is lost", program: "bench/dist/groups.js" },
 };
 
 const [name, ...args] = process.argv.slice(2);

@@ -1,61 +1,86 @@
-/** One of the three processes of `npm run bench -- groups`. It opens a host, creates groups on request, and reports their status. */
-import { type Founder, openRaftHost, type RaftHost } from "@quorate/raft";
+/** One of the three processes of `npm run bench -- groups`. It runs a host, and serves the parent's calls of `METHODS`. */
+import { setTimeout as pause } from "node:timers/promises";
+import { defineMachine, openRaftHost, type RaftHost, type RaftHostOptions, type RaftNode } from "@quorate/raft";
 import { TallyMachine } from "../embedded/tally-machine.js";
 
-export interface GroupsOrder {
-  readonly id: string;
-  readonly cluster: readonly Founder[];
-  readonly directory: string;
-  readonly idleHeartbeatMs: number;
+const CREATED_TOGETHER = 50;
+const PATIENT = { timeoutMs: 60_000 };
+const counter = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
+
+let host: RaftHost;
+
+const nodeOf = (name: string) => host.group(name) as RaftNode<ReturnType<typeof counter>>;
+const anyOf = (names: readonly string[]) => nodeOf(names[Math.floor(Math.random() * names.length)] ?? "");
+
+const METHODS = {
+  async open(options: Omit<RaftHostOptions, "stateMachine">, machine: "bytes" | "versioned") {
+    host = await openRaftHost({ ...options, stateMachine: () => (machine === "bytes" ? new TallyMachine() : counter()) });
+  },
+  async create(count: number) {
+    const create = async (index: number) => (await host.createGroup(`tenant-${index}`, PATIENT)).read(() => null, PATIENT);
+    for (let first = 0; first < count; first += CREATED_TOGETHER)
+      await Promise.all(Array.from({ length: Math.min(CREATED_TOGETHER, count - first) }, (_, index) => create(first + index)));
+  },
+  attachHandlers() {
+    for (const { name } of host.status().groups) counter.handle(nodeOf(name), {});
+  },
+  count() {
+    const { groups } = host.status();
+    const leaders = groups.filter(({ role }) => role === "leader").length;
+    return { groups: groups.length, leaders, quiescent: groups.filter(({ quiescent }) => quiescent).length };
+  },
+  memory() {
+    globalThis.gc?.();
+    return process.memoryUsage.rss();
+  },
+  /** Runs this host's share of the callers on the groups that it leads. */
+  async saturate(inFlight: number, bytes: number, ms: number) {
+    const { groups } = host.status();
+    const led = groups.filter(({ role }) => role === "leader").map(({ name }) => name);
+    const command = new Uint8Array(bytes);
+    const end = performance.now() + ms;
+    let commits = 0;
+    const call = async (): Promise<void> => {
+      while (performance.now() < end)
+        await anyOf(led)
+          .propose(command)
+          .then(
+            () => (commits += 1),
+            () => pause(1),
+          );
+    };
+    await Promise.all(Array.from({ length: Math.floor((inFlight * led.length) / groups.length) }, call));
+    return { commits, leaders: led.length };
+  },
+  /** Calls random groups at a fixed rate, and times each call from when it was due. */
+  async pace(perSecond: number, seconds: number) {
+    const names = host.status().groups.map(({ name }) => name);
+    const calls: Promise<number>[] = [];
+    let failed = 0;
+    for (let due = performance.now(); calls.length < perSecond * seconds; due += 1000 / perSecond) {
+      if (due > performance.now()) await pause(due - performance.now());
+      const call = counter
+        .client(anyOf(names))
+        .add()
+        .catch(() => (failed += 1));
+      calls.push(call.then(() => performance.now() - due));
+    }
+    const times = await Promise.all(calls);
+    return { times, failed };
+  },
+  close: () => host.close(),
+};
+
+export type Methods = typeof METHODS;
+
+async function serve([method, ...args]: [keyof Methods, ...unknown[]]): Promise<void> {
+  try {
+    process.send?.({ result: (await Reflect.apply(METHODS[method], null, args)) as unknown });
+  } catch (error) {
+    process.send?.({ error: String(error) });
+  }
 }
 
-export type GroupsQuestion = { readonly open: GroupsOrder } | { readonly make: number } | "look" | "close";
-
-export interface GroupsAnswer {
-  readonly error?: string;
-  readonly groups?: number;
-  readonly quiescent?: number;
-  /** After a collection, in bytes. */
-  readonly memory?: number;
-}
-
-let host: RaftHost<TallyMachine> | null = null;
-
-async function answer(question: GroupsQuestion): Promise<GroupsAnswer> {
-  if (typeof question === "object" && "open" in question) {
-    host = await openRaftHost({ ...question.open, stateMachine: () => new TallyMachine() });
-    return {};
-  }
-  const open = host;
-  if (open === null) throw new Error("it is not open");
-  if (typeof question === "object") {
-    for (let made = 0; made < question.make; made += 100)
-      await Promise.all(
-        Array.from({ length: Math.min(100, question.make - made) }, (_, index) =>
-          open.createGroup(`group ${made + index}`, { timeoutMs: 60_000 }),
-        ),
-      );
-    return {};
-  }
-  if (question === "close") {
-    await open.close();
-    process.disconnect();
-    return {};
-  }
-  globalThis.gc?.();
-  const { groups } = open.status();
-  return {
-    groups: groups.length,
-    quiescent: groups.filter((group) => group.quiescent).length,
-    memory: process.memoryUsage().rss,
-  };
-}
-
-process.on("message", (question: GroupsQuestion) => {
-  answer(question).then(
-    (given) => process.connected && process.send?.(given),
-    (error: unknown) => process.send?.({ error: error instanceof Error ? error.message : String(error) } satisfies GroupsAnswer),
-  );
-});
+process.on("message", (request: Parameters<typeof serve>[0]) => void serve(request));
 process.on("disconnect", () => process.exit(0));
 process.on("SIGINT", () => undefined);

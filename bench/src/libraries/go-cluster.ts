@@ -10,7 +10,7 @@ import { ACCOUNTS } from "../embedded/wallets.js";
 import { BenchFailure } from "../failure.js";
 import type { Percentiles } from "../statistics.js";
 
-const VERSIONS = { hashicorp: "1.7.3", wal: "0.4.0", dragonboat: "3.3.8" };
+export const VERSIONS = { hashicorp: "1.7.3", wal: "0.4.0", dragonboat: "3.3.8" };
 export const PEERS = [
   { name: "hashicorp", title: `hashicorp/raft ${VERSIONS.hashicorp} with raft-wal ${VERSIONS.wal}` },
   { name: "dragonboat", title: `Dragonboat ${VERSIONS.dragonboat}` },
@@ -30,6 +30,28 @@ export function buildGoMember(): string {
   return program;
 }
 
+/** Starts a program that responds to each line of numbers with one line, and exits when its input closes. */
+export function startGoMember(program: string, args: readonly (string | number)[]) {
+  const child = spawn(program, args.map(String), { stdio: ["pipe", "pipe", "inherit"] });
+  // A member that has exited is detected by the end of its output.
+  child.stdin.on("error", () => undefined);
+  const exited = new Promise((resolve) => child.once("close", resolve));
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  return {
+    pid: child.pid ?? 0,
+    ask: async (numbers: readonly number[]): Promise<string> => {
+      child.stdin.write(`${numbers.join(" ")}\n`);
+      const line = await lines.next();
+      if (line.done === true) throw new BenchFailure(`${program} ${args.join(" ")} has exited`);
+      return line.value;
+    },
+    close: (): Promise<unknown> => {
+      child.stdin.end();
+      return exited;
+    },
+  };
+}
+
 export async function openGoCluster(
   program: string,
   library: "hashicorp" | "dragonboat",
@@ -40,21 +62,14 @@ export async function openGoCluster(
 ): Promise<LoadedCluster & PacedCluster> {
   const links = await openLinks(3, roundTripMs);
   const addresses = links.members.map(({ address }) => address);
-  const members = links.members.map(({ listenAddress }, index) => {
-    const words = [library, workload, String(index), join(directory, String(index)), listenAddress, addresses.join()];
-    const child = spawn(program, [...words, String(accounts)], { stdio: ["pipe", "pipe", "inherit"] });
-    // A member that has exited is detected by the end of its output.
-    child.stdin.on("error", () => undefined);
-    const exited = new Promise((resolve) => child.once("close", resolve));
-    return { pid: child.pid ?? 0, input: child.stdin, lines: createInterface(child.stdout)[Symbol.asyncIterator](), exited };
-  });
+  const members = links.members.map(({ listenAddress }, index) =>
+    startGoMember(program, [library, workload, index, join(directory, String(index)), listenAddress, addresses.join(), accounts]),
+  );
   const askLeader = async (...numbers: number[]): Promise<string> => {
     for (const deadline = Date.now() + LEADER_WITHIN_MS; Date.now() < deadline; await pause(50))
-      for (const { input, lines } of members) {
-        input.write(`${numbers.join(" ")}\n`);
-        const line = await lines.next();
-        if (line.done === true) throw new BenchFailure(`a member of ${library} has exited`);
-        if (line.value !== "0") return line.value;
+      for (const { ask } of members) {
+        const line = await ask(numbers);
+        if (line !== "0") return line;
       }
     throw new BenchFailure(`${library} has no leader after ${LEADER_WITHIN_MS / 1000} s`);
   };
@@ -66,8 +81,7 @@ export async function openGoCluster(
     pace: async (perSecond, seconds) => JSON.parse(await askLeader(0, 0, 0, seconds * 1000, perSecond)) as Percentiles,
     async close() {
       links.close();
-      for (const { input } of members) input.end();
-      await Promise.all(members.map(({ exited }) => exited));
+      await Promise.all(members.map(({ close }) => close()));
     },
   };
 }
