@@ -80,6 +80,16 @@ groups:
           summary: Member {{ $labels.member }} has no leader.
           description: The member is partitioned, or the cluster has lost its quorum. See docs/guides/disaster.md.
 
+      # This rule needs no series of single groups, so it also works with `metrics({ groups: [] })`.
+      - alert: QuorateRaftGroupsWithoutLeader
+        expr: quorate_raft_host_leaderless_groups > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Host {{ $labels.member }} has {{ $value }} replicas that have no leader or have stopped.
+          description: Run `quorate status --data` with its directory to see which groups are affected, and why.
+
       # `for` is longer than the range, so that the leader changes of one deploy do not trigger the alert.
       - alert: QuorateRaftLeaderUnstable
         expr: max by (job, group) (increase(quorate_raft_leader_changes_total[15m])) > 3

@@ -48,6 +48,11 @@ test.skipIf(missing).each<Case>([
   ["a group has failed", [...a(), ...member("a", { up: "0x60", has_leader: "1x60" }, ',group="g"')], { "2m": ["NotReady"] }],
   ["a group runs on other hosts", [...a(), ...member("a", { up: "0x60", ready: "0x60" }, ',group="g"')], { "1h": [] }],
   ["there is no leader", a({ has_leader: "0x60" }), { "2m": ["NoLeader"] }],
+  [
+    "a host has groups without a leader",
+    a({ host_leaderless_groups: "0 900 0x7 2x50" }),
+    { "9m": [], "13m": ["GroupsWithoutLeader"] },
+  ],
   ["the leader keeps changing", a({ leader_changes_total: "0+1x60" }), { "30m": ["LeaderUnstable"] }],
   ["commands are shed", a({ commands_shed_total: "0x9 50x50" }), { "9m": [], "11m": ["Shedding"] }],
   ["commands keep failing", [...a(), ...commands("not-executed", "0+9x60")], { "15m": ["CommandsFailing"] }],

@@ -17,7 +17,7 @@ import { handleReadIndexRequest, handleReadIndexResponse } from "./reads/read-in
 import { handleAppendEntries, handleAppendEntriesResponse, refuseEntries } from "./replication/append-entries.js";
 import { handleHeartbeat, handleHeartbeatResponse } from "./replication/heartbeat.js";
 import { handleProposeRequest } from "./replication/log-append.js";
-import type { Progress } from "./replication/progress.js";
+import { isAbsent, type Progress } from "./replication/progress.js";
 import { handleQuiesce, resetIdle } from "./replication/quiescence.js";
 import { handleInstallSnapshotResponse } from "./snapshot/sending.js";
 import { handleInstallSnapshot, respondToChunk } from "./snapshot/snapshot.js";
@@ -37,8 +37,11 @@ function fromPeer<M extends Message>(handle: (state: RaftState, progress: Progre
   return (state, from, message) => {
     const progress = state.leadership?.progress.get(from);
     if (progress === undefined) return ignore(state, from, message, "notMember");
+    // The response may be older than the loss, so the member must respond again before a quiescent leader counts on it.
+    if (isAbsent(progress)) resetIdle(state);
     progress.lastContact = state.now;
     progress.unreachable = false;
+    progress.unansweredRounds = 0;
     handle(state, progress, message);
   };
 }

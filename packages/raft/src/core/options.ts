@@ -44,8 +44,8 @@ export interface RaftOptions {
   /** The maximum clock drift, in thousandths. Leases are shortened to allow for it. */
   readonly clockDriftPerMille: number;
   /**
-   * A leadership transfer picks the voter with the highest priority. A voter with priority 0 leads only if it is named as the
-   * target, or if there has been no leader for a long time.
+   * A leadership transfer picks the caught-up voter with the highest priority. A voter with priority 0 leads only if it is named
+   * as the target, or if there has been no leader for a long time.
    */
   readonly priority: number;
 }

@@ -9,6 +9,7 @@ import { discountPause, quorumContactAt } from "./election/check-quorum.js";
 import { peerRefused, peerRestarted, voterReachable } from "./election/leader-gone.js";
 import { becomeFollower, resetElectionTimer } from "./election/role.js";
 import { signOfLife } from "./election/signs-of-life.js";
+import { type Successor, successorsOf } from "./election/successors.js";
 import { isTransferring, type TransferRefusal, transferLeadership } from "./election/transfer.js";
 import { receive } from "./handlers.js";
 import { checkIndexes, InvariantViolation } from "./invariants.js";
@@ -198,6 +199,11 @@ export class Raft {
     return this.#enter(now, (state) => transferLeadership(state, target)) ?? { refusal: "notLeader" };
   }
 
+  /** @internal The voters to which this server could transfer leadership, best first. Empty unless it leads. */
+  successors(now: Micros): readonly Successor[] {
+    return this.#enter(now, successorsOf) ?? [];
+  }
+
   /**
    * Forwards a leadership transfer request to the leader. Returns false if no leader is known. A refusal is reported by
    * `transferAnswered`.
@@ -212,7 +218,8 @@ export class Raft {
    */
   stepDown(now: Micros, reason: string, handsOver = false): void {
     this.#enter(now, (state) => {
-      if (handsOver && state.role === "leader") transferLeadership(state, null);
+      const target = successorsOf(state).find(({ matchIndex }) => matchIndex === state.log.lastIndex);
+      if (handsOver && state.role === "leader") transferLeadership(state, target?.id ?? null);
       if (state.role !== "follower") becomeFollower(state, state.currentTerm, null, reason);
     });
   }
@@ -305,8 +312,9 @@ export class Raft {
         if (!replicationTargets(configurationOf(state)).includes(known)) state.priorities.delete(known);
       if (replicationTargets(configurationOf(state)).includes(id)) state.priorities.set(id, priority);
       const progress = state.leadership?.progress.get(id);
+      if (progress === undefined) return;
       resetIdle(state);
-      if (progress !== undefined) reconcileProgress(state, progress, durableIndex, lastTerm, recovering);
+      reconcileProgress(state, progress, durableIndex, lastTerm, recovering);
     });
   }
 

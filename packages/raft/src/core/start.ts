@@ -2,6 +2,7 @@
 
 import { Repair } from "./damaged-log/repair.js";
 import { resetElectionTimer } from "./election/role.js";
+import type { Preference } from "./election/successors.js";
 import { isEntry } from "./message-shape.js";
 import type { RaftOptions } from "./options.js";
 import type { SnapshotMetadata } from "./output.js";
@@ -26,6 +27,8 @@ export interface RaftStart {
   readonly logReset?: boolean;
   /** Set if the disk lost data. Holds what followed `entries`, if known, and the first request ID to use after this restart. */
   readonly recovering?: { readonly remaining: readonly LogItem[] | null; readonly firstRequestId: number };
+  /** @internal */
+  readonly preference?: Preference;
 }
 
 export function createState(start: RaftStart): RaftState {

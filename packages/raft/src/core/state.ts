@@ -5,6 +5,7 @@
 
 import type { Arrivals } from "./arrivals.js";
 import type { Repair } from "./damaged-log/repair.js";
+import type { Preference } from "./election/successors.js";
 import type { Transfer } from "./election/transfer.js";
 import type { IgnoreReason, RaftEvent } from "./event.js";
 import { invariant } from "./invariants.js";
@@ -64,6 +65,8 @@ export class Leadership {
   idleRounds = 0;
   idleSince: Index = 0;
   quiescent = false;
+  /** True once a read has asked for this leader's lease. */
+  servesLeaseReads = false;
   /** When the group last woke up, or this server became leader. Followers are expected to respond from this time on. */
   awakeSince: Micros;
   /**
@@ -110,6 +113,7 @@ export class RaftState {
   readonly id: MemberId;
   readonly options: RaftOptions;
   readonly random: () => number;
+  readonly preference: Preference | null;
 
   /** Latest term this server has seen (persistent). */
   currentTerm: Term;
@@ -213,6 +217,7 @@ export class RaftState {
     this.id = start.id;
     this.options = checkOptions(start.options ?? {});
     this.random = () => toUint32(random());
+    this.preference = start.preference ?? null;
     this.currentTerm = hardState.currentTerm;
     this.votedFor = hardState.votedFor;
     this.log = new RaftLog(start.logStart, start.entries);

@@ -1,7 +1,7 @@
 /** Quiescence: when a leader may quiesce its group, and how a quiescent follower behaves. */
 import { describe, expect, it } from "vitest";
 import type { Message, Raft } from "../../src/core/index.js";
-import { becomeLeader, command, hears, settle, startCore, startFollower, startLeader } from "./one-core.js";
+import { ABC, becomeLeader, command, hears, settle, snapshotAt, startCore, startFollower, startLeader } from "./one-core.js";
 
 const OPTIONS = { idleHeartbeatMicros: 10_000_000 };
 
@@ -41,11 +41,31 @@ function rounds(raft: Raft, count: number, answered: readonly string[]): void {
 }
 
 describe("a leader quiesces its group", () => {
-  it("after ten idle heartbeat rounds", () => {
+  it("after two idle heartbeat rounds", () => {
     const raft = leading();
-    rounds(raft, 5, ["b", "c"]);
+    // The first round finds that the log has grown.
+    rounds(raft, 2, ["b", "c"]);
     expect(raft.quiescent).toBe(false);
+    rounds(raft, 1, ["b", "c"]);
+    expect(raft.quiescent).toBe(true);
+  });
+
+  it("however long its rounds take", () => {
+    const raft = leading();
+    for (let round = 0; round < 3; round += 1) {
+      clock += 700_000;
+      rounds(raft, 1, ["b", "c"]);
+    }
+    expect(raft.quiescent).toBe(true);
+  });
+
+  it("after ten idle rounds if it serves lease reads", () => {
+    const raft = startLeader({ options: OPTIONS, snapshot: snapshotAt(0, 0, { ...ABC, leases: true }) });
+    clock = 1_000_000;
+    raft.readByLease(clock, 1);
     rounds(raft, 10, ["b", "c"]);
+    expect(raft.quiescent).toBe(false);
+    rounds(raft, 1, ["b", "c"]);
     expect(raft.quiescent).toBe(true);
   });
 
@@ -209,10 +229,42 @@ it("a leader does not quiesce while a read is unconfirmed", () => {
   expect(raft.quiescent).toBe(false);
 });
 
-it("a leader does not quiesce while a connected follower is silent", () => {
+it("a leader waits ten rounds for a connected follower that is silent, and then does not choose it as a successor", () => {
   const raft = leading();
-  rounds(raft, 30, ["b"]);
-  expect([raft.role, raft.quiescent]).toEqual(["leader", false]);
+  rounds(raft, 10, ["c"]);
+  expect(raft.quiescent).toBe(false);
+  rounds(raft, 2, ["c"]);
+  expect(raft.quiescent).toBe(true);
+  expect(raft.transferLeadership(clock, null)).toEqual({ target: "c" });
+});
+
+it("responses from before a quiescent period do not keep a leader in office", () => {
+  const raft = leading();
+  rounds(raft, 3, ["b", "c"]);
+  clock += OPTIONS.idleHeartbeatMicros;
+  rounds(raft, 12, []);
+  expect(raft.role).toBe("follower");
+});
+
+it("a quiescent leader wakes only when it loses its quorum", () => {
+  const raft = leading();
+  rounds(raft, 3, ["b", "c"]);
+  raft.peerUnreachable(clock, "c");
+  settle(raft);
+  expect(raft.quiescent).toBe(true);
+  raft.peerUnreachable(clock, "b");
+  rounds(raft, 12, []);
+  expect(raft.role).toBe("follower");
+});
+
+it("a response that arrives after the loss of its sender does not keep a quiescent leader in office", () => {
+  const raft = leading();
+  rounds(raft, 3, ["b", "c"]);
+  raft.peerUnreachable(clock, "c");
+  rounds(raft, 1, ["c"]);
+  raft.peerUnreachable(clock, "b");
+  rounds(raft, 12, []);
+  expect(raft.role).toBe("follower");
 });
 
 it("a leader that loses its quorum steps down instead of quiescing", () => {

@@ -2,6 +2,28 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const GROUPS: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/core/replication/quiescence.ts", "core/quiescence", [
+    {
+      id: "QU01",
+      title: "a leader without a quorum quiesces, and stays in office",
+      find: "return quorumValue(configuration, (id) => Number(isPresent(id))) === 1;",
+      replace: "return quorumValue(configuration, (id) => Number(isPresent(id))) >= 0;",
+    },
+    {
+      id: "QU02",
+      title: "responses from before a quiescent period let a leader quiesce again",
+      find: "(quiescent || each.unansweredRounds > 0)",
+      replace: "!quiescent && each.unansweredRounds > 0",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/handlers.ts", "core/quiescence", [
+    {
+      id: "QU03",
+      title: "a quiescent leader counts on a dead member whose last response arrived late",
+      find: "if (isAbsent(progress)) resetIdle(state);",
+      replace: "isAbsent(progress);",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/group/peers/message-sender.ts", "runtime/process/shared-network", [
     {
       id: "GR09",
@@ -42,9 +64,9 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR12",
       title: "a recreated group reuses the number, and so the log, of a removed group",
-      find: '    this.#byName.set(created.name, created);\n    return encodeOutcome("made", index);',
+      find: '    this.#add(created);\n    return encodeOutcome("made", index);',
       replace:
-        '    this.#byName.set(created.name, { ...created, group: this.#byName.size + 1 });\n    return encodeOutcome("made", this.#byName.size);',
+        '    this.#add({ ...created, group: this.#byName.size + 1 });\n    return encodeOutcome("made", this.#byName.size);',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/log-groups", [

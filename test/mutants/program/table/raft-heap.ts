@@ -80,7 +80,7 @@ export const HEAP: readonly Mutant[] = [
     {
       id: "HP21",
       title: "a leader chooses a successor that has no state",
-      find: "this.#isSuspended ? 0 : group.options.priority",
+      find: "this.#isSuspended || this.#declinesLeadership ? 0 : group.options.priority",
       replace: "group.options.priority",
     },
     {

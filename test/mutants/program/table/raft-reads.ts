@@ -57,8 +57,8 @@ export const READS: readonly Mutant[] = [
     {
       id: "RD06",
       title: "a read is served one entry before its read index is applied",
-      find: "const ready = this.#waiting.filter((each) => each.index <= index);",
-      replace: "const ready = this.#waiting.filter((each) => each.index <= index + 1);",
+      find: "each.index <= index ||",
+      replace: "each.index <= index + 1 ||",
       caughtBy: { file: "runtime/node" },
     },
     {

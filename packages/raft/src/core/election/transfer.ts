@@ -13,9 +13,9 @@
 import { isJoint, isVoter, replicationTargets } from "../membership/quorum.js";
 import type { TransferRequest, TransferResponse } from "../message.js";
 import { send } from "../outbox.js";
-import { isResponding, type Progress } from "../replication/progress.js";
 import { configurationOf, emit, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
+import { successorsOf } from "./successors.js";
 
 /** A leadership transfer in progress. */
 export interface Transfer {
@@ -65,29 +65,12 @@ export function transferLeadership(
   if (target === state.id) return { refusal: "self" };
   if (target !== null && !replicationTargets(configuration).includes(target)) return { refusal: "unknownTarget" };
   if (target !== null && !isVoter(configuration, target)) return { refusal: "notVoter" };
-  const chosen = target ?? bestTarget(state, leadership.progress);
-  if (chosen === null) return { refusal: "noTarget" };
+  const chosen = target ?? successorsOf(state)[0]?.id;
+  if (chosen === undefined) return { refusal: "noTarget" };
   leadership.transfer = { target: chosen, endsAt: state.now + state.options.electionTimeoutMicros, told: false, askedBy };
   emit(state, { type: "transferStarted", target: chosen, term: state.currentTerm });
   sendTimeoutNow(state);
   return { target: chosen };
-}
-
-/** The responsive voter with the highest priority. Ties go to the most up-to-date log. */
-function bestTarget(state: RaftState, followers: ReadonlyMap<MemberId, Progress>): MemberId | null {
-  const priorityOf = (id: MemberId): number => state.priorities.get(id) ?? 1;
-  let best: Progress | null = null;
-  for (const progress of followers.values()) {
-    const { id, matchIndex, recoveringAt } = progress;
-    if (!isVoter(configurationOf(state), id) || priorityOf(id) === 0) continue;
-    // A recovering voter will not campaign.
-    if (state.now - recoveringAt < state.options.electionTimeoutMicros) continue;
-    // A voter that has acknowledged nothing in this term may be down.
-    if (matchIndex === 0 || !isResponding(state, progress)) continue;
-    const ahead = best === null ? 1 : priorityOf(id) - priorityOf(best.id) || matchIndex - best.matchIndex;
-    if (ahead > 0) best = progress;
-  }
-  return best?.id ?? null;
 }
 
 /** Sends TimeoutNow once the target has the leader's whole log on disk. Called whenever that may have become true. */

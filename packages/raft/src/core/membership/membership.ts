@@ -15,7 +15,7 @@ import { confirmReads } from "../reads/read-index.js";
 import { replicate } from "../replication/append-entries.js";
 import { advanceCommit } from "../replication/commit.js";
 import { appendAsLeader } from "../replication/log-append.js";
-import { isResponding, type Progress } from "../replication/progress.js";
+import { isCaughtUp, isResponding, type Progress } from "../replication/progress.js";
 import {
   type ConfigurationAt,
   emit,
@@ -116,17 +116,10 @@ function isReady(state: RaftState, configuration: Configuration): boolean {
   const ready = (id: MemberId): boolean => {
     const progress = state.leadership?.progress.get(id);
     if (progress === undefined) return id === state.id;
-    return isResponding(state, progress) && isClose(state, progress);
+    // A learner shows that it keeps up through its catch-up rounds.
+    return isResponding(state, progress) && (isCaughtUp(state, progress) || progress.catchUp?.done === true);
   };
   return quorumValue(configuration, (id) => (ready(id) ? 1 : 0)) === 1;
-}
-
-/**
- * A follower is close if the committed entries that it lacks are already in flight. A learner shows this through its catch-up
- * rounds.
- */
-function isClose({ commitIndex }: RaftState, { state, matchIndex, nextIndex, catchUp }: Progress): boolean {
-  return matchIndex >= commitIndex || (state === "replicate" && nextIndex > commitIndex) || catchUp?.done === true;
 }
 
 /**

@@ -112,6 +112,7 @@ function refusalOfLease(state: RaftState): LeaseRefusal | null {
 
 /** The read index under the lease, or null if the read needs a heartbeat round. */
 export function readByLease(state: RaftState, id: number): Index | null {
+  if (state.leadership !== null) state.leadership.servesLeaseReads = usesLeases(state);
   const refusal = refusalOfLease(state);
   if (refusal === null) {
     emit(state, { type: "readConfirmed", id, readIndex: state.commitIndex, lease: true });

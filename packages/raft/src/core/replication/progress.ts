@@ -23,6 +23,9 @@ interface Inflight {
 /** Admits two full messages, so that one travels while the other is acknowledged. */
 const MIN_BACKLOG_WINDOW = 1.5 * 1024 * 1024;
 
+/** A follower that has ignored more heartbeat rounds than this no longer keeps its group awake. */
+const MAX_UNANSWERED_ROUNDS = 10;
+
 /** An outgoing snapshot transfer. Like all progress, it is discarded when the leader's term ends. */
 export interface SnapshotTransfer {
   readonly lastIncludedIndex: Index;
@@ -87,6 +90,8 @@ export class Progress {
   signOfLifeAt: Micros = 0;
   /** True if messages to the follower were lost or its connection broke, and it has not responded since. */
   unreachable = false;
+  /** The heartbeat rounds since the follower last responded. They are counted only if the group can quiesce. */
+  unansweredRounds = 0;
   /**
    * When the follower last asked about lost entries (damaged-log/repair.ts), or -Infinity. A recovering follower asks on every
    * heartbeat.
@@ -167,7 +172,18 @@ export function recordAcknowledged({ now, options }: RaftState, progress: Progre
  * Whether the follower has responded within an election timeout. Followers in a quiescent group are not expected to respond
  * (quiescence.ts).
  */
-export function isResponding({ now, options, leadership }: RaftState, { unreachable, lastContact }: Progress): boolean {
-  if (unreachable || leadership === null) return false;
-  return leadership.quiescent || now - Math.max(lastContact, leadership.awakeSince) < options.electionTimeoutMicros;
+export function isResponding({ now, options, leadership }: RaftState, progress: Progress): boolean {
+  if (progress.unreachable || leadership === null) return false;
+  if (now - progress.lastContact < options.electionTimeoutMicros) return true;
+  return !isAbsent(progress) && (leadership.quiescent || now - leadership.awakeSince < options.electionTimeoutMicros);
+}
+
+/** Whether the group may quiesce without this follower. A replica that has stopped in a live process is only ever silent. */
+export function isAbsent({ unreachable, unansweredRounds }: Progress): boolean {
+  return unreachable || unansweredRounds > MAX_UNANSWERED_ROUNDS;
+}
+
+/** Whether the committed entries that the follower lacks, if any, are already in flight. */
+export function isCaughtUp({ commitIndex }: RaftState, { state, matchIndex, nextIndex }: Progress): boolean {
+  return matchIndex >= commitIndex || (state === "replicate" && nextIndex > commitIndex);
 }

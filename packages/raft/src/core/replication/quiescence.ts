@@ -12,35 +12,44 @@ import { isJoint, quorumValue } from "../membership/quorum.js";
 import type { Quiesce } from "../message.js";
 import { send } from "../outbox.js";
 import { campaignsFrom } from "../reads/lease.js";
-import { configurationOf, emit, type Leadership, latestConfiguration, type RaftState } from "../state.js";
-import type { MemberId, Micros } from "../types.js";
+import { emit, type Leadership, latestConfiguration, type RaftState } from "../state.js";
+import type { MemberId } from "../types.js";
+import { isAbsent } from "./progress.js";
 
-/** The number of idle heartbeat rounds before a group quiesces. */
-const IDLE_ROUNDS = 10;
+/** The number of idle heartbeat rounds before a group quiesces. The first may be the round that has just woken the group. */
+const IDLE_ROUNDS = 2;
+/** A leader that serves lease reads waits longer, because its lease expires without heartbeats. */
+const LEASE_IDLE_ROUNDS = 10;
 /** The number of idle heartbeat intervals after which a quiescent follower campaigns. */
 const TIMEOUT_INTERVALS = 3;
 
-/** True if every reachable member has the whole log, and no work is pending. */
+/** True if the members that are not absent form a quorum and have the whole log, and no work is pending. */
 function isIdle(state: RaftState, leadership: Leadership): boolean {
   const { log, commitIndex } = state;
   if (commitIndex !== log.lastIndex || log.durableIndex !== log.lastIndex) return false;
   if (leadership.reads.length > 0 || leadership.transfer !== null || leadership.leaving) return false;
   const { index, configuration } = latestConfiguration(state);
   if (index !== state.committedConfigurationIndex || isJoint(configuration) || configuration.staged !== null) return false;
-  for (const { unreachable, matchIndex, sentCommit, removalNotice } of leadership.progress.values())
-    if (removalNotice !== null || (!unreachable && (matchIndex !== log.lastIndex || sentCommit < commitIndex))) return false;
-  return true;
+  for (const progress of leadership.progress.values()) {
+    if (progress.removalNotice !== null) return false;
+    if (!isAbsent(progress) && (progress.matchIndex !== log.lastIndex || progress.sentCommit < commitIndex)) return false;
+  }
+  // Without a quorum, heartbeats must continue so that check-quorum can depose the leader.
+  const isPresent = (id: MemberId): boolean => {
+    const progress = leadership.progress.get(id);
+    return progress === undefined ? id === state.id : !isAbsent(progress);
+  };
+  return quorumValue(configuration, (id) => Number(isPresent(id))) === 1;
 }
 
 /**
- * True if a quorum and every reachable member have responded recently, so that all of them should receive the Quiesce message.
+ * True if every member that is not absent has responded since the previous round. A time limit would not do: if the heartbeats
+ * of many groups overload a process, every response is late, and the groups would keep each other awake.
  */
-function hasRecentContact(state: RaftState, leadership: Leadership): boolean {
-  const since = state.now - 2 * state.options.heartbeatIntervalMicros;
-  const contact = (id: MemberId): Micros => (id === state.id ? state.now : (leadership.progress.get(id)?.lastContact ?? 0));
-  for (const { id, unreachable } of leadership.progress.values()) if (!unreachable && contact(id) < since) return false;
-  // Without a quorum, heartbeats must continue so that check-quorum can depose the leader.
-  return quorumValue(configurationOf(state), contact) >= since;
+function hasRecentContact({ progress, quiescent }: Leadership): boolean {
+  // A response from before a quiescent period is too old to count.
+  for (const each of progress.values()) if (!isAbsent(each) && (quiescent || each.unansweredRounds > 0)) return false;
+  return true;
 }
 
 /** Decides after each heartbeat round whether to quiesce. */
@@ -50,13 +59,17 @@ export function considerQuiescence(state: RaftState, leadership: Leadership): vo
   const continues = isIdle(state, leadership) && leadership.idleSince === state.log.lastIndex;
   leadership.idleRounds = continues ? leadership.idleRounds + 1 : 0;
   leadership.idleSince = state.log.lastIndex;
-  if (leadership.idleRounds < IDLE_ROUNDS || !hasRecentContact(state, leadership)) return wake(state, leadership);
+  const needed = leadership.servesLeaseReads ? LEASE_IDLE_ROUNDS : IDLE_ROUNDS;
+  const mayQuiesce = leadership.idleRounds >= needed && hasRecentContact(leadership);
+  for (const progress of leadership.progress.values()) progress.unansweredRounds += 1;
+  if (!mayQuiesce) return wake(state, leadership);
   leadership.quiescent = true;
   state.heartbeatDeadline = state.now + idleHeartbeatMicros;
   leadership.quorumCheckAt = Number.MAX_SAFE_INTEGER;
   const { currentTerm: term, log } = state;
-  for (const { id, unreachable } of leadership.progress.values())
-    if (!unreachable) send(state, id, { type: "Quiesce", term, lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm });
+  // An absent member may still receive messages, and would campaign if the heartbeats just stopped.
+  for (const id of leadership.progress.keys())
+    send(state, id, { type: "Quiesce", term, lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm });
   emit(state, { type: "quiescent", term });
 }
 
@@ -112,9 +125,11 @@ export function probeLeader(state: RaftState): void {
   send(state, leaderId, { type: "ReadIndexRequest", term, requestId: 0 });
 }
 
-/** Wakes the group because a member's process has gone silent, or its connection broke. */
+/**
+ * Wakes a follower if it is its leader's process that has gone silent, or whose connection broke. A leader wakes only if it has lost
+ * its quorum (`mustResume`).
+ */
 export function wakeBecauseOf(state: RaftState, id: MemberId): void {
-  resetIdle(state);
   if (!isQuiescentUnder(state, id)) return;
   resetElectionTimer(state);
   // The driver reports silence only after a full election timeout, so only the random part of the wait remains. The campaign is

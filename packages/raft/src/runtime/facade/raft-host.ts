@@ -6,7 +6,7 @@ import { checkOptionNames, invalid, shown } from "../api/given-options.js";
 import { checkFactory } from "../api/machine-factory.js";
 import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeStatus, RaftNode } from "../api/node.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
-import { asNumber } from "../api/option-rules.js";
+import { asNumber, BOOLEAN, readOption } from "../api/option-rules.js";
 import { checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
@@ -36,6 +36,11 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
   readonly idleHeartbeatMs?: number;
   /** The maximum number of groups. Beyond it, `createGroup` fails with `overloaded`. 1 to 10,000, default 2,000. */
   readonly maxGroups?: number;
+  /**
+   * Returns each group to its preferred leader, so that a host that has restarted or joined leads its share of the groups. This
+   * overrides manual transfers, and any transfer can repeat an event. Set it on every host. Default false.
+   */
+  readonly balanceLeaders?: boolean;
 }
 
 /** Options for `createGroup`. */
@@ -99,8 +104,15 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   /** Like `RaftNode.failed`, for the whole host. If a single group fails, only that group's `failed` resolves. */
   readonly failed: Promise<RaftError>;
   status(): RaftHostStatus;
-  /** The metrics of the host and all its groups, in Prometheus's text format. */
-  metrics(): string;
+  /**
+   * The metrics of the host and its groups, in Prometheus's text format. The call blocks the process for about 0.2 ms per group, so
+   * with thousands of groups, list those that you need in `groups`. Unknown names are skipped.
+   *
+   * ```ts
+   * host.metrics({ groups: [] }); // only the host's own series, which include counts of its groups
+   * ```
+   */
+  metrics(options?: { readonly groups?: readonly string[] }): string;
   /** Streams the events of the host itself, without those of its groups. */
   events(): AsyncIterableIterator<NodeEvent>;
   /**
@@ -115,9 +127,9 @@ export function createGroupHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine>,
   makePorts: () => Ports,
 ): GroupHost<Machine> {
-  checkOptionNames("openRaftHost", options, [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups"], NEEDED);
+  checkOptionNames("openRaftHost", options, [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders"], NEEDED);
   checkFactory(options.stateMachine);
-  const { stateMachine, idleHeartbeatMs = 60_000, maxGroups = 2000, ...rest } = options;
+  const { stateMachine, idleHeartbeatMs = 60_000, maxGroups = 2000, balanceLeaders = false, ...rest } = options;
   // This factory is never called, because the state machine of group 0 is the group registry.
   const node = checkNodeOptions({ ...rest, stateMachine: () => stateMachine("", 0) }, "openRaftHost");
   const min = 10 * node.electionTimeoutMs;
@@ -135,6 +147,7 @@ export function createGroupHost<Machine extends StateMachine>(
       newMachine: stateMachine,
       idleHeartbeatMicros: idleHeartbeatMs * 1000,
       maxGroups,
+      balanceLeaders: readOption("balanceLeaders", BOOLEAN, balanceLeaders) === true,
     },
     makePorts(),
   );
@@ -158,6 +171,23 @@ export function createHostApi<Machine extends StateMachine>(
   function close({ handOver = true }: CloseOptions = {}): Promise<void> {
     closing ??= new Promise((resolve) => host.close(resolve, handOver));
     return closing;
+  }
+
+  function metrics(options?: { readonly groups?: readonly string[] }): string {
+    const names = options?.groups;
+    if (Array.isArray(names))
+      return hostMetricsOf(
+        host.root,
+        host.census,
+        [...new Set<string>(names)].flatMap((name) => host.find(name)?.node ?? []),
+      );
+    // Earlier releases ignored the argument.
+    if (names !== undefined) host.root.warning(`metrics: groups is ${shown(names)}, and is ignored: pass an array of names`);
+    return hostMetricsOf(
+      host.root,
+      host.census,
+      Array.from(host.groups, ({ node }) => node),
+    );
   }
 
   function* restore(name: string, file: string): Task<RaftNode<Machine>> {
@@ -188,11 +218,7 @@ export function createHostApi<Machine extends StateMachine>(
     },
     membership: membershipApi(host.root, host.removal.submit),
     status: () => ({ host: root.status(), groups: [...host.groups].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1)) }),
-    metrics: () =>
-      hostMetricsOf(
-        host.root,
-        [...host.groups].map(({ node }) => node),
-      ),
+    metrics,
     failed: root.failed,
     events: () => root.events(),
     close,

@@ -86,6 +86,7 @@ export interface GroupProcess extends ProcessServices {
 export interface Placement {
   warningsOf(group: Group): readonly string[];
   membersChanged(): void;
+  update(group: Group): void;
   readonly reasonToKeepData: string | null;
 }
 
@@ -152,6 +153,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   #loaded: LoadedState<Machine> | null = null;
   #readiness: Readiness | null = null;
   readonly #placement: Placement | null;
+  /** @internal Tells the host, if there is one, that this group may have changed. */
+  readonly onTurn: (() => void) | null;
   /** The callback of `open`, until the group listens. That can be before or after its core starts. */
   #openCallback: ((error: Error | null) => void) | null = null;
   /**
@@ -175,6 +178,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.name = name ?? null;
     this.founding = founding;
     this.#placement = placement ?? null;
+    this.onTurn = placement === undefined ? null : () => placement.update(this);
     this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
     this.newMachine = () => {
       const machine = checkEntryLimit(createMachine(newMachine), hostProcess.options.maxEntryBytes);
@@ -583,6 +587,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     };
     const started = this.#started;
     this.hazards.stop();
+    this.#placement?.update(this);
     started?.driver.stop();
     if (code !== "failed" && started !== null) storeCommitIndex(started);
     started?.snapshots.stop();

@@ -188,7 +188,8 @@ export class WriteAheadLog {
     const state = this.#group(group);
     state.handler = handler;
     state.reported = 0;
-    const oldest = (): Micros | null => [...this.#writing, ...this.#queue].find((each) => each.group === group)?.since ?? null;
+    const isOwn = (write: QueuedWrite): boolean => write.group === group;
+    const oldest = (): Micros | null => (this.#writing.find(isOwn) ?? this.#queue.find(isOwn))?.since ?? null;
     const isUnreleased = (segment: Segment): boolean =>
       this.#needs(group, segment) && (segment.highest.get(group) ?? 0) > state.start.index;
     const bytesOnDisk = (): number => (this.#options.manyGroups === true ? this.#full.bytesFrom(isUnreleased) : this.#bytes);

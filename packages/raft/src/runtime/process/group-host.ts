@@ -22,10 +22,12 @@ import type { StoredGroup } from "../group/storage.js";
 import type { Ports, TimerHandle } from "../ports.js";
 import { asError, call, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import type { Directory } from "./data-directory.js";
+import { GroupCensus } from "./group-census.js";
 import { type GroupRecord, readGroupFiles, removeGroupFile, writeGroupFiles } from "./group-files.js";
 import { decodeOutcome, encodeCreate, encodeRemove, GroupList, type ListOutcome } from "./group-list.js";
 import { GroupPlacement } from "./group-placement.js";
 import { HostRemoval } from "./host-removal.js";
+import { LeaderBalancer } from "./leader-balancer.js";
 import { ProcessResources } from "./process-resources.js";
 import { awaitsRestore, fillGroup, hasStandIn, restoreFailure, standInFor } from "./restore-group.js";
 
@@ -34,6 +36,11 @@ const DEFAULT_TIMEOUT_MS = 5000;
 const LOAD_TIMEOUT_MS = 86_400_000;
 /** The number of groups that are created together, sharing their syncs. */
 const MAX_CREATE_BATCH = 64;
+/** Groups open and close a few at a time, or the host would fall silent, and its peers would take it for dead. */
+const MAX_OPENING = 128;
+const MAX_CLOSING = 64;
+/** A closing host starts no further hand-over after this time, so that it exits within the usual grace periods. */
+const HAND_OVERS_MICROS = 8_000_000;
 /** The delay before retrying a directory change that failed, for example for lack of space. */
 const RETRY_MICROS = 1_000_000;
 const STORAGE_IN_USE =
@@ -46,6 +53,7 @@ export interface GroupHostOptions<Machine extends StateMachine> {
   /** The heartbeat interval of an idle group. 0 disables quiescence. */
   readonly idleHeartbeatMicros: Micros;
   readonly maxGroups: number;
+  readonly balanceLeaders?: boolean;
 }
 
 /** @internal The local replica of a group. */
@@ -67,6 +75,11 @@ export class GroupHost<Machine extends StateMachine> {
   /** Group 0. */
   readonly root: Group<GroupList>;
   readonly #groups = new Map<number, HostedGroup<Machine>>();
+  /** The numbers of the groups with each name, oldest first. A name can be reused before its previous group is gone here. */
+  readonly #numbersByName = new Map<string, readonly number[]>();
+  /** The groups that may have to be created or removed here, according to `#reconciledList`. */
+  readonly #unreconciled = new Map<number, GroupRecord>();
+  #reconciledList: GroupList | null = null;
   /** Callers waiting until a group has opened locally, or has failed to. */
   readonly #waiting = new Set<{ readonly group: number; readonly settle: SettleGroup<Machine> }>();
   /** The indexes of the removal markers, including those from before a restart. The last one is current. */
@@ -80,6 +93,7 @@ export class GroupHost<Machine extends StateMachine> {
   #closed = false;
   /** The names of the groups that are being restored. */
   readonly #restoring = new Set<string>();
+  readonly census = new GroupCensus();
   readonly #placement: GroupPlacement = new GroupPlacement(this);
   readonly removal: HostRemoval = new HostRemoval(this);
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
@@ -92,11 +106,13 @@ export class GroupHost<Machine extends StateMachine> {
       ...options,
       others: () => this.#knownGroups(),
       onSurvey: (from, note) => this.removal.received(from, note),
+      onTick: () => void (this.#closed || balancer?.tick()),
       onPinned: (group, bytes, why) =>
         this.root.warning(
           `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the stopped group "${this.#groups.get(group)?.record.name ?? group}" cannot be read (${why}): fix the group's state machine and restart this host, or call host.removeGroup`,
         ),
     });
+    const balancer: LeaderBalancer | null = options.balanceLeaders === true ? new LeaderBalancer(this, this.#process) : null;
     this.root = new Group(this.#process, {
       newMachine: () => new GroupList(() => this.#reconcile()),
       placement: this.#placement,
@@ -117,7 +133,7 @@ export class GroupHost<Machine extends StateMachine> {
         return done(error);
       }
       const openings = known.map((hosted) => () => this.#openNode(hosted));
-      runTask(() => together(openings, known.length), done);
+      runTask(() => together(openings, MAX_OPENING), done);
     });
   }
 
@@ -135,13 +151,29 @@ export class GroupHost<Machine extends StateMachine> {
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
     node.onFailure = (reason) => this.root.warning(`group "${name}" has stopped on this node: ${reason}`);
     const hosted: HostedGroup<Machine> = { record, node, state: "opening", refusal: null };
+    // A restored group is opened a second time.
+    if (this.#groups.has(number)) this.#forget(record);
+    this.census.add(node);
+    this.#numbersByName.set(name, [...(this.#numbersByName.get(name) ?? []), number]);
     this.#groups.set(number, hosted);
     return hosted;
+  }
+
+  #forget(record: GroupRecord): void {
+    const { group, name } = record;
+    const others = this.#numbersByName.get(name)?.filter((number) => number !== group) ?? [];
+    if (others.length > 0) this.#numbersByName.set(name, others);
+    else this.#numbersByName.delete(name);
+    const hosted = this.#groups.get(group);
+    if (hosted !== undefined) this.census.delete(hosted.node);
+    this.#groups.delete(group);
+    this.#unreconciled.set(group, record);
   }
 
   /** A group that fails to open does not affect the others. */
   *#openNode(hosted: HostedGroup<Machine>): Task<void> {
     const { node, record } = hosted;
+    if (this.#closed) return;
     yield* perform((done) =>
       node.open((error) => {
         hosted.refusal = error?.message ?? null;
@@ -175,9 +207,10 @@ export class GroupHost<Machine extends StateMachine> {
     const list = this.root.running?.runner.machine;
     const { directory } = this.#process;
     if (list === undefined || directory === null || this.#changes.isBusy || this.#closed) return;
-    for (const hosted of this.#groups.values()) {
-      const { group, name } = hosted.record;
-      if (hosted.state === "opening" || this.#failed.has(group)) continue;
+    this.#updateUnreconciled(list);
+    for (const { group, name } of this.#unreconciled.values()) {
+      const hosted = this.#groups.get(group);
+      if (hosted === undefined || hosted.state === "opening" || this.#failed.has(group)) continue;
       if (list.hasRemoved(name, group))
         return this.#change(`the files of group "${name}" cannot be removed from this node`, [hosted.record], () =>
           this.#remove(directory, hosted, list.knownThrough),
@@ -191,11 +224,22 @@ export class GroupHost<Machine extends StateMachine> {
         settle(executed("failed", "the group was created, but has since been removed", "never"), null);
     // After a restart, the list is replayed from an older state, which may include groups that were already removed here.
     if (this.#removalMarkers.some((mark) => mark > list.knownThrough)) return;
-    const missing = [...list.groups]
+    const missing = [...this.#unreconciled.values()]
       .filter(({ group }) => !this.#groups.has(group) && !this.#failed.has(group))
       .slice(0, MAX_CREATE_BATCH);
     const what = missing.length === 1 ? `group "${missing[0]?.name}"` : `${missing.length} groups`;
     if (missing.length > 0) this.#change(`${what} cannot be started on this node`, missing, () => this.#add(directory, missing));
+  }
+
+  /** Leaves exactly the groups that are either listed or hosted, but not both. */
+  #updateUnreconciled(list: GroupList): void {
+    // A list that was restored from a snapshot does not know which groups it has lost.
+    if (list !== this.#reconciledList)
+      for (const { record } of this.#groups.values()) this.#unreconciled.set(record.group, record);
+    this.#reconciledList = list;
+    for (const record of list.takeChanges()) this.#unreconciled.set(record.group, record);
+    for (const group of this.#unreconciled.keys())
+      if (list.has(group) === this.#groups.has(group)) this.#unreconciled.delete(group);
   }
 
   /** `what` is the warning to emit if the change fails. */
@@ -233,7 +277,7 @@ export class GroupHost<Machine extends StateMachine> {
       // The database of a removed group would pass for a prefix of the restored log, and this member would silently diverge.
       if (isRestored && !hasLog && directory.storageOf(record.group).checkpoint !== null) throw new Error(STORAGE_IN_USE);
     } catch (error) {
-      this.#groups.delete(record.group);
+      this.#forget(record);
       // Its state machine may be open.
       hosted.node.close(() => undefined);
       hosted.refusal = asError(error).message;
@@ -257,7 +301,7 @@ export class GroupHost<Machine extends StateMachine> {
     // The new marker supersedes lower ones. A higher marker from before a restart stays.
     this.#removalMarkers = this.#removalMarkers.filter((mark) => mark >= through);
     directory.forgetGroup(group);
-    this.#groups.delete(group);
+    this.#forget(hosted.record);
   }
 
   // ---- Requests ----
@@ -267,7 +311,10 @@ export class GroupHost<Machine extends StateMachine> {
   }
 
   find(name: string): HostedGroup<Machine> | null {
-    for (const hosted of this.#groups.values()) if (hosted.record.name === name && hosted.state !== "ending") return hosted;
+    for (const number of this.#numbersByName.get(name) ?? []) {
+      const hosted = this.#groups.get(number);
+      if (hosted !== undefined && hosted.state !== "ending") return hosted;
+    }
     return null;
   }
 
@@ -450,12 +497,19 @@ export class GroupHost<Machine extends StateMachine> {
     this.#ports.disk.waitForDescriptors?.(false);
     if (this.#retry !== null) this.#ports.clock.clearTimer(this.#retry);
     for (const { settle } of [...this.#waiting]) settle(closedError(), null);
-    let left = this.#groups.size + 1;
+    let left = 2;
     const ended = (): void => {
       left -= 1;
       if (left === 0) this.root.close(done, handsOver);
     };
-    for (const { node } of this.#groups.values()) node.close(ended, handsOver);
+    const { clock } = this.#ports;
+    const until = clock.now() + HAND_OVERS_MICROS;
+    const closings = [...this.#groups.values()].map(
+      ({ node }) =>
+        () =>
+          perform((closed) => node.close(() => clock.setImmediate(() => closed(null)), handsOver && clock.now() < until)),
+    );
+    runTask(() => together(closings, handsOver ? MAX_CLOSING : closings.length), ended);
     // Unlock the directory only after all pending writes have finished.
     this.#changes.run(function* () {}, ended);
   }

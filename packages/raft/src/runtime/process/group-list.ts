@@ -44,6 +44,9 @@ export class GroupList implements StateMachine {
   readonly keepDuringRestore = true;
   readonly #changed: () => void;
   readonly #byName = new Map<string, GroupRecord>();
+  readonly #numbers = new Set<number>();
+  /** The groups that were added or removed since `takeChanges`. */
+  readonly #changes: GroupRecord[] = [];
   /** Groups up to this number are in the list, or were removed. */
   knownThrough: Index = 0;
 
@@ -61,7 +64,17 @@ export class GroupList implements StateMachine {
   }
 
   has(group: number): boolean {
-    return [...this.#byName.values()].some((record) => record.group === group);
+    return this.#numbers.has(group);
+  }
+
+  takeChanges(): readonly GroupRecord[] {
+    return this.#changes.splice(0);
+  }
+
+  #add(record: GroupRecord): void {
+    this.#byName.set(record.name, record);
+    this.#numbers.add(record.group);
+    this.#changes.push(record);
   }
 
   /** Until the list has been applied up to a group's creation, the group's absence means nothing. */
@@ -90,8 +103,11 @@ export class GroupList implements StateMachine {
       const name = reader.text(64);
       reader.end();
       const removed = this.#byName.get(name);
+      if (removed === undefined) return encodeOutcome("unknown", 0);
       this.#byName.delete(name);
-      return removed === undefined ? encodeOutcome("unknown", 0) : encodeOutcome("removed", removed.group);
+      this.#numbers.delete(removed.group);
+      this.#changes.push(removed);
+      return encodeOutcome("removed", removed.group);
     }
     if (kind !== CREATE) throw new DecodeError("has an unknown type");
     const created = readGroup(reader, index);
@@ -100,7 +116,7 @@ export class GroupList implements StateMachine {
     if (known !== undefined) return encodeOutcome("exists", known.group);
     if (created.founding.voters.length === 0 || created.name === "") throw new DecodeError("lists no members");
     if (index > MAX_GROUP) return encodeOutcome("tooMany", 0);
-    this.#byName.set(created.name, created);
+    this.#add(created);
     return encodeOutcome("made", index);
   }
 
@@ -111,10 +127,7 @@ export class GroupList implements StateMachine {
   restore(chunk: Uint8Array, last: boolean): void {
     const reader = new ByteReader(chunk);
     this.knownThrough = reader.u64();
-    for (let left = reader.u32(); left > 0; left -= 1) {
-      const record = readGroup(reader, reader.u32());
-      this.#byName.set(record.name, record);
-    }
+    for (let left = reader.u32(); left > 0; left -= 1) this.#add(readGroup(reader, reader.u32()));
     reader.end();
     if (last) this.#changed();
   }

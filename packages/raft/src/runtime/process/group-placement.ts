@@ -1,14 +1,14 @@
 /** Compares the members of a host's groups with the hosts of the cluster, and warns where they no longer match. */
-import type { MemberId } from "../../core/types.js";
 import type { Group, Placement } from "../group/group.js";
 import { memberName } from "../member-id.js";
+import type { GroupCensus } from "./group-census.js";
 import type { GroupList } from "./group-list.js";
-import { awaitsRestore } from "./restore-group.js";
 
 /** group-host.ts implements and describes it. */
 export interface LocalGroups {
   readonly root: Group<GroupList>;
   readonly groups: Iterable<{ readonly node: Group }>;
+  readonly census: GroupCensus;
 }
 
 const MAX_NAMED = 5;
@@ -32,15 +32,18 @@ export class GroupPlacement implements Placement {
     return [...this.#host.groups].map(({ node }) => node);
   }
 
+  update(group: Group): void {
+    this.#host.census.update(group);
+  }
+
   /** Group 0 has the warnings of all groups. */
   warningsOf(group: Group): readonly string[] {
-    const groups = group === this.#host.root ? this.#groups : [group];
-    const restoring = groups.filter(awaitsRestore).map(({ name }) => name);
+    const restoring = this.#within(group, this.#host.census.restoring).map(({ name }) => name);
     const unfinished =
       restoring.length === 0
         ? null
         : `the restore of ${groupsText(restoring)} has not finished: if it was interrupted, repeat host.restoreGroup on this host`;
-    return [this.#warningOfFormerHosts(groups), unfinished].filter((warning) => warning !== null);
+    return [this.#warningOfFormerHosts(group), unfinished].filter((warning) => warning !== null);
   }
 
   /** Warns after an election timeout, so that the changes of many groups cause one warning. */
@@ -52,7 +55,7 @@ export class GroupPlacement implements Placement {
     const timer = root.clock.setTimer(root.clock.now() + root.options.electionTimeoutMs * 1000, () => {
       this.#isDue = false;
       root.whenStopped.delete(cancel);
-      const warning = this.#warningOfFormerHosts(this.#groups);
+      const warning = this.#warningOfFormerHosts(root);
       if (warning !== null && warning !== this.#warned) root.warning(warning);
       this.#warned = warning;
     });
@@ -68,18 +71,21 @@ export class GroupPlacement implements Placement {
     return `keep its data directory until it has been replaced in ${groupsText(listing.map(({ name }) => name))}, because it may hold the only copy (docs/guides/disaster.md)`;
   }
 
-  #warningOfFormerHosts(groups: readonly Group[]): string | null {
+  /** Those of `groups` whose warnings `subject` reports. */
+  #within(subject: Group, groups: ReadonlySet<Group>): readonly Group[] {
+    return subject === this.#host.root ? [...groups] : [subject].filter((group) => groups.has(group));
+  }
+
+  #warningOfFormerHosts(subject: Group): string | null {
     const { running, state } = this.#host.root;
     if (running === null || state !== "running") return null;
     const hosts = running.raft.configuration.members.map(({ id }) => id);
-    const formerHostsOf = (group: Group): readonly MemberId[] => {
-      if (group.running === null || !group.isUp || group.isOutsider) return [];
-      const { voters, votersOutgoing } = group.running.raft.configuration;
-      return [...voters, ...votersOutgoing].filter((id) => !hosts.includes(id));
-    };
-    const affected = groups.filter((group) => formerHostsOf(group).length > 0);
-    if (affected.length === 0) return null;
-    const former = [...new Set(affected.flatMap(formerHostsOf).map(memberName))].join(", ");
+    const listings = [...this.#host.census.byVoter]
+      .filter(([id]) => !hosts.includes(id))
+      .flatMap(([id, groups]) => this.#within(subject, groups).map((group) => ({ id, group })));
+    if (listings.length === 0) return null;
+    const affected = [...new Set(listings.map(({ group }) => group))].sort((a, b) => a.number - b.number);
+    const former = [...new Set(listings.map(({ id }) => memberName(id)))].sort().join(", ");
     return `the voters of ${groupsText(affected.map(({ name }) => name))} include hosts that were removed (${former}): remove them with quorate member remove --group or host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Monitors peer processes on behalf of quiescent groups, which send no heartbeats. Each process sends one liveness message per
- * heartbeat interval, for all its groups. If a peer is silent for an election timeout, every local group is notified.
+ * heartbeat interval, for all its groups. If a peer is silent for an election timeout, every local group is notified, and again
+ * when the silence ends.
  */
 import { MAX_EXCUSED_TIMEOUTS } from "../../core/election/signs-of-life.js";
 import type { MemberId, Micros } from "../../core/types.js";
@@ -18,6 +19,8 @@ interface Peer {
   /** When its last liveness messages arrived, oldest first. */
   readonly aliveAt: Micros[];
   isSilent: boolean;
+  /** When it connected, or last ended a silence. */
+  upSince: Micros;
 }
 
 export class SilenceWatch {
@@ -51,7 +54,14 @@ export class SilenceWatch {
   }
 
   opened(member: MemberId): void {
-    this.#peers.set(member, { at: this.#process.clock.now(), signOfLifeAt: 0, aliveAt: [], isSilent: false });
+    const now = this.#process.clock.now();
+    this.#peers.set(member, { at: now, signOfLifeAt: 0, aliveAt: [], isSilent: false, upSince: now });
+  }
+
+  /** Since when this member's process has been connected and responsive without interruption, or null if it is not. */
+  upSince(member: MemberId): Micros | null {
+    const peer = this.#peers.get(member);
+    return peer === undefined || peer.isSilent || !this.#process.peers.reaches(member) ? null : peer.upSince;
   }
 
   /** Records activity from this member's process. */
@@ -59,7 +69,10 @@ export class SilenceWatch {
     const peer = this.#peers.get(member);
     if (peer === undefined) return;
     peer.at = this.#process.clock.now();
+    if (!peer.isSilent) return;
     peer.isSilent = false;
+    peer.upSince = peer.at;
+    this.#process.regained(member);
   }
 
   /** Call this after `noteActivity` if the message was a liveness message. */

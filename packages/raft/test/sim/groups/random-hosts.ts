@@ -4,6 +4,7 @@
  * data may ever leak from one group to another.
  */
 
+import type { Configuration } from "../../../src/core/index.js";
 import { submitChange, submitProposal, submitTransfer } from "../../../src/runtime/group/requests.js";
 import type { NodeHost } from "../../../src/runtime/index.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
@@ -65,6 +66,8 @@ export class RandomHosts {
   readonly #leaders = new Map<string, string>();
   /** Where each command was first applied. It may never be in two places. */
   readonly #keys = new Map<number, string>();
+  /** The configuration of each group that had a leader after the faults had healed. */
+  readonly #configurations = new Map<string, Configuration>();
   #command = 0;
   #heals: (() => void)[] = [];
 
@@ -79,6 +82,7 @@ export class RandomHosts {
         trailingEntries: this.#below(10),
         leases: this.#below(3) === 0,
         idleHeartbeatMs: this.#below(4) === 0 ? 0 : 10_000,
+        balanceLeaders: seed % 2 === 0,
         // The default log budget is never reached, but a few commands exceed this one.
         ...(seed % 3 === 0 && { snapshotLogBytes: 4096, maxTrailingBytes: 1024 }),
       },
@@ -122,6 +126,46 @@ export class RandomHosts {
       this.#step();
     }
     this.#heal();
+    // Balancing starts only after the hosts have been stable for a while, and must lose nothing either.
+    for (let step = 0; step < 50; step += 1) {
+      this.#write(this.#pick(this.#names), this.#pick(GROUPS));
+      world.run(400);
+    }
+    this.#heal();
+    this.#checkCalm([]);
+    this.#loseHosts();
+  }
+
+  /** Takes the hosts away from their idle groups, one after another, and never returns them. */
+  #loseHosts(): void {
+    const lost: string[] = [];
+    while (lost.length < this.#names.length / 2) {
+      const name = this.#pick(this.#names.filter((each) => !lost.includes(each)));
+      const { clock, host } = this.world.at(name);
+      const way = this.#below(4);
+      if (way === 0) this.world.kill(name);
+      else if (way === 1) clock.pause();
+      else if (way === 2) for (const { node } of host.groups) node.fail("its machine threw");
+      else for (const other of this.#names) this.world.network.cut(`${name}:7000`, `${other}:7000`);
+      lost.push(name);
+      this.#checkCalm(lost);
+    }
+  }
+
+  /** A group without a quorum must lose its leader before an idle heartbeat would reveal that. Any other must quiesce under one. */
+  #checkCalm(lost: readonly string[]): void {
+    const { world } = this;
+    world.run(4000);
+    const running = this.#names.filter((name) => !lost.includes(name));
+    for (const [group, { voters }] of this.#configurations) {
+      const nodes = running.map((name) => world.node(name, group)).filter(({ isUp }) => isUp);
+      const cores = nodes.flatMap((node) => node.running?.raft ?? []).filter(({ id }) => voters.includes(id));
+      const isLed = (): boolean => cores.some(({ role }) => role === "leader");
+      const isCalm = (): boolean => nodes[0]?.hostProcess.idleHeartbeatMicros === 0 || cores.every(({ quiescent }) => quiescent);
+      if (cores.length > voters.length / 2)
+        world.until(`${group} quiesces without [${lost.join()}]`, () => isLed() && isCalm(), 15_000);
+      else if (isLed()) throw new Error(`${group} still has a leader without ${lost.join()}`);
+    }
   }
 
   #step(): void {
@@ -325,7 +369,9 @@ export class RandomHosts {
     const isLed = this.world.scheduler.runUntil(() => leader() !== undefined, 5_000_000);
     if (!isLed && !isBeyondRepair(nodes) && !this.#hasLostOnlyMember(group))
       throw new Error(`${group} has no leader, ten election timeouts and more after everybody is there`);
-    return leader()?.running?.raft.configuration.members.map(({ name }) => name) ?? [];
+    const configuration = leader()?.running?.raft.configuration;
+    if (configuration !== undefined) this.#configurations.set(group, configuration);
+    return configuration?.members.map(({ name }) => name) ?? [];
   }
 
   /** The damage hit data that only one process had. The group stays closed there, and its files are kept. */
@@ -339,7 +385,7 @@ export class RandomHosts {
   /** All processes are back. Each group must continue, be the same everywhere, and lack nothing. */
   #heal(): void {
     const world = this.world;
-    for (const heal of this.#heals) heal();
+    for (const heal of this.#heals.splice(0)) heal();
     // Twice, because a group may be refused because of a damaged log.
     for (let time = 0; time < 2; time += 1) {
       this.#startAll();

@@ -58,8 +58,8 @@ const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts; read
     // A value of 0 after a restart would look like a very old backup.
     ({ group }) => group.lastBackupAt ?? [],
   ],
-  ["log_syncs_total", "Syncs of the write-ahead log.", ({ log }) => log.syncs],
-  ["log_written_bytes_total", "Bytes written to the write-ahead log.", ({ log }) => log.bytes],
+  ["log_syncs_total", "Syncs of the write-ahead log, which a host's groups share.", ({ log }) => log.syncs],
+  ["log_written_bytes_total", "Bytes written to the write-ahead log, which a host's groups share.", ({ log }) => log.bytes],
   ["log_memory_bytes", "The size of the commands held in memory.", ({ logBytesInMemory }) => logBytesInMemory],
   [
     "warnings",
@@ -126,8 +126,20 @@ export function metricsOf(groups: readonly MetricsSource[]): string {
   return text;
 }
 
-/** Even without any groups, the metric `groups` tells a host from a node. */
-export function hostMetricsOf(root: MetricsSource, groups: readonly MetricsSource[]): string {
-  const count: Metric<number> = ["groups", "The groups that the host knows.", (length) => length];
-  return metricsOf([root, ...groups]) + exposition([count], [[{ member: root.options.id }, groups.length]]);
+type Sized = { readonly size: number };
+/** process/group-census.ts implements and describes it. */
+type Census = Sized & Readonly<Record<"replicas" | "leaders" | "leaderless" | "awake", Sized>>;
+
+const HOST_METRICS: readonly Metric<Census>[] = [
+  // Even without any groups, this metric tells a host from a node.
+  ["groups", "The groups that the host knows.", ({ size }) => size],
+  ["host_replicas", "The groups of which the host is a member.", ({ replicas }) => replicas.size],
+  ["host_leaders", "The groups that the host leads.", ({ leaders }) => leaders.size],
+  ["host_leaderless_groups", "The host's replicas that know no leader, or have stopped.", ({ leaderless }) => leaderless.size],
+  ["host_awake_groups", "The host's running replicas that are not quiescent.", ({ awake }) => awake.size],
+];
+
+/** Only the `selected` groups get series of their own. */
+export function hostMetricsOf(root: MetricsSource, census: Census, selected: readonly MetricsSource[]): string {
+  return metricsOf([root, ...selected]) + exposition(HOST_METRICS, [[{ member: root.options.id }, census]]);
 }

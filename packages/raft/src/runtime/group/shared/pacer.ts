@@ -1,0 +1,78 @@
+/**
+ * Paces the work that a host starts for many groups at once: the elections after a peer has failed, and the heartbeats after it has
+ * returned. Thousands of them together would make each turn of the event loop longer than an election timeout. The peers would then
+ * take this host for dead, and start the same work, so that the cluster would never recover.
+ *
+ * Only turns and timers wait here, and only in groups without callers. The core learns of every event immediately. To Raft, a paced
+ * group is merely slow, so safety is not affected.
+ */
+import type { Raft } from "../../../core/raft.js";
+import type { Micros } from "../../../core/types.js";
+import type { Clock, Random } from "../../ports.js";
+
+/** Each campaign or wake-up causes about twenty more turns, so a busy event loop slows them down by itself. */
+const STARTS_PER_TURN = 8;
+/** Most groups turn out to have nothing to do. */
+const VISITS_PER_TURN = 256;
+/** The groups that have been started, and have not quiesced yet. This limit protects a peer that is slower than this host. */
+const MAX_ACTIVE = 128;
+
+export interface Paced {
+  readonly raft: Pick<Raft, "quiescent" | "role">;
+  resume(): void;
+}
+
+export class Pacer {
+  readonly #clock: Clock;
+  readonly #random: Random;
+  readonly #maxActiveMicros: Micros;
+  readonly #waiting: Paced[] = [];
+  /** When each active group stops counting, because it may be busy or have no quorum. */
+  readonly #active = new Map<Paced, Micros>();
+  #isScheduled = false;
+
+  constructor(clock: Clock, random: Random, maxActiveMicros: Micros) {
+    this.#clock = clock;
+    this.#random = random;
+    this.#maxActiveMicros = maxActiveMicros;
+  }
+
+  /** A group must not be added again before it has been resumed. */
+  add(group: Paced): void {
+    this.#waiting.push(group);
+    this.review();
+  }
+
+  /** Call this regularly, so that the groups that have quiesced are replaced. */
+  review(): void {
+    if (this.#isScheduled || this.#waiting.length + this.#active.size === 0) return;
+    this.#isScheduled = true;
+    this.#clock.setImmediate(() => {
+      this.#isScheduled = false;
+      this.#resumeSome();
+    });
+  }
+
+  #resumeSome(): void {
+    const now = this.#clock.now();
+    for (const [group, until] of this.#active) if (group.raft.quiescent || now >= until) this.#active.delete(group);
+    const limit = Math.min(MAX_ACTIVE, this.#active.size + STARTS_PER_TURN);
+    for (let visits = 0; visits < VISITS_PER_TURN && this.#waiting.length > 0 && this.#active.size < limit; visits += 1) {
+      const group = this.#takeAny();
+      group.resume();
+      const isActive = !group.raft.quiescent && group.raft.role !== "follower";
+      if (isActive && !this.#active.has(group)) this.#active.set(group, now + this.#maxActiveMicros);
+    }
+    if (this.#waiting.length > 0 && this.#active.size < MAX_ACTIVE) this.review();
+  }
+
+  /** Hosts that took their groups in the same order would campaign in the same groups together, and split the votes. */
+  #takeAny(): Paced {
+    const waiting = this.#waiting;
+    const at = this.#random.nextUint32() % waiting.length;
+    const taken = waiting[at] as Paced;
+    waiting[at] = waiting.at(-1) as Paced;
+    waiting.pop();
+    return taken;
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * Keeps a host's groups sorted by their condition, so that its metrics and warnings need not visit every group. Each group reports
+ * after its turns, and when it stops.
+ */
+import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
+import type { MemberId } from "../../core/types.js";
+import type { Group } from "../group/group.js";
+import { awaitsRestore, hasStandIn } from "./restore-group.js";
+
+const CONDITIONS = ["replicas", "leaders", "leaderless", "awake", "restoring"] as const;
+
+type Entry = Readonly<Record<(typeof CONDITIONS)[number], boolean>> & { readonly configuration: Configuration };
+
+export class GroupCensus {
+  /** The groups of which this host is a member, including those that have stopped here. */
+  readonly replicas = new Set<Group>();
+  readonly leaders = new Set<Group>();
+  readonly leaderless = new Set<Group>();
+  readonly awake = new Set<Group>();
+  readonly restoring = new Set<Group>();
+  /** The running replicas that list each voter. */
+  readonly byVoter = new Map<MemberId, Set<Group>>();
+  readonly #entries = new Map<Group, Entry | null>();
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  add(group: Group): void {
+    this.#entries.set(group, null);
+  }
+
+  update(group: Group): void {
+    if (this.#entries.has(group)) this.#record(group, entryOf(group));
+  }
+
+  delete(group: Group): void {
+    this.#record(group, null);
+    this.#entries.delete(group);
+  }
+
+  #record(group: Group, entry: Entry | null): void {
+    const before = this.#entries.get(group);
+    const changed = CONDITIONS.filter((condition) => entry?.[condition] !== before?.[condition]);
+    if (changed.length === 0 && entry?.configuration === before?.configuration) return;
+    this.#entries.set(group, entry);
+    for (const condition of changed)
+      if (entry?.[condition] === true) this[condition].add(group);
+      else this[condition].delete(group);
+    if (entry?.configuration === before?.configuration) return;
+    for (const [id, groups] of this.byVoter) if (groups.delete(group) && groups.size === 0) this.byVoter.delete(id);
+    const { voters, votersOutgoing } = entry?.configuration ?? NO_CONFIGURATION;
+    for (const id of [...voters, ...votersOutgoing]) this.byVoter.set(id, (this.byVoter.get(id) ?? new Set<Group>()).add(group));
+  }
+}
+
+function entryOf(group: Group): Entry {
+  const { isOutsider, isUp, running, founding } = group;
+  const raft = isUp && !isOutsider ? running?.raft : undefined;
+  return {
+    replicas: !isOutsider,
+    leaders: raft?.role === "leader",
+    leaderless: !isOutsider && raft?.leaderId == null,
+    awake: raft?.quiescent === false,
+    restoring: isOutsider && founding !== null && hasStandIn(founding) && awaitsRestore(group),
+    configuration: raft?.configuration ?? NO_CONFIGURATION,
+  };
+}

@@ -1,0 +1,97 @@
+/**
+ * Implements `balanceLeaders`: a leader returns its group to the best healthy voter by priority and rank (group/leadership/rank.ts).
+ * All hosts use the same order, and a group only ever moves up in it, so the transfers stop by themselves.
+ */
+import { isJoint } from "../../core/membership/quorum.js";
+import type { MemberId, Micros } from "../../core/types.js";
+import type { Group } from "../group/group.js";
+import { submitTransfer } from "../group/requests.js";
+import { memberName } from "../member-id.js";
+import type { LocalGroups } from "./group-placement.js";
+import type { ProcessResources } from "./process-resources.js";
+
+/** A host attracts leaders once it has been up for this many election timeouts, so that a crash loop attracts none. */
+const STABLE_TIMEOUTS = 20;
+/** The limit of a backoff, as a multiple of that time. */
+const MAX_BACKOFF = 128;
+const TRANSFER_TIMEOUTS = 5;
+const MAX_TRANSFERS = 8;
+const GROUPS_PER_TICK = 100;
+
+/** A pause that doubles each time that it is needed. It ends when the target's host comes up anew. */
+interface Backoff {
+  readonly upSince: Micros | null;
+  readonly factor: number;
+  readonly until: Micros;
+}
+
+export class LeaderBalancer {
+  readonly #host: LocalGroups;
+  readonly #process: ProcessResources;
+  readonly #stableMicros: Micros;
+  #sweep: Iterator<{ readonly node: Group }> | null = null;
+  #transfers = 0;
+  /** Follows every transfer, because a voter may keep giving the group back, for example if its disk is slow. */
+  readonly #groupBackoffs = new WeakMap<Group, Backoff>();
+  /** Follows a failed transfer, because each failure stops a group's writes for an election timeout. */
+  readonly #hostBackoffs = new Map<MemberId, Backoff>();
+
+  constructor(host: LocalGroups, hostProcess: ProcessResources) {
+    this.#host = host;
+    this.#process = hostProcess;
+    this.#stableMicros = STABLE_TIMEOUTS * hostProcess.options.electionTimeoutMs * 1000;
+  }
+
+  /** Reviews the next few groups, so that its cost does not grow with their number. */
+  tick(): void {
+    for (const id of this.#hostBackoffs.keys()) if (this.#process.isDown(id)) this.#hostBackoffs.delete(id);
+    this.#sweep ??= this.#host.groups[Symbol.iterator]();
+    for (let count = 0; this.#sweep !== null && count < GROUPS_PER_TICK && this.#transfers < MAX_TRANSFERS; count += 1) {
+      const next = this.#sweep.next();
+      if (next.done === true) this.#sweep = null;
+      else if (next.value.node.isUp) this.#review(next.value.node);
+    }
+  }
+
+  #review(group: Group): void {
+    // A process that a termination may have damaged gives its groups away once, and must not get them back.
+    if (this.#process.slices.damage !== null) return group.running?.notes.declineLeadership();
+    const target = this.#targetOf(group);
+    if (target === undefined || this.#isPaused(this.#groupBackoffs.get(group), target)) return;
+    this.#groupBackoffs.set(group, this.#extended(this.#groupBackoffs.get(group), target));
+    this.#transfers += 1;
+    submitTransfer(group, memberName(target), TRANSFER_TIMEOUTS * group.options.electionTimeoutMs, (error) => {
+      this.#transfers -= 1;
+      const backoff = this.#hostBackoffs.get(target);
+      if (this.#isPaused(backoff, target)) return;
+      if (error === null) this.#hostBackoffs.delete(target);
+      else this.#hostBackoffs.set(target, this.#extended(backoff, target));
+    });
+  }
+
+  #targetOf({ running, clock }: Group): MemberId | undefined {
+    if (running?.raft.role !== "leader") return undefined;
+    const { raft, execution } = running;
+    const { configuration, configurationIndex, commitIndex, transferring } = raft;
+    if (transferring || configurationIndex > commitIndex || isJoint(configuration) || configuration.staged !== null)
+      return undefined;
+    const now = clock.now();
+    const isHealthy = (id: MemberId): boolean =>
+      now - (this.#process.upSince(id) ?? now) >= this.#stableMicros && !this.#isPaused(this.#hostBackoffs.get(id), id);
+    return raft
+      .successors(now)
+      .find(
+        ({ id, isPreferred, isCaughtUp }) => isPreferred && isCaughtUp && isHealthy(id) && execution?.mayYieldTo(id) !== false,
+      )?.id;
+  }
+
+  #isPaused(backoff: Backoff | undefined, target: MemberId): boolean {
+    return backoff?.upSince === this.#process.upSince(target) && this.#process.clock.now() < backoff.until;
+  }
+
+  #extended(previous: Backoff | undefined, target: MemberId): Backoff {
+    const upSince = this.#process.upSince(target);
+    const factor = previous?.upSince === upSince ? Math.min(2 * previous.factor, MAX_BACKOFF) : 1;
+    return { upSince, factor, until: this.#process.clock.now() + factor * this.#stableMicros };
+  }
+}

@@ -1,0 +1,51 @@
+/** Virtual hosts with many groups, and counts over those groups. */
+import type { Raft } from "../../../src/core/index.js";
+import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
+import { submitChange, submitTransfer } from "../../../src/runtime/group/requests.js";
+import { CHANGE } from "./recovery-world.js";
+import { VirtualHosts, type VirtualHostsOptions } from "./virtual-hosts.js";
+
+export class Fleet extends VirtualHosts {
+  /** Each letter of `names` is a host. The groups g0, g1 … have three replicas each, placed round-robin. */
+  constructor(names: string, groups: number, given: VirtualHostsOptions = {}) {
+    super(names.split(""), { ...given, options: { idleHeartbeatMs: 3_600_000, segmentBytes: 2 ** 20, ...given.options } });
+    this.run(3000);
+    for (let index = 0; index < groups; index += 1) {
+      const members = [0, 1, 2].map((offset) => names.charAt((index + offset) % names.length));
+      this.at("a").host.create(`g${index}`, members, 20_000, () => undefined);
+    }
+    this.run(5000);
+  }
+
+  cores(name: string): Raft[] {
+    return [...this.at(name).host.groups].flatMap(({ node }) => (node.isUp && !node.isOutsider && node.running?.raft) || []);
+  }
+
+  leads(name: string): number {
+    return this.cores(name).filter(({ role }) => role === "leader").length;
+  }
+
+  awake(name: string): number {
+    return this.cores(name).filter(({ quiescent }) => !quiescent).length;
+  }
+
+  close(name: string): void {
+    this.result((done) => this.at(name).host.close(() => done(null, true), true));
+    this.kill(name);
+  }
+
+  /** Returns the new leader. */
+  transfer(via: string, group: string, to: string | null): string {
+    const leader = this.result<string>((done) => submitTransfer(this.node(via, group), to, 5000, done));
+    this.run(500);
+    return leader;
+  }
+
+  /** Each letter is a host. */
+  move(via: string, group: string, { add = "", remove = "" }): void {
+    const added = add.split("").map((name) => ({ name, address: this.at(name).address }));
+    const wanted: WantedChange = { kind: "members", add: added, remove: remove.split("") };
+    this.result((done) => submitChange(this.node(via, group), wanted, CHANGE, done));
+    this.run(1000);
+  }
+}
