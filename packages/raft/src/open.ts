@@ -2,7 +2,7 @@
 import { ControlSocket } from "./platform/control/control-socket.js";
 import { hostTarget, nodeTarget } from "./platform/control/targets.js";
 import { createClock, createDisk, createRandom, createTransport, locateFile } from "./platform/index.js";
-import { logHost, logNode, writerOf } from "./platform/log/logger.js";
+import { logHost, logNode, warnThrough, writerOf } from "./platform/log/logger.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
 import { warnOfProblems } from "./replica.js";
@@ -98,7 +98,8 @@ export async function openRaftHost<Machine extends StateMachine>(
       if (error !== null) return refused(error);
       const write = writerOf(options.logger);
       logHost(host, write);
-      const [api, root] = [createHostApi(host, locateFile), createNodeApi(host.root)];
+      const onMistake = write === null ? (message: string) => warnThrough(undefined, message) : undefined;
+      const [api, root] = [createHostApi(host, locateFile, onMistake), createNodeApi(host.root)];
       void socket.open(own, write, (group) => hostTarget(api, root, group));
       opened(api);
     });

@@ -143,6 +143,40 @@ test("on a host, --group selects a group", async () => {
   expect(readdirSync(cwd).filter((name) => name.startsWith("final-"))).toHaveLength(2);
 });
 
+test("a host is replaced in all groups, even after an interruption, and the groups that remain are named", async () => {
+  const { addressOf, optionsOf, run } = await setUp("a", "b", "c");
+  await using a = await openRaftHost(optionsOf("a"));
+  await using b = await openRaftHost(optionsOf("b"));
+  const c = await closedAtEnd(openRaftHost(optionsOf("c")));
+  for (const [name, members] of Object.entries({ one: "ab", begun: "ab", full: "abc", packed: "abc", lone: "b" })) {
+    await add(await b.createGroup(name, { members: members.split(""), timeoutMs: GENEROUS_MS }));
+    await a.createGroup(name, { timeoutMs: GENEROUS_MS });
+  }
+  const replace = (words = `--remove b --add ${addressOf("c")}`) => run(`member replace --all-groups --data a ${words}`);
+  expect(await replace("--remove b --add 127.0.0.1:1")).toMatch(/^1 .*there is no host at 127.0.0.1:1/);
+  expect(await replace(`--remove x --add ${addressOf("c")}`)).toMatch(/^1 .*x is not a host/);
+  await c.close();
+  expect(await replace()).toMatch(/^1 .*c is not connected/);
+  await a
+    .group("begun")
+    ?.membership.replace({ remove: ["b"], add: [{ name: "c", address: addressOf("c") }] }, { waitFor: "committed" });
+  await using returned = await openRaftHost(optionsOf("c"));
+  await until(
+    () => returned.readiness().ready,
+    () => "c to be ready",
+  );
+
+  expect(await replace()).toMatch(
+    /^1 .*\] one: changed.*could not change groups full, packed: c is already a member.*b also votes in group lone/s,
+  );
+  expect(await replace()).toMatch(/^1 .*in 0 of 2 local groups/s);
+  expect(await run(`status --data b ${PATIENT}`)).toMatch(/begun +not a member +- +a,c\n.*one +not a member +- +a,c\n/s);
+  expect(await run("member remove b --data a")).toMatch(/^0 .*warning: removing b stops all voters of group "lone".*\ndone/s);
+  const status = await run(`status --data a ${PATIENT}`);
+  expect(status).toContain("group lone says: no current host votes in it");
+  expect(status).toContain("groups full, packed say: the voters of this group include hosts that were removed (b)");
+});
+
 test("a replica says what it waits for, and is not recovered while it has a leader", async () => {
   const { cwd, addressOf, run, countIn } = await setUp("a", "b");
   const common = { discover: ["a", "b"].map(addressOf), expect: 2, insecure: true, stateMachine, logger };

@@ -34,6 +34,7 @@ export {
   type CreateGroupOptions,
   createGroupHost,
   createHostApi,
+  type LocateOptions,
   type RaftHost,
   type RaftHostOptions,
   type RaftHostStatus,
@@ -63,3 +64,4 @@ export const createFace = createNodeApi;
 export const createHostFace = createHostApi;
 export { editDistance } from "./api/given-options.js";
 export { checkSecret } from "./api/secret.js";
+export type { GroupLocation } from "./process/group-locator.js";

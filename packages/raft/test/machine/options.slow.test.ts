@@ -22,7 +22,16 @@ import { NODE_CALL_OPTIONS } from "../../src/runtime/api/node-call-options.js";
 
 type Definition = MachineOptions<object, object>;
 /** These are not plain values, or depend on `version`. */
-type CheckedOnTheirOwn = "initial" | "commands" | "codec" | "migrations" | "events" | "limits" | "version" | "holdAtVersion";
+type CheckedOnTheirOwn =
+  | "heldInitial"
+  | "initial"
+  | "commands"
+  | "codec"
+  | "migrations"
+  | "events"
+  | "limits"
+  | "version"
+  | "holdAtVersion";
 type Rules<Options> = Record<keyof NonNullable<Options>, unknown>;
 
 const TABLE: {

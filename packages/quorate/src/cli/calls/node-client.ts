@@ -41,6 +41,11 @@ export class NodeClient {
     return (await this.call({ method: "describe" }, timeoutMs)) as Description;
   }
 
+  /** Like `describe`, but a host also finds the voters of the groups that run elsewhere. */
+  async survey(timeoutMs: number): Promise<Description> {
+    return (await this.call({ method: "describe", args: [Math.ceil((timeoutMs * 2) / 3)] }, timeoutMs)) as Description;
+  }
+
   async *backup(local: boolean, silenceMs: number): AsyncGenerator<Uint8Array> {
     for await (const { item } of this.#replies({ method: "backup", args: [{ local }] }, silenceMs))
       if (typeof item === "string") yield Buffer.from(item, "base64");

@@ -12,6 +12,7 @@ import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import { printable, printableJson } from "../output/table.js";
 import { MemberAccess } from "./access.js";
+import { replaceInAllGroups } from "./all-groups.js";
 import { nodeRequests } from "./node-requests.js";
 import { addressesIn, type ChangeEnd, type Found, type MemberRequests, storeRequests } from "./requests.js";
 import type { MemberSettings } from "./settings.js";
@@ -37,6 +38,12 @@ export async function memberCommand(settings: MemberSettings, { print, redraw, n
     redraw: redraw && ((line) => redraw(printable(line))),
     nowMs,
   };
+  if (settings.allGroups === true && change?.kind === "replace") {
+    const quiet = { print: () => {}, redraw: null, nowMs };
+    return replaceInAllGroups(settings, change, host, (wanted, requests) =>
+      new ChangeRun(settings, wanted, quiet, requests).run(),
+    );
+  }
   const requests = await requestsFor(settings);
   if (change !== null) return new ChangeRun(settings, change, host, requests).run();
   const found = await requests.find(settings.endpoints, settings.timeoutMs);
@@ -73,6 +80,7 @@ class ChangeRun {
   #why = NOTHING_HEARD;
   #continues = false;
   #stage = "";
+  #warnings: readonly string[] | undefined;
   /** The members that the current change will make voters. */
   #staged: ReadonlySet<string> = new Set();
 
@@ -110,6 +118,7 @@ class ChangeRun {
     const end = await this.#requests.change(endpoint, change, Math.max(1, this.#ends - this.#host.nowMs()), (progress) =>
       this.#show(progress),
     );
+    if ("done" in end) this.#warnings = end.done.warnings;
     if ("done" in end) return !follow || this.#wanted.kind === "wait";
     await this.#continueSending(end, view);
     return false;
@@ -172,7 +181,9 @@ class ChangeRun {
     this.#host.redraw?.("");
     // A member that has removed itself may have stopped, which leaves only its view from before the change.
     const summary = "why" in newest && !isDone(view, this.#wanted) ? "done" : renderDone(view);
-    this.#printEnd(this.#settings.json === true ? printableJson(view) : summary);
+    const warnings = this.#warnings;
+    for (const warning of warnings ?? []) this.#host.print(`warning: ${warning}`);
+    this.#printEnd(this.#settings.json === true ? printableJson({ ...view, warnings }) : summary);
     return 0;
   }
 

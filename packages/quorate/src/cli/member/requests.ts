@@ -2,7 +2,9 @@
  * The client side of the JSON membership protocol (server/http/members/protocol.ts). It finds a reachable node, preferably the
  * leader, submits a change, and reads the progress line by line.
  */
+
 import { text } from "node:stream/consumers";
+import type { MembershipResult } from "@quorate/raft";
 import { CallError, normalizeAddress, parseAddress, withPortHint } from "../../client/index.js";
 import { CHANGE_PATH, MEMBERS_PATH } from "../../server/http/members/paths.js";
 import {
@@ -92,7 +94,7 @@ async function fetchMembers(endpoint: string, timeoutMs: number, access: MemberA
 }
 
 export type ChangeEnd =
-  | Extract<ChangeLine, { readonly done: unknown }>
+  | { readonly done: MembershipResult }
   | Extract<ChangeLine, { readonly error: unknown }>
   /** The node rejected the request without processing it. */
   | { readonly refused: string }

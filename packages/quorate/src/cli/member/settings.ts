@@ -8,6 +8,7 @@ import { checkPeerAddress, parseWhole, shown } from "../parsing/values.js";
 export interface MemberArgs extends ConnectionArgs {
   readonly timeoutMs?: string;
   readonly force?: true;
+  readonly allGroups?: true;
   readonly json?: true;
 }
 
@@ -26,6 +27,7 @@ export interface MemberSettings extends Connection {
   /** The requested change, or null to list the members. */
   readonly change: WantedMemberChange | null;
   readonly force?: true;
+  readonly allGroups?: true;
   /** Print only the final member list, as JSON. */
   readonly json?: true;
 }
@@ -41,6 +43,7 @@ export function memberSettings(args: MemberArgs, change: WantedMemberChange | nu
     timeoutMs: args.timeoutMs === undefined ? usual : parseWhole("--timeout-ms", args.timeoutMs, 1, MAX_TIMEOUT_MS),
     change,
     ...(args.force === true && { force: true }),
+    ...(args.allGroups === true && { allGroups: true }),
     ...(args.json === true && { json: true }),
   };
 }

@@ -3,6 +3,7 @@ import type { NodeReadiness, NodeStatus } from "@quorate/raft";
 import { type Description, roleWord } from "@quorate/raft/internal";
 import { viewOf } from "../../server/http/members/changes.js";
 import { obstaclesIn, renderMembers } from "../member/view.js";
+import { groupNames, namesByProblem } from "../output/group-problems.js";
 import { alignColumns, printable, printableJson } from "../output/table.js";
 
 export interface NodeReport extends Description, NodeReadiness {
@@ -35,7 +36,7 @@ export function renderNodeStatus(report: NodeReport): string[] {
     ...(machine === undefined ? [] : [machineLine(machine)]),
     "",
     ...renderMembers(viewOf(status, peerTls)),
-    ...(groups === undefined ? [] : ["", ...groupLines(groups)]),
+    ...(groups === undefined ? [] : ["", ...groupLines(groups, status.warnings)]),
   ].map(printable);
 }
 
@@ -96,7 +97,7 @@ function machineLine({
   ].join("; ");
 }
 
-function groupLines(groups: NonNullable<Description["groups"]>): string[] {
+function groupLines(groups: NonNullable<Description["groups"]>, hostWarnings: readonly string[]): string[] {
   if (groups.length === 0) return ["this host has no groups"];
   const rows = groups.map((group) => [
     group.name,
@@ -105,9 +106,14 @@ function groupLines(groups: NonNullable<Description["groups"]>): string[] {
     group.voters.join(",") || "-",
   ]);
   const problems = groups.flatMap(({ name, failure, warnings }) =>
-    [...(failure === null ? [] : [failure]), ...warnings].map((problem) => `group ${name} says: ${problem}`),
+    [...(failure === null ? [] : [failure]), ...warnings]
+      .filter((each) => !hostWarnings.includes(each))
+      .map((problem) => ({ name, problem })),
   );
-  return [...table(["GROUP", "ROLE", "LEADER", "VOTERS"], rows), ...problems];
+  const lines = [...namesByProblem(problems)].map(
+    ([problem, names]) => `${groupNames(names, 5)} ${names.length === 1 ? "says" : "say"}: ${problem}`,
+  );
+  return [...table(["GROUP", "ROLE", "LEADER", "VOTERS"], rows), ...lines];
 }
 
 function table(headings: readonly string[], rows: readonly (readonly string[])[]): string[] {

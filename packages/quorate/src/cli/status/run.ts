@@ -37,7 +37,7 @@ async function askNode(settings: StatusSettings): Promise<NodeReport | Unreachab
     if (node === null) return null;
     // Without a quorum, the check takes all the time that it is given.
     const readiness = (await node.call({ method: "readiness", args: [Math.ceil(timeoutMs / 3)] }, timeoutMs)) as NodeReadiness;
-    return { endpoint, ...readiness, ...(await node.describe(timeoutMs)) };
+    return { endpoint, ...readiness, ...(await node.survey(timeoutMs)) };
   } catch (error) {
     return { endpoint, why: describeCallFailure(error) };
   }

@@ -50,15 +50,13 @@ export function defineMachine<
   checkOptionNames("defineMachine", options, ["initial", "commands", "codec"], NEEDED);
   const codec = checkCodec(options.codec ?? defaultCodec);
   const functions = checkCommands(options.commands);
-  if (kindOf(localized(options.initial)) === null)
-    throw invalid(
-      `initial is ${shown(options.initial)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`,
-    );
-  const initial = new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, options.initial, "initial").bytes));
+  const initial = encodeInitial(codec, "initial", options.initial);
   const givenLimit = { ...checkTimeLimit(options), hasCustomCodec: codec !== defaultCodec };
   const versioned = checkVersioning(options, givenLimit);
   const { timeLimit, strictness } = versioned ?? { timeLimit: givenLimit, strictness: { warn: hiddenKeyWarning() } };
-  const definition = versioned === null ? null : new VersionedDefinition(versioned, initial, functions, codec);
+  const isHeld = versioned !== null && versioned.initialVersion < versioned.version;
+  const firstState = isHeld ? encodeInitial(codec, "heldInitial", options.heldInitial) : initial;
+  const definition = versioned === null ? null : new VersionedDefinition(versioned, firstState, functions, codec);
   // Bound, so that a command can call another through `this`.
   const commands = definition?.commands ?? new Map(functions.map(([name, command]) => [name, command.bind(options.commands)]));
 
@@ -105,6 +103,12 @@ export function defineMachine<
   const create = (): Machine<State> =>
     definition === null ? new Machine(initial, commands, codec, strictness) : new VersionedMachine(definition);
   return Object.assign(create, { client, prepare, operation, watch: watchQuery, handle, admin }) as Definition;
+}
+
+function encodeInitial(codec: MachineCodec, option: string, state: unknown): Uint8Array {
+  if (kindOf(localized(state)) === null)
+    throw invalid(`${option} is ${shown(state)}: it must be a plain object, an array, a Map or a Set, such as { count: 0 }`);
+  return new Uint8Array(asArgument("defineMachine", () => roundTrip(codec, state, option).bytes));
 }
 
 /** Most queries are anonymous, so an error names those by the start of their source. */

@@ -142,7 +142,8 @@ export class Leader implements MachineLeader {
 
   *#changeVersion(batch: CommandBatch): Generator<Uint8Array | null, void> {
     const { header, definition, isPristine } = this.#applied;
-    const version = isPristine ? definition.versioning.version : header.version + 1;
+    const version = isPristine ? definition.versioning.initialVersion : header.version + 1;
+    if (this.#rewrite === null && isPristine) this.#warnOfOlderMembers(version);
     if (this.#rewrite === null && !isPristine && this.#context.migrations?.tryStart(version) === false)
       return this.#fail(version, INTERRUPTED);
     // Timers that have been failing on the old state are tried again right after the migration.
@@ -161,6 +162,14 @@ export class Leader implements MachineLeader {
       const remedy = isPristine ? "Fix initial or the codec, and restart the members" : "Deploy a fixed migration, or roll back";
       this.#fail(version, error instanceof HeapShortage ? error.message : `${describeFailure(error)}. ${remedy}`);
     }
+  }
+
+  #warnOfOlderMembers(version: number): void {
+    const older = this.#context.members().flatMap(({ name, code }) => ((code?.version ?? version) < version ? [name] : []));
+    if (older.length > 0 && this.#context.isHosted === true)
+      this.#context.warn(
+        `this new group starts at version ${version}, so it cannot serve on ${older.join(", ")}, or after a rollback: finish the deploy. To prevent this, deploy with holdAtVersion and heldInitial`,
+      );
   }
 
   #fail(version: number, reason: string): void {

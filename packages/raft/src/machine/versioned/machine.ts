@@ -173,7 +173,8 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
       throw error instanceof InvalidValue ? new Refusal(`the changed state cannot be stored: ${error.message}`) : error;
     }
     // Snapshots omit a pristine state, and the first leader would log its own `initial` instead of the changed one.
-    if (this.isPristine && this.code.allowed > 0) this.header = { version: this.code.version, stamp: 1, convertedAt: 0 };
+    if (this.isPristine && this.code.allowed > 0)
+      this.header = { version: this.definition.versioning.initialVersion, stamp: 1, convertedAt: 0 };
     this.isPristine = false;
   }
 

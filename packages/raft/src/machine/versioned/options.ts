@@ -14,6 +14,8 @@ export interface Versioning {
   readonly version: number;
   /** The highest version to which this definition lets the state be migrated. */
   readonly allowed: number;
+  /** The version at which a new state starts. It is below `version` if `heldInitial` applies. */
+  readonly initialVersion: number;
   readonly migrations: ReadonlyMap<number, Migration>;
   readonly limits: { readonly timers: number; readonly events: number };
   readonly strictness: Strictness;
@@ -23,7 +25,7 @@ export interface Versioning {
 }
 
 const NAMES = ["version", "migrations", "holdAtVersion", "events", "limits", "timeLimitMs"];
-const VERSIONING_NAME = /^(versions?|verison|migrations|holdAtVersion|events)$/i;
+const VERSIONING_NAME = /^(versions?|verison|migrations|holdAtVersion|heldInitial|events)$/i;
 /** Each version takes a log entry, so this also rules out timestamps and similar numbers. */
 const MAX_VERSION = 10_000;
 
@@ -47,9 +49,16 @@ export function checkVersioning(
   checkOptionNames("limits", limits, ["timers", "events"], "{ timers } or { events }");
   const { timers = 1_000_000, events = 100_000 } = readMachineOptions("limits", limits);
   const isStrict = readMachineOptions("defineMachine", { strict: options.strict }).strict === true;
+  const allowed = checkInteger("holdAtVersion", options.holdAtVersion ?? version, 0, version);
+  if (options.heldInitial !== undefined && allowed === version)
+    process.emitWarning(
+      "defineMachine ignores heldInitial, because no earlier version is held: set holdAtVersion to the version of heldInitial, or remove heldInitial",
+      "QuorateWarning",
+    );
   return {
     version,
-    allowed: checkInteger("holdAtVersion", options.holdAtVersion ?? version, 0, version),
+    allowed,
+    initialVersion: options.heldInitial === undefined ? version : allowed,
     migrations: checkMigrations(migrations, version),
     limits: { timers, events },
     strictness: isStrict ? "strict" : { warn: hiddenKeyWarning() },

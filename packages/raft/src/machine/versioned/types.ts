@@ -27,6 +27,11 @@ export interface VersioningOptions<State, Events> {
    * it keeps an unversioned state from being converted.
    */
   readonly holdAtVersion?: number | undefined;
+  /**
+   * The `initial` of the version in `holdAtVersion`. A group that is created during the hold starts with it, and is migrated later
+   * like the others. Without it, such a group starts at `version`, and does not serve after a rollback.
+   */
+  readonly heldInitial?: object | undefined;
   /** Declares the payload type of each event, as in `events: {} as { booked: Booking }`. Only its type is used. */
   readonly events?: Events;
   /**

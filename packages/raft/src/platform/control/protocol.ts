@@ -22,7 +22,10 @@ export type MembershipMethod = (typeof MEMBERSHIP_METHODS)[number];
 
 /** @internal */
 export interface ControlRequest<Extra extends string = "describe" | "readiness"> {
-  /** `describe` returns a `Description`, and `readiness` takes a timeout. The others call the node's method of the same name. */
+  /**
+   * `describe` returns a `Description`. If it gets a timeout, a host also locates the groups of which it is not a member. `readiness`
+   * takes a timeout too. The others call the node's method of the same name.
+   */
   readonly method: "backup" | "stepDown" | "transferLeadership" | MembershipMethod | Extra;
   /** The arguments before the options. */
   readonly args?: readonly unknown[];
@@ -53,6 +56,7 @@ export interface Description {
   readonly groups?: readonly (RaftHostStatus["groups"][number] & {
     readonly leader: string | null;
     readonly voters: readonly string[];
+    readonly learners?: readonly string[];
     readonly warnings: readonly string[];
   })[];
 }

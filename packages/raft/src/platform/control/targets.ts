@@ -2,14 +2,20 @@
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { NodeReadiness } from "../../runtime/api/node.js";
 import { checkReadinessOnce } from "../../runtime/facade/node-api.js";
-import { RaftError, type RaftHost, type RaftNode, type ReplicaStatus } from "../../runtime/index.js";
+import { RaftError, type RaftHost, type RaftHostStatus, type RaftNode, type ReplicaStatus } from "../../runtime/index.js";
 import type { Description } from "./protocol.js";
 import type { ControlledNode } from "./service.js";
+
+type Details = Pick<Description, "alarms" | "groups">;
+type GroupDescription = NonNullable<Description["groups"]>[number];
+
+const NO_HOSTS =
+  "no current host votes in it: restore it from a backup or a removed host's directory (docs/guides/disaster.md), or call host.removeGroup";
 
 export interface Target {
   readonly node: ControlledNode;
   readiness(timeoutMs: number): NodeReadiness | Promise<NodeReadiness>;
-  details?(): Pick<Description, "alarms" | "groups">;
+  details?(locateMs: number): Details | Promise<Details>;
 }
 
 export function nodeTarget(node: RaftNode, group?: string): Target {
@@ -38,10 +44,22 @@ export function hostTarget(host: RaftHost, root: RaftNode, group?: string): Targ
   const backup = (): never => {
     throw invalid("a host is backed up one group at a time: add --group with a name that quorate status lists");
   };
-  const groups = (): NonNullable<Description["groups"]> =>
-    host.status().groups.map((each) => {
-      const { leader, voters = [], warnings = [] } = host.group(each.name)?.status() ?? {};
-      return { ...each, leader: leader?.name ?? null, voters, warnings };
-    });
-  return { ...nodeTarget(root), node: { ...root, membership: host.membership, backup }, details: () => ({ groups: groups() }) };
+  const details = async (locateMs: number): Promise<Details> => ({
+    groups: await Promise.all(host.status().groups.map((each) => describeGroup(host, each, locateMs))),
+  });
+  return { ...nodeTarget(root), node: { ...root, membership: host.membership, backup }, details };
+}
+
+/** What a former member remembers of a group is out of date, so it is never shown. */
+async function describeGroup(
+  host: RaftHost,
+  group: RaftHostStatus["groups"][number],
+  locateMs: number,
+): Promise<GroupDescription> {
+  if (group.state !== "joining") {
+    const { leader, voters = [], learners = [], warnings = [] } = host.group(group.name)?.status() ?? {};
+    return { ...group, leader: leader?.name ?? null, voters, learners, warnings };
+  }
+  const location = locateMs > 0 ? await host.locate(group.name, { refresh: true, timeoutMs: locateMs }).catch(() => null) : null;
+  return { ...group, leader: null, voters: location?.voters ?? [], warnings: location?.voters.length === 0 ? [NO_HOSTS] : [] };
 }

@@ -70,6 +70,8 @@ export interface Executor {
 
 export interface LeaderContext {
   readonly name: string;
+  /** True for a group of a host, which can be created in the middle of a deploy. */
+  readonly isHosted?: boolean;
   readonly maxEntryBytes: number;
   readonly electionTimeoutMs: number;
   /** Absent where user code cannot stall anything, as in offline tools. */

@@ -221,6 +221,8 @@ export interface NodeBackupOptions {
 export interface MembershipResult {
   /** The log index of the committed configuration that the call waited for. */
   readonly configurationIndex: Index;
+  /** Present if the removal of a host has cost a group its quorum or all its voters, or may have. */
+  readonly warnings?: readonly string[];
 }
 
 /** The progress of a membership change. */

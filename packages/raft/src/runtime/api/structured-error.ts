@@ -22,6 +22,10 @@ export type ErrorReason =
   | "otherCluster"
   /** `restoreGroup` was given the name of an existing group. */
   | "groupExists"
+  /** `removeGroup` was given the name of a group that does not exist. */
+  | "groupNotFound"
+  /** The host is not a member of the group. `host.locate` finds the hosts that are. */
+  | "noReplica"
   /** Removing a host would leave groups without a quorum. Their names are in `value`. */
   | "groupsStranded"
   /** Too many commands are still waiting to be committed or applied. */

@@ -4,7 +4,7 @@
 import type { RaftError } from "../api/errors.js";
 import { checkOptionNames, invalid, shown } from "../api/given-options.js";
 import { checkFactory } from "../api/machine-factory.js";
-import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeStatus, RaftNode } from "../api/node.js";
+import type { AbortSignalLike, CloseOptions, Membership, NodeEvent, NodeReadiness, NodeStatus, RaftNode } from "../api/node.js";
 import type { RaftNodeOptions } from "../api/node-options.js";
 import { asNumber, BOOLEAN, readOption } from "../api/option-rules.js";
 import { checkNodeOptions, NEEDED, OPTION_NAMES } from "../api/options.js";
@@ -16,8 +16,13 @@ import { roleOf } from "../group/status/status.js";
 import { stateInBackup } from "../offline/backup.js";
 import type { Disk, Ports } from "../ports.js";
 import { GroupHost, type HostedGroup } from "../process/group-host.js";
+import type { GroupLocation } from "../process/group-locator.js";
 import { runTask, type Task } from "../task.js";
 import { createNodeApi, membershipApi, promised } from "./node-api.js";
+import { ReplicaHook } from "./replica-hook.js";
+
+/** A cleanup may wait for an event handler, which in turn may run until its group closes. */
+const CLEANUP_MICROS = 2_000_000;
 
 /**
  * Options for `openRaftHost`. Limits and timeouts apply to each group separately, but the groups also share one budget for their
@@ -50,6 +55,12 @@ export interface CreateGroupOptions {
   /** Default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignalLike;
+}
+
+/** Options for `locate`. */
+export interface LocateOptions extends Omit<CreateGroupOptions, "members"> {
+  /** Asks the other hosts again instead of using a cached location. Pass it after a location has turned out to be wrong. */
+  readonly refresh?: boolean;
 }
 
 /** The status of a host and each of its groups. */
@@ -89,11 +100,47 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   restoreGroup(name: string, file: string): Promise<RaftNode<Machine>>;
   /**
    * Removes a group with its log and snapshots from all hosts. The name can then be reused. An on-disk state machine's own storage
-   * is closed, but not deleted.
+   * is closed, but not deleted. Rejects with the reason `groupNotFound` if there is no such group.
    */
   removeGroup(name: string, options?: Omit<CreateGroupOptions, "members">): Promise<void>;
   /** Returns a group's node on this host, or null if this host does not know the group. */
   group(name: string): RaftNode<Machine> | null;
+  /**
+   * Finds the hosts that vote in a group. Resolves with null only if a majority of the hosts confirms that the group does not
+   * exist. A host without a replica caches the location for 30 election timeouts.
+   *
+   * ```ts
+   * await host.createGroup("orders");
+   * const location = await host.locate("orders");
+   * console.log(location?.local ? "here" : location?.voters);
+   * ```
+   */
+  locate(name: string, options?: LocateOptions): Promise<GroupLocation | null>;
+  /**
+   * Calls `hook` for every running replica on this host, and for each one that arrives later. The hook may be async, and may
+   * return a cleanup: a function, or a disposable object such as the result of `machine.handle`. The cleanup runs when the
+   * replica leaves or fails, or the host closes. An error in either becomes a warning. Returns a function that removes the hook,
+   * and resolves when its cleanups have ended.
+   *
+   * ```ts
+   * host.onReplica((_node, name) => {
+   *   console.log(name, "has arrived");
+   *   return () => console.log(name, "has left");
+   * });
+   * ```
+   */
+  onReplica(hook: (node: RaftNode<Machine>, name: string) => unknown): () => Promise<void>;
+  /**
+   * Whether a rolling deploy may continue: this host reaches a majority of the hosts, and its replicas have caught up since it
+   * started. It wakes no idle group, and tolerates replicas that have failed or have no quorum, unless most have failed. The first
+   * call starts the check, and therefore reports not ready.
+   *
+   * ```ts
+   * const { ready, reason } = host.readiness();
+   * console.log(ready ? "ready" : reason);
+   * ```
+   */
+  readiness(): NodeReadiness;
   /**
    * Changes the set of hosts. A new host gets a node for every group, but votes in an existing group only after it is added
    * through that group's own `membership`. Unless it has `force`, a removal that would cost a group its quorum, now or after
@@ -116,8 +163,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   /** Streams the events of the host itself, without those of its groups. */
   events(): AsyncIterableIterator<NodeEvent>;
   /**
-   * Transfers leadership of the groups that this host leads, closes all groups, and releases the data directory and the port. It
-   * is safe to call more than once.
+   * Runs the cleanups of `onReplica`, and waits up to two seconds for them. Then transfers leadership of the groups that this host
+   * leads, closes all groups, and releases the data directory and the port. It is safe to call more than once.
    */
   close(options?: CloseOptions): Promise<void>;
 }
@@ -153,24 +200,43 @@ export function createGroupHost<Machine extends StateMachine>(
   );
 }
 
-/** @internal Wraps a `GroupHost` in the promise-based `RaftHost` interface. `locate` finds a backup file. */
+/**
+ * @internal Wraps a `GroupHost` in the promise-based `RaftHost` interface. `locate` finds a backup file, and `onMistake` also
+ * receives the warnings about the program's own calls.
+ */
 export function createHostApi<Machine extends StateMachine>(
   host: GroupHost<Machine>,
   locate?: (file: string) => { readonly disk: Disk; readonly name: string },
+  onMistake?: (message: string) => void,
 ): RaftHost<Machine> {
   const root = createNodeApi(host.root);
   const nodes = new WeakMap<Group<Machine>, RaftNode<Machine>>();
   let closing: Promise<void> | null = null;
 
-  const apiOf = ({ node }: HostedGroup<Machine>): RaftNode<Machine> => {
+  const hooks = new Set<ReplicaHook<Machine>>();
+
+  const warn = (message: string): void => {
+    host.root.warning(message);
+    onMistake?.(message);
+  };
+
+  const apiOf = ({ node }: Pick<HostedGroup<Machine>, "node">): RaftNode<Machine> => {
     const api = nodes.get(node) ?? createNodeApi(node);
     nodes.set(node, api);
     return api;
   };
 
   function close({ handOver = true }: CloseOptions = {}): Promise<void> {
-    closing ??= new Promise((resolve) => host.close(resolve, handOver));
+    closing ??= closeHost(host, [...hooks], handOver);
     return closing;
+  }
+
+  function onReplica(hook: Parameters<RaftHost<Machine>["onReplica"]>[0]): () => Promise<void> {
+    if (typeof hook !== "function")
+      throw invalid(`the hook is ${shown(hook)}: pass a function, such as (node) => machine.handle(node, handlers)`);
+    const running = new ReplicaHook({ host, hook, apiOf: (node) => apiOf({ node }), warn });
+    hooks.add(running);
+    return () => running.close().then(() => void hooks.delete(running));
   }
 
   function metrics(options?: { readonly groups?: readonly string[] }): string {
@@ -182,7 +248,7 @@ export function createHostApi<Machine extends StateMachine>(
         [...new Set<string>(names)].flatMap((name) => host.find(name)?.node ?? []),
       );
     // Earlier releases ignored the argument.
-    if (names !== undefined) host.root.warning(`metrics: groups is ${shown(names)}, and is ignored: pass an array of names`);
+    if (names !== undefined) warn(`metrics: groups is ${shown(names)}, and is ignored: pass an array of names`);
     return hostMetricsOf(
       host.root,
       host.census,
@@ -198,10 +264,15 @@ export function createHostApi<Machine extends StateMachine>(
   }
 
   return {
-    createGroup: async (name, { members, timeoutMs, signal } = {}) =>
-      apiOf(
+    createGroup: async (name, { members, timeoutMs, signal } = {}) => {
+      if (Array.isArray(members) && new Set(members).size < members.length)
+        warn(
+          `createGroup: the members of ${shown(name)} (${members.join(", ")}) repeat a name, so there are only ${new Set(members).size}: list each host once`,
+        );
+      return apiOf(
         await promised<HostedGroup<Machine>>(signal, (settle) => host.create(name, members ?? null, asNumber(timeoutMs), settle)),
-      ),
+      );
+    },
     restoreGroup: (name, file) =>
       new Promise((resolve, reject) =>
         runTask(
@@ -216,6 +287,12 @@ export function createHostApi<Machine extends StateMachine>(
       const found = host.find(name);
       return found === null ? null : apiOf(found);
     },
+    locate: (name, options) => locateGroup(host, name, options),
+    onReplica,
+    readiness: () => {
+      const reason = closing === null ? host.blocker : "the host is closed";
+      return reason === null ? { ready: true, reason } : { ready: false, reason };
+    },
     membership: membershipApi(host.root, host.removal.submit),
     status: () => ({ host: root.status(), groups: [...host.groups].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1)) }),
     metrics,
@@ -224,6 +301,35 @@ export function createHostApi<Machine extends StateMachine>(
     close,
     [Symbol.asyncDispose]: () => close(),
   };
+}
+
+async function locateGroup<Machine extends StateMachine>(
+  host: GroupHost<Machine>,
+  name: string,
+  { refresh = false, timeoutMs, signal }: LocateOptions = {},
+): Promise<GroupLocation | null> {
+  if (typeof name !== "string") throw invalid(`the name is ${shown(name)}: it must be a string`);
+  const isFresh = readOption("refresh", BOOLEAN, refresh) === true;
+  const found = await promised<GroupLocation | "absent">(signal, (settle) =>
+    host.locate(name, isFresh, asNumber(timeoutMs), settle),
+  );
+  return found === "absent" ? null : found;
+}
+
+/** Cleanups come first, so that event handlers can finish and be acknowledged. Without a hand-over, the groups stop at once. */
+async function closeHost<Machine extends StateMachine>(
+  host: GroupHost<Machine>,
+  hooks: readonly ReplicaHook<Machine>[],
+  handOver: boolean,
+): Promise<void> {
+  const { clock } = host.root;
+  const cleanedUp = new Promise<void>((resolve) => {
+    const timer = clock.setTimer(clock.now() + CLEANUP_MICROS, resolve);
+    void Promise.all(hooks.map((hook) => hook.close())).then(() => resolve(clock.clearTimer(timer)));
+  });
+  if (handOver && hooks.length > 0) await cleanedUp;
+  await new Promise<void>((resolve) => host.close(resolve, handOver));
+  await cleanedUp;
 }
 
 function describe<Machine extends StateMachine>({

@@ -126,6 +126,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly mayReturn: boolean;
   readonly proposals: Proposals = new Proposals(
     () => this.blocker ?? this.#started?.execution?.blocker ?? this.#started?.driver.admission.congestion ?? null,
+    () => this.isOutsider,
   );
   readonly reads = new Reads(
     () => this.hostProcess.slices,
@@ -215,12 +216,13 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     const raft = this.#started?.raft;
     if ("code" in this.#lifecycle) return this.#lifecycle.code;
     if (raft === undefined) return "founding";
-    return raft.configuration.members.some(({ id }) => id === raft.id) ? "running" : "joining";
+    return isListed(raft) && !this.isOutsider ? "running" : "joining";
   }
 
-  /** @internal True for a host's node in a group that runs on other hosts. */
+  /** @internal True for a host's node in a group that runs on other hosts. If it missed the move, its log still lists it. */
   get isOutsider(): boolean {
-    return this.number !== GROUP && (this.state === "joining" || this.#started?.raft.isDismissed === true);
+    const raft = this.#started?.raft;
+    return this.number !== GROUP && raft !== undefined && (raft.isDismissed || !isListed(raft));
   }
 
   /** True while running or joining. This is checked for every command, so unlike `state` it does not scan the members. */
@@ -600,6 +602,10 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     started?.membership.settleAll(() => new RaftError(code, reason, { outcome: "unknown", retry: "elsewhere", cause }));
     this.hostProcess.end(this, () => this.#closeDirectory(done));
   }
+}
+
+function isListed({ configuration, id }: Raft): boolean {
+  return configuration.members.some((member) => member.id === id);
 }
 
 /**

@@ -7,6 +7,8 @@ export const WHO_IS_UP = "Is a majority of the members up?";
 /** @internal Recovery discards writes, so it is never mentioned without its condition. */
 export const IF_QUORUM_LOST =
   "Only if a majority of the voters is permanently lost, recover the cluster from a survivor or a backup (docs/guides/disaster.md)";
+export const NO_REPLICA =
+  "this host is not a member of the group: use one of the hosts that host.locate or quorate status lists, or add this host there with membership.add or quorate member add";
 export const CONGESTED = "Commands arrive faster than the cluster completes them: send fewer at a time, or raise timeoutMs.";
 /** Error codes for which a retry on the same node would fail again. */
 const FINAL: ReadonlySet<string> = new Set(["tooLarge", "closed", "failed"]);
@@ -50,6 +52,11 @@ export function unknownOutcome(
 /** The error for a read that was not confirmed before its deadline. */
 export function readTimedOut(blocker: string | null): RaftError {
   return notExecuted("timeout", `timeoutMs elapsed before the read could be served. ${blocker ?? WHO_IS_UP}`);
+}
+
+/** Marks an error of a host that is not a member of the group, where a retry would fail again. */
+export function withoutReplica({ code, message, outcome }: Pick<RaftError, "code" | "message" | "outcome">): RaftError {
+  return new RaftError(code, message, { outcome, retry: "elsewhere", reason: "noReplica" });
 }
 
 /**

@@ -19,7 +19,16 @@ import { memberName } from "../member-id.js";
 import type { GroupContext } from "./context.js";
 import { type PendingTransfer, type Transfers, transferRefused } from "./leadership/transfers.js";
 import type { WantedChange } from "./membership/membership.js";
-import { type GiveUp, notExecuted, readTimedOut, type Settle, settleNow, unexplained } from "./outcomes.js";
+import {
+  type GiveUp,
+  NO_REPLICA,
+  notExecuted,
+  readTimedOut,
+  type Settle,
+  settleNow,
+  unexplained,
+  withoutReplica,
+} from "./outcomes.js";
 import { createProposal, expiryOf, isUrgent, type Moment, type Proposal, type SettleProposal } from "./proposals/proposal.js";
 import type { Proposals } from "./proposals/proposals.js";
 import type { LimitedQuery, Read, Reads } from "./reads.js";
@@ -36,7 +45,7 @@ const MAX_CALLER_LENGTH = 256;
 
 /** What a request needs of the group that serves it. */
 export interface RequestTarget<Machine extends StateMachine = StateMachine>
-  extends Pick<GroupContext, "blocker" | "clock" | "leader" | "options"> {
+  extends Pick<GroupContext, "blocker" | "clock" | "isOutsider" | "leader" | "options"> {
   readonly running: StartedGroup<Machine> | null;
   readonly executor: Executor | null;
   readonly proposals: Proposals;
@@ -142,6 +151,8 @@ export function submitRead<Machine extends StateMachine>(
     unavailable(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
   if (refusal !== null) return settleNow(settle, refusal);
   if (isStale && running === null) return settleNow(settle, notBootstrapped(node));
+  // This state is empty or frozen. Other reads wait, because the host may be about to be added.
+  if (wanted === 0 && node.isOutsider) return settleNow(settle, withoutReplica(notExecuted("notLeader", NO_REPLICA)));
   // With a full disk a sole voter cannot persist its vote, and so cannot commit its log. What it has applied stays readable.
   const replayIndex = running === null || running.driver.outOfSpace !== null ? 0 : running.replayIndex;
   const atLeast = wanted === null ? null : Math.max(wanted, replayIndex);
@@ -163,7 +174,8 @@ export function submitRead<Machine extends StateMachine>(
     isDue: standing === undefined ? undefined : () => read.settled || currentStanding(node) !== standing,
     settle(error) {
       const now = node.running;
-      if (error !== null || now === null) settle(error ?? unexplained(), null);
+      if (error?.code === "timeout" && node.isOutsider) settle(withoutReplica(error), null);
+      else if (error !== null || now === null) settle(error ?? unexplained(), null);
       else settle(null, now.runner.machine);
     },
   };

@@ -11,12 +11,13 @@
 import { type Configuration, isPlaceholder, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Index, Micros } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
+import { invalid } from "../api/given-options.js";
 import type { NodeEvent } from "../api/node.js";
 import { checkName, type NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { Group } from "../group/group.js";
-import { type GiveUp, notExecuted, type Settle, settleNow, unknownOutcome } from "../group/outcomes.js";
-import { submitProposal, submitRead } from "../group/requests.js";
+import { type GiveUp, notExecuted, type Settle, settleNow, unknownOutcome, WHO_IS_UP } from "../group/outcomes.js";
+import { checkTimeout, deadline, submitProposal, submitRead } from "../group/requests.js";
 import type { SavedState } from "../group/snapshots/backup-file.js";
 import type { StoredGroup } from "../group/storage.js";
 import type { Ports, TimerHandle } from "../ports.js";
@@ -25,7 +26,10 @@ import type { Directory } from "./data-directory.js";
 import { GroupCensus } from "./group-census.js";
 import { type GroupRecord, readGroupFiles, removeGroupFile, writeGroupFiles } from "./group-files.js";
 import { decodeOutcome, encodeCreate, encodeRemove, GroupList, type ListOutcome } from "./group-list.js";
+import { type GroupLocation, GroupLocator } from "./group-locator.js";
 import { GroupPlacement } from "./group-placement.js";
+import { GroupSurveys } from "./group-surveys.js";
+import { HostReadiness } from "./host-readiness.js";
 import { HostRemoval } from "./host-removal.js";
 import { LeaderBalancer } from "./leader-balancer.js";
 import { ProcessResources } from "./process-resources.js";
@@ -95,7 +99,10 @@ export class GroupHost<Machine extends StateMachine> {
   readonly #restoring = new Set<string>();
   readonly census = new GroupCensus();
   readonly #placement: GroupPlacement = new GroupPlacement(this);
-  readonly removal: HostRemoval = new HostRemoval(this);
+  readonly surveys: GroupSurveys = new GroupSurveys(this);
+  readonly removal: HostRemoval = new HostRemoval(this, this.surveys);
+  readonly #locator: GroupLocator = new GroupLocator(this, this.surveys);
+  #readiness: HostReadiness | null = null;
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
   onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
 
@@ -105,8 +112,12 @@ export class GroupHost<Machine extends StateMachine> {
     this.#process = new ProcessResources(options.node, ports, {
       ...options,
       others: () => this.#knownGroups(),
-      onSurvey: (from, note) => this.removal.received(from, note),
-      onTick: () => void (this.#closed || balancer?.tick()),
+      onSurvey: (from, note) => this.surveys.received(from, note),
+      onTick: () => {
+        if (this.#closed) return;
+        balancer?.tick();
+        this.#readiness?.tick();
+      },
       onPinned: (group, bytes, why) =>
         this.root.warning(
           `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the stopped group "${this.#groups.get(group)?.record.name ?? group}" cannot be read (${why}): fix the group's state machine and restart this host, or call host.removeGroup`,
@@ -318,6 +329,63 @@ export class GroupHost<Machine extends StateMachine> {
     return null;
   }
 
+  isOpening(through: Index): boolean {
+    const list = this.root.running?.runner.machine;
+    const isAwaited = (group: number): boolean => group <= through && !this.#failed.has(group);
+    return [...(list?.groups ?? [])].some(
+      ({ group }) => isAwaited(group) && (this.#groups.get(group)?.state ?? "opening") === "opening",
+    );
+  }
+
+  /** Why this host is not ready, or null if it is. The check starts with its first use. */
+  get blocker(): string | null {
+    this.#readiness ??= new HostReadiness(this);
+    return this.#readiness.blocker;
+  }
+
+  /** Finds a group's voters. Only a linearizable read of the group list can show that the group is absent. */
+  locate(name: string, refresh: boolean, timeoutMs: number | undefined, settle: Settle<GroupLocation | "absent">): GiveUp | null {
+    const refusal = checkTimeout(timeoutMs);
+    if (refusal !== null) return settleNow(settle, refusal);
+    const { clock } = this.#ports;
+    const expiresAt = deadline(this.root, timeoutMs);
+    let isSettled = false;
+    let timer: TimerHandle | null = null;
+    const finish: typeof settle = (error, location) => {
+      if (timer !== null) clock.clearTimer(timer);
+      if (!isSettled) settle(error, location);
+      isSettled = true;
+    };
+    const giveUp = (code: "timeout" | "aborted"): void =>
+      finish(
+        notExecuted(
+          code,
+          `${code === "timeout" ? "timeoutMs elapsed" : "the signal was aborted"} before the group was located. ${this.root.blocker ?? WHO_IS_UP}`,
+        ),
+        null,
+      );
+    runTask(
+      () => this.#locate(name, refresh, timeoutMs, expiresAt),
+      (error, location) => finish(error as RaftError | null, location),
+    );
+    if (!isSettled) timer = clock.setTimer(expiresAt, () => giveUp("timeout"));
+    return giveUp;
+  }
+
+  *#locate(name: string, refresh: boolean, timeoutMs: number | undefined, expiresAt: Micros): Task<GroupLocation | "absent"> {
+    const listed = (): GroupRecord | null => this.root.running?.runner.machine.find(name) ?? null;
+    if (listed() === null) yield* call((done) => submitRead(this.root, "linearizable", timeoutMs, done));
+    for (let record = listed(); record !== null; record = listed()) {
+      const { group } = record;
+      // A group that cannot be opened here may well run elsewhere.
+      const error = yield* call<RaftError | null>((done) => this.#whenOpen(group, expiresAt, (failure) => done(null, failure)));
+      const hosted = this.#groups.get(group);
+      if (hosted !== undefined) return yield* call((done) => this.#locator.locate(hosted.node, refresh, done));
+      if (listed() === record) throw error ?? closedError();
+    }
+    return "absent";
+  }
+
   /**
    * Creates a group with this name, or finds the existing one, and settles once it is open locally. `members` lists process
    * names, and null means all voters. Throws a RaftError if the name is invalid.
@@ -452,7 +520,7 @@ export class GroupHost<Machine extends StateMachine> {
   remove(name: string, timeoutMs: number | undefined, settle: Settle<true>): GiveUp | null {
     return this.#submit(encodeRemove(name), timeoutMs, (error, outcome) => {
       if (outcome === "removed") settle(null, true);
-      else settle(error ?? refused("invalidArgument", `there is no group "${name}"`), null);
+      else settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
     });
   }
 

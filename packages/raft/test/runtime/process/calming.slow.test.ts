@@ -1,6 +1,5 @@
 /** Idle groups return to quiescence after every fault, and a host does not wake all of them at once. */
 import { expect, test } from "vitest";
-import { createHostApi } from "../../../src/runtime/index.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
 import { Fleet } from "./fleet.js";
 
@@ -81,7 +80,7 @@ test("the elections after the loss of a host are paced, and a group with a calle
 
 test("a host's metrics count its groups, and have the series of the selected groups only", () => {
   const fleet = new Fleet("abcd", 4);
-  const host = createHostApi(fleet.at("a").host);
+  const host = fleet.api("a");
   const groupsIn = (text: string) => [...new Set(Array.from(text.matchAll(/group="(\w+)"/g), ([, name]) => name))];
   expect(groupsIn(host.metrics())).toEqual(["g0", "g1", "g2", "g3"]);
   expect(groupsIn(host.metrics({ groups: [] }))).toEqual([]);

@@ -1,7 +1,9 @@
 /** Virtual hosts with many groups, and counts over those groups. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Raft } from "../../../src/core/index.js";
 import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
 import { submitChange, submitTransfer } from "../../../src/runtime/group/requests.js";
+import { createHostApi, type RaftHost } from "../../../src/runtime/index.js";
 import { CHANGE } from "./recovery-world.js";
 import { VirtualHosts, type VirtualHostsOptions } from "./virtual-hosts.js";
 
@@ -15,6 +17,27 @@ export class Fleet extends VirtualHosts {
       this.at("a").host.create(`g${index}`, members, 20_000, () => undefined);
     }
     this.run(5000);
+  }
+
+  /** A new promise-based API for the host's current process. */
+  api(name: string): RaftHost {
+    return createHostApi(this.at(name).host);
+  }
+
+  /** Like `run`, but promises make progress too. */
+  async pass(ms: number): Promise<void> {
+    for (let left = ms; left > 0; left -= 20) {
+      this.run(20);
+      await nextTurn();
+    }
+  }
+
+  /** Lets time pass until the promise has settled. */
+  async settled<Result>(promise: Promise<Result>): Promise<Result> {
+    const state = { isSettled: false };
+    void Promise.allSettled([promise]).then(() => Object.assign(state, { isSettled: true }));
+    for (const end = this.now + 30; !state.isSettled; await this.pass(20)) if (this.now > end) throw new Error("the call hangs");
+    return promise;
   }
 
   cores(name: string): Raft[] {

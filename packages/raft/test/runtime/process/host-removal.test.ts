@@ -186,13 +186,13 @@ test("the check asks again if no connection was open at first", () => {
 test("the check ignores late responses to an earlier one", () => {
   const world = new RecoveryWorld("abc");
   addGrownGroup(world);
-  const { removal, root } = world.at("a").host;
+  const { removal, root, surveys } = world.at("a").host;
   const { raft, driver } = root.running ?? expect.unreachable();
   const late = { kind: "groupsResponse", requestId: driver.newRequestId(), remaining: 0, reports: [] } as const;
   const remove = (): unknown =>
     world.result((done) => {
       removal.submit({ kind: "members", remove: ["c"] }, CHANGE, done);
-      for (const id of raft.configuration.voters) removal.received(id, late);
+      for (const id of raft.configuration.voters) surveys.received(id, late);
     });
   expect(remove).toThrow(expect.objectContaining(STRANDED));
 });

@@ -27,6 +27,7 @@ const LOST_TIMEOUTS = 2;
 const FORGET_TIMEOUTS = 60;
 
 export interface DispatcherParts {
+  readonly group: { readonly isOutsider: boolean };
   readonly raft: Raft;
   readonly clock: Clock;
   readonly proposals: Proposals;
@@ -94,7 +95,8 @@ export class ProposalDispatcher {
         if (execution === null && this.#proposeLocally() && admission.hasAdmissible) schedule();
         break;
       }
-      if (!this.#forward()) break;
+      // A former member may still know the leader, but would never receive the results.
+      if (this.#parts.group.isOutsider || !this.#forward()) break;
     }
     this.#isThrottled = proposals.hasWaiting && !admission.hasAdmissible;
   }

@@ -2,6 +2,7 @@
  * Warns of mistakes in a program's options that cause no error, but can later lose writes, corrupt the state or cut off members.
  * Earlier releases accepted these options, and some programs are correct with them, so they are not refused.
  */
+import type { Executor } from "../../api/executor.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import { GROUP } from "../../log/group-log.js";
 import type { GroupContext } from "../context.js";
@@ -18,8 +19,13 @@ function ownAddressUnreachable(name: string, announced: string, listed: string):
   return `${name} gives its own address as ${announced}, but this node reaches it only at ${listed}. A membership change can spread the wrong address, and cut members off. Restart ${name} with ${listed} as its address, also in its own list of initial members. To listen on another address, set listenPeer (--listen-peer)`;
 }
 
+function holdExceeded(allowed: number): string {
+  return `the state of a group is beyond holdAtVersion (${allowed}), so that group will stop serving if you roll back. A new group starts at the version of initial, unless the definition also has heldInitial: add the initial state of version ${allowed} there, or remove holdAtVersion`;
+}
+
 interface Subject extends Pick<GroupContext, "hostProcess" | "leader" | "number" | "options" | "warning"> {
   readonly running: Pick<StartedGroup<StateMachine>, "raft" | "runner"> | null;
+  readonly executor: Executor | null;
 }
 
 /** Null once the group has stopped. Otherwise an instance that the program keeps would keep the group and its log in memory. */
@@ -36,6 +42,7 @@ export class Hazards {
   readonly #group: Subject;
   readonly #user: User;
   #hasReusedInstance = false;
+  #holdWarning: string | null = null;
 
   constructor(group: Subject) {
     this.#group = group;
@@ -60,6 +67,16 @@ export class Hazards {
     this.update();
   }
 
+  /** For the groups of a host, which can be created in the middle of a deploy. */
+  checkHold(): void {
+    const { executor } = this.#group;
+    if (executor === null || this.#holdWarning !== null) return;
+    const { version, allowed } = executor.code;
+    if (allowed === version || executor.status().stateVersion <= allowed) return;
+    this.#holdWarning = holdExceeded(allowed);
+    this.update();
+  }
+
   /** Call this when the leader, the configuration or a connection has changed. */
   update(): void {
     const before = this.warnings;
@@ -68,6 +85,7 @@ export class Hazards {
     this.warnings = [
       ...(this.#wouldBootstrapAgain ? [joinMissing(this.#group.options.id)] : []),
       ...(this.#hasReusedInstance ? [INSTANCE_IN_USE] : []),
+      ...(this.#holdWarning === null ? [] : [this.#holdWarning]),
       ...this.#addressWarnings,
     ].filter((warning) => hasLeader || before.includes(warning));
     for (const warning of this.warnings) if (!before.includes(warning)) this.#group.warning(warning);

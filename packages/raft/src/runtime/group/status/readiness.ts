@@ -11,7 +11,7 @@ import type { Index, Micros } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
 import type { GroupContext } from "../context.js";
-import { IF_QUORUM_LOST } from "../outcomes.js";
+import { IF_QUORUM_LOST, NO_REPLICA } from "../outcomes.js";
 import { submitQuery } from "../requests.js";
 import { peersOf, type StatusSource } from "./status.js";
 
@@ -146,6 +146,7 @@ function blockerOf(group: Context): string {
 /** The reason that both `readiness()` and the errors of requests give. Null for a sound member that reaches its leader. */
 export function knownBlockerOf(group: Context): string | null {
   const { fault, running, hostProcess } = group;
+  if (group.isOutsider) return NO_REPLICA;
   const leader = group.leader();
   if (leader === null || running === null) return whyNoLeader(group);
   const { role, leaderId } = running.raft;

@@ -1,0 +1,110 @@
+/** Asks the hosts for the current voters of their groups, because group 0 knows only the initial ones. */
+import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
+import { quorumValue } from "../../core/membership/quorum.js";
+import type { MemberId } from "../../core/types.js";
+import type { Group } from "../group/group.js";
+import type { TimerHandle } from "../ports.js";
+import type { GroupReport, SurveyNote } from "../wire/notes.js";
+import { encodeNote, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
+import type { LocalGroups } from "./group-placement.js";
+
+/** The reports of each host that is known to be running. Null for a host whose release cannot report. */
+export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
+
+type OnReports = (host: MemberId, reports: readonly GroupReport[]) => void;
+
+export class GroupSurveys {
+  readonly #host: LocalGroups;
+  /** The surveys in progress, by request ID. */
+  readonly #onResponse = new Map<number, (from: MemberId, note: Extract<SurveyNote, { kind: "groupsResponse" }>) => void>();
+
+  constructor(host: LocalGroups) {
+    this.#host = host;
+  }
+
+  /** The current hosts of the cluster. */
+  get hosts(): readonly MemberId[] {
+    return this.#host.root.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+  }
+
+  /** Waits at most an election timeout, after which a host counts as down for its groups too. */
+  run(done: (survey: Survey) => void, onReports?: OnReports): void {
+    const { hosts } = this;
+    const { running, clock, options, hostProcess, whenStopped } = this.#host.root;
+    const { peers } = hostProcess;
+    const requestId = running?.driver.newRequestId() ?? 0;
+    const survey = new Map<MemberId, readonly GroupReport[] | null>([[running?.raft.id ?? "", this.#reports()]]);
+    const awaited = new Map<MemberId, GroupReport[]>();
+    const deadline = clock.now() + options.electionTimeoutMs * 1000;
+    const isComplete = (): boolean => hosts.every((id) => survey.has(id));
+    let timer: TimerHandle | null = null;
+    const finish = (): void => {
+      if (timer !== null) clock.clearTimer(timer);
+      whenStopped.delete(finish);
+      this.#onResponse.delete(requestId);
+      done(survey);
+    };
+    // This repeats, because just after a start, the connection for the request or the one for the response may not be open yet.
+    const ask = (): void => {
+      for (const id of hosts) {
+        const connection = peers.connectionTo(id, "main");
+        if (connection === null || survey.has(id) || (awaited.get(id)?.length ?? 0) > 0) continue;
+        if (!peers.speaks(connection, SURVEY_SINCE)) survey.set(id, null);
+        else if (peers.send(connection, encodeNote(0, { kind: "groupsRequest", requestId }))) awaited.set(id, []);
+      }
+      if (isComplete() || clock.now() >= deadline) return finish();
+      timer = clock.setTimer(Math.min(deadline, clock.now() + options.heartbeatIntervalMs * 1000), ask);
+      hostProcess.flush();
+    };
+    whenStopped.add(finish);
+    this.#onResponse.set(requestId, (from, response) => {
+      const reports = awaited.get(from);
+      if (reports === undefined) return;
+      reports.push(...response.reports);
+      if (response.remaining > 0) return;
+      survey.set(from, reports);
+      awaited.delete(from);
+      onReports?.(from, reports);
+      if (isComplete()) finish();
+    });
+    ask();
+  }
+
+  received(from: MemberId, note: SurveyNote): void {
+    if (note.kind === "groupsResponse") return this.#onResponse.get(note.requestId)?.(from, note);
+    const { hostProcess } = this.#host.root;
+    const connection = hostProcess.peers.connectionTo(from, "main");
+    if (connection === null) return;
+    const left = this.#reports();
+    do {
+      const reports = left.splice(0, MAX_REPORTS);
+      const response = { kind: "groupsResponse", requestId: note.requestId, remaining: left.length, reports } as const;
+      if (!hostProcess.peers.send(connection, encodeNote(0, response))) break;
+    } while (left.length > 0);
+    hostProcess.flush();
+  }
+
+  #reports(): GroupReport[] {
+    const list = this.#host.root.running?.runner.machine;
+    return [...this.#host.groups]
+      .filter(({ node }) => list?.hasRemoved(node.name ?? "", node.number) !== true)
+      .map(({ node }) => reportOf(node))
+      .filter(({ voters }) => voters.length > 0);
+  }
+}
+
+export function reportOf({ number, running, founding, hasStopped }: Group): GroupReport {
+  const raft = running?.raft;
+  const { voters, votersOutgoing } = raft?.configuration ?? founding ?? NO_CONFIGURATION;
+  const lastIndex = raft?.lastLogIndex ?? 0;
+  return { group: number, isRunning: !hasStopped, lastIndex, lastTerm: raft?.termAt(lastIndex) ?? 0, voters, votersOutgoing };
+}
+
+/** The report from the more up-to-date log. */
+export function laterOf(known: GroupReport | undefined, report: GroupReport): GroupReport {
+  return known === undefined || (report.lastTerm - known.lastTerm || report.lastIndex - known.lastIndex) >= 0 ? report : known;
+}
+
+export function isQuorumOf({ voters, votersOutgoing }: GroupReport, counts: (id: MemberId) => boolean): boolean {
+  return quorumValue({ ...NO_CONFIGURATION, voters, votersOutgoing }, (id) => Number(counts(id))) === 1;
+}
