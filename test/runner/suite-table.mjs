@@ -52,6 +52,7 @@ export const SUITES = {
       `${QUORATE}/e2e/drills.slow.test.ts`,
       `${QUORATE}/e2e/mistakes.suite.test.ts`,
       `${RAFT}/runtime/process/restore-group.slow.test.ts`,
+      "examples/test/many-groups-drill.suite.test.ts",
     ],
   },
   reference: {

@@ -1,0 +1,85 @@
+/**
+ * One host of a service with a shop for each tenant. Every shop is a Raft group with three replicas. start.ts runs five hosts, and
+ * any of them accepts any request:
+ *
+ *   curl -X PUT localhost:7500/shops/acme
+ *   curl -X POST 'localhost:7501/shops/acme/orders?item=anvil'
+ *   curl localhost:7502/shops/acme/orders
+ *   curl localhost:7503/shops/acme/live             streams the number of orders
+ *
+ * Point a readiness probe at /ready, and Prometheus at /metrics. See docs/guides/many-groups.md.
+ */
+import { randomInt } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import { openRaftHost } from "@quorate/raft";
+import { sendError } from "../seats/errors.js";
+import { hostOptions, httpOf, id } from "./config.js";
+import { route } from "./routing.js";
+import { shop } from "./shop.js";
+
+const logger = { info() {}, warn: console.warn, error: console.error };
+const host = await openRaftHost({ ...hostOptions, stateMachine: shop, balanceLeaders: true, logger });
+
+// This line stands in for a mail provider, which would use the key to drop duplicates.
+host.onReplica((node, tenant) =>
+  shop.handle(node, { ordered: (item, { key }) => console.log("receipt", JSON.stringify({ tenant, item, key })) }),
+);
+
+/** Placement is up to the application. A tenant that exists keeps its hosts. */
+async function create(tenant: string): Promise<unknown> {
+  const members = [...host.status().host.voters];
+  while (members.length > 3) members.splice(randomInt(members.length), 1);
+  await host.createGroup(tenant, { members });
+  return (await host.locate(tenant))?.voters;
+}
+
+async function serve(tenant: string, action: string, item: string, response: ServerResponse): Promise<unknown> {
+  const node = host.group(tenant);
+  if (node !== null && action === "POST /orders") return json(response, await shop.client(node).order(item));
+  if (node !== null && action === "GET /orders") return json(response, await shop.client(node).read((state) => state.orders));
+  if (node === null || action !== "GET /live") return response.writeHead(404).end();
+  // The watch fails if the tenant moves away. That ends the stream, and a browser then reconnects.
+  const gone = new AbortController();
+  response.on("close", () => gone.abort()).setHeader("content-type", "text/event-stream");
+  for await (const count of shop.watch(node, (state) => state.orders.length, { signal: gone.signal }))
+    await new Promise((sent) => response.write(`data: ${count}\n\n`, sent));
+  return response.end();
+}
+
+function json(response: ServerResponse, value: unknown): unknown {
+  return response.setHeader("content-type", "application/json").end(`${JSON.stringify(value)}\n`);
+}
+
+async function respond(response: ServerResponse): Promise<unknown> {
+  const { method, url = "" } = response.req;
+  const [path = "", query] = url.split("?");
+  if (path === "/metrics")
+    return response.setHeader("content-type", "text/plain; version=0.0.4").end(host.metrics({ groups: [] }));
+  if (path === "/ready") {
+    const { ready, reason } = host.readiness();
+    return response.writeHead(ready ? 200 : 503).end(`${reason ?? "ready"}\n`);
+  }
+  const [, tenant, rest] = /^\/shops\/([\w-]{1,64})(\/\w+)?$/.exec(path) ?? [];
+  if (tenant === undefined) return response.writeHead(404).end();
+  if (method === "PUT" && rest === undefined) return json(response, await create(tenant));
+  const item = new URLSearchParams(query).get("item") ?? "";
+  return route(host, tenant, response, () => serve(tenant, `${method} ${rest}`, item, response));
+}
+
+const server = createServer((request, response) => {
+  // During a shutdown, a kept-alive connection must not bring further requests.
+  response.on("close", () => server.listening || request.socket.end());
+  respond(response).catch((error: unknown) => sendError(response, error));
+});
+await once(server.listen(httpOf(id)), "listening");
+console.log(`${id} listens at http://127.0.0.1:${httpOf(id).port}`);
+
+const signaled = new Promise<null>((resolve) => {
+  for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => resolve(null));
+});
+if ((await Promise.race([signaled, host.failed]))?.code === "failed") process.exitCode = 1;
+// Requests in progress get a second to finish. Streams never do.
+setTimeout(() => server.closeAllConnections(), 1000).unref();
+await once(server.close(), "close");
+await host.close();

@@ -1,0 +1,139 @@
+/** The many-groups example under load, through a deploy, a rollback, a new host, a retired host and a kill. */
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { type Child, CLI, present, until } from "@quorate/test-support";
+import { expect, onTestFinished, test } from "vitest";
+import { setUpShops } from "./shops.js";
+
+type Shops = Awaited<ReturnType<typeof setUpShops>>;
+
+/** Writes to one tenant through changing hosts, and watches it on every host. A stream is reopened only when it has ended. */
+class Customer {
+  readonly tenant: string;
+  readonly acknowledged: string[] = [];
+  readonly refused: string[] = [];
+  /** The number of orders according to the latest acknowledgement, and to each host's stream. */
+  count = 0;
+  readonly seen = new Map<string, number>();
+  readonly done: Promise<unknown>;
+
+  constructor(shops: Shops, tenant: string, signal: AbortSignal) {
+    this.tenant = tenant;
+    this.done = Promise.all([this.#write(shops, signal), ...Array.from("abcdef", (name) => this.#watch(shops, name, signal))]);
+  }
+
+  async #write({ call }: Shops, signal: AbortSignal): Promise<void> {
+    for (let index = 0; !signal.aborted; index += 1, await pause(100)) {
+      const item = `${this.tenant}-${index}`;
+      const [status, body] = (await call("abcdef".charAt(index % 6), "POST", `/shops/${this.tenant}/orders?item=${item}`)).split(
+        " ",
+      );
+      if (status === "503" || status === "404") this.refused.push(item);
+      if (status !== "200") continue;
+      this.acknowledged.push(item);
+      this.count = Number(body);
+    }
+  }
+
+  async #watch({ urlOf }: Shops, name: string, signal: AbortSignal): Promise<void> {
+    const follow = async (): Promise<void> => {
+      const { body } = await fetch(urlOf(name, `/shops/${this.tenant}/live`), { signal: AbortSignal.any([signal]) });
+      for await (const chunk of body ?? [])
+        for (const [, count] of Buffer.from(chunk)
+          .toString()
+          .matchAll(/data: (\d+)/g))
+          this.seen.set(name, Number(count));
+    };
+    for (; !signal.aborted; await pause(300)) await follow().catch(() => undefined);
+  }
+}
+
+test("no acknowledged order is lost or doubled, and no watch goes silent", { timeout: 600_000 }, async () => {
+  const shops = await setUpShops();
+  const { run, ready, call, processes, addressOf, data } = shops;
+  const hosts = new Map<string, Child>();
+  const receipts = new Set<string>();
+  const customers: Customer[] = [];
+  const load = new AbortController();
+  onTestFinished(() => load.abort());
+
+  function start(name: string, release: string): void {
+    const child = run("server", name, release);
+    child.onLine((line) => receipts.add(/"item":"([^"]+)"/.exec(line)?.[1] ?? ""));
+    hosts.set(name, child);
+  }
+  async function stop(name: string, signal: NodeJS.Signals | null): Promise<number | null> {
+    const child = present(hosts.get(name), name);
+    hosts.delete(name);
+    if (signal !== null) child.kill(signal);
+    return (await child.ended).code;
+  }
+  async function addTenants(count: number): Promise<void> {
+    for (let left = count; left > 0; left -= 1) {
+      const tenant = `t${customers.length}`;
+      expect(await call("a", "PUT", `/shops/${tenant}`)).toMatch(/^200 /);
+      customers.push(new Customer(shops, tenant, load.signal));
+    }
+  }
+  async function expectProgress(after: string): Promise<void> {
+    for (const [customer, before] of customers.map((each) => [each, each.count + 1] as const))
+      await until(
+        () => customer.count > before && [...hosts.keys()].every((name) => (customer.seen.get(name) ?? 0) > before),
+        () => `${customer.tenant} to advance after ${after}: ${customer.count}, ${JSON.stringify([...customer.seen])}`,
+        // A forwarded stream that is silent for 15 s is closed, but a local one never is.
+        12_000,
+      );
+  }
+  async function deploy(release: string, names = [...hosts.keys()]): Promise<void> {
+    for (const name of names) {
+      expect(await stop(name, "SIGTERM")).toBe(0);
+      start(name, release);
+      await ready(name);
+    }
+    await expectProgress(`the deploy of release ${release}`);
+  }
+  async function quorate(via: string, words: string): Promise<string> {
+    const command = processes.node("quorate", CLI, [...words.split(" "), "--data", join(data, via)]);
+    expect((await command.ended).code, command.lines.join("\n") + command.errors).toBe(0);
+    return command.lines.join("\n");
+  }
+
+  for (const name of "abcde") start(name, "1");
+  await Promise.all([...hosts.keys()].map(ready));
+  await addTenants(6);
+  await deploy("held", ["a", "b"]);
+  await addTenants(2);
+  await deploy("held", ["c", "d", "e"]);
+  await addTenants(2);
+  await expectProgress("new tenants");
+  await deploy("1");
+
+  start("f", "1");
+  await quorate("a", `member add ${addressOf("f")}`);
+  await ready("f");
+  expect(await quorate("c", `member replace --all-groups --remove c --add ${addressOf("f")}`)).toContain("replaced c with f");
+  await expectProgress("the move");
+  expect(await quorate("a", "member remove c")).not.toContain("warning");
+  expect(await stop("c", null)).toBe(0);
+
+  await stop("b", "SIGKILL");
+  await expectProgress("the kill");
+  start("b", "1");
+  await ready("b");
+  await deploy("2");
+  const [voter = ""] = JSON.parse((await call("a", "PUT", "/shops/t9")).slice(4)) as string[];
+  expect(await quorate(voter, "status --group t9")).toContain("state version 2");
+
+  load.abort();
+  for (const { tenant, done, acknowledged, refused } of customers) {
+    await done;
+    const orders = JSON.parse((await call("a", "GET", `/shops/${tenant}/orders`)).slice(4)) as string[];
+    expect(new Set(orders).size).toBe(orders.length);
+    expect(orders.filter((item) => acknowledged.includes(item))).toEqual(acknowledged);
+    expect(orders.filter((item) => refused.includes(item))).toEqual([]);
+    await until(
+      () => orders.every((item) => receipts.has(item)),
+      () => `the receipts of ${tenant}`,
+    );
+  }
+});
