@@ -1,4 +1,4 @@
-/** Golden scripts: text with commands and what came of them, which a person can read and a test can run again. */
+/** Golden scripts: text files of commands and their expected output, which serve as both tests and documentation. */
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
@@ -16,9 +16,9 @@ export function replayScript(script: string, run: (line: string) => string): str
   return written.join("\n");
 }
 
-/** The scripts in a folder, sorted by name. A test passes if replaying `text` gives the contents of `path`. */
+/** The scripts in a folder and its subfolders, sorted by path. A test passes if replaying `text` gives the contents of `path`. */
 export function scriptsIn(folder: URL): { readonly title: string; readonly path: string; readonly text: string }[] {
-  const names = readdirSync(folder).filter((each) => each.endsWith(".txt"));
+  const names = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((each) => each.endsWith(".txt"));
   return names
     .sort((a, b) => (a < b ? -1 : 1))
     .map((name) => {
