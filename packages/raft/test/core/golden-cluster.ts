@@ -123,16 +123,16 @@ export class GoldenCluster {
       case "advance":
         return this.#advance(plain);
       // A process that stands still: its time goes on, and nothing fires.
-      case "stand-still":
+      case "pause":
         this.#node(first).now += Number(plain[1]) * 1000;
         return;
       case "campaign":
         return this.#input(first, (node) => node.raft.campaign(node.now));
       case "step-down":
-        return this.#input(first, (node) => node.raft.stepDown(node.now, "told to", plain[1] === "over"));
+        return this.#input(first, (node) => node.raft.stepDown(node.now, "told to", plain[1] === "transfer"));
       case "transfer":
         return this.#transfer(first, plain[1] ?? null);
-      case "ask-transfer":
+      case "forward-transfer":
         return this.#input(first, (node) =>
           this.#say(
             `${first}: ${node.raft.forwardTransfer(node.now, Number(plain[1]), plain[2] ?? null) ? "asks its leader" : "knows no leader"}`,
@@ -213,7 +213,7 @@ export class GoldenCluster {
       case "reverse":
         this.#flight.reverse();
         return this.#showFlight();
-      case "flight":
+      case "in-flight":
         return this.#showFlight();
       case "block":
         for (const link of plain) this.#blocked.add(link);
@@ -223,13 +223,13 @@ export class GoldenCluster {
         return;
       case "settle":
         return this.#settle();
-      case "hold":
+      case "stall-disk":
         this.#node(first).autoPersist = false;
         return;
-      case "full":
+      case "disk-full":
         this.#node(first).isFull = plain[1] !== "no";
         return;
-      case "release":
+      case "resume-disk":
         this.#node(first).autoPersist = true;
         return this.#persist(first, "all");
       case "persist":
@@ -241,13 +241,13 @@ export class GoldenCluster {
         return;
       case "restart":
         return this.#restart(first);
-      case "lose":
+      case "corrupt":
         return this.#lose(first, plain.slice(1).map(Number), named);
       // The commit index on the disk of a crashed server goes back to this index.
       case "forget-commit":
         this.#node(first).hardState = { ...this.#node(first).hardState, commitIndex: Number(plain[1]) };
         return;
-      case "went-back":
+      case "roll-back":
         return this.#wentBack(first, Number(plain[1]), named);
       case "snapshot":
         this.#snapshotBytes = Number(named.get("size") ?? this.#snapshotBytes);
