@@ -73,7 +73,7 @@ export function formatMessage(message: Message): string {
     case "AppendEntriesResponse":
       return message.success
         ? `${head} prev=${message.prevLogIndex} match=${message.matchIndex}`
-        : `${head} prev=${message.prevLogIndex} refused hint=${message.hintIndex}/${message.hintTerm}`;
+        : `${head} prev=${message.prevLogIndex} rejected hint=${message.hintIndex}/${message.hintTerm}`;
     case "Heartbeat":
       return `${head} commit=${message.leaderCommit} round=${message.readRound}${message.leases ? " leases" : ""}`;
     case "HeartbeatResponse":
@@ -99,7 +99,7 @@ export function formatMessage(message: Message): string {
     case "TimeoutNow":
       return head;
     case "TransferRequest":
-      return `${head} id=${message.requestId} to=${message.target ?? "the best"}`;
+      return `${head} id=${message.requestId} to=${message.target ?? "any"}`;
     case "TransferResponse":
       return `${head} id=${message.requestId} ${message.refusal}`;
     case "EntryStatusRequest":
@@ -124,9 +124,9 @@ export function formatEvent(event: RaftEvent): string {
     case "voteCast":
       return `votes for ${event.candidate} in term ${event.term}`;
     case "voteRefused":
-      return `refuses ${event.preVote ? "pre-vote" : "vote"} of ${event.candidate} for term ${event.term}: ${event.reason}`;
+      return `refuses ${event.preVote ? "pre-vote" : "vote"} to ${event.candidate} for term ${event.term}: ${event.reason}`;
     case "voteReceived":
-      return `${event.preVote ? "pre-vote" : "vote"} of ${event.voter} for term ${event.term}: ${event.granted ? "granted" : "refused"}`;
+      return `${event.preVote ? "pre-vote" : "vote"} from ${event.voter} for term ${event.term}: ${event.granted ? "granted" : "refused"}`;
     case "entriesAppended":
       return `appends ${event.first}..${event.last}`;
     case "entriesRestored":
@@ -138,7 +138,7 @@ export function formatEvent(event: RaftEvent): string {
     case "commitAdvanced":
       return `committed up to ${event.commitIndex}`;
     case "appendRefused":
-      return `refuses entries of ${event.peer} after ${event.prevLogIndex}, hint ${event.hintIndex}/${event.hintTerm}`;
+      return `rejects entries from ${event.peer} after ${event.prevLogIndex}, hint ${event.hintIndex}/${event.hintTerm}`;
     case "progressChanged":
       return `${event.peer}: ${event.state} next=${event.nextIndex}`;
     case "configurationChanged":
@@ -146,41 +146,41 @@ export function formatEvent(event: RaftEvent): string {
     case "configurationCommitted":
       return `configuration ${event.index} is committed`;
     case "memberRemoved":
-      return `is no member any more (configuration ${event.index})`;
+      return `is no longer a member (configuration ${event.index})`;
     case "catchUpRound":
-      return `${event.peer} reached ${event.target} in round ${event.round}, after ${event.tookMicros / 1000} ms${event.done ? ": close enough" : ""}`;
+      return `${event.peer} reached ${event.target} in round ${event.round}, after ${event.tookMicros / 1000} ms${event.done ? ": caught up" : ""}`;
     case "farewellEnded":
-      return `sends no more to ${event.peer}, which ${event.told ? "knows that it left" : "could not be told"}`;
+      return `stops replicating to ${event.peer}, which ${event.told ? "knows of its removal" : "could not be notified"}`;
     case "readConfirmed":
       return `read ${event.id} confirmed at ${event.readIndex}${event.lease ? " by the lease" : ""}`;
     case "leaseRefused":
-      return `no read from the lease: ${event.reason}`;
+      return `lease read refused: ${event.reason}`;
     case "quiescent":
-      return `rests in term ${event.term}`;
+      return `quiesces in term ${event.term}`;
     case "awake":
-      return `is awake in term ${event.term}`;
+      return `wakes in term ${event.term}`;
     case "quorumLost":
-      return `no quorum answers in term ${event.term}`;
+      return `lost its quorum in term ${event.term}`;
     case "leaderRefused":
-      return `${event.leader}, which leads, refuses connections${event.held ? "; its lease may run" : ""}`;
+      return `leader ${event.leader} refuses connections${event.held ? "; its lease may still be valid" : ""}`;
     case "leaderRestarted":
-      return `${event.leader}, which led, began anew${event.hadPromise ? "; its lease is over" : ""}`;
+      return `leader ${event.leader} restarted${event.hadPromise ? "; its lease has ended" : ""}`;
     case "transferStarted":
-      return `hands over to ${event.target} in term ${event.term}`;
+      return `starts leadership transfer to ${event.target} in term ${event.term}`;
     case "transferEnded":
-      return `handing over to ${event.target} ends: ${event.reason}`;
+      return `leadership transfer to ${event.target} ends: ${event.reason}`;
     case "transferAnswered":
-      return `${event.from} answers transfer ${event.requestId}: ${event.refusal}`;
+      return `${event.from} responds to transfer request ${event.requestId}: ${event.refusal}`;
     case "snapshotSending":
       return `sends snapshot ${event.lastIncludedIndex} to ${event.peer}`;
     case "snapshotSent":
-      return `snapshot ${event.lastIncludedIndex} is at ${event.peer}`;
+      return `snapshot ${event.lastIncludedIndex} installed on ${event.peer}`;
     case "snapshotResumed":
       return event.after === "reconnect"
-        ? `snapshot ${event.lastIncludedIndex} went on to ${event.peer} from ${event.offset}`
-        : `goes on with snapshot ${event.lastIncludedIndex} from ${event.offset}, now of ${event.peer}`;
+        ? `resumed sending snapshot ${event.lastIncludedIndex} to ${event.peer} at offset ${event.offset}`
+        : `resumes snapshot ${event.lastIncludedIndex} at offset ${event.offset}, from new leader ${event.peer}`;
     case "snapshotDropped":
-      return `drops the part of snapshot ${event.lastIncludedIndex} that it has, up to ${event.offset}`;
+      return `drops partial snapshot ${event.lastIncludedIndex} at offset ${event.offset}`;
     case "snapshotInstalled":
       return `installed snapshot ${event.lastIncludedIndex}/${event.lastIncludedTerm}${event.keptSuffix ? ", kept the log after it" : ""}`;
     case "logCompacted":
@@ -188,15 +188,15 @@ export function formatEvent(event: RaftEvent): string {
     case "durableRegressed":
       return `ALARM ${event.peer} acknowledged ${event.matchIndex} and now has ${event.durableIndex}`;
     case "diskWentBack":
-      return `has forgotten up to ${event.acknowledged}, says ${event.leader}: its disk went back to an older copy`;
+      return `detects a disk rollback: had acknowledged ${event.acknowledged} to ${event.leader}`;
     case "followerRecovering":
-      return `${event.peer} acknowledged ${event.matchIndex}, has lost some of it, and now has ${event.durableIndex}`;
+      return `${event.peer} acknowledged ${event.matchIndex}, is recovering, and now has ${event.durableIndex}`;
     case "recoveryWaits":
-      return `has lost ${event.index}/${event.term} and knows no leader; said so far: ${event.answers.map(({ member, status }) => `${member} ${status}`).join(", ") || "nothing"}`;
+      return `has lost ${event.index}/${event.term} and knows no leader; responses so far: ${event.answers.map(({ member, status }) => `${member} ${status}`).join(", ") || "none"}`;
     case "recovered":
-      return `is whole again, ${event.how}: its log ends at ${event.lastIndex}`;
+      return `recovered (${event.how}): log ends at ${event.lastIndex}`;
     case "messageIgnored":
-      return `ignores ${event.message} of ${event.from}: ${event.reason}`;
+      return `ignores ${event.message} from ${event.from}: ${event.reason}`;
     case "appliedOutOfOrder":
       return `applied ${event.index} after ${event.lastApplied}`;
     case "invariantViolated":

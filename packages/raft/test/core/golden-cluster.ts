@@ -77,7 +77,7 @@ export function configurationOf(
 }
 
 function leaseText(until: number | null): string {
-  return until === null ? "no lease" : `a lease until ${until / 1000} ms`;
+  return until === null ? "no lease" : `lease until ${until / 1000} ms`;
 }
 
 export class GoldenCluster {
@@ -129,13 +129,13 @@ export class GoldenCluster {
       case "campaign":
         return this.#input(first, (node) => node.raft.campaign(node.now));
       case "step-down":
-        return this.#input(first, (node) => node.raft.stepDown(node.now, "told to", plain[1] === "transfer"));
+        return this.#input(first, (node) => node.raft.stepDown(node.now, "requested", plain[1] === "transfer"));
       case "transfer":
         return this.#transfer(first, plain[1] ?? null);
       case "forward-transfer":
         return this.#input(first, (node) =>
           this.#say(
-            `${first}: ${node.raft.forwardTransfer(node.now, Number(plain[1]), plain[2] ?? null) ? "asks its leader" : "knows no leader"}`,
+            `${first}: ${node.raft.forwardTransfer(node.now, Number(plain[1]), plain[2] ?? null) ? "transfer request forwarded" : "transfer request refused: no leader"}`,
           ),
         );
       case "unreachable":
@@ -176,12 +176,12 @@ export class GoldenCluster {
         return this.#input(first, (node) => {
           const index = node.raft.readByLease(node.now, Number(plain[1]));
           this.#say(
-            index === null ? `${first}: read ${plain[1]} must ask` : `${first}: read ${plain[1]} may be answered at ${index}`,
+            index === null ? `${first}: read ${plain[1]} needs ReadIndex` : `${first}: read ${plain[1]} is ready at ${index}`,
           );
         });
       case "lease-holds":
         return this.#input(first, (node) =>
-          this.#say(`${first}: the lease ${node.raft.leaseHolds(node.now) ? "still runs" : "is over"}`),
+          this.#say(`${first}: the lease ${node.raft.leaseHolds(node.now) ? "is valid" : "is not valid"}`),
         );
       case "lease":
         return this.#say(`${first}: ${leaseText(this.#node(first).raft.leaseUntil)}`);
@@ -452,7 +452,7 @@ export class GoldenCluster {
       for (const event of output.events) this.#say(`${id}: ${formatEvent(event)}`);
       if (output.persist !== null) {
         node.batches.push(output.persist);
-        this.#say(`${id}: ${node.autoPersist ? "persists" : "wants to persist"} ${formatBatch(output.persist)}`);
+        this.#say(`${id}: ${node.autoPersist ? "persists" : "starts to persist"} ${formatBatch(output.persist)}`);
       }
       for (const { to, message } of output.messages) {
         this.#flight.push({ from: id, to, message });
@@ -463,11 +463,11 @@ export class GoldenCluster {
         node.applied.push(...output.committed);
         node.raft.applied(node.now, output.committed.at(-1)?.index ?? 0);
       }
-      for (const read of output.readsReady) this.#say(`${id}: read ${read.id} may be answered at ${read.index}`);
+      for (const read of output.readsReady) this.#say(`${id}: read ${read.id} is ready at ${read.index}`);
       for (const read of output.readsFailed) this.#say(`${id}: read ${read} failed`);
       for (const response of output.proposeResponses)
         this.#say(
-          `${id}: answer to ${response.requestId}: ${response.refusal ?? `${response.firstIndex}/${response.entryTerm}`}`,
+          `${id}: response to proposal ${response.requestId}: ${response.refusal ?? `${response.firstIndex}/${response.entryTerm}`}`,
         );
       for (const request of output.snapshotReads) {
         const size = Math.max(0, Math.min(request.maxBytes, this.#snapshotBytes - request.offset));
@@ -505,7 +505,7 @@ export class GoldenCluster {
     };
     node.snapshot = metadata;
     this.#say(
-      `${id}: snapshot ${lastIncludedIndex}/${lastIncludedTerm} is whole: ${node.raft.snapshotInstalled(node.now, metadata) ? "in force" : "not needed"}`,
+      `${id}: snapshot ${lastIncludedIndex}/${lastIncludedTerm} received: ${node.raft.snapshotInstalled(node.now, metadata) ? "accepted" : "not needed"}`,
     );
   }
 
@@ -554,7 +554,9 @@ export class GoldenCluster {
     this.#input(id, (node) => {
       const outcome = node.raft.changeMembership(node.now, change, expected === undefined ? null : Number(expected));
       this.#say(
-        "refusal" in outcome ? `${id}: refused: ${outcome.refusal}` : `${id}: changes at ${outcome.index}/${outcome.term}`,
+        "refusal" in outcome
+          ? `${id}: refused: ${outcome.refusal}`
+          : `${id}: change proposed at ${outcome.index}/${outcome.term}`,
       );
     });
   }
