@@ -1,6 +1,6 @@
 /**
  * A cluster of cores that a golden script drives step by step. Nothing happens implicitly: the script must deliver messages,
- * persist batches and advance the time.
+ * persist batches and advance the time. golden/README.md describes the commands.
  */
 import {
   type Configuration,
@@ -27,25 +27,25 @@ import { formatBatch, formatEntries, formatEntry, formatEvent, formatMessage, fo
 interface Node {
   raft: Raft;
   now: number;
-  /** The random draws for election timeouts: this share of the range, in per mille. */
+  /** The fixed result of every random draw, in thousandths of its range. */
   drawPerMille: number;
-  /** What its disk holds. */
+  /** The durable state, from here to `remaining`. */
   hardState: HardState;
   snapshot: SnapshotMetadata;
-  /** Stands for the bytes of its snapshot's file. */
+  /** Identifies the content of the snapshot file. */
   snapshotHash: string;
   logStart: LogPosition;
   entries: Entry[];
-  /** What follows `entries` since the disk lost something; null: not known. Counts while hardState.recovering is set. */
+  /** The log from the first lost entry on, or null if that is unknown. Used only while `hardState.recovering` is set. */
   remaining: readonly LogItem[] | null;
-  lives: number;
-  /** Taken and not yet durable. */
+  boots: number;
+  /** Batches that are not durable yet. */
   batches: PersistBatch[];
   /** Chunks of a snapshot that are not written yet. */
   writes: SnapshotWriteRequest[];
-  /** There is no space for chunks of a snapshot. */
+  /** Whether the disk rejects snapshot chunks. */
   isFull: boolean;
-  /** False: batches wait for `persist`. */
+  /** False while the disk is stalled. Writes then wait for the `persist` command. */
   autoPersist: boolean;
   crashed: boolean;
   applied: Entry[];
@@ -82,75 +82,72 @@ function leaseText(until: number | null): string {
 
 export class GoldenCluster {
   readonly #nodes = new Map<MemberId, Node>();
-  #flight: InFlight[] = [];
+  #inFlight: InFlight[] = [];
   #lines: string[] = [];
   #options: Partial<RaftOptions> = {};
   #configuration: Configuration = configurationOf([]);
   #blocked = new Set<string>();
   #snapshotBytes = 600;
 
-  /** Runs one command line and returns what came of it. */
+  /** Runs one command line and returns its output. */
   run(line: string): string {
     this.#lines = [];
-    const [command = "", ...words] = line.trim().split(/\s+/);
+    const [command = "", ...args] = line.trim().split(/\s+/);
     const named = new Map(
-      words
-        .filter((word) => word.includes("="))
-        .map((word): [string, string] => [word.slice(0, word.indexOf("=")), word.slice(word.indexOf("=") + 1)]),
+      args
+        .filter((arg) => arg.includes("="))
+        .map((arg): [string, string] => [arg.slice(0, arg.indexOf("=")), arg.slice(arg.indexOf("=") + 1)]),
     );
-    const plain = words.filter((word) => !word.includes("="));
-    this.#dispatch(command, plain, named);
+    const positional = args.filter((arg) => !arg.includes("="));
+    this.#dispatch(command, positional, named);
     return this.#lines.length === 0 ? "ok\n" : `${this.#lines.join("\n")}\n`;
   }
 
-  #dispatch(command: string, plain: string[], named: Map<string, string>): void {
-    const first = plain[0] ?? "";
+  #dispatch(command: string, positional: string[], named: Map<string, string>): void {
+    const first = positional[0] ?? "";
     switch (command) {
       case "options":
         this.#options = { ...this.#options, ...Object.fromEntries([...named].map(([name, value]) => [name, Number(value)])) };
         return;
       case "cluster":
-        return this.#cluster(plain, named);
+        return this.#cluster(positional, named);
       case "node":
         return this.#createNode(first, named);
-      case "draw":
-        this.#node(first).drawPerMille = Number(plain[1]);
-        return;
       case "timeout":
         return this.#timeout(first);
       case "elect":
         return this.#elect(first);
       case "advance":
-        return this.#advance(plain);
-      // A process that stands still: its time goes on, and nothing fires.
+        return this.#advance(positional);
+      // A paused process's clock advances, but its timers do not fire.
       case "pause":
-        this.#node(first).now += Number(plain[1]) * 1000;
+        this.#node(first).now += Number(positional[1]) * 1000;
         return;
       case "campaign":
         return this.#input(first, (node) => node.raft.campaign(node.now));
       case "step-down":
-        return this.#input(first, (node) => node.raft.stepDown(node.now, "requested", plain[1] === "transfer"));
+        return this.#input(first, (node) => node.raft.stepDown(node.now, "requested", positional[1] === "transfer"));
       case "transfer":
-        return this.#transfer(first, plain[1] ?? null);
+        return this.#transfer(first, positional[1] ?? null);
       case "forward-transfer":
         return this.#input(first, (node) =>
-          this.#say(
-            `${first}: ${node.raft.forwardTransfer(node.now, Number(plain[1]), plain[2] ?? null) ? "transfer request forwarded" : "transfer request refused: no leader"}`,
+          this.#print(
+            `${first}: ${node.raft.forwardTransfer(node.now, Number(positional[1]), positional[2] ?? null) ? "transfer request forwarded" : "transfer request refused: no leader"}`,
           ),
         );
       case "unreachable":
-        return this.#input(first, (node) => node.raft.peerUnreachable(node.now, plain[1] ?? ""));
+        return this.#input(first, (node) => node.raft.peerUnreachable(node.now, positional[1] ?? ""));
       case "refused":
-        return this.#input(first, (node) => node.raft.peerRefused(node.now, plain[1] ?? ""));
+        return this.#input(first, (node) => node.raft.peerRefused(node.now, positional[1] ?? ""));
       case "restarted":
-        return this.#input(first, (node) => node.raft.peerRestarted(node.now, plain[1] ?? ""));
+        return this.#input(first, (node) => node.raft.peerRestarted(node.now, positional[1] ?? ""));
       case "connected":
-        return this.#input(first, (node) => node.raft.peerConnected(node.now, plain[1] ?? ""));
+        return this.#input(first, (node) => node.raft.peerConnected(node.now, positional[1] ?? ""));
       case "peer-log":
         return this.#input(first, (node) =>
           node.raft.peerLog(
             node.now,
-            plain[1] ?? "",
+            positional[1] ?? "",
             Number(named.get("durable")),
             named.get("recovering") === "true",
             Number(named.get("priority") ?? 1),
@@ -158,35 +155,37 @@ export class GoldenCluster {
           ),
         );
       case "propose":
-        return this.#propose(first, plain.slice(1), "command");
+        return this.#propose(first, positional.slice(1), "command");
       case "propose-session":
-        return this.#propose(first, plain.slice(1), "session");
+        return this.#propose(first, positional.slice(1), "session");
       case "forward":
       case "forward-session":
         return this.#input(first, (node) =>
-          this.#say(
-            `${first}: forward ${node.raft.forward(node.now, Number(plain[1]), plain.slice(2).map(bytes), command === "forward" ? "command" : "session") ? "sent" : "refused: no leader"}`,
+          this.#print(
+            `${first}: forward ${node.raft.forward(node.now, Number(positional[1]), positional.slice(2).map(bytes), command === "forward" ? "command" : "session") ? "sent" : "refused: no leader"}`,
           ),
         );
       case "read":
         return this.#input(first, (node) =>
-          this.#say(`${first}: read ${plain[1]} ${node.raft.read(node.now, Number(plain[1]))}`),
+          this.#print(`${first}: read ${positional[1]} ${node.raft.read(node.now, Number(positional[1]))}`),
         );
       case "lease-read":
         return this.#input(first, (node) => {
-          const index = node.raft.readByLease(node.now, Number(plain[1]));
-          this.#say(
-            index === null ? `${first}: read ${plain[1]} needs ReadIndex` : `${first}: read ${plain[1]} is ready at ${index}`,
+          const index = node.raft.readByLease(node.now, Number(positional[1]));
+          this.#print(
+            index === null
+              ? `${first}: read ${positional[1]} needs ReadIndex`
+              : `${first}: read ${positional[1]} is ready at ${index}`,
           );
         });
       case "lease-holds":
         return this.#input(first, (node) =>
-          this.#say(`${first}: the lease ${node.raft.leaseHolds(node.now) ? "is valid" : "is not valid"}`),
+          this.#print(`${first}: the lease ${node.raft.leaseHolds(node.now) ? "is valid" : "is not valid"}`),
         );
       case "lease":
-        return this.#say(`${first}: ${leaseText(this.#node(first).raft.leaseUntil)}`);
+        return this.#print(`${first}: ${leaseText(this.#node(first).raft.leaseUntil)}`);
       case "join":
-        // A member with an empty directory, which nobody has told anything.
+        // A new server has an empty disk, and no configuration.
         return this.#createNode(first, named, NO_CONFIGURATION);
       case "change":
         return this.#change(first, this.#membersChange(named), named);
@@ -195,28 +194,33 @@ export class GoldenCluster {
       case "identify":
         return this.#change(
           first,
-          { kind: "identify", from: plain[1] ?? "", to: plain[2] ?? "", name: (plain[2] ?? "").split("#")[0] ?? "" },
+          {
+            kind: "identify",
+            from: positional[1] ?? "",
+            to: positional[2] ?? "",
+            name: (positional[2] ?? "").split("#")[0] ?? "",
+          },
           named,
         );
       case "readdress":
-        return this.#change(first, { kind: "readdress", id: plain[1] ?? "", address: plain[2] ?? "" }, named);
+        return this.#change(first, { kind: "readdress", id: positional[1] ?? "", address: positional[2] ?? "" }, named);
       case "leases":
-        return this.#change(first, { kind: "leases", on: plain[1] === "on" }, named);
+        return this.#change(first, { kind: "leases", on: positional[1] === "on" }, named);
       case "configuration":
-        return this.#configurationOf(first);
+        return this.#printConfiguration(first);
       case "deliver":
-        return this.#deliver(plain);
+        return this.#deliver(positional);
       case "drop":
-        return this.#drop(plain);
+        return this.#drop(positional);
       case "duplicate":
-        return this.#duplicate(plain);
+        return this.#duplicate(positional);
       case "reverse":
-        this.#flight.reverse();
-        return this.#showFlight();
+        this.#inFlight.reverse();
+        return this.#printInFlight();
       case "in-flight":
-        return this.#showFlight();
+        return this.#printInFlight();
       case "block":
-        for (const link of plain) this.#blocked.add(link);
+        for (const link of positional) this.#blocked.add(link);
         return;
       case "heal":
         this.#blocked.clear();
@@ -227,54 +231,54 @@ export class GoldenCluster {
         this.#node(first).autoPersist = false;
         return;
       case "disk-full":
-        this.#node(first).isFull = plain[1] !== "no";
+        this.#node(first).isFull = positional[1] !== "no";
         return;
       case "resume-disk":
         this.#node(first).autoPersist = true;
         return this.#persist(first, "all");
       case "persist":
-        return this.#persist(first, plain[1] ?? "all");
+        return this.#persist(first, positional[1] ?? "all");
       case "crash":
         this.#node(first).crashed = true;
         this.#node(first).batches = [];
-        this.#flight = this.#flight.filter((each) => each.to !== first);
+        this.#inFlight = this.#inFlight.filter((each) => each.to !== first);
         return;
       case "restart":
         return this.#restart(first);
       case "corrupt":
-        return this.#lose(first, plain.slice(1).map(Number), named);
-      // The commit index on the disk of a crashed server goes back to this index.
+        return this.#corrupt(first, positional.slice(1).map(Number), named);
+      // Lowers the commit index on the disk of a crashed server.
       case "forget-commit":
-        this.#node(first).hardState = { ...this.#node(first).hardState, commitIndex: Number(plain[1]) };
+        this.#node(first).hardState = { ...this.#node(first).hardState, commitIndex: Number(positional[1]) };
         return;
       case "roll-back":
-        return this.#wentBack(first, Number(plain[1]), named);
+        return this.#rollBack(first, Number(positional[1]), named);
       case "snapshot":
         this.#snapshotBytes = Number(named.get("size") ?? this.#snapshotBytes);
         return this.#snapshot(first, named.get("hash") ?? "h");
       case "compact":
         return this.#input(first, (node) =>
-          this.#say(`${first}: log starts after ${formatPosition(node.raft.compact(node.now, Number(plain[1])))}`),
+          this.#print(`${first}: log starts after ${formatPosition(node.raft.compact(node.now, Number(positional[1])))}`),
         );
       case "inject":
-        return this.#inject(plain, named);
+        return this.#inject(positional, named);
       case "status":
         return this.#status();
       case "log":
-        return this.#say(`${first}: ${this.#logOf(first)}`);
+        return this.#print(`${first}: ${this.#logOf(first)}`);
       case "logs":
-        for (const id of this.#nodes.keys()) this.#say(`${id}: ${this.#logOf(id)}`);
+        for (const id of this.#nodes.keys()) this.#print(`${id}: ${this.#logOf(id)}`);
         return;
       case "progress":
         return this.#progress(first);
       case "applied":
-        return this.#say(`${first}: ${this.#node(first).applied.map(formatEntry).join(", ") || "nothing"}`);
+        return this.#print(`${first}: ${this.#node(first).applied.map(formatEntry).join(", ") || "nothing"}`);
       default:
         throw new Error(`unknown command "${command}"`);
     }
   }
 
-  #say(line: string): void {
+  #print(line: string): void {
     this.#lines.push(line);
   }
 
@@ -290,15 +294,16 @@ export class GoldenCluster {
     for (const { id } of this.#configuration.members) this.#createNode(id, new Map());
   }
 
-  /** `log=1,1,4` gives the terms of its entries; `vote`, `term`, `commit` its hard state; `snapshot=5/2` what is compacted. */
-  #createNode(id: MemberId, named: Map<string, string>, known: Configuration = this.#configuration): void {
+  /** Starts a node. `log=1,1,4` gives its entries' terms, and `snapshot=5/2` the position of the snapshot before them. */
+  #createNode(id: MemberId, named: Map<string, string>, defaultConfiguration: Configuration = this.#configuration): void {
     const [snapshotIndex = 0, snapshotTerm = 0] = (named.get("snapshot") ?? "0/0").split("/").map(Number);
     const terms = (named.get("log") ?? "")
       .split(",")
       .filter((term) => term !== "")
       .map(Number);
     const voters = named.get("conf-voters")?.split(",");
-    const configuration = voters === undefined ? known : configurationOf(voters, named.get("conf-learners")?.split(",") ?? []);
+    const configuration =
+      voters === undefined ? defaultConfiguration : configurationOf(voters, named.get("conf-learners")?.split(",") ?? []);
     const entries = terms.map(
       (term, position): Entry => ({
         index: snapshotIndex + position + 1,
@@ -315,14 +320,14 @@ export class GoldenCluster {
     const snapshot = { lastIncludedIndex: snapshotIndex, lastIncludedTerm: snapshotTerm, configuration, configurationIndex: 0 };
     const disk = { hardState, snapshot, logStart: { index: snapshotIndex, term: snapshotTerm }, entries };
     const now = this.#nodes.get(id)?.now ?? 0;
-    // Election timeouts differ by member, so that "timeout" is the script's choice and never a tie.
+    // Election timeouts differ by member, so that two timers never expire together.
     const drawPerMille = this.#nodes.get(id)?.drawPerMille ?? 100 * (this.#nodes.size + 1);
     const node: Node = {
       ...disk,
       now,
       drawPerMille,
       remaining: null,
-      lives: 0,
+      boots: 0,
       batches: [],
       writes: [],
       isFull: false,
@@ -334,12 +339,12 @@ export class GoldenCluster {
     };
     node.raft = this.#start(id, node);
     this.#nodes.set(id, node);
-    this.#after(id);
+    this.#drainOutput(id);
   }
 
   #start(id: MemberId, node: Node): Raft {
-    node.lives += 1;
-    const recovering = { remaining: node.remaining, firstRequestId: node.lives * 1000 + 1 };
+    node.boots += 1;
+    const recovering = { remaining: node.remaining, firstRequestId: node.boots * 1000 + 1 };
     return new Raft({
       ...(node.hardState.recovering === true ? { recovering } : {}),
       id,
@@ -353,10 +358,10 @@ export class GoldenCluster {
     });
   }
 
-  /** `lose a 3 5`: its disk has lost these entries, and has their names; `lose a from=3`: and has nothing from there on. */
-  #lose(id: MemberId, indexes: readonly number[], named: Map<string, string>): void {
+  /** `corrupt a 3 5` destroys these entries, but not their indexes and terms. `corrupt a from=3` destroys the whole suffix. */
+  #corrupt(id: MemberId, indexes: readonly number[], named: Map<string, string>): void {
     const node = this.#node(id);
-    if (!node.crashed) throw new Error(`${id} is up`);
+    if (!node.crashed) throw new Error(`${id} is running: crash it first`);
     const from = Number(named.get("from") ?? indexes[0]);
     const remaining = node.entries.filter(({ index }) => index >= from);
     node.remaining = named.has("from")
@@ -370,12 +375,12 @@ export class GoldenCluster {
   }
 
   /**
-   * `went-back a 1`: somebody put back a copy of its disk of the time when the log ended there, and no vote was given. `tail=1,1`: the copy
-   * went on with entries of these terms, which were replaced later.
+   * `roll-back a 1` restores an older copy of the disk, with no vote and a log that ends at this index. With `tail=1,1`, that log
+   * continues with entries of these terms, which a leader has since replaced.
    */
-  #wentBack(id: MemberId, last: number, named: Map<string, string>): void {
+  #rollBack(id: MemberId, last: number, named: Map<string, string>): void {
     const node = this.#node(id);
-    if (!node.crashed) throw new Error(`${id} is up`);
+    if (!node.crashed) throw new Error(`${id} is running: crash it first`);
     const tail = (named.get("tail")?.split(",") ?? []).map((term, position): Entry => {
       const index = last + position + 1;
       return { index, term: Number(term), type: "command", data: bytes(`${term}.${index}`) };
@@ -392,14 +397,14 @@ export class GoldenCluster {
     node.writes = [];
     node.applied = [];
     node.raft = this.#start(id, node);
-    this.#after(id);
+    this.#drainOutput(id);
   }
 
   #input(id: MemberId, body: (node: Node) => void): void {
     const node = this.#node(id);
-    if (node.crashed) return this.#say(`${id} is down`);
+    if (node.crashed) return this.#print(`${id} is down`);
     body(node);
-    this.#after(id);
+    this.#drainOutput(id);
   }
 
   #timeout(id: MemberId): void {
@@ -410,7 +415,7 @@ export class GoldenCluster {
     });
   }
 
-  /** An ordinary election, told in one line; election-three-nodes.txt shows all of it. */
+  /** Runs an election, and prints only its result. election/majority-elects-a-leader.txt shows every step. */
   #elect(id: MemberId): void {
     this.#timeout(id);
     this.#settle();
@@ -418,10 +423,10 @@ export class GoldenCluster {
     this.#lines = [`${id}: ${raft.role} of term ${raft.currentTerm}, committed up to ${raft.commitIndex}`];
   }
 
-  /** `advance 300` moves everyone's clock by 300 ms, and fires what is due; `advance a 300` only a's. */
-  #advance(plain: string[]): void {
-    const ids = plain.length > 1 ? [plain[0] ?? ""] : [...this.#nodes.keys()];
-    const micros = Number(plain.at(-1)) * 1000;
+  /** `advance 300` advances every clock by 300 ms, and fires due timers. `advance a 300` does so only for a. */
+  #advance(positional: string[]): void {
+    const ids = positional.length > 1 ? [positional[0] ?? ""] : [...this.#nodes.keys()];
+    const micros = Number(positional.at(-1)) * 1000;
     for (const id of ids) this.#node(id).now += micros;
     for (const id of ids) {
       if (!this.#node(id).crashed) this.#input(id, (node) => node.raft.advance(node.now));
@@ -431,7 +436,7 @@ export class GoldenCluster {
   #propose(id: MemberId, commands: string[], type: ProposedType): void {
     this.#input(id, (node) => {
       const outcome = node.raft.propose(node.now, commands.map(bytes), type);
-      this.#say(
+      this.#print(
         "refusal" in outcome ? `${id}: refused: ${outcome.refusal}` : `${id}: proposed at ${outcome.firstIndex}/${outcome.term}`,
       );
     });
@@ -440,33 +445,33 @@ export class GoldenCluster {
   #transfer(id: MemberId, target: MemberId | null): void {
     this.#input(id, (node) => {
       const outcome = node.raft.transferLeadership(node.now, target);
-      if ("refusal" in outcome) this.#say(`${id}: refused: ${outcome.refusal}`);
+      if ("refusal" in outcome) this.#print(`${id}: refused: ${outcome.refusal}`);
     });
   }
 
-  /** Takes a node's output: prints it, queues messages and batches, applies. */
-  #after(id: MemberId): void {
+  /** Prints a node's output, queues its messages and writes, and applies its committed entries. */
+  #drainOutput(id: MemberId): void {
     const node = this.#node(id);
     for (let rounds = 0; rounds < 100; rounds += 1) {
       const output = node.raft.take();
-      for (const event of output.events) this.#say(`${id}: ${formatEvent(event)}`);
+      for (const event of output.events) this.#print(`${id}: ${formatEvent(event)}`);
       if (output.persist !== null) {
         node.batches.push(output.persist);
-        this.#say(`${id}: ${node.autoPersist ? "persists" : "starts to persist"} ${formatBatch(output.persist)}`);
+        this.#print(`${id}: ${node.autoPersist ? "persists" : "starts to persist"} ${formatBatch(output.persist)}`);
       }
       for (const { to, message } of output.messages) {
-        this.#flight.push({ from: id, to, message });
-        this.#say(`${id} -> ${to} ${formatMessage(message)}`);
+        this.#inFlight.push({ from: id, to, message });
+        this.#print(`${id} -> ${to} ${formatMessage(message)}`);
       }
       if (output.committed.length > 0) {
-        this.#say(`${id}: applies ${formatEntries(output.committed)}`);
+        this.#print(`${id}: applies ${formatEntries(output.committed)}`);
         node.applied.push(...output.committed);
         node.raft.applied(node.now, output.committed.at(-1)?.index ?? 0);
       }
-      for (const read of output.readsReady) this.#say(`${id}: read ${read.id} is ready at ${read.index}`);
-      for (const read of output.readsFailed) this.#say(`${id}: read ${read} failed`);
+      for (const read of output.readsReady) this.#print(`${id}: read ${read.id} is ready at ${read.index}`);
+      for (const read of output.readsFailed) this.#print(`${id}: read ${read} failed`);
       for (const response of output.proposeResponses)
-        this.#say(
+        this.#print(
           `${id}: response to proposal ${response.requestId}: ${response.refusal ?? `${response.firstIndex}/${response.entryTerm}`}`,
         );
       for (const request of output.snapshotReads) {
@@ -479,10 +484,10 @@ export class GoldenCluster {
       }
       node.writes.push(...output.snapshotWrites);
       if (node.autoPersist) this.#writeChunks(id, node);
-      if (node.autoPersist && node.batches.length > 0) this.#complete(node, node.batches.length);
+      if (node.autoPersist && node.batches.length > 0) this.#completeBatches(node, node.batches.length);
       if (!node.raft.hasOutput) return;
     }
-    throw new Error("a node does not come to rest");
+    throw new Error(`${id} still has output after 100 turns`);
   }
 
   #writeChunks(id: MemberId, node: Node): void {
@@ -491,7 +496,7 @@ export class GoldenCluster {
 
   #writeChunk(id: MemberId, node: Node, { lastIncludedIndex, lastIncludedTerm, content, done }: SnapshotWriteRequest): void {
     if (node.isFull) {
-      this.#say(`${id}: no space for snapshot ${lastIncludedIndex}/${lastIncludedTerm}`);
+      this.#print(`${id}: no space for snapshot ${lastIncludedIndex}/${lastIncludedTerm}`);
       return node.raft.snapshotRejected(node.now, lastIncludedIndex, lastIncludedTerm);
     }
     if (!done) return node.raft.snapshotChunkWritten(node.now, lastIncludedIndex, lastIncludedTerm);
@@ -504,13 +509,13 @@ export class GoldenCluster {
       configurationIndex: 0,
     };
     node.snapshot = metadata;
-    this.#say(
+    this.#print(
       `${id}: snapshot ${lastIncludedIndex}/${lastIncludedTerm} received: ${node.raft.snapshotInstalled(node.now, metadata) ? "accepted" : "not needed"}`,
     );
   }
 
-  /** The disk: applies whole batches, in order. */
-  #complete(node: Node, count: number): void {
+  /** Makes the oldest `count` batches durable. Each batch is atomic. */
+  #completeBatches(node: Node, count: number): void {
     for (const batch of node.batches.splice(0, count)) {
       node.hardState = batch.hardState;
       if (batch.logStart !== null) {
@@ -527,10 +532,10 @@ export class GoldenCluster {
 
   #persist(id: MemberId, which: string): void {
     const node = this.#node(id);
-    if (node.batches.length === 0 && node.writes.length === 0) return this.#say(`${id}: nothing to persist`);
+    if (node.batches.length === 0 && node.writes.length === 0) return this.#print(`${id}: nothing to persist`);
     this.#writeChunks(id, node);
-    this.#complete(node, which === "all" ? node.batches.length : Number(which));
-    this.#after(id);
+    this.#completeBatches(node, which === "all" ? node.batches.length : Number(which));
+    this.#drainOutput(id);
   }
 
   // ---- Membership ----
@@ -553,7 +558,7 @@ export class GoldenCluster {
     const expected = named.get("expect");
     this.#input(id, (node) => {
       const outcome = node.raft.changeMembership(node.now, change, expected === undefined ? null : Number(expected));
-      this.#say(
+      this.#print(
         "refusal" in outcome
           ? `${id}: refused: ${outcome.refusal}`
           : `${id}: change proposed at ${outcome.index}/${outcome.term}`,
@@ -561,20 +566,20 @@ export class GoldenCluster {
     });
   }
 
-  #configurationOf(id: MemberId): void {
+  #printConfiguration(id: MemberId): void {
     const { configuration, configurationIndex } = this.#node(id).raft;
     const { voters, votersOutgoing, learners, members, leases, staged } = configuration;
     const list = (ids: readonly string[]): string => ids.join(",") || "-";
-    this.#say(
+    this.#print(
       `${id}: configuration ${configurationIndex}: voters ${list(voters)} outgoing ${list(votersOutgoing)} learners ${list(learners)} leases ${leases ? "on" : "off"}`,
     );
-    for (const { id: member, address } of members) this.#say(`  ${member} at ${address}`);
+    for (const { id: member, address } of members) this.#print(`  ${member} at ${address}`);
     if (staged !== null)
-      this.#say(`  staged: promote ${list(staged.promote)} remove ${list(staged.remove)} demote ${list(staged.demote)}`);
+      this.#print(`  staged: promote ${list(staged.promote)} remove ${list(staged.remove)} demote ${list(staged.demote)}`);
   }
 
-  #selected(plain: string[]): (each: InFlight) => boolean {
-    const [link = "", type = ""] = plain;
+  #messageFilter(positional: string[]): (each: InFlight) => boolean {
+    const [link = "", type = ""] = positional;
     if (link === "") return () => true;
     const [from = "", to = ""] = link.split("->");
     return (each) =>
@@ -590,49 +595,49 @@ export class GoldenCluster {
     );
   }
 
-  /** `deliver` everything in flight now; `deliver a->b`, `deliver *->b AppendEntries` a part of it. */
-  #deliver(plain: string[]): void {
-    const chosen = this.#flight.filter(this.#selected(plain));
-    if (chosen.length === 0) return this.#say("nothing in flight");
-    this.#flight = this.#flight.filter((each) => !chosen.includes(each));
-    for (const each of chosen) this.#hand(each);
+  /** Delivers the messages now in flight, or those that match a filter such as `a->b` or `*->b AppendEntries`. */
+  #deliver(positional: string[]): void {
+    const chosen = this.#inFlight.filter(this.#messageFilter(positional));
+    if (chosen.length === 0) return this.#print("nothing in flight");
+    this.#inFlight = this.#inFlight.filter((each) => !chosen.includes(each));
+    for (const each of chosen) this.#deliverOne(each);
   }
 
-  #hand(each: InFlight): void {
+  #deliverOne(each: InFlight): void {
     if (!this.#nodes.has(each.to) || this.#isBlocked(each))
-      return this.#say(`(lost) ${each.from} -> ${each.to} ${each.message.type}`);
+      return this.#print(`(lost) ${each.from} -> ${each.to} ${each.message.type}`);
     this.#input(each.to, (node) => node.raft.receive(node.now, each.from, each.message));
   }
 
-  #drop(plain: string[]): void {
-    const selected = this.#selected(plain);
-    for (const each of this.#flight.filter(selected))
-      this.#say(`(dropped) ${each.from} -> ${each.to} ${formatMessage(each.message)}`);
-    this.#flight = this.#flight.filter((each) => !selected(each));
+  #drop(positional: string[]): void {
+    const selected = this.#messageFilter(positional);
+    for (const each of this.#inFlight.filter(selected))
+      this.#print(`(dropped) ${each.from} -> ${each.to} ${formatMessage(each.message)}`);
+    this.#inFlight = this.#inFlight.filter((each) => !selected(each));
   }
 
-  #duplicate(plain: string[]): void {
-    const selected = this.#selected(plain);
-    this.#flight = this.#flight.flatMap((each) => (selected(each) ? [each, each] : [each]));
-    this.#showFlight();
+  #duplicate(positional: string[]): void {
+    const selected = this.#messageFilter(positional);
+    this.#inFlight = this.#inFlight.flatMap((each) => (selected(each) ? [each, each] : [each]));
+    this.#printInFlight();
   }
 
-  #showFlight(): void {
-    for (const each of this.#flight) this.#say(`${each.from} -> ${each.to} ${formatMessage(each.message)}`);
-    if (this.#flight.length === 0) this.#say("nothing in flight");
+  #printInFlight(): void {
+    for (const each of this.#inFlight) this.#print(`${each.from} -> ${each.to} ${formatMessage(each.message)}`);
+    if (this.#inFlight.length === 0) this.#print("nothing in flight");
   }
 
-  /** Delivers and answers until nothing moves. */
+  /** Delivers messages, including responses, until none is in flight. */
   #settle(): void {
-    for (let steps = 0; this.#flight.length > 0; steps += 1) {
-      if (steps > 2000) throw new Error("does not settle");
-      const [next, ...rest] = this.#flight;
-      this.#flight = rest;
-      if (next !== undefined) this.#hand(next);
+    for (let steps = 0; this.#inFlight.length > 0; steps += 1) {
+      if (steps > 2000) throw new Error("messages are still in flight after 2000 deliveries");
+      const [next, ...rest] = this.#inFlight;
+      this.#inFlight = rest;
+      if (next !== undefined) this.#deliverOne(next);
     }
   }
 
-  /** Everything applied becomes a snapshot; `hash=x`: its bytes are others than those of most. */
+  /** Takes a snapshot at the last applied entry. A different `hash` stands for a different serialization. */
   #snapshot(id: MemberId, hash: string): void {
     this.#input(id, (node) => {
       node.snapshotHash = hash;
@@ -645,13 +650,13 @@ export class GoldenCluster {
         configurationIndex,
       };
       node.raft.snapshotTaken(node.now, node.snapshot);
-      this.#say(`${id}: snapshot at ${formatPosition({ index, term: node.snapshot.lastIncludedTerm })}`);
+      this.#print(`${id}: snapshot at ${formatPosition({ index, term: node.snapshot.lastIncludedTerm })}`);
     });
   }
 
-  /** `inject a->b Heartbeat term=9 leaderCommit=100 readRound=0`: a message nobody sent. */
-  #inject(plain: string[], named: Map<string, string>): void {
-    const [link = "", type = ""] = plain;
+  /** `inject a->b Heartbeat term=9 leaderCommit=100 readRound=0` delivers a fabricated message. */
+  #inject(positional: string[], named: Map<string, string>): void {
+    const [link = "", type = ""] = positional;
     const [from = "", to = ""] = link.split("->");
     const fields = Object.fromEntries(
       [...named].map(([name, value]) => [
@@ -661,14 +666,14 @@ export class GoldenCluster {
     );
     const entries = (named.get("entries") ?? "").split(",").filter((each) => each !== "");
     const parsed = entries.map((each): Entry => {
-      const [position = "", what = ""] = each.split(":");
+      const [position = "", payload = ""] = each.split(":");
       const [index = 0, term = 0] = position.split("/").map(Number);
-      if (what.startsWith("conf.") || what.startsWith("leaseconf.")) {
-        const [kind, ...voters] = what.split(".");
+      if (payload.startsWith("conf.") || payload.startsWith("leaseconf.")) {
+        const [kind, ...voters] = payload.split(".");
         const configuration = configurationOf(voters, [], [], kind === "leaseconf");
         return { index, term, type: "configuration", data: encodeConfiguration(configuration) };
       }
-      return { index, term, type: what === "badconf" ? "configuration" : "command", data: bytes(what) };
+      return { index, term, type: payload === "badconf" ? "configuration" : "command", data: bytes(payload) };
     });
     const message = {
       type,
@@ -700,9 +705,9 @@ export class GoldenCluster {
   #status(): void {
     for (const [id, node] of this.#nodes) {
       const { raft } = node;
-      if (node.crashed) this.#say(`${id}: down`);
+      if (node.crashed) this.#print(`${id}: down`);
       else
-        this.#say(
+        this.#print(
           `${id}: ${raft.failed ? "FAILED " : ""}${raft.role} term=${raft.currentTerm} vote=${raft.votedFor ?? "-"} leader=${raft.leaderId ?? "-"}${raft.recovering === null ? "" : " RECOVERING"} commit=${raft.commitIndex} applied=${raft.lastApplied} durable=${raft.durableIndex} last=${raft.lastLogIndex}/${raft.lastLogTerm}`,
         );
     }
@@ -710,6 +715,6 @@ export class GoldenCluster {
 
   #progress(id: MemberId): void {
     for (const peer of this.#node(id).raft.progress.values())
-      this.#say(`${peer.id}: ${peer.state} match=${peer.matchIndex} next=${peer.nextIndex} inflight=${peer.inflight.length}`);
+      this.#print(`${peer.id}: ${peer.state} match=${peer.matchIndex} next=${peer.nextIndex} inflight=${peer.inflight.length}`);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Golden tests of the core, which also document it. Each file in golden/ is a script of commands, each followed by `----` and the
  * expected output. `npx vitest run packages/raft/test/core/golden.test.ts --update` records the current output. Review the diff
- * before you commit it.
+ * before you commit it. golden/README.md describes the commands.
  */
 
 import { replayScript, scriptsIn } from "@quorate/test-support";

@@ -61,12 +61,13 @@ export function settle(raft: Raft, applies = true): readonly Output[] {
   return outputs;
 }
 
+/** Delivers a message, and returns the resulting output. */
 export function hears(raft: Raft, from: string, message: Message): readonly Output[] {
   raft.receive(0, from, message);
   return settle(raft);
 }
 
-/** Every invariant that broke. */
+/** The names of the violated invariants. */
 export function broken(outputs: readonly Output[]): readonly string[] {
   return outputs.flatMap(({ events }) =>
     events.flatMap((event) => (event.type === "invariantViolated" ? [event.invariant] : [])),
@@ -83,10 +84,10 @@ export function becomeLeader(raft: Raft, voters: readonly string[] = ["b"]): voi
       hears(raft, from, { type: "RequestPreVoteResponse", term: raft.currentTerm, proposedTerm, voteGranted: true });
   for (const from of voters)
     if (raft.role === "candidate") hears(raft, from, { type: "RequestVoteResponse", term: raft.currentTerm, voteGranted: true });
-  if (raft.role !== "leader") throw new Error(`it is ${raft.role}`);
+  if (raft.role !== "leader") throw new Error(`${raft.id} was not elected: it is a ${raft.role}`);
 }
 
-/** Where it stands, as plain numbers. */
+/** The core's role, term and log positions. */
 export function standing(raft: Raft): {
   readonly role: string;
   readonly currentTerm: number;

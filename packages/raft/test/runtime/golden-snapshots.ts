@@ -40,23 +40,23 @@ type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
 interface Progress extends Mutable<Writing> {
   readonly index: number;
-  turn: "unknown" | "awaited" | "begun";
-  /** The last answer of `isThrottled`, so that only changes are printed. */
+  turn: "unknown" | "awaited" | "started";
+  /** The last result of `isThrottled`, so that only changes are printed. */
   wasThrottled: boolean | null;
 }
 
 class Node {
   readonly output: string[] = [];
   readonly #limits: Limits;
-  readonly #seen: Mutable<Observation> & { writing: Progress | null };
+  readonly #observation: Mutable<Observation> & { writing: Progress | null };
   readonly #rank: number;
   readonly #share: number;
   #syncIndex = 0;
   #isRequested = false;
 
-  constructor(words: readonly string[]) {
-    const given = new Map(words.map((word) => word.split("=") as [string, string]));
-    const number = (name: string, otherwise: number): number => Number(given.get(name) ?? otherwise);
+  constructor(args: readonly string[]) {
+    const named = new Map(args.map((arg) => arg.split("=") as [string, string]));
+    const number = (name: string, fallback: number): number => Number(named.get(name) ?? fallback);
     this.#limits = {
       snapshotLogEntries: number("entries", 100),
       snapshotLogBytes: number("log", 64) * MEBIBYTE,
@@ -65,8 +65,8 @@ class Node {
     };
     this.#rank = number("rank", 0);
     this.#share = this.#rank / number("voters", 3);
-    this.#seen = {
-      isOnDisk: given.has("on-disk"),
+    this.#observation = {
+      isOnDisk: named.has("on-disk"),
       logStart: 0,
       applied: 0,
       barrier: 0,
@@ -83,72 +83,75 @@ class Node {
   }
 
   run(command: string, [first, second = "0"]: readonly string[]): void {
-    const seen = this.#seen;
+    const observation = this.#observation;
     const bytes = Number(first) * MEBIBYTE;
     if (command === "apply") this.#apply(Number(first), Number(second) * MEBIBYTE);
     else if (command === "barrier") {
-      seen.barrier = seen.applied + 1;
+      observation.barrier = observation.applied + 1;
       this.#apply(1, 0);
     } else if (command === "write") this.#write(bytes);
     else if (command === "verify") this.#writing.verifiedBytes += bytes;
     else if (command === "finish") this.#finish(bytes);
-    else if (command === "fail") Object.assign(seen, { writing: null, sinceFailure: 0 });
-    else if (command === "synced") Object.assign(seen, { isSyncing: false, snapshotIndex: this.#syncIndex, snapshotBytes: 0 });
+    else if (command === "fail") Object.assign(observation, { writing: null, sinceFailure: 0 });
+    else if (command === "synced")
+      Object.assign(observation, { isSyncing: false, snapshotIndex: this.#syncIndex, snapshotBytes: 0 });
     else if (command === "request") this.#request();
-    else if (command === "sending") seen.isSending = first === "on";
-    else if (command === "migrating") seen.isMigrating = first === "on";
+    else if (command === "sending") observation.isSending = first === "on";
+    else if (command === "migrating") observation.isMigrating = first === "on";
     else if (command === "disk") this.#limitOnDisk(first as Load, Number(second) * MEBIBYTE);
-    else if (command === "wait") seen.sinceFailure += Number(first) * SECOND;
+    else if (command === "wait") observation.sinceFailure += Number(first) * SECOND;
     else throw new Error(`unknown command: ${command}`);
-    this.#review();
+    this.#printPacing();
   }
 
   get #writing(): Progress {
-    if (this.#seen.writing === null) throw new Error("no snapshot is in progress");
-    return this.#seen.writing;
+    if (this.#observation.writing === null) throw new Error("no snapshot is in progress");
+    return this.#observation.writing;
   }
 
   #apply(count: number, bytes: number): void {
-    const seen = this.#seen;
+    const observation = this.#observation;
     const backlog = Array<{ data: Uint8Array }>(count).fill({ data: new Uint8Array(bytes) });
     while (backlog.length > 0) {
-      const { length } = backlog.splice(0, countUntilDue(this.#limits, seen, backlog));
-      seen.applied += length;
-      seen.entries += length;
-      seen.bytes += length * bytes;
-      this.output.push(`applies up to ${seen.applied}`);
-      this.#consider();
+      const { length } = backlog.splice(0, countUntilDue(this.#limits, observation, backlog));
+      observation.applied += length;
+      observation.entries += length;
+      observation.bytes += length * bytes;
+      this.output.push(`applies up to ${observation.applied}`);
+      this.#runPolicy();
     }
   }
 
   #limitOnDisk(load: Load, volumeBytes: number): void {
     const limits = { ...this.#limits, maxTrailingBytes: 64 * MEBIBYTE, segmentBytes: 64 * MEBIBYTE };
-    this.output.push(`trims beyond ${maxLogOnDisk(limits, this.#seen.snapshotBytes, load, volumeBytes || null) / MEBIBYTE} MiB`);
+    this.output.push(
+      `trims beyond ${maxLogOnDisk(limits, this.#observation.snapshotBytes, load, volumeBytes || null) / MEBIBYTE} MiB`,
+    );
   }
 
-  #consider(): void {
-    const seen = this.#seen;
-    if (mustCompactToBarrier(seen)) {
-      seen.logStart = seen.barrier;
-      this.output.push(`compacts the log up to ${seen.barrier}`);
+  #runPolicy(): void {
+    const observation = this.#observation;
+    if (mustCompactToBarrier(observation)) {
+      observation.logStart = observation.barrier;
+      this.output.push(`compacts the log up to ${observation.barrier}`);
     }
-    const action = decide(this.#limits, seen);
+    const action = decide(this.#limits, observation);
     if (action === "take") this.#take();
     else if (action === "hurry") this.output.push("ends any pause");
     else if (action === "sync") {
-      Object.assign(seen, { isSyncing: true, entries: 0, bytes: 0 });
-      this.#syncIndex = seen.applied;
-      this.output.push(`syncs its storage at ${seen.applied}`);
+      Object.assign(observation, { isSyncing: true, entries: 0, bytes: 0 });
+      this.#syncIndex = observation.applied;
+      this.output.push(`syncs its storage at ${observation.applied}`);
     }
   }
 
   #take(isUrgent = false): void {
-    const seen = this.#seen;
-    const sizes = { previousBytes: seen.snapshotBytes, expectedBytes: seen.snapshotBytes + seen.bytes };
+    const observation = this.#observation;
+    const sizes = { previousBytes: observation.snapshotBytes, expectedBytes: observation.snapshotBytes + observation.bytes };
     const progress = { writtenBytes: 0, verifiedBytes: 0, turn: "unknown", wasThrottled: null } as const;
-    seen.writing = { ...sizes, ...progress, index: seen.applied, isUrgent };
-    if (!seen.isOnDisk) Object.assign(seen, { entries: 0, bytes: 0 });
-    this.output.push(`takes a snapshot at ${seen.applied}`);
+    observation.writing = { ...sizes, ...progress, index: observation.applied, isUrgent };
+    if (!observation.isOnDisk) Object.assign(observation, { entries: 0, bytes: 0 });
+    this.output.push(`takes a snapshot at ${observation.applied}`);
   }
 
   #write(chunkBytes: number): void {
@@ -156,21 +159,21 @@ class Node {
     do {
       chunks += 1;
       this.#writing.writtenBytes += chunkBytes;
-    } while (writesMore(this.#seen.bytes, this.#writing, chunks * chunkBytes));
+    } while (writesMore(this.#observation.bytes, this.#writing, chunks * chunkBytes));
     this.output.push(`writes ${chunks} ${chunks === 1 ? "chunk" : "chunks"}`);
   }
 
   #finish(snapshotBytes: number): void {
-    Object.assign(this.#seen, { snapshotIndex: this.#writing.index, snapshotBytes, writing: null });
+    Object.assign(this.#observation, { snapshotIndex: this.#writing.index, snapshotBytes, writing: null });
     if (this.#isRequested) this.#request();
-    this.#consider();
+    this.#runPolicy();
   }
 
   #request(): void {
-    const action = decideRequest(this.#seen);
+    const action = decideRequest(this.#observation);
     this.#isRequested = action === "wait";
     if (action === "take") this.#take(true);
-    else if (action === "reuse") this.output.push(`responds with the snapshot at ${this.#seen.snapshotIndex}`);
+    else if (action === "reuse") this.output.push(`responds with the snapshot at ${this.#observation.snapshotIndex}`);
     else {
       this.#writing.isUrgent = true;
       this.output.push(`waits for the snapshot at ${this.#writing.index}`);
@@ -178,18 +181,18 @@ class Node {
   }
 
   /** Prints what has changed about the pace of the snapshot in progress. */
-  #review(): void {
-    const { writing } = this.#seen;
+  #printPacing(): void {
+    const { writing } = this.#observation;
     if (writing === null) return;
     const micros = turnMicros(writing);
-    if (micros !== null && writing.turn !== "begun") {
-      const waits = mayWait(this.#limits, this.#seen, this.#share);
+    if (micros !== null && writing.turn !== "started") {
+      const waits = mayWait(this.#limits, this.#observation, this.#share);
       const seconds = ((this.#rank * micros) / SECOND).toFixed(1);
       if (waits && writing.turn === "unknown") this.output.push(`waits ${seconds} s for its turn`);
       if (!waits && writing.turn === "awaited") this.output.push("stops waiting for its turn");
-      writing.turn = waits ? "awaited" : "begun";
+      writing.turn = waits ? "awaited" : "started";
     }
-    const throttled = isThrottled(this.#limits, this.#seen);
+    const throttled = isThrottled(this.#limits, this.#observation);
     if (throttled !== writing.wasThrottled) this.output.push(throttled ? "is throttled" : "is not throttled");
     writing.wasThrottled = throttled;
   }
@@ -199,9 +202,9 @@ export class GoldenSnapshots {
   #node = new Node([]);
 
   run(line: string): string {
-    const [command = "", ...words] = line.split(/\s+/);
-    if (command === "node") this.#node = new Node(words);
-    else this.#node.run(command, words);
+    const [command = "", ...args] = line.split(/\s+/);
+    if (command === "node") this.#node = new Node(args);
+    else this.#node.run(command, args);
     return `${this.#node.output.splice(0).join("\n") || "ok"}\n`;
   }
 }

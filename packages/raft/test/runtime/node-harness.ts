@@ -51,7 +51,7 @@ export class ListMachine implements StateMachine {
 /** A command that makes the machine throw. */
 export const POISON = 255;
 
-class HandClock implements Clock {
+class ManualClock implements Clock {
   #now = 1;
   #immediates: (() => void)[] = [];
   readonly #timers = new Set<{ readonly at: number; readonly callback: () => void }>();
@@ -86,7 +86,7 @@ class HandClock implements Clock {
       if (next === undefined) return;
       next();
     }
-    if (turns === 100_000) throw new Error("the node does not come to rest");
+    if (turns === 100_000) throw new Error("the node is still busy after 100,000 turns");
   }
 
   /** Advances time, and fires each timer at its deadline. */
@@ -126,7 +126,7 @@ class FakeTransport implements Transport {
   readonly sent: { readonly peer: string; readonly message: Message }[] = [];
   /** The peers that were notified that they are not members. */
   readonly told: { readonly peer: string; readonly configurationIndex: number }[] = [];
-  /** Everything, in order. */
+  /** The type of every payload that was sent, in order. */
   readonly kinds: string[] = [];
   peers: readonly PeerAddress[] = [];
   closed = false;
@@ -158,11 +158,11 @@ class FakeTransport implements Transport {
 }
 
 /** A disk whose syncs wait while `holds` is set. */
-class HeldDisk {
+class StallableDisk {
   holds = false;
   /** Whether the node allowed the last sync to block. */
   mayBlock = false;
-  readonly #waiting: (() => void)[] = [];
+  readonly #pendingSyncs: (() => void)[] = [];
 
   over(disk: BytesDisk): Disk {
     const file = (inner: DiskFile): DiskFile => ({
@@ -171,7 +171,7 @@ class HeldDisk {
       write: (position, data, callback) => inner.write(position, data, callback),
       sync: (callback, mayBlock = false) => {
         this.mayBlock = mayBlock;
-        if (this.holds) this.#waiting.push(() => inner.sync(callback));
+        if (this.holds) this.#pendingSyncs.push(() => inner.sync(callback));
         else inner.sync(callback);
       },
       truncate: (length, callback) => inner.truncate(length, callback),
@@ -194,29 +194,29 @@ class HeldDisk {
 
   release(): void {
     this.holds = false;
-    for (const each of this.#waiting.splice(0)) each();
+    for (const each of this.#pendingSyncs.splice(0)) each();
   }
 }
 
 export class NodeHarness {
-  readonly clock = new HandClock();
+  readonly clock = new ManualClock();
   readonly transport = new FakeTransport();
-  readonly syncs = new HeldDisk();
+  readonly syncs = new StallableDisk();
   readonly events: NodeEvent[] = [];
   readonly host: NodeHost<ListMachine>;
   readonly options: NodeOptions;
 
   /** Opens node `a` with these initial members, and throws if that fails. */
-  constructor(disk: BytesDisk, initialMembers: readonly string[] = ["a"], given: Partial<RaftNodeOptions<ListMachine>> = {}) {
+  constructor(disk: BytesDisk, initialMembers: readonly string[] = ["a"], overrides: Partial<RaftNodeOptions<ListMachine>> = {}) {
     this.options = checkNodeOptions({
       id: "a",
       cluster: initialMembers.map((name) => ({ name, address: `${name}:1` })),
       directory: "a",
       stateMachine: () => new ListMachine(),
       segmentBytes: 65_536,
-      ...given,
+      ...overrides,
     });
-    const newMachine = given.stateMachine ?? (() => new ListMachine());
+    const newMachine = overrides.stateMachine ?? (() => new ListMachine());
     const random = { nextUint32: () => 7 };
     this.host = new NodeHost(
       this.options,
@@ -240,7 +240,7 @@ export class NodeHarness {
     return this.host.status().role;
   }
 
-  /** The other initial members connect, and confirm the records of `a`. */
+  /** Bootstraps the cluster: the other initial members connect, and confirm the records of `a`. */
   found(): void {
     const others = this.options.cluster.filter(({ name }) => name !== "a");
     for (const { name } of others) this.connect(name);
@@ -260,7 +260,7 @@ export class NodeHarness {
   }
 
   get handler(): TransportHandler {
-    if (this.transport.handler === null) throw new Error("the node does not listen");
+    if (this.transport.handler === null) throw new Error("the node is not listening");
     return this.transport.handler;
   }
 
@@ -275,6 +275,7 @@ export class NodeHarness {
     this.handler.received(this.#hello(name), "main", encodeMessage(0, message));
   }
 
+  /** Delivers a peer's message, and runs the resulting turns. */
   hears(name: string, message: Message): void {
     this.tell(name, message);
     this.clock.run();
@@ -286,10 +287,11 @@ export class NodeHarness {
   }
 
   /** Repeats an action until the condition holds. Throws if the node fails or makes no progress. */
-  until(isSo: () => boolean, act: () => void = () => this.clock.run(1)): void {
-    for (let times = 0; !isSo(); times += 1) {
+  until(condition: () => boolean, act: () => void = () => this.clock.run(1)): void {
+    for (let attempts = 0; !condition(); attempts += 1) {
       const { failure } = this.host.status();
-      if (failure !== null || times === 10_000) throw new Error(failure ?? "it does not come to that");
+      if (failure !== null || attempts === 10_000)
+        throw new Error(failure ?? "the condition is still false after 10,000 attempts");
       act();
     }
   }
@@ -307,7 +309,7 @@ export class NodeHarness {
         if (this.role === "candidate")
           this.hears(name, { type: "RequestVoteResponse", term: this.host.status().currentTerm, voteGranted: true });
     }
-    if (this.role !== "leader") throw new Error(`it is ${this.role}`);
+    if (this.role !== "leader") throw new Error(`the node was not elected: it is a ${this.role}`);
   }
 
   /** Proposes without a turn; the outcome is added to `reported`. */
@@ -326,6 +328,6 @@ export class NodeHarness {
       closed = true;
     });
     this.clock.run();
-    if (!closed) throw new Error("the node does not close");
+    if (!closed) throw new Error("the node did not close");
   }
 }

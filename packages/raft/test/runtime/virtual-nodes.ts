@@ -40,7 +40,7 @@ export class VirtualNodes extends VirtualWorld<VirtualNode> {
   /** Overrides the derived cluster ID in later starts. */
   clusterId: string | undefined;
   readonly #options: Partial<RaftNodeOptions<Tally>>;
-  readonly #each: (name: string) => Partial<RaftNodeOptions<Tally>>;
+  readonly #optionsOf: (name: string) => Partial<RaftNodeOptions<Tally>>;
 
   constructor(
     names: readonly string[],
@@ -49,7 +49,7 @@ export class VirtualNodes extends VirtualWorld<VirtualNode> {
   ) {
     super();
     this.#options = options;
-    this.#each = each;
+    this.#optionsOf = each;
     for (const name of names) this.add(name);
     for (const name of names) this.start(name);
   }
@@ -67,7 +67,7 @@ export class VirtualNodes extends VirtualWorld<VirtualNode> {
       stateMachine: () => new Tally(),
       ...DEFAULT_OPTIONS,
       ...this.#options,
-      ...this.#each(name),
+      ...this.#optionsOf(name),
     };
     const checked = { ...checkNodeOptions(options), clusterId: this.clusterId };
     node.host = new NodeHost<Tally>(checked, this.boot(node), options.stateMachine);

@@ -51,13 +51,13 @@ export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
   }
 
   /** Returns whether the condition held within the limit. */
-  runUntil(holds: () => boolean, limitMs: number): boolean {
-    return this.scheduler.runUntil(holds, Math.round(limitMs * 1000));
+  runUntil(condition: () => boolean, limitMs: number): boolean {
+    return this.scheduler.runUntil(condition, Math.round(limitMs * 1000));
   }
 
   /** Throws unless the condition holds within the limit. */
-  until(what: string, holds: () => boolean, limitMs = 20_000): void {
-    if (!this.runUntil(holds, limitMs)) throw new Error(`not within ${limitMs} ms: ${what}`);
+  until(what: string, condition: () => boolean, limitMs = 20_000): void {
+    if (!this.runUntil(condition, limitMs)) throw new Error(`not within ${limitMs} ms: ${what}`);
   }
 
   /** Runs until the operation has called back, and returns its result or throws its error. */
@@ -86,9 +86,9 @@ export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
     this.at(name).virtualDisk.kill();
   }
 
-  losePower(name: string, chance: SeededRandom): void {
+  losePower(name: string, random: SeededRandom): void {
     this.halt(name, this.at(name).clock);
-    this.at(name).virtualDisk.powerLoss(chance);
+    this.at(name).virtualDisk.powerLoss(random);
   }
 
   /** Stops a process's timers, and breaks its connections. */

@@ -154,14 +154,14 @@ export function flip(bytes: Uint8Array, at: number, mask = 1): void {
 export function methodsOf(disk: Disk): Disk {
   return {
     location: disk.location,
-    open: (...given) => disk.open(...given),
-    list: (...given) => disk.list(...given),
-    makeDirectory: (...given) => disk.makeDirectory(...given),
-    rename: (...given) => disk.rename(...given),
-    remove: (...given) => disk.remove(...given),
-    syncDirectory: (...given) => disk.syncDirectory(...given),
-    lock: (...given) => disk.lock(...given),
-    unlock: (...given) => disk.unlock(...given),
+    open: (...args) => disk.open(...args),
+    list: (...args) => disk.list(...args),
+    makeDirectory: (...args) => disk.makeDirectory(...args),
+    rename: (...args) => disk.rename(...args),
+    remove: (...args) => disk.remove(...args),
+    syncDirectory: (...args) => disk.syncDirectory(...args),
+    lock: (...args) => disk.lock(...args),
+    unlock: (...args) => disk.unlock(...args),
   };
 }
 
@@ -174,10 +174,10 @@ export function flipEntry(disk: BytesDisk, index: number): void {
       .at(-1) ?? "";
   const bytes = disk.bytesOf(segment);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const found: number[] = [];
+  const offsets: number[] = [];
   for (let at = 4096; at + 64 <= bytes.length; at += 8)
-    if (view.getUint32(at, true) === 0x4c455251 && bytes[at + 8] === 2 && bytes[at + 9] === 1) found.push(at + 64);
-  const at = found.at(index);
+    if (view.getUint32(at, true) === 0x4c455251 && bytes[at + 8] === 2 && bytes[at + 9] === 1) offsets.push(at + 64);
+  const at = offsets.at(index);
   if (at === undefined) throw new Error("there is no such entry");
   bytes[at] = (bytes[at] ?? 0) ^ 1;
 }

@@ -27,11 +27,11 @@ const MAGIC = 0x4c455251;
 
 function batchesOf(bytes: Uint8Array): readonly number[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const found: number[] = [];
+  const offsets: number[] = [];
   for (let at = FIRST_BATCH; at + 64 <= bytes.length; at += SECTOR)
-    if (view.getUint32(at, true) === MAGIC && bytes[at + 8] === RecordType.batchStart) found.push(at);
+    if (view.getUint32(at, true) === MAGIC && bytes[at + 8] === RecordType.batchStart) offsets.push(at);
   const last = bytes.findLastIndex((byte) => byte !== 0) + 1;
-  return [...found, Math.ceil(last / SECTOR) * SECTOR];
+  return [...offsets, Math.ceil(last / SECTOR) * SECTOR];
 }
 
 const logIn = (disk: BytesDisk, id: number): Log => {
@@ -44,18 +44,18 @@ function plain(): Log {
 }
 
 /** A log after three starts. The last two rewrite the batch that the previous process may have left only in the page cache. */
-function overStarts(id: number): Log {
+function afterThreeStarts(id: number): Log {
   const disk = new BytesDisk();
-  for (let life = 1; life <= 3; life += 1) {
+  for (let boot = 1; boot <= 3; boot += 1) {
     const log = open(disk);
-    log.append(state(life, "a#0", life), [entry(2 * life - 1, life)]);
-    log.append(state(life, "a#0", life), [entry(2 * life, life)]);
+    log.append(state(boot, "a#0", boot), [entry(2 * boot - 1, boot)]);
+    log.append(state(boot, "a#0", boot), [entry(2 * boot, boot)]);
   }
   return logIn(disk, id);
 }
 
 /** Overwritten entries, a log replaced by a snapshot, and commands that look like zeros or records. */
-function eventful(): Log {
+function withReset(): Log {
   const disk = new BytesDisk();
   const log = open(disk);
   log.append(state(1), [entry(1, 1), entry(2, 1), entry(3, 1)]);
@@ -101,34 +101,34 @@ function groups(): Log {
 /** The logs to damage, by name. */
 export const LOGS: Readonly<Record<string, () => Log>> = {
   "three batches": plain,
-  "the first of three segments": () => overStarts(1),
-  "the second of three segments": () => overStarts(2),
-  "the third of three segments": () => overStarts(3),
-  "a log that was reset": eventful,
+  "the first of three segments": () => afterThreeStarts(1),
+  "the second of three segments": () => afterThreeStarts(2),
+  "the third of three segments": () => afterThreeStarts(3),
+  "a log that was reset": withReset,
   "a log with a lost entry": recovering,
   "two groups": groups,
 };
 
-/** `step` is the interval between flipped bits, and `cuts` the interval in bytes between truncations of the last write. */
-export function* damageOf({ disk, path, ends }: Log, step: number, cuts: number): Generator<DamagedLog> {
+/** `step` is the interval between flipped bits, and `tearStep` the interval in bytes between truncations of the last write. */
+export function* damageOf({ disk, path, ends }: Log, step: number, tearStep: number): Generator<DamagedLog> {
   const damaged = (fault: string, what: string, change: (bytes: Uint8Array, copy: BytesDisk) => void): DamagedLog => {
     const copy = disk.copy();
     change(copy.bytesOf(path), copy);
     return { fault, name: `${fault}: ${what}`, disk: copy };
   };
-  const whole = disk.bytesOf(path);
+  const original = disk.bytesOf(path);
   const end = ends.at(-1) ?? 0;
   const last = ends.at(-2) ?? 0;
   yield damaged("none", "as it was written", () => undefined);
-  for (let at = last; at < end; at += cuts)
-    if (whole[at] !== 0 || whole[at - 1] !== 0) yield damaged("D1", `torn at byte ${at}`, (bytes) => bytes.fill(0, at));
+  for (let at = last; at < end; at += tearStep)
+    if (original[at] !== 0 || original[at - 1] !== 0) yield damaged("D1", `torn at byte ${at}`, (bytes) => bytes.fill(0, at));
   for (let at = FIRST_BATCH; at < end; at += SECTOR)
-    if (whole.subarray(at, at + SECTOR).some((byte) => byte !== 0))
+    if (original.subarray(at, at + SECTOR).some((byte) => byte !== 0))
       yield damaged(at < last ? "D4" : "D2", `no sector at ${at}`, (bytes) => bytes.fill(0, at, at + SECTOR));
   for (const length of [end, last, last + 100, FIRST_BATCH, 100])
     yield damaged("D3", `a file of ${length} bytes`, (bytes, copy) => copy.files.set(path, bytes.slice(0, length)));
   for (let at = 0; at < end; at += step)
-    if (whole[at] !== 0)
+    if (original[at] !== 0)
       yield damaged(at < last ? "D5" : "D6", `a flipped bit in byte ${at}`, (bytes) => flip(bytes, at, 1 << (at & 7)));
   for (const [index, from] of ends.slice(0, -1).entries()) {
     const to = ends[index + 1] ?? end;
@@ -141,21 +141,21 @@ export function* damageOf({ disk, path, ends }: Log, step: number, cuts: number)
     yield damaged("D8", `batch ${index} has no first record`, (bytes) => bytes.fill(0x77, from, from + 64));
     yield damaged("D8", `batch ${index} has nothing but its first sector`, (bytes) => bytes.fill(0x77, from + SECTOR, to));
     yield damaged("D8", `the first batch is in place of batch ${index}`, (bytes) => bytes.copyWithin(from, FIRST_BATCH, ends[1]));
-    yield damaged("D10", `batch ${index} is behind the end too`, (bytes) => bytes.copyWithin(end, from, to));
-    yield damaged("D10", `a part of batch ${index} is behind the end too`, (bytes) => bytes.copyWithin(end, from + SECTOR, to));
+    yield damaged("D10", `batch ${index} is past the end too`, (bytes) => bytes.copyWithin(end, from, to));
+    yield damaged("D10", `a part of batch ${index} is past the end too`, (bytes) => bytes.copyWithin(end, from + SECTOR, to));
   }
-  const decoded = decodeSegmentHeader(whole);
+  const decoded = decodeSegmentHeader(original);
   if (decoded.ok && decoded.value.header.durableThrough >= decoded.value.header.firstSequence)
     yield damaged("D9", "nothing is left of what the header calls synced", (bytes) => bytes.fill(0, FIRST_BATCH));
-  yield damaged("D8", "noise behind the end", (bytes) => bytes.fill(0x77, end, end + 100));
-  yield damaged("D8", "noise further behind the end", (bytes) => bytes.fill(0x77, end + 3 * SECTOR, end + 4 * SECTOR));
+  yield damaged("D8", "noise past the end", (bytes) => bytes.fill(0x77, end, end + 100));
+  yield damaged("D8", "noise further past the end", (bytes) => bytes.fill(0x77, end + 3 * SECTOR, end + 4 * SECTOR));
   const segments = [...disk.files.keys()].filter((name) => name.endsWith(".segment")).sort();
   for (const other of segments) {
     if (other !== segments.at(-1)) yield damaged("D9", `no ${other}`, (_, copy) => copy.files.delete(other));
     if (other === path) continue;
     const batches = disk.bytesOf(other).subarray(FIRST_BATCH);
     yield damaged("D8", `it has the batches of ${other}`, (bytes) => bytes.set(batches, FIRST_BATCH));
-    yield damaged("D8", `the batches of ${other} are behind the end`, (bytes) =>
+    yield damaged("D8", `the batches of ${other} are past the end`, (bytes) =>
       bytes.set(batches.subarray(0, bytes.length - end), end),
     );
     yield damaged("D10", `${other} has its name`, (_, copy) => copy.files.set(path, disk.bytesOf(other).slice()));

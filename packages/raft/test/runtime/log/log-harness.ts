@@ -129,30 +129,30 @@ export type Verdict = "refused" | "recovering" | "whole";
  * marked as lost, and an incomplete log is reported as such. The hard state is always the newest. A second start gives the same
  * result.
  */
-export function honest(disk: BytesDisk, truth: RecoveredGroup, what: string): Verdict {
+export function honest(disk: BytesDisk, expected: RecoveredGroup, label: string): Verdict {
   const before = new Map([...disk.files].map(([path, bytes]) => [path, bytes.slice()]));
   let found: RecoveredGroup;
   try {
     ({ found } = open(disk));
   } catch (error) {
-    expect(error, what).toBeInstanceOf(LogDamage);
-    for (const [path, bytes] of before) expect(Buffer.compare(bytes, disk.bytesOf(path)), `${what}: ${path}`).toBe(0);
+    expect(error, label).toBeInstanceOf(LogDamage);
+    for (const [path, bytes] of before) expect(Buffer.compare(bytes, disk.bytesOf(path)), `${label}: ${path}`).toBe(0);
     return "refused";
   }
   const { recovering, ...hardState } = found.hardState;
-  const commitIndex = Math.min(truth.hardState.commitIndex, found.start.index + found.entries.length);
-  expect(hardState, what).toEqual({ ...truth.hardState, commitIndex });
-  expect(recovering === true, what).toBe(found.recovering !== undefined);
-  expect(found.start, what).toEqual(truth.start);
+  const commitIndex = Math.min(expected.hardState.commitIndex, found.start.index + found.entries.length);
+  expect(hardState, label).toEqual({ ...expected.hardState, commitIndex });
+  expect(recovering === true, label).toBe(found.recovering !== undefined);
+  expect(found.start, label).toEqual(expected.start);
   const items = [...found.entries, ...(found.recovering?.remaining ?? [])];
   for (const [position, item] of items.entries()) {
-    const is = truth.entries[position];
-    expect([item.index, item.term], what).toEqual([is?.index, is?.term]);
-    if (item.type !== "lost") expect(item, what).toEqual(is);
+    const expectedEntry = expected.entries[position];
+    expect([item.index, item.term], label).toEqual([expectedEntry?.index, expectedEntry?.term]);
+    if (item.type !== "lost") expect(item, label).toEqual(expectedEntry);
   }
-  expect(found.recovering?.remaining?.[0]?.type ?? "lost", what).toBe("lost");
-  if (found.recovering?.remaining !== null) expect(items.length, what).toBe(truth.entries.length);
-  expect(open(disk.copy()).found, what).toEqual(found);
+  expect(found.recovering?.remaining?.[0]?.type ?? "lost", label).toBe("lost");
+  if (found.recovering?.remaining !== null) expect(items.length, label).toBe(expected.entries.length);
+  expect(open(disk.copy()).found, label).toEqual(found);
   return found.recovering === undefined ? "whole" : "recovering";
 }
 
@@ -164,10 +164,10 @@ export const THREE: RecoveredGroup = {
 };
 
 /** The log is reported as damaged, and left unchanged. */
-export function refused(disk: BytesDisk, what: string): void {
+export function refused(disk: BytesDisk, label: string): void {
   const before = new Map([...disk.files].map(([path, bytes]) => [path, bytes.slice()]));
-  expect(() => open(disk), what).toThrow(LogDamage);
-  expect([...disk.files.keys()], what).toEqual([...before.keys()]);
+  expect(() => open(disk), label).toThrow(LogDamage);
+  expect([...disk.files.keys()], label).toEqual([...before.keys()]);
   for (const [path, bytes] of disk.files)
-    expect(Buffer.compare(bytes, before.get(path) ?? new Uint8Array(0)), `${what}: ${path}`).toBe(0);
+    expect(Buffer.compare(bytes, before.get(path) ?? new Uint8Array(0)), `${label}: ${path}`).toBe(0);
 }

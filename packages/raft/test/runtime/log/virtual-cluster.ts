@@ -22,7 +22,7 @@ export class VirtualCluster extends VirtualWorld<never> {
   readonly spoke = new Set<string>();
   /** The number of the newest operation. */
   operation = 0;
-  #lives = 0;
+  #boots = 0;
 
   constructor(names: readonly string[], seed = 1) {
     super(seed);
@@ -35,7 +35,7 @@ export class VirtualCluster extends VirtualWorld<never> {
     disk: Disk,
     other: { readonly initialMembers?: readonly string[]; readonly join?: boolean } = {},
   ): VirtualNode {
-    this.#lives += 1;
+    this.#boots += 1;
     const events = this.events.get(name) ?? [];
     this.events.set(name, events);
     const node = startNode({
@@ -45,7 +45,7 @@ export class VirtualCluster extends VirtualWorld<never> {
       scheduler: this.scheduler,
       network: this.network,
       disk,
-      random: new SeededRandom(7, this.#lives),
+      random: new SeededRandom(7, this.#boots),
       onEvent: (event) => events.push(event),
       watch: (transport: Transport) => ({
         ...transport,
@@ -63,7 +63,7 @@ export class VirtualCluster extends VirtualWorld<never> {
   open(name: string, disk: Disk): VirtualNode {
     const node = this.start(name, disk);
     this.runUntil(() => node.opened !== null, 30_000);
-    if (node.opened === null) throw new Error(`${name} does not open`);
+    if (node.opened === null) throw new Error(`${name} did not open`);
     if (node.opened.error !== null) throw node.opened.error;
     return node;
   }
@@ -127,7 +127,7 @@ export class VirtualCluster extends VirtualWorld<never> {
   }
 
   untilEqual(among: readonly string[] = this.names): void {
-    if (!this.areEqual(among)) throw new Error("they are not equal within 60 s");
+    if (!this.areEqual(among)) throw new Error("the nodes did not converge within 60 s");
   }
 }
 
@@ -137,10 +137,10 @@ export interface Past {
 }
 
 /** The disk of a single-member cluster that made the given number of writes in each run, and was killed each time. */
-export function pastOf(...lives: readonly number[]): Past {
+export function pastOf(...writesPerRun: readonly number[]): Past {
   let disk = new BytesDisk();
   const acknowledged: number[] = [];
-  for (const writes of lives) {
+  for (const writes of writesPerRun) {
     const cluster = new VirtualCluster(["a"]);
     cluster.operation = acknowledged.length;
     cluster.open("a", disk);

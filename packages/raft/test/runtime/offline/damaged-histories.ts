@@ -33,7 +33,7 @@ function putSnapshot(disk: BytesDisk, lastIncludedIndex: number, lastIncludedTer
 /**
  * Generates a log history. With `snapshots`, the node also takes snapshots, and installs some that cover entries it never had.
  */
-export function live(chance: SeededRandom, snapshots = false): History {
+export function live(random: SeededRandom, snapshots = false): History {
   const disk = new BytesDisk();
   let log = open(disk);
   /** All entries, including those that only a snapshot holds. */
@@ -41,18 +41,18 @@ export function live(chance: SeededRandom, snapshots = false): History {
   let committed = 0;
   let term = 1;
   let snapshot = 0;
-  for (let step = chance.between(3, 16); step > 0; step -= 1) {
-    if (chance.chance(120)) log = open(disk);
-    committed += chance.below(entries.length - committed + 1);
-    if (snapshots && committed > snapshot && chance.chance(250)) {
+  for (let step = random.between(3, 16); step > 0; step -= 1) {
+    if (random.chance(120)) log = open(disk);
+    committed += random.below(entries.length - committed + 1);
+    if (snapshots && committed > snapshot && random.chance(250)) {
       snapshot = committed;
       putSnapshot(disk, snapshot, entries[snapshot - 1]?.term ?? 0);
     }
-    if (snapshots && chance.chance(150)) {
+    if (snapshots && random.chance(150)) {
       term += 1;
-      snapshot = committed + chance.between(1, 3);
-      const fromThere = Array.from({ length: snapshot - committed }, (_, index) => entry(committed + index + 1, term));
-      entries = [...entries.slice(0, committed), ...fromThere];
+      snapshot = committed + random.between(1, 3);
+      const covered = Array.from({ length: snapshot - committed }, (_, index) => entry(committed + index + 1, term));
+      entries = [...entries.slice(0, committed), ...covered];
       committed = snapshot;
       putSnapshot(disk, snapshot, term);
       // A crash may occur before the log is reset.
@@ -61,14 +61,14 @@ export function live(chance: SeededRandom, snapshots = false): History {
     }
     let first = entries.length + 1;
     // A new leader overwrites the uncommitted entries.
-    if (chance.chance(330)) {
+    if (random.chance(330)) {
       term += 1;
-      first = committed + 1 + chance.below(entries.length - committed + 1);
+      first = committed + 1 + random.below(entries.length - committed + 1);
     }
     const added: Entry[] = [];
-    for (let count = chance.below(4); count > 0; count -= 1) {
-      const length = 1 + chance.below(chance.chance(200) ? 3000 : 40);
-      added.push(entry(first + added.length, term, new Uint8Array(length).fill(1 + chance.below(255))));
+    for (let count = random.below(4); count > 0; count -= 1) {
+      const length = 1 + random.below(random.chance(200) ? 3000 : 40);
+      added.push(entry(first + added.length, term, new Uint8Array(length).fill(1 + random.below(255))));
     }
     if (added.length > 0) entries = [...entries.slice(0, first - 1), ...added];
     log.append(state(term, "a#0", committed), added);
@@ -79,13 +79,13 @@ export function live(chance: SeededRandom, snapshots = false): History {
 }
 
 /** Flips a bit, or simulates a lost write of a sector, a block or two blocks. */
-export function damage({ disk, ends }: Pick<History, "disk" | "ends">, chance: SeededRandom): void {
-  const path = chance.pick(segmentsOf(disk)) ?? "";
+export function damage({ disk, ends }: Pick<History, "disk" | "ends">, random: SeededRandom): void {
+  const path = random.pick(segmentsOf(disk)) ?? "";
   const end = ends.get(path) ?? 0;
   if (end <= FIRST_BATCH) return;
   const bytes = disk.bytesOf(path);
-  const at = chance.between(FIRST_BATCH, end - 1);
-  const size = chance.pick([1, 512, 4096, 8192]) ?? 1;
-  if (size === 1) bytes[at] = (bytes[at] ?? 0) ^ (1 << chance.below(8));
+  const at = random.between(FIRST_BATCH, end - 1);
+  const size = random.pick([1, 512, 4096, 8192]) ?? 1;
+  if (size === 1) bytes[at] = (bytes[at] ?? 0) ^ (1 << random.below(8));
   else bytes.fill(0, at - (at % size), Math.min(end, at - (at % size) + size));
 }

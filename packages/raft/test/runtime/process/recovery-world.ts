@@ -65,12 +65,12 @@ export class RecoveryWorld extends VirtualHosts {
       isDone = true;
     });
     this.until("the next step", () => isDone || disk.operations >= limit);
-    const chance = new SeededRandom(operations, seed);
-    this.losePower(name, chance);
-    for (const [path, database] of this.#databases) if (path.startsWith(`${name}/`)) database.losePower(chance);
-    const wasCut = !isDone;
+    const random = new SeededRandom(operations, seed);
+    this.losePower(name, random);
+    for (const [path, database] of this.#databases) if (path.startsWith(`${name}/`)) database.losePower(random);
+    const wasInterrupted = !isDone;
     this.restart(name);
-    return wasCut;
+    return wasInterrupted;
   }
 
   *localBackup(name: string, group: string): Task<SavedState> {

@@ -19,15 +19,15 @@ import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "../virtual-w
 /** Records every command in order, with its log position. */
 export class Ledger implements StateMachine {
   readonly commands = new Map<Index, number>();
-  readonly #seen: (index: Index, command: number) => void;
-  constructor(seen: (index: Index, command: number) => void = () => undefined) {
-    this.#seen = seen;
+  readonly #onApply: (index: Index, command: number) => void;
+  constructor(onApply: (index: Index, command: number) => void = () => undefined) {
+    this.#onApply = onApply;
   }
   apply(entries: readonly { readonly index: Index; readonly data: Uint8Array }[]): readonly Uint8Array[] {
     return entries.map(({ index, data }) => {
       const command = numberOf(data);
       this.commands.set(index, command);
-      this.#seen(index, command);
+      this.#onApply(index, command);
       return data;
     });
   }
@@ -71,13 +71,13 @@ export interface VirtualHostsOptions {
 export class VirtualHosts extends VirtualWorld<VirtualHost> {
   readonly hosts: readonly VirtualHost[] = this.processes;
   readonly #initialMembers: readonly string[];
-  readonly #given: VirtualHostsOptions;
+  readonly #settings: VirtualHostsOptions;
 
-  constructor(names: readonly string[], given: VirtualHostsOptions = {}) {
-    super(given.seed);
+  constructor(names: readonly string[], settings: VirtualHostsOptions = {}) {
+    super(settings.seed);
     this.#initialMembers = names;
-    this.#given = given;
-    for (const name of [...names, ...(given.standby ?? [])]) this.add(name);
+    this.#settings = settings;
+    for (const name of [...names, ...(settings.standby ?? [])]) this.add(name);
     for (const { name } of this.hosts) this.start(name);
   }
 
@@ -88,11 +88,11 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       address: at.address,
       cluster: this.#initialMembers.map((each) => ({ name: each, address: this.at(each).address })),
       directory: name,
-      stateMachine: (_name, id) => new Ledger((index, command) => this.#given.applied?.(name, id, index, command)),
+      stateMachine: (_name, id) => new Ledger((index, command) => this.#settings.applied?.(name, id, index, command)),
       ...DEFAULT_OPTIONS,
       idleHeartbeatMs: 20_000,
-      ...this.#given.options,
-      ...this.#given.each?.(name),
+      ...this.#settings.options,
+      ...this.#settings.each?.(name),
     };
     const host = createGroupHost(options, () => {
       const ports = this.boot(at, this.seed * 1000);
@@ -100,7 +100,7 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       return ports;
     });
     Object.assign(at, { host, opened: false, refusal: null });
-    host.onGroupEvent = (record, event) => this.#given.happened?.(name, record, event);
+    host.onGroupEvent = (record, event) => this.#settings.happened?.(name, record, event);
     const before = host.root.onEvent;
     host.root.onEvent = (event) => {
       before?.(event);
@@ -117,9 +117,9 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
     transport.send = (peer, channel, payload) => {
       const decoded = decodePayload(payload);
       const note = decoded.ok && decoded.kind === "message" ? decoded.message.type : null;
-      const leaves = transport.sendNoted(peer, channel, payload, note);
-      if (leaves) this.#given.sent?.(address, decoded);
-      return leaves;
+      const wasSent = transport.sendNoted(peer, channel, payload, note);
+      if (wasSent) this.#settings.sent?.(address, decoded);
+      return wasSent;
     };
   }
 
@@ -144,7 +144,7 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
     this.at(name).host.create(group, members, 20_000, (error) => {
       outcome = { error };
     });
-    this.until(`group ${group} is made`, () => outcome !== null);
+    this.until(`group ${group} is created`, () => outcome !== null);
     const settled = outcome as { readonly error: RaftError | null } | null;
     if (settled !== null && settled.error !== null) throw settled.error;
   }

@@ -12,7 +12,7 @@ type Options = Partial<RaftNodeOptions<ListMachine>>;
 /** A follower of b, whose messages the test supplies. */
 class Follower {
   readonly harness: NodeHarness;
-  readonly told: string[] = [];
+  readonly outcomes: string[] = [];
   /** The leader's log. */
   readonly #log: Entry[] = [{ index: 1, term: 1, type: "noop", data: new Uint8Array(0) }];
   #ledFor = 0;
@@ -24,14 +24,14 @@ class Follower {
   }
 
   /** The requests that the node has forwarded since the last call. */
-  handedOn(): readonly ProposeRequest[] {
+  takeForwarded(): readonly ProposeRequest[] {
     this.harness.clock.run();
     return this.harness.said("ProposeRequest") as readonly ProposeRequest[];
   }
 
   /** The leader appends and commits the requests, and responds with their indexes, unless that response is lost. */
-  appends(requests: readonly ProposeRequest[], { answers = true, after = 0 } = {}): void {
-    this.#ledFor += after * 1000;
+  commitOnLeader(requests: readonly ProposeRequest[], { respond = true, afterMs = 0 } = {}): void {
+    this.#ledFor += afterMs * 1000;
     for (const { requestId, commands, entryType } of requests) {
       const from = this.#log.length;
       for (const command of commands) {
@@ -40,7 +40,7 @@ class Follower {
         data.raw(command);
         this.#log.push({ index: this.#log.length + 1, term: 1, type: entryType, data: data.finish() });
       }
-      if (answers)
+      if (respond)
         this.harness.tell("b", {
           type: "ProposeResponse",
           term: 1,
@@ -54,8 +54,8 @@ class Follower {
   }
 
   /** The leader responds to requests until no more arrive. */
-  serves(): void {
-    for (let requests = this.handedOn(); requests.length > 0; requests = this.handedOn()) this.appends(requests);
+  serveAll(): void {
+    for (let requests = this.takeForwarded(); requests.length > 0; requests = this.takeForwarded()) this.commitOnLeader(requests);
   }
 
   #replicate(from: number): void {
@@ -70,26 +70,26 @@ class Follower {
     });
   }
 
-  /** Heartbeats continue throughout. */
-  passes(millis: number): void {
+  /** Advances the time, while the leader keeps sending heartbeats. */
+  advance(millis: number): void {
     for (let passed = 0; passed < millis; passed += 100) {
       this.harness.clock.advance(100);
       this.harness.hears("b", { type: "Heartbeat", term: 1, leaderCommit: this.#log.length, readRound: 0, leases: false });
     }
   }
 
-  opens(options: Parameters<typeof openClientSession>[1] = {}): ClientSession<ListMachine> {
+  openSession(options: Parameters<typeof openClientSession>[1] = {}): ClientSession<ListMachine> {
     const opened: (ClientSession<ListMachine> | RaftError | null)[] = [];
     openClientSession(this.harness.host, { keepAlive: false, ...options }, (error, session) => opened.push(session ?? error));
-    this.serves();
+    this.serveAll();
     const [session] = opened;
-    if (!(session instanceof ClientSession)) throw session ?? new Error("it is not open yet");
+    if (!(session instanceof ClientSession)) throw session ?? new Error("the session did not open");
     return session;
   }
 
-  proposes(session: ClientSession<ListMachine>, value: number, timeoutMs = 5000): ((code: "aborted") => void) | null {
+  propose(session: ClientSession<ListMachine>, value: number, timeoutMs = 5000): ((code: "aborted") => void) | null {
     return session.propose(Uint8Array.of(value), timeoutMs, (error, result) =>
-      this.told.push(
+      this.outcomes.push(
         error === null ? `${value}: ${result?.result[0]} at ${result?.index}` : `${value}: ${error.code}, ${error.outcome}`,
       ),
     );
@@ -99,45 +99,45 @@ class Follower {
 describe("a command in a session", () => {
   test("is retried if its response is lost, executes once, and returns the first result", () => {
     const follower = new Follower();
-    const session = follower.opens();
-    follower.proposes(session, 7);
-    const first = follower.handedOn();
-    follower.appends(first, { answers: false });
+    const session = follower.openSession();
+    follower.propose(session, 7);
+    const first = follower.takeForwarded();
+    follower.commitOnLeader(first, { respond: false });
     expect(follower.harness.values).toEqual([7]);
-    expect(follower.told).toEqual([]);
-    follower.passes(2100);
-    const again = follower.handedOn();
+    expect(follower.outcomes).toEqual([]);
+    follower.advance(2100);
+    const again = follower.takeForwarded();
     expect(again.map(({ commands }) => commands)).toEqual(first.map(({ commands }) => commands));
     expect(again[0]?.requestId).not.toBe(first[0]?.requestId);
-    follower.appends(again);
+    follower.commitOnLeader(again);
     expect(follower.harness.values).toEqual([7]);
-    expect(follower.told).toEqual(["7: 1 at 3"]);
+    expect(follower.outcomes).toEqual(["7: 1 at 3"]);
     expect(follower.harness.host.status().sessions).toMatchObject({ open: 1, answeredAgain: 1, answeredAcrossTerms: 0 });
   });
 
   test("that times out is unknown if any node may have it, and not executed otherwise", () => {
     const follower = new Follower();
-    const session = follower.opens();
-    follower.proposes(session, 7, 1000);
-    follower.handedOn();
-    follower.passes(1100);
-    expect(follower.told).toEqual(["7: timeout, unknown"]);
-    const silent = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
+    const session = follower.openSession();
+    follower.propose(session, 7, 1000);
+    follower.takeForwarded();
+    follower.advance(1100);
+    expect(follower.outcomes).toEqual(["7: timeout, unknown"]);
+    const leaderless = new NodeHarness(new BytesDisk(), ["a", "b", "c"]);
     const reported: string[] = [];
-    openClientSession(silent.host, { timeoutMs: 300 }, (error) => reported.push(`${error?.code}, ${error?.outcome}`));
-    silent.clock.advance(400);
+    openClientSession(leaderless.host, { timeoutMs: 300 }, (error) => reported.push(`${error?.code}, ${error?.outcome}`));
+    leaderless.clock.advance(400);
     expect(reported).toEqual(["timeout, not-executed"]);
   });
 
   test("keeps its unknown outcome if a later attempt is rejected", () => {
     const follower = new Follower();
-    const session = follower.opens();
-    follower.proposes(session, 7, 4000);
-    follower.appends(follower.handedOn(), { answers: false });
-    follower.passes(2100);
+    const session = follower.openSession();
+    follower.propose(session, 7, 4000);
+    follower.commitOnLeader(follower.takeForwarded(), { respond: false });
+    follower.advance(2100);
     // The retry is refused as not executed, but the first attempt was executed.
-    const [again] = follower.handedOn();
-    if (again === undefined) throw new Error("it was not repeated");
+    const [again] = follower.takeForwarded();
+    if (again === undefined) throw new Error("the command was not retried");
     follower.harness.hears("b", {
       type: "ProposeResponse",
       term: 1,
@@ -146,29 +146,29 @@ describe("a command in a session", () => {
       entryTerm: 0,
       refusal: "overloaded",
     });
-    expect(follower.told).toEqual([]);
-    follower.passes(2000);
-    expect(follower.told).toEqual([expect.stringMatching(/^7: \w+, unknown$/)]);
+    expect(follower.outcomes).toEqual([]);
+    follower.advance(2000);
+    expect(follower.outcomes).toEqual([expect.stringMatching(/^7: \w+, unknown$/)]);
   });
 
   test("keeps its unknown outcome if a later attempt is shed", () => {
     const follower = new Follower();
     const { proposals } = follower.harness.host;
-    follower.proposes(follower.opens(), 7);
-    follower.appends(follower.handedOn(), { answers: false });
+    follower.propose(follower.openSession(), 7);
+    follower.commitOnLeader(follower.takeForwarded(), { respond: false });
     // Without a leader, the next attempt stays in the queue.
     follower.harness.clock.advance(3000);
     proposals.shed([...proposals.waiting]);
-    expect([follower.harness.values, follower.told]).toEqual([[7], ["7: timeout, unknown"]]);
+    expect([follower.harness.values, follower.outcomes]).toEqual([[7], ["7: timeout, unknown"]]);
   });
 
   test("is not forwarded in one request with a plain command", () => {
     const follower = new Follower();
-    const session = follower.opens();
-    follower.harness.propose(6, follower.told);
-    follower.proposes(session, 7);
-    follower.serves();
-    expect([follower.harness.values, follower.told]).toEqual([
+    const session = follower.openSession();
+    follower.harness.propose(6, follower.outcomes);
+    follower.propose(session, 7);
+    follower.serveAll();
+    expect([follower.harness.values, follower.outcomes]).toEqual([
       [6, 7],
       ["done 3", "7: 2 at 4"],
     ]);
@@ -176,9 +176,9 @@ describe("a command in a session", () => {
 
   test("fails at once with overloaded if no earlier attempt is in doubt", () => {
     const follower = new Follower();
-    const session = follower.opens();
-    follower.proposes(session, 7);
-    const [request] = follower.handedOn();
+    const session = follower.openSession();
+    follower.propose(session, 7);
+    const [request] = follower.takeForwarded();
     follower.harness.hears("b", {
       type: "ProposeResponse",
       term: 1,
@@ -187,22 +187,22 @@ describe("a command in a session", () => {
       entryTerm: 0,
       refusal: "overloaded",
     });
-    expect(follower.told).toEqual(["7: overloaded, not-executed"]);
+    expect(follower.outcomes).toEqual(["7: overloaded, not-executed"]);
   });
 
   test("carries the lowest pending sequence number, and is rejected beyond maxSessionRequests", () => {
     const follower = new Follower({ maxSessionRequests: 2 });
-    const session = follower.opens();
-    follower.proposes(session, 1);
-    follower.proposes(session, 2);
-    follower.proposes(session, 3);
-    expect(follower.told).toEqual(["3: overloaded, not-executed"]);
-    follower.serves();
-    expect(follower.told.slice(1)).toEqual(["1: 1 at 3", "2: 2 at 4"]);
+    const session = follower.openSession();
+    follower.propose(session, 1);
+    follower.propose(session, 2);
+    follower.propose(session, 3);
+    expect(follower.outcomes).toEqual(["3: overloaded, not-executed"]);
+    follower.serveAll();
+    expect(follower.outcomes.slice(1)).toEqual(["1: 1 at 3", "2: 2 at 4"]);
     const { executed, lowestWaiting } = follower.harness.host.running?.runner.sessions.sessions.get(session.id) ?? {};
     expect([executed?.size, lowestWaiting]).toEqual([2, 1]);
-    follower.proposes(session, 4);
-    follower.serves();
+    follower.propose(session, 4);
+    follower.serveAll();
     expect(session.nextSequence).toBe(4);
     expect([executed?.size, follower.harness.host.running?.runner.sessions.sessions.get(session.id)?.lowestWaiting]).toEqual([
       1, 3,
@@ -211,21 +211,21 @@ describe("a command in a session", () => {
 
   test("that its caller aborts has an unknown outcome, and is no longer pending", () => {
     const follower = new Follower({ maxSessionRequests: 1 });
-    const session = follower.opens();
-    const giveUp = follower.proposes(session, 1);
-    follower.handedOn();
-    giveUp?.("aborted");
-    expect(follower.told).toEqual(["1: aborted, unknown"]);
-    follower.proposes(session, 2);
-    follower.serves();
-    expect(follower.told.slice(1)).toEqual(["2: 1 at 3"]);
+    const session = follower.openSession();
+    const abort = follower.propose(session, 1);
+    follower.takeForwarded();
+    abort?.("aborted");
+    expect(follower.outcomes).toEqual(["1: aborted, unknown"]);
+    follower.propose(session, 2);
+    follower.serveAll();
+    expect(follower.outcomes.slice(1)).toEqual(["2: 1 at 3"]);
   });
 
   test("is settled when its node closes, even between two attempts", () => {
     const follower = new Follower();
-    const session = follower.opens();
-    follower.proposes(session, 7);
-    const [request] = follower.handedOn();
+    const session = follower.openSession();
+    follower.propose(session, 7);
+    const [request] = follower.takeForwarded();
     follower.harness.hears("b", {
       type: "ProposeResponse",
       term: 1,
@@ -235,103 +235,103 @@ describe("a command in a session", () => {
       refusal: null,
     });
     // To this node, a snapshot seems to cover the command's index, so it retries after a delay.
-    expect(follower.told).toEqual([]);
+    expect(follower.outcomes).toEqual([]);
     expect(follower.harness.host.whenStopped.size).toBe(1);
     follower.harness.close();
-    expect(follower.told).toEqual(["7: closed, unknown"]);
+    expect(follower.outcomes).toEqual(["7: closed, unknown"]);
     expect(follower.harness.host.whenStopped.size).toBe(0);
   });
 
   test("that is too large is rejected before it gets a sequence number", () => {
     const follower = new Follower({ maxEntryBytes: 10 });
-    const session = follower.opens();
+    const session = follower.openSession();
     const reported: string[] = [];
     session.propose(new Uint8Array(11), undefined, (error) => reported.push(`${error?.code}`));
     expect([reported, session.nextSequence]).toEqual([["tooLarge"], 1]);
     session.propose(new Uint8Array(10), undefined, (error) => reported.push(`${error?.code ?? "done"}`));
-    follower.serves();
+    follower.serveAll();
     expect(reported).toEqual(["tooLarge", "done"]);
   });
 
   test("that its node rejects at once does not use up a sequence number", () => {
     const follower = new Follower({ maxPendingProposals: 1 });
-    const session = follower.opens();
-    follower.proposes(session, 1);
-    follower.proposes(session, 2);
-    expect([follower.told, session.nextSequence]).toEqual([["2: overloaded, not-executed"], 2]);
-    follower.serves();
-    follower.proposes(session, 3);
-    follower.serves();
-    expect(follower.told.slice(1)).toEqual(["1: 1 at 3", "3: 2 at 4"]);
+    const session = follower.openSession();
+    follower.propose(session, 1);
+    follower.propose(session, 2);
+    expect([follower.outcomes, session.nextSequence]).toEqual([["2: overloaded, not-executed"], 2]);
+    follower.serveAll();
+    follower.propose(session, 3);
+    follower.serveAll();
+    expect(follower.outcomes.slice(1)).toEqual(["1: 1 at 3", "3: 2 at 4"]);
     expect(session.nextSequence).toBe(3);
   });
 
   test("whose result was too large to keep is reported as executed", () => {
     const follower = new Follower({ maxSessionResultBytes: 0 });
-    const session = follower.opens();
-    follower.proposes(session, 7);
-    follower.appends(follower.handedOn(), { answers: false });
-    follower.passes(2100);
-    follower.serves();
-    expect(follower.told).toEqual(["7: resultUnavailable, executed"]);
+    const session = follower.openSession();
+    follower.propose(session, 7);
+    follower.commitOnLeader(follower.takeForwarded(), { respond: false });
+    follower.advance(2100);
+    follower.serveAll();
+    expect(follower.outcomes).toEqual(["7: resultUnavailable, executed"]);
     expect(follower.harness.values).toEqual([7]);
   });
 });
 
 test("mutating a result does not change the session's cached copy", () => {
   const follower = new Follower();
-  const session = follower.opens();
+  const session = follower.openSession();
   const results: (readonly number[])[] = [];
   const propose = (on: ClientSession<ListMachine>): void => {
-    on.propose(Uint8Array.of(7), undefined, (_error, answer) => {
-      results.push([...(answer?.result ?? [])]);
-      answer?.result.fill(99);
+    on.propose(Uint8Array.of(7), undefined, (_error, response) => {
+      results.push([...(response?.result ?? [])]);
+      response?.result.fill(99);
     });
-    follower.serves();
+    follower.serveAll();
   };
   propose(session);
-  propose(follower.opens({ resume: { id: session.id, nextSequence: 1 } }));
-  propose(follower.opens({ resume: { id: session.id, nextSequence: 1 } }));
+  propose(follower.openSession({ resume: { id: session.id, nextSequence: 1 } }));
+  propose(follower.openSession({ resume: { id: session.id, nextSequence: 1 } }));
   expect(results).toEqual([[1], [1], [1]]);
 });
 
 describe("a session", () => {
   test("that has expired fails every command, and is never reopened automatically", () => {
     const follower = new Follower();
-    const session = follower.opens({ expireAfterMs: 500 });
-    follower.proposes(session, 1);
-    follower.appends(follower.handedOn(), { after: 501 });
-    expect(follower.told).toEqual(["1: sessionExpired, not-executed"]);
-    follower.proposes(session, 2);
-    expect(follower.told[1]).toBe("2: sessionExpired, not-executed");
-    expect(follower.handedOn()).toEqual([]);
+    const session = follower.openSession({ expireAfterMs: 500 });
+    follower.propose(session, 1);
+    follower.commitOnLeader(follower.takeForwarded(), { afterMs: 501 });
+    expect(follower.outcomes).toEqual(["1: sessionExpired, not-executed"]);
+    follower.propose(session, 2);
+    expect(follower.outcomes[1]).toBe("2: sessionExpired, not-executed");
+    expect(follower.takeForwarded()).toEqual([]);
     expect(follower.harness.values).toEqual([]);
     expect(follower.harness.host.status().sessions).toMatchObject({ open: 0, expired: 1 });
   });
 
   test("that expires between two attempts of a command leaves its outcome unknown", () => {
     const follower = new Follower();
-    const session = follower.opens({ expireAfterMs: 500 });
-    follower.proposes(session, 1);
-    follower.appends(follower.handedOn(), { answers: false });
-    follower.passes(2100);
-    follower.appends(follower.handedOn(), { after: 2100 });
-    expect(follower.told).toEqual(["1: sessionExpired, unknown"]);
+    const session = follower.openSession({ expireAfterMs: 500 });
+    follower.propose(session, 1);
+    follower.commitOnLeader(follower.takeForwarded(), { respond: false });
+    follower.advance(2100);
+    follower.commitOnLeader(follower.takeForwarded(), { afterMs: 2100 });
+    expect(follower.outcomes).toEqual(["1: sessionExpired, unknown"]);
     expect(follower.harness.values).toEqual([1]);
   });
 
   test("sends keep-alives while idle, and stops when it or its node is closed", () => {
     const follower = new Follower();
-    const session = follower.opens({ expireAfterMs: 2000, keepAlive: true });
-    follower.passes(3000);
-    const alive = follower.handedOn().length;
+    const session = follower.openSession({ expireAfterMs: 2000, keepAlive: true });
+    follower.advance(3000);
+    const alive = follower.takeForwarded().length;
     expect(alive).toBeGreaterThanOrEqual(2);
     session.close(undefined, () => undefined);
-    follower.serves();
+    follower.serveAll();
     expect(follower.harness.host.status().sessions.open).toBe(0);
-    follower.passes(3000);
-    expect(follower.handedOn()).toEqual([]);
-    follower.opens({ expireAfterMs: 2000, keepAlive: true });
+    follower.advance(3000);
+    expect(follower.takeForwarded()).toEqual([]);
+    follower.openSession({ expireAfterMs: 2000, keepAlive: true });
     expect(follower.harness.host.whenStopped.size).toBe(1);
     follower.harness.close();
     expect(follower.harness.host.whenStopped.size).toBe(0);
@@ -353,86 +353,88 @@ describe("a session", () => {
 
   test("is rejected at the session limit", () => {
     const follower = new Follower({ maxSessions: 1 });
-    const session = follower.opens();
-    expect(() => follower.opens()).toThrow(expect.objectContaining({ code: "overloaded", outcome: "not-executed" }));
-    session.close(undefined, (error) => follower.told.push(`closed ${error?.code}`));
-    follower.serves();
-    expect(follower.told).toEqual(["closed undefined"]);
-    follower.opens();
+    const session = follower.openSession();
+    expect(() => follower.openSession()).toThrow(expect.objectContaining({ code: "overloaded", outcome: "not-executed" }));
+    session.close(undefined, (error) => follower.outcomes.push(`closed ${error?.code}`));
+    follower.serveAll();
+    expect(follower.outcomes).toEqual(["closed undefined"]);
+    follower.openSession();
   });
 
   test("can be resumed after a client restart, and deduplicates the same commands in the same order", () => {
     const follower = new Follower();
-    const session = follower.opens();
-    follower.proposes(session, 1);
-    follower.serves();
+    const session = follower.openSession();
+    follower.propose(session, 1);
+    follower.serveAll();
     const from = session.nextSequence;
-    follower.proposes(session, 2);
-    follower.proposes(session, 3);
-    follower.appends(follower.handedOn(), { answers: false });
+    follower.propose(session, 2);
+    follower.propose(session, 3);
+    follower.commitOnLeader(follower.takeForwarded(), { respond: false });
     // The client's process exits here, and another resumes from its saved state.
-    const { told } = follower;
-    const resumed = follower.opens({ resume: { id: session.id, nextSequence: from } });
+    const { outcomes } = follower;
+    const resumed = follower.openSession({ resume: { id: session.id, nextSequence: from } });
     expect([resumed.id, resumed.expireAfter]).toEqual([session.id, session.expireAfter]);
-    told.length = 0;
-    for (const value of [2, 3, 4]) follower.proposes(resumed, value);
-    follower.serves();
-    expect(told).toEqual(["2: 2 at 4", "3: 3 at 5", "4: 4 at 9"]);
+    outcomes.length = 0;
+    for (const value of [2, 3, 4]) follower.propose(resumed, value);
+    follower.serveAll();
+    expect(outcomes).toEqual(["2: 2 at 4", "3: 3 at 5", "4: 4 at 9"]);
     expect(follower.harness.values).toEqual([1, 2, 3, 4]);
   });
 
   test("that expires after a client restart reports unknown for commands that the earlier client may have sent", () => {
     const follower = new Follower({ maxSessionRequests: 2 });
-    const session = follower.opens({ expireAfterMs: 500 });
+    const session = follower.openSession({ expireAfterMs: 500 });
     const from = session.nextSequence;
-    follower.proposes(session, 1);
-    follower.appends(follower.handedOn(), { answers: false });
-    const resumed = follower.opens({ resume: { id: session.id, nextSequence: from } });
-    follower.told.length = 0;
-    follower.proposes(resumed, 1);
-    follower.appends(follower.handedOn(), { after: 501 });
-    follower.proposes(resumed, 2);
-    expect(follower.told).toEqual(["1: sessionExpired, unknown", "2: sessionExpired, unknown"]);
+    follower.propose(session, 1);
+    follower.commitOnLeader(follower.takeForwarded(), { respond: false });
+    const resumed = follower.openSession({ resume: { id: session.id, nextSequence: from } });
+    follower.outcomes.length = 0;
+    follower.propose(resumed, 1);
+    follower.commitOnLeader(follower.takeForwarded(), { afterMs: 501 });
+    follower.propose(resumed, 2);
+    expect(follower.outcomes).toEqual(["1: sessionExpired, unknown", "2: sessionExpired, unknown"]);
     expect(follower.harness.values).toEqual([1]);
     const error = { code: "sessionExpired", outcome: "unknown" };
-    expect(() => follower.opens({ resume: { id: session.id, nextSequence: from } })).toThrow(expect.objectContaining(error));
+    expect(() => follower.openSession({ resume: { id: session.id, nextSequence: from } })).toThrow(
+      expect.objectContaining(error),
+    );
   });
 
   test("reports definite outcomes again for sequence numbers that no earlier client can have used", () => {
     const follower = new Follower({ maxSessionRequests: 2, maxPendingProposals: 1 });
-    const session = follower.opens({ expireAfterMs: 500 });
-    const resumed = follower.opens({ resume: { id: session.id, nextSequence: 1 } });
-    follower.proposes(resumed, 1);
+    const session = follower.openSession({ expireAfterMs: 500 });
+    const resumed = follower.openSession({ resume: { id: session.id, nextSequence: 1 } });
+    follower.propose(resumed, 1);
     // A refused command uses up no sequence number, but the previous client may have sent it under that number.
-    follower.proposes(resumed, 2);
-    expect([follower.told, resumed.nextSequence]).toEqual([["2: overloaded, unknown"], 2]);
-    follower.serves();
-    follower.proposes(resumed, 2);
-    follower.serves();
+    follower.propose(resumed, 2);
+    expect([follower.outcomes, resumed.nextSequence]).toEqual([["2: overloaded, unknown"], 2]);
+    follower.serveAll();
+    follower.propose(resumed, 2);
+    follower.serveAll();
     // The first client had at most two commands in flight.
-    follower.proposes(resumed, 3);
-    follower.appends(follower.handedOn(), { after: 501 });
-    expect(follower.told.slice(1)).toEqual(["1: 1 at 4", "2: 2 at 5", "3: sessionExpired, not-executed"]);
+    follower.propose(resumed, 3);
+    follower.commitOnLeader(follower.takeForwarded(), { afterMs: 501 });
+    expect(follower.outcomes.slice(1)).toEqual(["1: 1 at 4", "2: 2 at 5", "3: sessionExpired, not-executed"]);
   });
 
   test("that is resumed at too old a sequence number reports that the results are gone", () => {
     const follower = new Follower();
-    const session = follower.opens();
+    const session = follower.openSession();
     for (const value of [1, 2]) {
-      follower.proposes(session, value);
-      follower.serves();
+      follower.propose(session, value);
+      follower.serveAll();
     }
-    const resumed = follower.opens({ resume: { id: session.id, nextSequence: 1 } });
-    follower.proposes(resumed, 1);
-    follower.serves();
-    expect(follower.told.at(-1)).toBe("1: resultUnavailable, unknown");
+    const resumed = follower.openSession({ resume: { id: session.id, nextSequence: 1 } });
+    follower.propose(resumed, 1);
+    follower.serveAll();
+    expect(follower.outcomes.at(-1)).toBe("1: resultUnavailable, unknown");
     expect(follower.harness.values).toEqual([1, 2]);
   });
 
   test("cannot be resumed if it does not exist, and invalid requests are not sent", () => {
     const follower = new Follower();
     const error = { code: "sessionExpired", outcome: "unknown" };
-    expect(() => follower.opens({ resume: { id: 99, nextSequence: 1 } })).toThrow(expect.objectContaining(error));
+    expect(() => follower.openSession({ resume: { id: 99, nextSequence: 1 } })).toThrow(expect.objectContaining(error));
     for (const wrong of [
       { expireAfterMs: 0 },
       { expireAfterMs: Number.NaN },
@@ -440,7 +442,7 @@ describe("a session", () => {
       { resume: { id: 1, nextSequence: 1.5 } },
       { timeoutMs: -1 },
     ])
-      expect(() => follower.opens(wrong)).toThrow(expect.objectContaining({ code: "invalidArgument" }));
+      expect(() => follower.openSession(wrong)).toThrow(expect.objectContaining({ code: "invalidArgument" }));
   });
 });
 
@@ -456,8 +458,8 @@ test("sessions work through a node's promise API, and survive its restart", asyn
   const options = { snapshotLogEntries: 4, trailingEntries: 0 };
   const first = new NodeHarness(disk, ["a"], options);
   first.lead();
-  const face = createNodeApi(first.host);
-  const session = await run(first, face.openSession());
+  const api = createNodeApi(first.host);
+  const session = await run(first, api.openSession());
   const results: ProposeResult[] = [];
   for (const value of [5, 6, 7, 8]) results.push(await run(first, session.propose(Uint8Array.of(value))));
   expect(results.map(({ result, index }) => [result[0], index])).toEqual([

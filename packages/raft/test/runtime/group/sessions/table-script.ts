@@ -90,28 +90,28 @@ export function replyText(reply: SessionReply): string {
 }
 
 export class TableScript {
-  #host = new MachineRunner(new EchoMachine());
+  #runner = new MachineRunner(new EchoMachine());
   #index = 0;
   #term = 1;
   #ledFor = 0;
   #batch: Entry[] | null = null;
 
   run(line: string): string {
-    const [command = "", ...words] = line.trim().split(/\s+/);
+    const [command = "", ...args] = line.trim().split(/\s+/);
     const numbers = Object.fromEntries(
-      words
-        .filter((word) => word.includes("="))
-        .map((word) => [word.slice(0, word.indexOf("=")), Number(word.slice(word.indexOf("=") + 1))]),
+      args
+        .filter((arg) => arg.includes("="))
+        .map((arg) => [arg.slice(0, arg.indexOf("=")), Number(arg.slice(arg.indexOf("=") + 1))]),
     );
-    const plain = words.filter((word) => !word.includes("="));
-    const id = Number(plain[0]);
+    const positional = args.filter((arg) => !arg.includes("="));
+    const id = Number(positional[0]);
     switch (command) {
       case "leader":
         this.#term = numbers["term"] ?? this.#term;
         this.#ledFor = 0;
         return "ok\n";
       case "led":
-        this.#ledFor = Number(plain[0]) * 1000;
+        this.#ledFor = Number(positional[0]) * 1000;
         return "ok\n";
       case "open":
         return this.#session({
@@ -122,16 +122,16 @@ export class TableScript {
           maxResultBytes: numbers["bytes"] ?? 100,
         });
       case "do": {
-        const sequence = Number(plain[1]);
+        const sequence = Number(positional[1]);
         const lowestWaiting = numbers["from"] ?? sequence;
-        return this.#session({ kind: "command", session: id, sequence, lowestWaiting, command: bytes(plain[2] ?? "") });
+        return this.#session({ kind: "command", session: id, sequence, lowestWaiting, command: bytes(positional[2] ?? "") });
       }
       case "alive":
         return this.#session({ kind: "keepAlive", session: id });
       case "close":
         return this.#session({ kind: "close", session: id });
       case "plain":
-        return this.#apply(this.#entry("command", bytes(plain[0] ?? "")));
+        return this.#apply(this.#entry("command", bytes(positional[0] ?? "")));
       case "rubbish":
         return this.#apply(this.#entry("session", new Uint8Array(id)));
       case "batch":
@@ -143,14 +143,14 @@ export class TableScript {
         return this.#applyAll(entries);
       }
       case "snapshot": {
-        const { host, chunks } = throughSnapshot(this.#host);
-        this.#host = host;
+        const { host, chunks } = throughSnapshot(this.#runner);
+        this.#runner = host;
         return `restored from ${chunks.map(({ part }) => part).join(", ") || "nothing"}\n`;
       }
       case "table":
-        return `${tableLines(this.#host).join("\n")}\n`;
+        return `${tableLines(this.#runner).join("\n")}\n`;
       case "executed":
-        return `${this.#host.machine.executed.join(" ")}\n`;
+        return `${this.#runner.machine.executed.join(" ")}\n`;
       default:
         throw new Error(`unknown command "${command}"`);
     }
@@ -174,9 +174,9 @@ export class TableScript {
 
   #applyAll(entries: readonly Entry[]): string {
     let output = "";
-    this.#host.apply(entries, (index, term, result, reply) => {
-      const what = reply === undefined ? `"${text(result ?? new Uint8Array(0))}"` : replyText(reply);
-      output += `${index}/${term}: ${what}\n`;
+    this.#runner.apply(entries, (index, term, result, reply) => {
+      const outcome = reply === undefined ? `"${text(result ?? new Uint8Array(0))}"` : replyText(reply);
+      output += `${index}/${term}: ${outcome}\n`;
     });
     return output;
   }

@@ -102,9 +102,9 @@ export class MemoryTree {
     let folder = this.#root;
     for (const name of partsOf(path)) {
       if (!folder.entries.has(name)) {
-        const made = new Folder();
-        folder.entries.set(name, made);
-        this.#unsynced.push([[folder, name, made]]);
+        const created = new Folder();
+        folder.entries.set(name, created);
+        this.#unsynced.push([[folder, name, created]]);
       }
       this.#sync(folder);
       folder = folder.entries.get(name) as Folder;

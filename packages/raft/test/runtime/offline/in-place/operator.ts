@@ -26,15 +26,15 @@ const EPISODES = 3;
 /** What the operator knows about a host's directory. */
 interface Knowledge {
   /** The recovery in place that the operator wants. It is uncertain if its command crashed. */
-  wish: { readonly atMs: number; readonly end: string; readonly isCertain: boolean } | null;
+  intent: { readonly atMs: number; readonly end: string; readonly isCertain: boolean } | null;
   isBlocked: boolean;
   /** The writes that the directory's member has applied. */
   applied: readonly number[];
 }
 
 /** What can make an operator think of a recovery, and what can happen between its preparation and the restart. */
-const TROUBLES = ["stop", "stopOthers", "stopOthers", "loseOthers", "partition"] as const;
-const INTERLUDES = [
+const FAULTS = ["stop", "stopOthers", "stopOthers", "loseOthers", "partition"] as const;
+const INTERVENING_ACTIONS = [
   "cancel",
   "cancel",
   "wait",
@@ -47,10 +47,10 @@ const INTERLUDES = [
   "prepare",
   "start",
 ] as const;
-type Action = (typeof TROUBLES | typeof INTERLUDES)[number];
+type Action = (typeof FAULTS | typeof INTERVENING_ACTIONS)[number];
 
-function check(isKept: boolean, complaint: string): void {
-  if (!isKept) throw new Error(complaint);
+function check(condition: boolean, message: string): void {
+  if (!condition) throw new Error(message);
 }
 
 export class Operator {
@@ -78,19 +78,19 @@ export class Operator {
     for (let episode = 0; episode < EPISODES; episode += 1) {
       const host = this.#anyHost(this.#working.length > 0 ? this.#working : this.#hosts.all);
       const actions: Action[] = [
-        ...some(TROUBLES, 1, 2),
+        ...some(FAULTS, 1, 2),
         "prepare",
-        ...some(INTERLUDES, 0, 3),
+        ...some(INTERVENING_ACTIONS, 0, 3),
         "start",
-        ...some(INTERLUDES, 0, 1),
+        ...some(INTERVENING_ACTIONS, 0, 1),
       ];
       for (const action of actions) this.#act(action, this.#random.chance(900) ? host : this.#anyHost());
       // Supervisors restart everything, and the operator then reuses the blocked volumes.
       this.#hosts.isolate(null);
       for (const each of this.#hosts.all) {
         if (each.running === null) this.#start(each, false);
-        if (!this.#of(each).isBlocked || this.#random.chance(300)) continue;
-        this.#empty(each);
+        if (!this.#knowledgeOf(each).isBlocked || this.#random.chance(300)) continue;
+        this.#wipe(each);
         this.#start(each, false);
       }
       this.#write();
@@ -108,14 +108,14 @@ export class Operator {
       wait: () => {
         this.#hosts.wallMs += (this.#random.pick([14, 16, 16, 1440]) ?? 0) * MINUTE_MS;
       },
-      recover: () => this.#moveOn(host, "recover"),
-      restore: () => this.#moveOn(host, "restore"),
+      recover: () => this.#rebuildElsewhere(host, "recover"),
+      restore: () => this.#rebuildElsewhere(host, "restore"),
       stop: () => this.#hosts.kill(host),
       stopOthers: () => {
         for (const other of others) this.#hosts.kill(other);
       },
       loseOthers: () => {
-        for (const other of others) this.#empty(other);
+        for (const other of others) this.#wipe(other);
       },
       partition: () => this.#hosts.isolate(host),
       resume: () => {
@@ -130,13 +130,13 @@ export class Operator {
     return this.#random.pick(among) as Host;
   }
 
-  #of(host: Host): Knowledge {
-    const known = this.#knowledge.get(host) ?? { wish: null, isBlocked: false, applied: [] };
+  #knowledgeOf(host: Host): Knowledge {
+    const known = this.#knowledge.get(host) ?? { intent: null, isBlocked: false, applied: [] };
     this.#knowledge.set(host, known);
     return known;
   }
 
-  #empty(host: Host): void {
+  #wipe(host: Host): void {
     this.#hosts.kill(host);
     host.tree = this.#hosts.emptyTree();
     this.#knowledge.delete(host);
@@ -156,7 +156,7 @@ export class Operator {
       return true;
     });
     for (const host of this.#hosts.all) {
-      const known = this.#of(host);
+      const known = this.#knowledgeOf(host);
       known.applied = [...new Set([...known.applied, ...(this.#hosts.viewOf(host)?.numbers ?? [])])];
     }
   }
@@ -201,7 +201,7 @@ export class Operator {
 
   /** `quorate recover --in-place`, with or without the other servers in `--endpoints`. */
   #prepare(host: Host): void {
-    const known = this.#of(host);
+    const known = this.#knowledgeOf(host);
     const before = scan(host.tree);
     const endpoints = this.#random.chance(600) ? this.#hosts.all : [host];
     const statuses = endpoints.flatMap((each) => {
@@ -225,10 +225,10 @@ export class Operator {
       check(!isWorking, "two clusters: a recovery was prepared although one of the endpoints acknowledges writes");
     }
     if (result === "refused") {
-      if (isWorking && before.blocked === null) known.wish = null;
+      if (isWorking && before.blocked === null) known.intent = null;
       return;
     }
-    known.wish = { atMs: this.#hosts.wallMs, end: JSON.stringify(before.last), isCertain: result === "done" };
+    known.intent = { atMs: this.#hosts.wallMs, end: JSON.stringify(before.last), isCertain: result === "done" };
     if (result === "crashed") this.#afterCrash(host);
   }
 
@@ -236,27 +236,27 @@ export class Operator {
     const disk = host.tree.mount();
     if (runSync(() => ifThere(perform((done) => disk.remove("new-cluster/old-end", done)))) === null) return;
     runSync(() => perform((done) => disk.syncDirectory("new-cluster", done)));
-    this.#of(host).wish = null;
+    this.#knowledgeOf(host).intent = null;
   }
 
   /** Why the directory must not become a new cluster now, or null if it may. */
-  #reasonToStay(host: Host): string | null {
-    const { wish, isBlocked } = this.#of(host);
+  #reasonNotToRecover(host: Host): string | null {
+    const { intent, isBlocked } = this.#knowledgeOf(host);
     if (isBlocked) return "the directory is blocked";
-    if (wish === null) return "the operator does not want a recovery";
-    if (this.#hosts.wallMs - wish.atMs >= 15 * MINUTE_MS) return "the recovery has expired";
-    if (wish.end !== JSON.stringify(scan(host.tree).last)) return "its log has changed";
+    if (intent === null) return "the operator does not want a recovery";
+    if (this.#hosts.wallMs - intent.atMs >= 15 * MINUTE_MS) return "the recovery has expired";
+    if (intent.end !== JSON.stringify(scan(host.tree).last)) return "its log has changed";
     return null;
   }
 
   #start(host: Host, mayCrash: boolean): void {
-    const known = this.#of(host);
+    const known = this.#knowledgeOf(host);
     // The others may lose their quorum with this replica, and must have noticed that.
     this.#hosts.kill(host);
     this.#write();
     const before = afterStart(host.tree.image(), "only a committed swap counts");
     const rival = this.#working.find((other) => this.#hosts.reaches(host, other));
-    const reason = this.#reasonToStay(host) ?? (rival === undefined ? null : `${rival.address} acknowledges writes`);
+    const reason = this.#reasonNotToRecover(host) ?? (rival === undefined ? null : `${rival.address} acknowledges writes`);
     const process = this.#process(mayCrash ? 30 : 0, (imageOf) => {
       // The next start would see the same replicas.
       const found = afterStart(imageOf(host.tree), rival === undefined ? null : "there is a leader");
@@ -271,17 +271,17 @@ export class Operator {
       check(reason === null, `two clusters: ${host.address} has recovered although ${reason}`);
       this.#continueFrom(host, known.applied);
     } else if (outcome !== undefined) {
-      check(reason !== null || known.wish?.isCertain !== true, `a valid recovery was dropped: ${JSON.stringify(outcome)}`);
+      check(reason !== null || known.intent?.isCertain !== true, `a valid recovery was dropped: ${JSON.stringify(outcome)}`);
     }
     if (outcome === undefined) return;
-    known.wish = null;
+    known.intent = null;
     const error = this.#hosts.open(host);
     if (known.isBlocked) check(error?.message.includes("must not be started") === true, "a blocked directory has started");
     else if (error !== null) throw error;
   }
 
   /** `quorate recover` into another directory, or a backup and its restore. The result runs on another host. */
-  #moveOn(source: Host, command: "recover" | "restore"): void {
+  #rebuildElsewhere(source: Host, command: "recover" | "restore"): void {
     for (const host of this.#hosts.all) this.#hosts.kill(host);
     const backups = this.#hosts.emptyTree().mount();
     const [ports, request] = [this.#ports, this.#request("new")];
@@ -303,10 +303,10 @@ export class Operator {
       if (result === "crashed") for (const host of [source, target]) this.#afterCrash(host);
       process.isAlive = false;
     }
-    const known = this.#of(source);
+    const known = this.#knowledgeOf(source);
     known.isBlocked ||= command === "recover";
     const successor = this.#anyHost(this.#hosts.all.filter((host) => host !== source));
-    this.#empty(successor);
+    this.#wipe(successor);
     successor.tree = target.tree;
     this.#continueFrom(successor, known.applied);
     this.#start(successor, false);
@@ -319,12 +319,12 @@ export class Operator {
   #continueFrom(successor: Host, writes: readonly number[]): void {
     this.#cluster = clusterOf(afterStart(successor.tree.image()));
     this.#acknowledged = this.#acknowledged.filter((number) => writes.includes(number));
-    Object.assign(this.#of(successor), { wish: null, applied: writes });
-    const survivors = this.#hosts.all.filter((host) => host !== successor && !this.#of(host).isBlocked);
+    Object.assign(this.#knowledgeOf(successor), { intent: null, applied: writes });
+    const survivors = this.#hosts.all.filter((host) => host !== successor && !this.#knowledgeOf(host).isBlocked);
     const forgotten = this.#random.chance(600) ? this.#anyHost(survivors) : null;
     for (const host of survivors) {
       const { configurations } = afterStart(host.tree.image(), "only a committed swap counts");
-      if (host !== forgotten || configurations.at(-1)?.configuration.voters.length === 1) this.#empty(host);
+      if (host !== forgotten || configurations.at(-1)?.configuration.voters.length === 1) this.#wipe(host);
     }
   }
 }
