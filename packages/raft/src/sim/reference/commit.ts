@@ -16,26 +16,26 @@ export function commitAdvanced(cluster: Cluster, server: Server, { commitIndex, 
   const leadership = ownLeadership(cluster, server);
   // Entries up to an installed snapshot are already committed.
   if (commitIndex > server.snapshot.index) {
-    if (leadership !== null) commitByCounting(cluster, server, leadership, commitIndex);
-    else commitAsTold(cluster, server, commitIndex);
+    if (leadership !== null) commitAsLeader(cluster, server, leadership, commitIndex);
+    else commitAsFollower(cluster, server, commitIndex);
   }
   server.commitIndex = commitIndex;
   if (leadership !== null) leadership.commitIndex = Math.max(leadership.commitIndex, commitIndex);
 }
 
-function commitByCounting(cluster: Cluster, server: Server, leadership: Leadership, index: Index): void {
+function commitAsLeader(cluster: Cluster, server: Server, leadership: Leadership, index: Index): void {
   const { id, term, log } = server;
   if (log.termAt(index) !== term)
     refuse("commitOwnTerm", `${id} is leader of term ${term} and commits ${index}/${log.termAt(index)}`);
   const { acknowledged } = leadership;
-  const holds = (voter: string): boolean => (voter === id ? server.durableIndex : (acknowledged.get(voter) ?? 0)) >= index;
-  if (!isQuorum(configurationOf(server), holds))
+  const hasEntry = (voter: string): boolean => (voter === id ? server.durableIndex : (acknowledged.get(voter) ?? 0)) >= index;
+  if (!isQuorum(configurationOf(server), hasEntry))
     refuse(
       "commitQuorum",
       `${id} commits ${index}, acknowledged by ${JSON.stringify([...acknowledged])}, durable here up to ${server.durableIndex}`,
     );
   // An old leader may commit late. Leaders elected since must still have the entry.
-  for (const later of cluster.newestLed > term ? cluster.terms.values() : [])
+  for (const later of cluster.lastTermWithLeader > term ? cluster.terms.values() : [])
     if (later.term > term && later.leadership !== null && !later.leadership.log.agrees(index, term))
       refuse(
         "leaderCompleteness",
@@ -58,7 +58,7 @@ function noteCommitted(cluster: Cluster, server: Server, index: Index): void {
   committed.appendFrom(log, index);
 }
 
-function commitAsTold(cluster: Cluster, server: Server, index: Index): void {
+function commitAsFollower(cluster: Cluster, server: Server, index: Index): void {
   const { id, term, log } = server;
   const { leadership } = termState(cluster, term);
   const allowed = server.inboxes.get(term)?.commit ?? 0;
@@ -89,8 +89,8 @@ export function apply(cluster: Cluster, server: Server, entry: TraceEntry): void
 /** A state machine may skip no-ops and configurations, but no command. */
 function skipEntry(cluster: Cluster, server: Server, index: Index): void {
   const term = cluster.committed.termAt(index);
-  const facts = term === null ? null : cluster.knownEntries.find(index, term);
-  if (facts === null) return;
-  if (facts.type === "command") refuse("applyInOrder", `${server.id} skips the command at ${index}`);
-  facts.type ??= "passed over";
+  const entryState = term === null ? null : cluster.knownEntries.find(index, term);
+  if (entryState === null) return;
+  if (entryState.type === "command") refuse("applyInOrder", `${server.id} skips the command at ${index}`);
+  entryState.type ??= "skipped";
 }

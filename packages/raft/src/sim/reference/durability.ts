@@ -13,7 +13,7 @@ import type { PersistRecord, StartRecord, StopRecord, TracedEvent, TraceEntry } 
 
 // ---- Batches ----
 
-/** A batch is handed to the disk. It must hold the server's persistent state, except for what earlier batches hold. */
+/** A batch is submitted to the disk. It must hold the server's persistent state, except for what earlier batches hold. */
 export function persist(cluster: Cluster, server: Server, record: PersistRecord): void {
   const { id, log } = server;
   const { ticket, currentTerm, votedFor, commitIndex, logStart, entries } = record;
@@ -34,7 +34,7 @@ export function persist(cluster: Cluster, server: Server, record: PersistRecord)
   const first = entries[0]?.index ?? log.lastIndex + 1;
   const last = first + entries.length - 1;
   // A log reset without `keepSuffix` discards everything written before.
-  const kept = logStart?.keepSuffix === false ? Math.min(server.handedIndex, logStart.index) : server.handedIndex;
+  const kept = logStart?.keepSuffix === false ? Math.min(server.submittedIndex, logStart.index) : server.submittedIndex;
   if (first > kept + 1 || last !== log.lastIndex)
     refuse(
       "batchIsState",
@@ -55,7 +55,7 @@ export function persist(cluster: Cluster, server: Server, record: PersistRecord)
     ends.push({ index: entry.index, term: entry.term });
   }
   server.lastTicket = ticket;
-  server.handedIndex = log.lastIndex;
+  server.submittedIndex = log.lastIndex;
   server.mustWriteLogStart = false;
   server.batches.push({ ticket, term: currentTerm, votedFor, recovering, covers: log.lastIndex, ends });
 }
@@ -107,26 +107,26 @@ export function entriesDurable(server: Server, { durableIndex }: TracedEvent<"en
 export function stop(cluster: Cluster, record: StopRecord): void {
   const server = cluster.servers.get(record.node);
   if (server?.up === true) server.up = false;
-  else if (server?.known !== true || record.forGood !== true)
+  else if (server?.hasStarted !== true || record.forGood !== true)
     refuse("onlyWhileRunning", `${record.node} stops, but is not running`);
   if (record.forGood !== true) return;
   cluster.servers.delete(record.node);
-  cluster.gone.add(record.node);
+  cluster.wiped.add(record.node);
 }
 
 export function start(cluster: Cluster, record: StartRecord): void {
-  if (cluster.gone.has(record.node)) refuse("onlyWhileRunning", `${record.node} starts although its disk was lost permanently`);
+  if (cluster.wiped.has(record.node)) refuse("onlyWhileRunning", `${record.node} starts although its disk was lost permanently`);
   const server = serverOf(cluster, record.node);
   if (server.up) refuse("onlyWhileRunning", `${record.node} starts, but is already running`);
   const log = logOf(cluster, record);
-  if (server.known) {
+  if (server.hasStarted) {
     checkHardState(cluster, server, record);
     checkLog(cluster, server, record, log);
     const hasReportedRecovered = server.batches.some(({ recovering }) => !recovering);
     if (server.diskRecovering && !hasReportedRecovered && record.recovering !== true)
       refuse("restartKeeps", `${record.node} restarts without a repair, but its log was not repaired`);
   } else checkFresh(cluster, record);
-  beginLife(cluster, record, log, server);
+  restoreServer(cluster, record, log, server);
 }
 
 function logOf(cluster: Cluster, { node, logStart, entries, snapshot }: StartRecord): TermLog {
@@ -134,11 +134,11 @@ function logOf(cluster: Cluster, { node, logStart, entries, snapshot }: StartRec
   const log = new TermLog(logStart);
   for (const entry of entries) {
     if (entry.index !== log.lastIndex + 1) refuse("restartKeeps", `the log of ${node} has ${entry.index} after ${log.lastIndex}`);
-    const facts = cluster.knownEntries.see(entry);
-    if (facts !== null && facts.previousTerm !== log.lastTerm)
+    const entryState = cluster.knownEntries.see(entry);
+    if (entryState !== null && entryState.previousTerm !== log.lastTerm)
       refuse(
         "logMatching",
-        `the log of ${node} has ${show(entry)} after ${show(log.last)}, but that entry was created after one of term ${facts.previousTerm}`,
+        `the log of ${node} has ${show(entry)} after ${show(log.last)}, but that entry was created after one of term ${entryState.previousTerm}`,
       );
     log.append(entry.index, entry.term);
   }
@@ -167,14 +167,14 @@ function checkHardState(cluster: Cluster, server: Server, record: StartRecord): 
   const { currentTerm, votedFor, commitIndex } = record;
   if (currentTerm < diskTerm) refuse("restartKeeps", `${id} restarts in term ${currentTerm}, but ${diskTerm} was durable`);
   if (currentTerm > term) refuse("restartInventsNothing", `${id} restarts in term ${currentTerm}, but was only in ${term}`);
-  const facts = termState(cluster, currentTerm);
-  const durable = facts.durableVotes.get(id);
+  const state = termState(cluster, currentTerm);
+  const durable = state.durableVotes.get(id);
   if (durable !== undefined && votedFor !== durable)
     refuse(
       "restartKeeps",
       `${id} restarts with a vote for ${votedFor ?? "nobody"} in term ${currentTerm}, but its vote for ${durable} was durable`,
     );
-  if (votedFor !== null && votedFor !== facts.votes.get(id))
+  if (votedFor !== null && votedFor !== state.votes.get(id))
     refuse("restartInventsNothing", `${id} restarts with a vote for ${votedFor} in term ${currentTerm}, which it has not cast`);
   const max = Math.max(server.commitIndex, snapshot.index, record.snapshot.lastIncludedIndex);
   if (commitIndex > max) refuse("restartInventsNothing", `${id} restarts with commit ${commitIndex}, but had committed ${max}`);
@@ -198,18 +198,18 @@ function checkLog(cluster: Cluster, server: Server, { snapshot, logStart, recove
     );
 }
 
-function beginLife(cluster: Cluster, record: StartRecord, log: TermLog, before: Server): void {
+function restoreServer(cluster: Cluster, record: StartRecord, log: TermLog, before: Server): void {
   const { currentTerm, votedFor, snapshot, entries } = record;
   // Votes and campaigns that existed only in memory never happened.
-  for (const facts of cluster.terms.values()) {
-    if (facts.term < currentTerm || (facts.term === currentTerm && votedFor !== null)) continue;
-    facts.votes.delete(record.node);
-    facts.campaigns.delete(record.node);
+  for (const state of cluster.terms.values()) {
+    if (state.term < currentTerm || (state.term === currentTerm && votedFor !== null)) continue;
+    state.votes.delete(record.node);
+    state.campaigns.delete(record.node);
   }
   const at: LogPosition = { index: snapshot.lastIncludedIndex, term: snapshot.lastIncludedTerm };
   const server: Server = {
     ...createServer(record.node),
-    known: true,
+    hasStarted: true,
     up: true,
     term: currentTerm,
     turnTerm: currentTerm,
@@ -221,7 +221,7 @@ function beginLife(cluster: Cluster, record: StartRecord, log: TermLog, before: 
     configurations: [],
     snapshot: at,
     durableIndex: log.lastIndex,
-    handedIndex: log.lastIndex,
+    submittedIndex: log.lastIndex,
     repair: record.recovering === true ? beginRepair(before, currentTerm) : null,
     diskRecovering: record.recovering === true,
   };
@@ -229,6 +229,6 @@ function beginLife(cluster: Cluster, record: StartRecord, log: TermLog, before: 
   addConfiguration(cluster, server, { index: snapshot.configurationIndex, configuration: snapshot.configuration });
   for (const { index, configuration } of entries)
     if (configuration !== undefined && index > at.index) addConfiguration(cluster, server, { index, configuration });
-  server.announced = server.configurations.at(-1)?.index ?? 0;
+  server.reportedConfigurationIndex = server.configurations.at(-1)?.index ?? 0;
   noteDurable(cluster, server, currentTerm, votedFor, log.ends());
 }

@@ -27,12 +27,12 @@ const lastOf = (message: MessageOf<"RequestVote" | "RequestPreVote">): LogPositi
   term: message.lastLogTerm,
 });
 
-// ---- What happens inside a server ----
+// ---- State changes ----
 
 export function termChanged(cluster: Cluster, server: Server, { term, previous }: TracedEvent<"termChanged">): void {
   if (previous !== server.term || term <= previous)
     refuse("termRises", `${server.id} goes from term ${previous} to ${term}, but was in ${server.term}`);
-  if (term > server.heardTerm) {
+  if (term > server.highestSeenTerm) {
     if (term !== previous + 1)
       refuse("termHasReason", `${server.id} enters term ${term} without having received a message with that term`);
     // A recovering server may start a new term to ask about lost entries, without campaigning.
@@ -50,37 +50,37 @@ export function roleChanged(cluster: Cluster, server: Server, event: TracedEvent
   checkTerm(server, term, `is ${role}`);
   if (role !== "follower") checkNotRecovering(server, `is ${role} in term ${term}`);
   if (previous !== server.role) refuse("roleFollows", `${server.id} reports that it was ${previous}, but it was ${server.role}`);
-  const facts = termState(cluster, term);
-  if (role === "leader") becomeLeader(cluster, server, facts);
+  const state = termState(cluster, term);
+  if (role === "leader") becomeLeader(cluster, server, state);
   else if (role !== "follower" && previous === "leader") refuse("roleFollows", `leader ${server.id} becomes ${role}`);
-  else if (role === "candidate") beginCampaign(server, facts);
-  else if (role === "preCandidate") askFirst(server, facts);
+  else if (role === "candidate") beginCampaign(server, state);
+  else if (role === "preCandidate") beginPreVote(server, state);
   server.role = role;
 }
 
-function askFirst({ id, log }: Server, { preCampaigns }: TermState): void {
+function beginPreVote({ id, log }: Server, { preCampaigns }: TermState): void {
   const ends = preCampaigns.get(id);
   if (ends === undefined) preCampaigns.set(id, [log.last]);
   else if (!ends.some((end) => samePosition(end, log.last))) ends.push(log.last);
 }
 
-function beginCampaign(server: Server, facts: TermState): void {
+function beginCampaign(server: Server, state: TermState): void {
   const { id, term } = server;
-  if (!server.termIsNew || facts.campaigns.has(id) || facts.votes.has(id))
+  if (!server.termIsNew || state.campaigns.has(id) || state.votes.has(id))
     refuse("campaign", `${id} campaigns in term ${term}, which it had entered before`);
   const { preVotes } = inboxOf(server, term);
-  if (server.role === "follower" && server.inboxes.get(term - 1)?.told === true) facts.told.add(id);
+  if (server.role === "follower" && server.inboxes.get(term - 1)?.receivedTimeoutNow === true) state.transferCandidates.add(id);
   if (server.role === "preCandidate" && !isQuorum(configurationOf(server), (voter) => voter === id || preVotes.has(voter)))
     refuse("preVote", `${id} campaigns in term ${term} with the pre-votes of ${[...preVotes].join(", ") || "nobody"}`);
-  facts.campaigns.set(id, server.log.last);
+  state.campaigns.set(id, server.log.last);
   server.mustCampaign = false;
 }
 
-function becomeLeader(cluster: Cluster, server: Server, facts: TermState): void {
+function becomeLeader(cluster: Cluster, server: Server, state: TermState): void {
   const { id, term, log } = server;
-  if (server.role !== "candidate" || !facts.campaigns.has(id))
+  if (server.role !== "candidate" || !state.campaigns.has(id))
     refuse("roleFollows", `${id} is leader of term ${term} without a campaign`);
-  if (facts.leadership !== null) refuse("electionSafety", `${facts.leadership.id} and ${id} are both leaders of term ${term}`);
+  if (state.leadership !== null) refuse("electionSafety", `${state.leadership.id} and ${id} are both leaders of term ${term}`);
   const { votes } = inboxOf(server, term);
   const ownVote = server.diskTerm === term && server.diskVote === id;
   if (!isQuorum(configurationOf(server), (voter) => (voter === id ? ownVote : votes.has(voter))))
@@ -94,8 +94,8 @@ function becomeLeader(cluster: Cluster, server: Server, facts: TermState): void 
       "leaderCompleteness",
       `${id} is leader of term ${term}, but ${committed}/${committedTerm}, which is committed, is not in its log`,
     );
-  cluster.newestLed = Math.max(cluster.newestLed, term);
-  facts.leadership = {
+  cluster.lastTermWithLeader = Math.max(cluster.lastTermWithLeader, term);
+  state.leadership = {
     id,
     server: server,
     first: log.lastIndex + 1,
@@ -107,20 +107,20 @@ function becomeLeader(cluster: Cluster, server: Server, facts: TermState): void 
     round: 0,
     confirmed: new Map(),
     confirmedRound: 0,
-    answers: new Map(),
-    told: new Set(),
+    sentReadIndexes: new Map(),
+    timeoutNowTargets: new Set(),
   };
 }
 
 export function voteCast(cluster: Cluster, server: Server, { candidate, term }: TracedEvent<"voteCast">): void {
   checkTerm(server, term, "votes");
-  const facts = termState(cluster, term);
-  const before = facts.votes.get(server.id);
+  const state = termState(cluster, term);
+  const before = state.votes.get(server.id);
   if (before === candidate) return;
   checkNotRecovering(server, `votes for ${candidate} in term ${term}`);
   if (before !== undefined) refuse("oneVote", `${server.id} votes for ${before} and for ${candidate} in term ${term}`);
   if (candidate === server.id) {
-    if (!facts.campaigns.has(server.id)) refuse("campaign", `${server.id} votes for itself in term ${term} without a campaign`);
+    if (!state.campaigns.has(server.id)) refuse("campaign", `${server.id} votes for itself in term ${term} without a campaign`);
   } else {
     const last = inboxOf(server, term).candidates.get(candidate);
     if (last === undefined) refuse("voteAnswers", `${server.id} votes for ${candidate}, which sent no request in term ${term}`);
@@ -130,7 +130,7 @@ export function voteCast(cluster: Cluster, server: Server, { candidate, term }: 
         `${server.id}, whose log ends at ${show(server.log.last)}, votes for ${candidate}, whose log ends at ${show(last)}`,
       );
   }
-  facts.votes.set(server.id, candidate);
+  state.votes.set(server.id, candidate);
   server.votedFor = candidate;
 }
 
@@ -142,9 +142,9 @@ export const sendRequestPreVote: MessageCheck<"RequestPreVote"> = (cluster, serv
   const last = lastOf(message);
   const known = logs.some((end) => samePosition(end, last));
   // A waiting pre-candidate may ask again after a snapshot has moved the end of its log, without another event.
-  const asksAgain = server.role === "preCandidate" && server.term === message.term && samePosition(server.log.last, last);
-  if (!known && asksAgain) preCampaigns.set(server.id, [...logs, last]);
-  if (message.proposedTerm !== message.term + 1 || !(known || asksAgain))
+  const isRetry = server.role === "preCandidate" && server.term === message.term && samePosition(server.log.last, last);
+  if (!known && isRetry) preCampaigns.set(server.id, [...logs, last]);
+  if (message.proposedTerm !== message.term + 1 || !(known || isRetry))
     refuse(
       "preVote",
       `${server.id} requests pre-votes in term ${message.proposedTerm} with ${show(last)}, which was never the end of its log`,
@@ -157,30 +157,30 @@ export const sendPreVoteResponse: MessageCheck<"RequestPreVoteResponse"> = (clus
   const request = server.inboxes.get(message.proposedTerm)?.preCandidates.get(to);
   if (request === undefined)
     refuse("preVote", `${server.id} grants ${to} a pre-vote in term ${message.proposedTerm} without a request`);
-  if (!request.good)
+  if (!request.wasUpToDate)
     refuse("upToDate", `${server.id} grants a pre-vote to ${to}, whose log ends at ${show(request.last)}, before its own`);
-  termState(cluster, message.proposedTerm).sentPromises.add(`${server.id}>${to}`);
+  termState(cluster, message.proposedTerm).sentPreVotes.add(`${server.id}>${to}`);
 };
 
 export const sendRequestVote: MessageCheck<"RequestVote"> = (cluster, server, _to, message) => {
-  const facts = termState(cluster, message.term);
-  const end = facts.campaigns.get(server.id);
+  const state = termState(cluster, message.term);
+  const end = state.campaigns.get(server.id);
   if (end === undefined || !samePosition(end, lastOf(message)))
     refuse(
       "voteRequest",
       `${server.id} requests votes in term ${message.term} with ${show(lastOf(message))}, which is not the log it campaigned with`,
     );
-  if (facts.durableVotes.get(server.id) !== server.id)
+  if (state.durableVotes.get(server.id) !== server.id)
     refuse("voteIsDurable", `${server.id} requests votes in term ${message.term} before its own is durable`);
-  if (message.leadershipTransfer && !facts.told.has(server.id))
+  if (message.leadershipTransfer && !state.transferCandidates.has(server.id))
     refuse("transfer", `${server.id} claims a leadership transfer in term ${message.term}, but no leader started one`);
-  facts.asked.add(server.id);
+  state.sentVoteRequests.add(server.id);
 };
 
 /** The leader tells a member to campaign. */
 export const sendTimeoutNow: MessageCheck<"TimeoutNow"> = (cluster, server, to, { term }) => {
   const leadership = currentLeadershipOf(cluster, term, server);
-  const { log, acknowledged, told } = leadership;
+  const { log, acknowledged, timeoutNowTargets } = leadership;
   if (!isVoter(configurationOf(server), to))
     refuse("transfer", `${server.id} transfers leadership in term ${term} to ${to}, which is not a voter`);
   if ((acknowledged.get(to) ?? 0) < log.lastIndex)
@@ -188,27 +188,27 @@ export const sendTimeoutNow: MessageCheck<"TimeoutNow"> = (cluster, server, to, 
       "transfer",
       `${server.id} transfers leadership in term ${term} to ${to}, which has acknowledged only ${acknowledged.get(to) ?? 0} of ${log.lastIndex}`,
     );
-  told.add(to);
+  timeoutNowTargets.add(to);
 };
 
 export const sendVoteResponse: MessageCheck<"RequestVoteResponse"> = (cluster, server, to, message) => {
   if (!message.voteGranted) return;
   checkNotRecovering(server, `votes for ${to} in term ${message.term}`);
-  const facts = termState(cluster, message.term);
-  const cast = facts.votes.get(server.id);
+  const state = termState(cluster, message.term);
+  const cast = state.votes.get(server.id);
   if (cast !== to)
     refuse("oneVote", `${server.id} sends ${to} a vote in term ${message.term}, but has voted for ${cast ?? "nobody"}`);
-  if (facts.durableVotes.get(server.id) !== to)
+  if (state.durableVotes.get(server.id) !== to)
     refuse("voteIsDurable", `${server.id} grants ${to} its vote in term ${message.term} before it is durable`);
-  facts.sentVotes.add(server.id);
+  state.sentVotes.add(server.id);
 };
 
 // ---- Incoming messages ----
 
 export const receiveTimeoutNow: MessageCheck<"TimeoutNow"> = (cluster, server, from, { term }) => {
-  if (!leadershipOf(cluster, term, from).told.has(server.id))
+  if (!leadershipOf(cluster, term, from).timeoutNowTargets.has(server.id))
     refuse("networkInvents", `${server.id} receives a leadership transfer in term ${term} that ${from} never sent`);
-  inboxOf(server, term).told = true;
+  inboxOf(server, term).receivedTimeoutNow = true;
 };
 
 export const receiveRequestPreVote: MessageCheck<"RequestPreVote"> = (cluster, server, from, message) => {
@@ -217,26 +217,26 @@ export const receiveRequestPreVote: MessageCheck<"RequestPreVote"> = (cluster, s
   if (message.proposedTerm !== message.term + 1 || !logs.some((end) => samePosition(end, last)))
     refuse("networkInvents", `${server.id} receives a RequestPreVote with ${show(last)} that ${from} never sent`);
   const { preCandidates } = inboxOf(server, message.proposedTerm);
-  const good = isUpToDate(last, server.log.last) || preCandidates.get(from)?.good === true;
-  preCandidates.set(from, { last, good });
+  const wasUpToDate = isUpToDate(last, server.log.last) || preCandidates.get(from)?.wasUpToDate === true;
+  preCandidates.set(from, { last, wasUpToDate });
 };
 
 /** The voter's log has changed, so a candidate that was behind may be up to date now. */
 export function updatePreVotes(server: Server): void {
   for (const { preCandidates } of server.inboxes.values())
-    for (const request of preCandidates.values()) request.good ||= isUpToDate(request.last, server.log.last);
+    for (const request of preCandidates.values()) request.wasUpToDate ||= isUpToDate(request.last, server.log.last);
 }
 
 export const receivePreVoteResponse: MessageCheck<"RequestPreVoteResponse"> = (cluster, server, from, message) => {
   if (!message.voteGranted || message.proposedTerm <= server.term) return;
-  if (!termState(cluster, message.proposedTerm).sentPromises.has(`${from}>${server.id}`))
+  if (!termState(cluster, message.proposedTerm).sentPreVotes.has(`${from}>${server.id}`))
     refuse("networkInvents", `${server.id} receives a pre-vote for term ${message.proposedTerm} that ${from} never sent`);
   inboxOf(server, message.proposedTerm).preVotes.add(from);
 };
 
 export const receiveRequestVote: MessageCheck<"RequestVote"> = (cluster, server, from, message) => {
-  const { asked, campaigns } = termState(cluster, message.term);
-  const end = asked.has(from) ? campaigns.get(from) : undefined;
+  const { sentVoteRequests, campaigns } = termState(cluster, message.term);
+  const end = sentVoteRequests.has(from) ? campaigns.get(from) : undefined;
   if (end === undefined || !samePosition(end, lastOf(message)))
     refuse("networkInvents", `${server.id} receives a RequestVote with ${show(lastOf(message))} that ${from} never sent`);
   inboxOf(server, message.term).candidates.set(from, end);
@@ -244,8 +244,8 @@ export const receiveRequestVote: MessageCheck<"RequestVote"> = (cluster, server,
 
 export const receiveVoteResponse: MessageCheck<"RequestVoteResponse"> = (cluster, server, from, message) => {
   if (!message.voteGranted) return;
-  const facts = termState(cluster, message.term);
-  if (!facts.sentVotes.has(from) || facts.votes.get(from) !== server.id)
+  const state = termState(cluster, message.term);
+  if (!state.sentVotes.has(from) || state.votes.get(from) !== server.id)
     refuse("networkInvents", `${server.id} receives a vote in term ${message.term} that ${from} never sent it`);
   inboxOf(server, message.term).votes.add(from);
 };

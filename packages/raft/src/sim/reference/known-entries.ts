@@ -11,8 +11,8 @@ export interface EntryState {
   readonly term: Term;
   /** The term of the previous entry. This links each entry to the whole log before it. */
   readonly previousTerm: Term;
-  /** Null: not seen yet. "passed over": skipped by a state machine, so neither a command nor a session's entry. */
-  type: EntryType | "passed over" | null;
+  /** Null until the entry is seen. An entry that a state machine has "skipped" must not be a command or a session entry. */
+  type: EntryType | "skipped" | null;
   digest: number | null;
   configuration: TraceConfiguration | null;
 }
@@ -25,44 +25,44 @@ export class KnownEntries {
   horizon: Index = 0;
   readonly #entries = new Map<Index, EntryState[]>();
 
-  /** For how many indexes it has entries. */
+  /** The number of indexes with known entries. */
   get size(): number {
     return this.#entries.size;
   }
 
   /** The leader of `term` appends an entry. */
   make(index: Index, term: Term, previousTerm: Term): void {
-    const there = this.#entries.get(index);
-    const facts: EntryState = { term, previousTerm, type: null, digest: null, configuration: null };
-    if (there === undefined) this.#entries.set(index, [facts]);
-    else if (there.some((each) => each.term === term)) refuse("leaderAppendOnly", `${index}/${term} is created twice`);
-    else there.push(facts);
+    const atIndex = this.#entries.get(index);
+    const entryState: EntryState = { term, previousTerm, type: null, digest: null, configuration: null };
+    if (atIndex === undefined) this.#entries.set(index, [entryState]);
+    else if (atIndex.some((each) => each.term === term)) refuse("leaderAppendOnly", `${index}/${term} is created twice`);
+    else atIndex.push(entryState);
   }
 
   /** Null only for forgotten entries. */
   find(index: Index, term: Term): EntryState | null {
-    const facts = this.#entries.get(index)?.find((each) => each.term === term);
-    if (facts === undefined && index <= this.horizon) return null;
-    return facts ?? refuse("logMatching", `no leader created entry ${index}/${term}`);
+    const entryState = this.#entries.get(index)?.find((each) => each.term === term);
+    if (entryState === undefined && index <= this.horizon) return null;
+    return entryState ?? refuse("logMatching", `no leader created entry ${index}/${term}`);
   }
 
   /** An entry is seen with its content, which must be the same every time. */
   see(entry: TraceEntry): EntryState | null {
-    const facts = this.find(entry.index, entry.term);
-    if (facts === null) return null;
+    const entryState = this.find(entry.index, entry.term);
+    if (entryState === null) return null;
     const { type, digest, configuration = null } = entry;
-    const other = (what: string): never =>
-      refuse("logMatching", `entry ${entry.index}/${entry.term} appears with a different ${what}`);
-    if (facts.type === "passed over" && (type === "command" || type === "session"))
+    const refuseMismatch = (field: string): never =>
+      refuse("logMatching", `entry ${entry.index}/${entry.term} appears with a different ${field}`);
+    if (entryState.type === "skipped" && (type === "command" || type === "session"))
       refuse("applyInOrder", `${type} ${entry.index} was skipped by a state machine`);
-    if (facts.type !== null && facts.type !== "passed over" && facts.type !== type) other("type");
-    if (facts.digest !== null && facts.digest !== digest) other("content");
-    const known = facts.configuration;
-    if (known !== null && (configuration === null || !sameConfiguration(known, configuration))) other("configuration");
-    facts.type = type;
-    facts.digest = digest;
-    facts.configuration = configuration;
-    return facts;
+    if (entryState.type !== null && entryState.type !== "skipped" && entryState.type !== type) refuseMismatch("type");
+    if (entryState.digest !== null && entryState.digest !== digest) refuseMismatch("content");
+    const known = entryState.configuration;
+    if (known !== null && (configuration === null || !sameConfiguration(known, configuration))) refuseMismatch("configuration");
+    entryState.type = type;
+    entryState.digest = digest;
+    entryState.configuration = configuration;
+    return entryState;
   }
 
   forget(horizon: Index): void {

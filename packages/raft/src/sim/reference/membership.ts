@@ -15,7 +15,7 @@ import type { TraceConfiguration, TracedEvent, TraceSnapshot } from "./trace.js"
  */
 export function addConfiguration(cluster: Cluster, server: Server, at: ConfigurationAt): void {
   const { voters, votersOutgoing, learners } = at.configuration;
-  for (const id of [...voters, ...votersOutgoing, ...learners]) if (!cluster.gone.has(id)) serverOf(cluster, id);
+  for (const id of [...voters, ...votersOutgoing, ...learners]) if (!cluster.wiped.has(id)) serverOf(cluster, id);
   server.configurations.push(at);
 }
 
@@ -40,7 +40,7 @@ export function configurationChanged(cluster: Cluster, server: Server, event: Tr
   const known = server.configurations.find((at) => at.index === index);
   if (known === undefined || !sameConfiguration(known.configuration, reported))
     refuse("configurationInLog", `${server.id} reports that configuration ${index} is in force, which is not what its log holds`);
-  server.announced = index;
+  server.reportedConfigurationIndex = index;
 }
 
 /** A leader has appended a configuration. Its content is known from the event. */
@@ -57,8 +57,8 @@ function beginChange(cluster: Cluster, server: Server, index: Index, configurati
       "configurationChange",
       `${server.id} puts a configuration at ${index} whose quorums may not overlap with the previous ones`,
     );
-  const facts = cluster.knownEntries.find(index, term);
-  if (facts !== null) Object.assign(facts, { type: "configuration", configuration });
+  const entryState = cluster.knownEntries.find(index, term);
+  if (entryState !== null) Object.assign(entryState, { type: "configuration", configuration });
   addConfiguration(cluster, server, { index, configuration });
   confirmRounds(server, leadership);
 }

@@ -135,8 +135,8 @@ const KEEPS_TERM: ReadonlySet<MessageType> = new Set([
 /** True if every server has left the message's term. No server will act on the message, and the model has forgotten that term. */
 function isForgotten(cluster: Cluster, message: TraceMessage): boolean {
   if (message.type === "ReadIndexRequest") return false;
-  const about = message.type === "RequestPreVoteResponse" ? message.proposedTerm : message.term;
-  return about < cluster.oldestTerm;
+  const term = message.type === "RequestPreVoteResponse" ? message.proposedTerm : message.term;
+  return term < cluster.oldestTerm;
 }
 
 export function send(cluster: Cluster, server: Server, to: MemberId, message: TraceMessage): void {
@@ -153,9 +153,9 @@ export function send(cluster: Cluster, server: Server, to: MemberId, message: Tr
 export function receive(cluster: Cluster, server: Server, from: MemberId, message: TraceMessage): void {
   if (from === server.id) refuse("networkInvents", `${from} receives a message from itself`);
   const { type, term } = message;
-  if (type !== "RequestPreVote") server.heardTerm = Math.max(server.heardTerm, term);
-  const isPromise = type === "RequestPreVoteResponse" && message.voteGranted;
-  if (!KEEPS_TERM.has(type) && !isPromise) server.requiredTerm = Math.max(server.requiredTerm, term);
+  if (type !== "RequestPreVote") server.highestSeenTerm = Math.max(server.highestSeenTerm, term);
+  const isGrantedPreVote = type === "RequestPreVoteResponse" && message.voteGranted;
+  if (!KEEPS_TERM.has(type) && !isGrantedPreVote) server.requiredTerm = Math.max(server.requiredTerm, term);
   if (isForgotten(cluster, message) || (term < server.term && !VALID_IN_LATER_TERMS.has(type))) return;
   const check = RECEIVED[type] as (cluster: Cluster, server: Server, peer: MemberId, message: TraceMessage) => void;
   check(cluster, server, from, message);

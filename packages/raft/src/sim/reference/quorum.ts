@@ -48,7 +48,7 @@ export function mayFollow(before: TraceConfiguration, after: TraceConfiguration)
       (after.votersOutgoing.length === 0 || sameMembers(before.votersOutgoing, after.votersOutgoing))
     );
   if (after.votersOutgoing.length > 0) return sameMembers(before.voters, after.votersOutgoing);
-  const gone = before.voters.filter((member) => !after.voters.includes(member)).length;
-  const come = after.voters.filter((member) => !before.voters.includes(member)).length;
-  return gone + come <= 1 && after.voters.length > 0;
+  const removed = before.voters.filter((member) => !after.voters.includes(member)).length;
+  const added = after.voters.filter((member) => !before.voters.includes(member)).length;
+  return removed + added <= 1 && after.voters.length > 0;
 }

@@ -3,7 +3,6 @@ import type { Index } from "../../core/index.js";
 import { isQuorum, reachedByQuorum } from "./quorum.js";
 import { refuse } from "./rules.js";
 import {
-  type AskedRead,
   type Cluster,
   configurationOf,
   currentLeadershipOf,
@@ -11,106 +10,110 @@ import {
   leadershipOf,
   type MessageCheck,
   ownLeadership,
+  type ReadArrival,
   type Server,
   termState,
 } from "./state.js";
 import type { TracedEvent } from "./trace.js";
 
-/** Updates the round that a quorum has confirmed. It never falls. */
+/** Updates the round that a quorum has confirmed. It never decreases. */
 export function confirmRounds(server: Server, leadership: Leadership): void {
   const { id, confirmed, round } = leadership;
   const reached = reachedByQuorum(configurationOf(server), (voter) => (voter === id ? round : (confirmed.get(voter) ?? 0)));
   leadership.confirmedRound = Math.max(leadership.confirmedRound, reached);
 }
 
-function ask(cluster: Cluster, server: Server): AskedRead {
+function captureArrival(cluster: Cluster, server: Server): ReadArrival {
   const round = ownLeadership(cluster, server)?.round ?? 0;
   return { term: server.term, round, committed: cluster.committed.lastIndex };
 }
 
 export function read(cluster: Cluster, server: Server, id: number): void {
-  server.reads.set(id, ask(cluster, server));
+  server.reads.set(id, captureArrival(cluster, server));
 }
 
 /**
  * Pending reads end with their term. A read requested in this turn may belong to a term whose event has not been recorded yet.
  */
 export function forgetReads({ turnTerm, reads, readResponses, readRequests }: Server): void {
-  for (const [id, asked] of reads) if (asked.term < turnTerm) reads.delete(id);
+  for (const [id, arrival] of reads) if (arrival.term < turnTerm) reads.delete(id);
   for (const [id, response] of readResponses) if (response.term < turnTerm) readResponses.delete(id);
-  for (const [key, { asked }] of readRequests) if (asked.term < turnTerm) readRequests.delete(key);
+  for (const [key, { arrival }] of readRequests) if (arrival.term < turnTerm) readRequests.delete(key);
 }
 
-/** Whether the leader may answer this read with `readIndex`. */
-function checkConfirmed(leadership: Leadership, asked: AskedRead, readIndex: Index, what: string): void {
+/** Whether the leader may serve this read with `readIndex`. */
+function checkConfirmed(leadership: Leadership, arrival: ReadArrival, readIndex: Index, label: string): void {
   const { id, server, first, commitIndex, confirmedRound } = leadership;
   // A leader that is the sole voter needs no confirmation.
-  const alone = isQuorum(configurationOf(server), (voter) => voter === id);
+  const isSoleVoter = isQuorum(configurationOf(server), (voter) => voter === id);
   if (readIndex < first || readIndex > commitIndex)
     refuse(
       "readOwnTerm",
-      `${what}: ${id} returns read index ${readIndex}, but its own entries begin at ${first} and it has committed ${commitIndex}`,
+      `${label}: ${id} returns read index ${readIndex}, but its own entries begin at ${first} and it has committed ${commitIndex}`,
     );
-  if (!alone && confirmedRound <= asked.round)
+  if (!isSoleVoter && confirmedRound <= arrival.round)
     refuse(
       "readRound",
-      `${what} was requested after round ${asked.round} began, but a quorum has only confirmed round ${confirmedRound}`,
+      `${label} was requested after round ${arrival.round} began, but a quorum has only confirmed round ${confirmedRound}`,
     );
-  checkFresh(asked, readIndex, what);
+  checkFresh(arrival, readIndex, label);
 }
 
-function checkFresh({ committed }: AskedRead, readIndex: Index, what: string): void {
+function checkFresh({ committed }: ReadArrival, readIndex: Index, label: string): void {
   if (readIndex < committed)
-    refuse("readFresh", `${what} is served at ${readIndex}, but ${committed} was committed before the request`);
+    refuse("readFresh", `${label} is served at ${readIndex}, but ${committed} was committed before the request`);
 }
 
 /**
  * Checks a lease read. The model cannot see time, so it checks what the lease is meant to guarantee: the leader has led
  * throughout, and knows of every committed entry.
  */
-function checkLease(leadership: Leadership | null, asked: AskedRead, readIndex: Index, what: string): void {
-  if (leadership === null) refuse("readLease", `${what} is served from a lease by a server that is not the leader`);
-  const { id, first, commitIndex, told } = leadership;
+function checkLease(leadership: Leadership | null, arrival: ReadArrival, readIndex: Index, label: string): void {
+  if (leadership === null) refuse("readLease", `${label} is served from a lease by a server that is not the leader`);
+  const { id, first, commitIndex, timeoutNowTargets } = leadership;
   if (readIndex < first || readIndex > commitIndex)
     refuse(
       "readOwnTerm",
-      `${what}: ${id} returns read index ${readIndex}, but its own entries begin at ${first} and it has committed ${commitIndex}`,
+      `${label}: ${id} returns read index ${readIndex}, but its own entries begin at ${first} and it has committed ${commitIndex}`,
     );
-  if (told.size > 0)
-    refuse("readLease", `${what} is served from a lease, but leadership was being transferred to ${[...told].join(", ")}`);
-  checkFresh(asked, readIndex, what);
+  if (timeoutNowTargets.size > 0)
+    refuse(
+      "readLease",
+      `${label} is served from a lease, but leadership was being transferred to ${[...timeoutNowTargets].join(", ")}`,
+    );
+  checkFresh(arrival, readIndex, label);
 }
 
 export function readConfirmed(cluster: Cluster, server: Server, { id, readIndex, lease }: TracedEvent<"readConfirmed">): void {
-  const what = `read ${id} on ${server.id}`;
-  const asked = server.reads.get(id);
-  if (asked === undefined) refuse("readAnswer", `${what} is confirmed, but nobody requested it`);
+  const label = `read ${id} on ${server.id}`;
+  const arrival = server.reads.get(id);
+  if (arrival === undefined) refuse("readAnswer", `${label} is confirmed, but nobody requested it`);
   const response = server.readResponses.get(id);
   if (lease) {
-    checkLease(ownLeadership(cluster, server), asked, readIndex, what);
+    checkLease(ownLeadership(cluster, server), arrival, readIndex, label);
   } else if (response === undefined) {
     const leadership = ownLeadership(cluster, server);
-    if (leadership === null || asked.term !== server.term)
-      refuse("readAnswer", `${what} is confirmed, but no leader has responded to it`);
-    checkConfirmed(leadership, asked, readIndex, what);
+    if (leadership === null || arrival.term !== server.term)
+      refuse("readAnswer", `${label} is confirmed, but no leader has responded to it`);
+    checkConfirmed(leadership, arrival, readIndex, label);
   } else {
     if (!response.readIndexes.includes(readIndex))
-      refuse("readAnswer", `${what} is confirmed at ${readIndex}, but the leader returned ${response.readIndexes.join(", ")}`);
-    checkFresh(asked, readIndex, what);
-    termState(cluster, response.term).leadership?.answers.delete(`${server.id}/${id}`);
+      refuse("readAnswer", `${label} is confirmed at ${readIndex}, but the leader returned ${response.readIndexes.join(", ")}`);
+    checkFresh(arrival, readIndex, label);
+    termState(cluster, response.term).leadership?.sentReadIndexes.delete(`${server.id}/${id}`);
   }
   server.reads.delete(id);
   server.readResponses.delete(id);
 }
 
-// ---- Reads that a follower passes to the leader ----
+// ---- Reads that a follower forwards to the leader ----
 
 export const receiveReadRequest: MessageCheck<"ReadIndexRequest"> = (cluster, server, from, { requestId }) => {
   const key = `${from}/${requestId}`;
   const before = server.readRequests.get(key);
   // A duplicate counts from the first arrival. Requests of an earlier term have ended with it.
-  if (before?.asked.term === server.term) before.open += 1;
-  else server.readRequests.set(key, { asked: ask(cluster, server), open: 1 });
+  if (before?.arrival.term === server.term) before.pending += 1;
+  else server.readRequests.set(key, { arrival: captureArrival(cluster, server), pending: 1 });
 };
 
 export const sendReadResponse: MessageCheck<"ReadIndexResponse"> = (cluster, server, to, { term, requestId, readIndex }) => {
@@ -118,21 +121,21 @@ export const sendReadResponse: MessageCheck<"ReadIndexResponse"> = (cluster, ser
   const request = server.readRequests.get(key);
   if (readIndex !== null) {
     const leadership = currentLeadershipOf(cluster, term, server);
-    if (request?.asked.term !== term)
+    if (request?.arrival.term !== term)
       refuse("readAnswer", `${server.id} responds to read ${requestId} of ${to} in term ${term} without a request`);
-    checkConfirmed(leadership, request.asked, readIndex, `read ${requestId} of ${to}`);
-    leadership.answers.set(key, [...(leadership.answers.get(key) ?? []), readIndex]);
+    checkConfirmed(leadership, request.arrival, readIndex, `read ${requestId} of ${to}`);
+    leadership.sentReadIndexes.set(key, [...(leadership.sentReadIndexes.get(key) ?? []), readIndex]);
   }
   if (request === undefined) return;
-  request.open -= 1;
-  if (request.open === 0) server.readRequests.delete(key);
+  request.pending -= 1;
+  if (request.pending === 0) server.readRequests.delete(key);
 };
 
 export const receiveReadResponse: MessageCheck<"ReadIndexResponse"> = (cluster, server, from, { term, requestId, readIndex }) => {
   if (readIndex === null) return;
-  const given = leadershipOf(cluster, term, from).answers.get(`${server.id}/${requestId}`);
+  const sent = leadershipOf(cluster, term, from).sentReadIndexes.get(`${server.id}/${requestId}`);
   // Anything else is a late duplicate of a response that was already used.
-  if (given?.includes(readIndex) !== true) return;
+  if (sent?.includes(readIndex) !== true) return;
   const received = server.readResponses.get(requestId);
   if (received?.term === term) received.readIndexes.push(readIndex);
   else server.readResponses.set(requestId, { term, readIndexes: [readIndex] });

@@ -4,12 +4,12 @@
  * step by step (trace.ts), and accepts or refuses each step.
  *
  * **Raft, as this folder states it.** Some servers keep copies of one log. Each entry is identified by its index and by the term
- * of the leader that made it. Index and term identify the entry and everything before it.
+ * of the leader that created it. Index and term identify the entry and everything before it.
  *
- * - *Time is divided into terms* (election.ts). A server's term only rises. In each term a server gives at most one vote, to a
+ * - *Time is divided into terms* (election.ts). A server's term only grows. In each term a server casts at most one vote, to a
  *   candidate whose log is at least as up to date as its own, and never forgets it. The candidate with the votes of a quorum is
  *   the only leader of that term.
- * - *The leader makes the log* (replication.ts). It only appends. The others append its entries if the entry before agrees, and
+ * - *The leader owns the log* (replication.ts). It only appends. The others append its entries if the entry before agrees, and
  *   truncate what differs. What they acknowledge is durable, and equals the leader's log.
  * - *What a quorum holds is committed* (commit.ts). The leader counts acknowledgements for entries of its own term, and
  *   everything before them is committed with them. Because of the voting rule, every later leader has all committed entries. So
@@ -70,7 +70,7 @@ export class Reference {
   accept(record: TraceRecord): string | null {
     if (this.#refusal !== null) return this.#refusal;
     try {
-      follow(this.#cluster, record);
+      checkRecord(this.#cluster, record);
       this.#accepted += 1;
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
@@ -80,39 +80,39 @@ export class Reference {
   }
 }
 
-function follow(cluster: Cluster, record: TraceRecord): void {
+function checkRecord(cluster: Cluster, record: TraceRecord): void {
   if (record.type === "start") return start(cluster, record);
   if (record.type === "stop") return stop(cluster, record);
   const server = cluster.servers.get(record.node);
   if (server?.up !== true) refuse("onlyWhileRunning", `${record.node} has a ${record.type} record, but is not running`);
   switch (record.type) {
     case "send":
-      settle(cluster, server);
+      checkEndOfTurn(cluster, server);
       return send(cluster, server, record.to, record.message);
     case "receive":
-      settle(cluster, server);
+      checkEndOfTurn(cluster, server);
       return receive(cluster, server, record.from, record.message);
     case "persist":
-      settle(cluster, server);
+      checkEndOfTurn(cluster, server);
       return persist(cluster, server, record);
     case "persisted":
-      settle(cluster, server);
+      checkEndOfTurn(cluster, server);
       return persisted(cluster, server, record.ticket);
     case "snapshot":
-      settle(cluster, server);
+      checkEndOfTurn(cluster, server);
       return snapshot(cluster, server, record);
     case "read":
-      settle(cluster, server);
+      checkEndOfTurn(cluster, server);
       return read(cluster, server, record.id);
     case "apply":
-      settle(cluster, server);
+      checkEndOfTurn(cluster, server);
       return apply(cluster, server, record.entry);
     default:
-      return happened(cluster, server, record);
+      return checkEvent(cluster, server, record);
   }
 }
 
-function happened(cluster: Cluster, server: Server, event: EventRecord): void {
+function checkEvent(cluster: Cluster, server: Server, event: EventRecord): void {
   switch (event.type) {
     case "termChanged":
       return termChanged(cluster, server, event);
@@ -146,16 +146,19 @@ function happened(cluster: Cluster, server: Server, event: EventRecord): void {
 }
 
 /** Checks, at the end of a turn's events, that every action that they require has been taken. */
-function settle(cluster: Cluster, server: Server): void {
+function checkEndOfTurn(cluster: Cluster, server: Server): void {
   const { id, term, role, configurations } = server;
   const newest = configurations.at(-1)?.index ?? 0;
-  if (server.announced !== newest)
-    refuse("configurationInLog", `${id} has configuration ${newest} in its log, but reports ${server.announced}`);
+  if (server.reportedConfigurationIndex !== newest)
+    refuse(
+      "configurationInLog",
+      `${id} has configuration ${newest} in its log, but reports ${server.reportedConfigurationIndex}`,
+    );
   if (!server.termIsNew) return;
   server.termIsNew = false;
   server.turnTerm = term;
   if (server.mustCampaign) refuse("termHasReason", `${id} raises its term to ${term}, but does not campaign`);
-  const facts = termState(cluster, term);
-  if ((role === "leader" && facts.leadership?.server !== server) || (role === "candidate" && !facts.campaigns.has(id)))
+  const state = termState(cluster, term);
+  if ((role === "leader" && state.leadership?.server !== server) || (role === "candidate" && !state.campaigns.has(id)))
     refuse("higherTermDeposes", `${id} enters term ${term} and is still ${role}`);
 }

@@ -21,22 +21,22 @@ export interface Repair {
   /** One for each process since the log was last complete. */
   readonly earlierLogs: readonly EarlierLog[];
   /** Before this start, the server has acknowledged nothing in a later term than this. */
-  readonly promisedTerm: Term;
+  readonly termAtRestart: Term;
   /** For each lost entry (index/term), the members that reported lacking it, and the term of each report. */
-  readonly absent: Map<string, Map<MemberId, Term>>;
+  readonly missingOn: Map<string, Map<MemberId, Term>>;
   /** The last index that each term's leader reported. */
-  readonly ends: Map<Term, Index>;
+  readonly leaderLastIndexes: Map<Term, Index>;
 }
 
-export function beginRepair(server: Server, promisedTerm: Term): Repair {
+export function beginRepair(server: Server, termAtRestart: Term): Repair {
   const before = server.repair ?? server.repaired;
   const earlierLogs = [...(before?.earlierLogs ?? []), { log: server.log.copy(), durableIndex: server.durableIndex }];
-  return { earlierLogs, promisedTerm, absent: new Map(), ends: new Map() };
+  return { earlierLogs, termAtRestart, missingOn: new Map(), leaderLastIndexes: new Map() };
 }
 
 /** A server that is being repaired takes no part in elections. */
-export function checkNotRecovering(server: Server, what: string): void {
-  if (server.repair !== null) refuse("recoveringIsSilent", `${server.id} ${what}, although part of its log is lost`);
+export function checkNotRecovering(server: Server, action: string): void {
+  if (server.repair !== null) refuse("recoveringIsSilent", `${server.id} ${action}, although part of its log is lost`);
 }
 
 /** The server's own earlier log, if that extends what is left. Null if the entries must come from elsewhere. */
@@ -51,7 +51,7 @@ export function recovered(cluster: Cluster, server: Server, { how, lastIndex }: 
   if (lastIndex !== log.lastIndex)
     refuse("repairKeeps", `${id} reports that its log ends at ${lastIndex}, but it ends at ${show(log.last)}`);
   if (how === "led") {
-    const end = repair.ends.get(term);
+    const end = repair.leaderLastIndexes.get(term);
     if (end === undefined || server.durableIndex < end)
       refuse(
         "repairByLeader",
@@ -68,31 +68,33 @@ export function recovered(cluster: Cluster, server: Server, { how, lastIndex }: 
       );
   }
   if (how === "discarded") checkDiscard(server, repair, lastIndex + 1);
-  for (const earlierLogs of repair.earlierLogs) checkCommittedIsBack(cluster, server, earlierLogs);
+  for (const earlier of repair.earlierLogs) checkCommittedIsRestored(cluster, server, earlier);
   server.repaired = repair;
   server.repair = null;
 }
 
-function checkDiscard(server: Server, { earlierLogs, absent, promisedTerm }: Repair, first: Index): void {
+function checkDiscard(server: Server, { earlierLogs, missingOn, termAtRestart }: Repair, first: Index): void {
   const { id, log } = server;
-  const names = earlierLogs.filter((each) => each.log.agrees(log.lastIndex, log.lastTerm)).map((each) => each.log.termAt(first));
-  const isAbsent = names.some((name) => {
-    const responses = absent.get(`${first}/${name}`);
+  const lostTerms = earlierLogs
+    .filter((each) => each.log.agrees(log.lastIndex, log.lastTerm))
+    .map((each) => each.log.termAt(first));
+  const isAbsent = lostTerms.some((lostTerm) => {
+    const responses = missingOn.get(`${first}/${lostTerm}`);
     // Committing any later entry needs a majority of these voters. Too few of them may be left that could have the entry.
     const { voters } = configurationOf(server);
-    const mayHaveIt = (voter: MemberId): boolean => voter === id || (responses?.get(voter) ?? 0) <= promisedTerm;
+    const mayHaveIt = (voter: MemberId): boolean => voter === id || (responses?.get(voter) ?? 0) <= termAtRestart;
     return !isQuorum({ voters, votersOutgoing: [], learners: [] }, mayHaveIt);
   });
   if (!isAbsent)
     refuse(
       "discardMajority",
-      `${id} discards ${first}/${names.at(-1)} and all later entries; reported missing in terms after ${promisedTerm}: ` +
-        `${JSON.stringify([...absent].map(([name, responses]) => [name, ...responses]))}`,
+      `${id} discards ${first}/${lostTerms.at(-1)} and all later entries; reported missing in terms after ${termAtRestart}: ` +
+        `${JSON.stringify([...missingOn].map(([entryId, responses]) => [entryId, ...responses]))}`,
     );
 }
 
 /** The highest committed entry that was durable on this server must be restored, which implies all earlier ones. */
-function checkCommittedIsBack({ committed }: Cluster, { id, log }: Server, { log: before, durableIndex }: EarlierLog): void {
+function checkCommittedIsRestored({ committed }: Cluster, { id, log }: Server, { log: before, durableIndex }: EarlierLog): void {
   for (let index = Math.min(durableIndex, committed.lastIndex); index > before.start.index; index -= 1) {
     const term = before.termAt(index);
     if (term === null || committed.termAt(index) !== term) continue;
@@ -107,11 +109,11 @@ function checkCommittedIsBack({ committed }: Cluster, { id, log }: Server, { log
 
 // ---- Requests and responses ----
 
-const nameOf = ({ index, entryTerm }: { readonly index: Index; readonly entryTerm: Term }): string => `${index}/${entryTerm}`;
+const entryIdOf = ({ index, entryTerm }: { readonly index: Index; readonly entryTerm: Term }): string => `${index}/${entryTerm}`;
 
 export const receiveEntryStatusRequest: MessageCheck<"EntryStatusRequest"> = (_cluster, server, from, message) => {
   const has = server.log.termAt(message.index) === message.entryTerm;
-  server.asked.set(`${from}/${message.requestId}`, has);
+  server.hadRequestedEntry.set(`${from}/${message.requestId}`, has);
 };
 
 export const sendEntryStatusResponse: MessageCheck<"EntryStatusResponse"> = (cluster, server, to, message) => {
@@ -121,21 +123,25 @@ export const sendEntryStatusResponse: MessageCheck<"EntryStatusResponse"> = (clu
     refuse("repairByLeader", `${id} reports that its log of term ${message.term} ends at ${lastLogIndex}`);
   if (entry !== null) {
     if (entry.index !== index || entry.term !== entryTerm)
-      refuse("entryStatus", `${id} returns ${show(entry)} for ${nameOf(message)}`);
+      refuse("entryStatus", `${id} returns ${show(entry)} for ${entryIdOf(message)}`);
     cluster.knownEntries.see(entry);
   }
-  const hadIt = server.asked.get(`${to}/${message.requestId}`) ?? false;
+  const hadIt = server.hadRequestedEntry.get(`${to}/${message.requestId}`) ?? false;
   const hasIt = index > log.start.index && log.termAt(index) === entryTerm;
   if (status === "dontHave" && (server.repair !== null || index <= log.start.index || (hadIt && hasIt)))
-    refuse("entryStatus", `${id} reports that it does not have ${nameOf(message)}, but may have had it`);
+    refuse("entryStatus", `${id} reports that it does not have ${entryIdOf(message)}, but may have had it`);
 };
 
 export const receiveEntryStatusResponse: MessageCheck<"EntryStatusResponse"> = (_cluster, server, from, message) => {
   const { repair } = server;
   if (repair === null) return;
-  if (message.leading) repair.ends.set(message.term, Math.min(repair.ends.get(message.term) ?? Infinity, message.lastLogIndex));
+  if (message.leading)
+    repair.leaderLastIndexes.set(
+      message.term,
+      Math.min(repair.leaderLastIndexes.get(message.term) ?? Infinity, message.lastLogIndex),
+    );
   if (message.status !== "dontHave") return;
-  const responses = repair.absent.get(nameOf(message)) ?? new Map<MemberId, Term>();
+  const responses = repair.missingOn.get(entryIdOf(message)) ?? new Map<MemberId, Term>();
   responses.set(from, Math.max(responses.get(from) ?? 0, message.term));
-  repair.absent.set(nameOf(message), responses);
+  repair.missingOn.set(entryIdOf(message), responses);
 };

@@ -1,4 +1,4 @@
-/** The leader's log, and how the others get it (Raft section 5.3, Figure 2). */
+/** Log replication (Raft section 5.3, Figure 2). */
 import type { Index, MemberId } from "../../core/index.js";
 import { updatePreVotes } from "./election.js";
 import { addConfiguration, dropConfigurations } from "./membership.js";
@@ -22,7 +22,7 @@ import {
 } from "./state.js";
 import type { MessageOf, TracedEvent } from "./trace.js";
 
-// ---- What happens inside a server ----
+// ---- State changes ----
 
 export function entriesAppended(
   cluster: Cluster,
@@ -47,7 +47,7 @@ export function entriesAppended(
   if (!source.log.agrees(log.lastIndex, log.lastTerm))
     refuse(rule, `${id} appends ${first}..${last} after ${show(log.last)}, which is not in the log of ${source.id}`);
   log.appendFrom(source.log, last);
-  takeConfigurations(cluster, server, first, last);
+  adoptConfigurations(cluster, server, first, last);
 }
 
 /** A recovering server may restore entries from any member, because they were once in its own log. */
@@ -62,10 +62,10 @@ export function entriesRestored(
   if (own === null || first !== log.lastIndex + 1 || last < first)
     refuse("repairKeeps", `${id} restores ${first}..${last} after ${show(log.last)}, which was not in its earlier log`);
   log.appendFrom(own, last);
-  takeConfigurations(cluster, server, first, last);
+  adoptConfigurations(cluster, server, first, last);
 }
 
-function takeConfigurations(cluster: Cluster, server: Server, first: Index, last: Index): void {
+function adoptConfigurations(cluster: Cluster, server: Server, first: Index, last: Index): void {
   const { log } = server;
   for (let index = first; index <= last; index += 1) {
     const configuration = cluster.knownEntries.find(index, log.termAt(index) ?? 0)?.configuration ?? null;
@@ -89,14 +89,17 @@ export function logTruncated(cluster: Cluster, server: Server, { from, previousL
   if (from <= cluster.committed.lastIndex && cluster.committed.agrees(from, own))
     refuse("committedStays", `${id} truncates its log from ${from}/${own}, which is committed`);
   const source = sourceOf(cluster, server, from, from);
-  const theirs = source?.log.termAt(from) ?? null;
-  if (source === null || theirs === null || theirs === own || !source.log.agrees(from - 1, log.termAt(from - 1) ?? 0))
-    refuse("truncateConflict", `${id} truncates its log from ${from}/${own}, where its leader has sent ${theirs ?? "nothing"}`);
+  const leaderTerm = source?.log.termAt(from) ?? null;
+  if (source === null || leaderTerm === null || leaderTerm === own || !source.log.agrees(from - 1, log.termAt(from - 1) ?? 0))
+    refuse(
+      "truncateConflict",
+      `${id} truncates its log from ${from}/${own}, where its leader has sent ${leaderTerm ?? "nothing"}`,
+    );
   log.truncate(from);
   dropConfigurations(server, from);
   updatePreVotes(server);
   server.durableIndex = Math.min(server.durableIndex, from - 1);
-  server.handedIndex = Math.min(server.handedIndex, from - 1);
+  server.submittedIndex = Math.min(server.submittedIndex, from - 1);
   for (const batch of server.batches) batch.covers = Math.min(batch.covers, from - 1);
 }
 
@@ -162,7 +165,7 @@ export const sendAppendResponse: MessageCheck<"AppendEntriesResponse"> = (cluste
   const { term, success, prevLogIndex, matchIndex } = message;
   if (!success) return;
   const { id, log } = server;
-  const facts = termState(cluster, term);
+  const state = termState(cluster, term);
   // Compacted entries are committed and durable, and the model no longer has the request that carried them.
   if (matchIndex > log.start.index) {
     if (server.inboxes.get(term)?.requests.get(prevLogIndex)?.includes(matchIndex) !== true)
@@ -170,20 +173,20 @@ export const sendAppendResponse: MessageCheck<"AppendEntriesResponse"> = (cluste
         "ackWhatCame",
         `${id} acknowledges ${matchIndex} after ${prevLogIndex} in term ${term}, but did not receive these entries`,
       );
-    if (!isDurableAsLed(server, facts, matchIndex))
+    if (!isLeaderEntryDurable(server, state, matchIndex))
       refuse(
         "ackIsDurable",
         `${id} acknowledges ${matchIndex} in term ${term}, but its log is durable only up to ${server.durableIndex}`,
       );
   }
-  facts.sentAcks.set(id, Math.max(facts.sentAcks.get(id) ?? 0, matchIndex));
+  state.sentAcks.set(id, Math.max(state.sentAcks.get(id) ?? 0, matchIndex));
 };
 
 /**
  * In the current term, the entries must be durable now. In an earlier term, it is enough that they once were: a later leader may
  * have truncated them.
  */
-function isDurableAsLed(server: Server, { term, leadership }: TermState, index: Index): boolean {
+function isLeaderEntryDurable(server: Server, { term, leadership }: TermState, index: Index): boolean {
   const entryTerm = leadership?.log.termAt(index) ?? null;
   if (entryTerm === null) return false;
   if (server.term > term) return (server.everDurable.get(entryTerm) ?? 0) >= index;

@@ -1,4 +1,4 @@
-/** Compaction, and snapshots instead of the log (Raft section 7, Figure 13). */
+/** Log compaction and snapshot installation (Raft section 7, Figure 13). */
 import type { Index, LogPosition } from "../../core/index.js";
 import { updatePreVotes } from "./election.js";
 import { addConfiguration, checkSnapshotConfiguration, configurationAt } from "./membership.js";
@@ -9,9 +9,9 @@ import {
   type Cluster,
   currentLeadershipOf,
   forgetOld,
+  type IncomingSnapshot,
   leadershipOf,
   type MessageCheck,
-  type OfferedSnapshot,
   type Server,
   samePosition,
   show,
@@ -35,10 +35,13 @@ export function snapshot(cluster: Cluster, server: Server, record: SnapshotRecor
   const end = endOf(record);
   checkCommitted(cluster, end, server.id);
   if (record.received) {
-    const isWhole = [...server.offered.values()].some((offered) => samePosition(offered.end, end) && hasAll(offered));
-    if (!isWhole) refuse("snapshotFromLeader", `${server.id} has snapshot ${show(end)}, but never received all of it`);
-    for (const [key, offered] of server.offered) if (offered.end.index <= end.index) server.offered.delete(key);
-    server.whole = end;
+    const wasFullyReceived = [...server.incomingSnapshots.values()].some(
+      (incoming) => samePosition(incoming.end, end) && isComplete(incoming),
+    );
+    if (!wasFullyReceived) refuse("snapshotFromLeader", `${server.id} has snapshot ${show(end)}, but never received all of it`);
+    for (const [key, incoming] of server.incomingSnapshots)
+      if (incoming.end.index <= end.index) server.incomingSnapshots.delete(key);
+    server.completeSnapshot = end;
   } else if (end.index > server.lastApplied)
     refuse("snapshotCommitted", `${server.id} takes a snapshot at ${end.index}, but has applied ${server.lastApplied}`);
   if (end.index <= server.snapshot.index) return;
@@ -50,10 +53,10 @@ export function snapshot(cluster: Cluster, server: Server, record: SnapshotRecor
 export function snapshotInstalled(cluster: Cluster, server: Server, event: TracedEvent<"snapshotInstalled">): void {
   const { id, log, commitIndex } = server;
   const end = endOf(event);
-  if (server.whole === null || !samePosition(server.whole, end) || end.index <= commitIndex)
+  if (server.completeSnapshot === null || !samePosition(server.completeSnapshot, end) || end.index <= commitIndex)
     refuse(
       "snapshotFromLeader",
-      `${id}, which has committed ${commitIndex}, installs ${show(end)}; what was sent is ${server.whole === null ? "nothing" : show(server.whole)}`,
+      `${id}, which has committed ${commitIndex}, installs ${show(end)}; what was sent is ${server.completeSnapshot === null ? "nothing" : show(server.completeSnapshot)}`,
     );
   const agrees = log.termAt(end.index) === end.term;
   if (event.keptSuffix !== agrees)
@@ -61,7 +64,7 @@ export function snapshotInstalled(cluster: Cluster, server: Server, event: Trace
       "snapshotSuffix",
       `${id} ${event.keptSuffix ? "keeps" : "drops"} the log after ${show(end)}, where its own has term ${log.termAt(end.index)}`,
     );
-  server.whole = null;
+  server.completeSnapshot = null;
   const suffix = agrees ? server.configurations.filter((at) => at.index > end.index) : [];
   server.configurations = [];
   for (const at of [configurationAt(cluster.configurations, end.index), ...suffix])
@@ -72,7 +75,7 @@ export function snapshotInstalled(cluster: Cluster, server: Server, event: Trace
     for (const batch of server.batches) batch.covers = Math.min(batch.covers, end.index);
   }
   server.durableIndex = agrees ? Math.max(server.durableIndex, end.index) : end.index;
-  server.handedIndex = agrees ? Math.max(server.handedIndex, end.index) : end.index;
+  server.submittedIndex = agrees ? Math.max(server.submittedIndex, end.index) : end.index;
   server.commitIndex = end.index;
   server.lastApplied = Math.max(server.lastApplied, end.index);
   server.mustWriteLogStart = true;
@@ -107,15 +110,19 @@ export const receiveInstallSnapshot: MessageCheck<"InstallSnapshot"> = (cluster,
   checkCommitted(cluster, endOf(message), `${from} has sent a snapshot`);
   const { term, content, offset, length, done } = message;
   // Chunks from two leaders may be combined only if both leaders have identical snapshots.
-  const whose = content === null ? `of ${from} in ${term}` : `${content.length} ${content.hash}`;
-  const key = `${show(endOf(message))} ${whose}`;
-  const offered: OfferedSnapshot = server.offered.get(key) ?? { end: endOf(message), bytes: createRanges(), length: null };
-  server.offered.set(key, offered);
-  addRange(offered.bytes, offset + 1, offset + length);
-  if (done) offered.length = offset + length;
+  const contentId = content === null ? `of ${from} in ${term}` : `${content.length} ${content.hash}`;
+  const key = `${show(endOf(message))} ${contentId}`;
+  const incoming: IncomingSnapshot = server.incomingSnapshots.get(key) ?? {
+    end: endOf(message),
+    bytes: createRanges(),
+    length: null,
+  };
+  server.incomingSnapshots.set(key, incoming);
+  addRange(incoming.bytes, offset + 1, offset + length);
+  if (done) incoming.length = offset + length;
 };
 
-function hasAll({ bytes, length }: OfferedSnapshot): boolean {
+function isComplete({ bytes, length }: IncomingSnapshot): boolean {
   return length !== null && covers(bytes, 1, length);
 }
 

@@ -24,7 +24,7 @@ export interface Inbox {
   /** Candidates that asked for a vote, with the last entry of their logs. */
   readonly candidates: Map<MemberId, LogPosition>;
   /** Pre-candidates, each with its last entry and whether its log was ever up to date. */
-  readonly preCandidates: Map<MemberId, { readonly last: LogPosition; good: boolean }>;
+  readonly preCandidates: Map<MemberId, { readonly last: LogPosition; wasUpToDate: boolean }>;
   /** The servers that granted it a vote, and those that granted a pre-vote. */
   readonly votes: Set<MemberId>;
   readonly preVotes: Set<MemberId>;
@@ -34,10 +34,10 @@ export interface Inbox {
   readonly requests: Map<Index, Index[]>;
   /** The highest commit index that a message allowed. */
   commit: Index;
-  /** The newest heartbeat round that it has heard of. 0: none. */
+  /** The newest heartbeat round that it has received, or 0. */
   round: number;
-  /** The leader told it to campaign. */
-  told: boolean;
+  /** Whether the leader has told this server to campaign. */
+  receivedTimeoutNow: boolean;
 }
 
 /** The leader of a term, as other servers see it. Its messages from that term remain valid in later terms. */
@@ -60,15 +60,15 @@ export interface Leadership {
   readonly confirmed: Map<MemberId, number>;
   confirmedRound: number;
   /** Its unused responses to followers' reads, by requester/requestId. A duplicated request has two. */
-  readonly answers: Map<string, readonly Index[]>;
-  /** The members that it told to campaign. */
-  readonly told: Set<MemberId>;
+  readonly sentReadIndexes: Map<string, readonly Index[]>;
+  /** The members to which it has sent TimeoutNow. */
+  readonly timeoutNowTargets: Set<MemberId>;
 }
 
 /** The state when a read was requested. */
-export interface AskedRead {
+export interface ReadArrival {
   readonly term: Term;
-  /** The newest heartbeat round of the leader that was asked. */
+  /** The newest heartbeat round that the server had sent as leader, or 0. */
   readonly round: number;
   /** The highest index that was committed anywhere. */
   readonly committed: Index;
@@ -82,20 +82,20 @@ export interface TermState {
   readonly sentVotes: Set<MemberId>;
   /** Candidates, with the last entry of their logs, and those that have asked for votes. */
   readonly campaigns: Map<MemberId, LogPosition>;
-  readonly asked: Set<MemberId>;
-  /** The candidates that the leader of the previous term told to campaign. */
-  readonly told: Set<MemberId>;
+  readonly sentVoteRequests: Set<MemberId>;
+  /** The candidates that received TimeoutNow from the leader of the previous term. */
+  readonly transferCandidates: Set<MemberId>;
   /** This term's pre-candidates with their last entries, and the pre-votes granted for this term as voter>candidate. */
   readonly preCampaigns: Map<MemberId, LogPosition[]>;
-  readonly sentPromises: Set<string>;
+  readonly sentPreVotes: Set<string>;
   leadership: Leadership | null;
-  /** The highest index that each server has acknowledged, and the newest round it has answered. */
+  /** The highest index that each server has acknowledged, and the newest round that it has responded to. */
   readonly sentAcks: Map<MemberId, Index>;
   readonly sentRounds: Map<MemberId, number>;
 }
 
 /** The chunks received for one snapshot content, from any leader. */
-export interface OfferedSnapshot {
+export interface IncomingSnapshot {
   readonly end: LogPosition;
   /** The bytes that have arrived, counted from 1, and their total once the last chunk has arrived. */
   readonly bytes: Ranges;
@@ -117,7 +117,7 @@ export interface Batch {
 export interface Server {
   readonly id: MemberId;
   /** Whether it has ever started, and whether it runs now. */
-  known: boolean;
+  hasStarted: boolean;
   up: boolean;
   // ---- Figure 2 ----
   term: Term;
@@ -133,9 +133,9 @@ export interface Server {
   // ---- The disk ----
   diskTerm: Term;
   diskVote: MemberId | null;
-  /** How far the log is durable, and how far it was handed to the disk. */
+  /** How far the log is durable, and how far it was submitted to the disk. */
   durableIndex: Index;
-  handedIndex: Index;
+  submittedIndex: Index;
   batches: Batch[];
   lastTicket: number;
   /** The repair in progress, if part of the log is lost, and whether the disk has the recovering flag. */
@@ -144,23 +144,24 @@ export interface Server {
   /** A completed repair that is not durable yet, and that a crash may undo. */
   repaired: Repair | null;
   /** Whether it had each requested entry, by requester/requestId. */
-  readonly asked: Map<string, boolean>;
+  readonly hadRequestedEntry: Map<string, boolean>;
   /** The highest entry of each term that was ever durable here. */
   everDurable: Map<Term, Index>;
   // ---- What it may do since its last start, and what it must do in this turn ----
-  heardTerm: Term;
+  /** The highest term in a received message, other than a pre-vote request. */
+  highestSeenTerm: Term;
   /** It must enter this term before it sends anything. */
   requiredTerm: Term;
   inboxes: Map<Term, Inbox>;
-  /** Chunks of snapshots, by their bytes, and the end of the one that is complete. */
-  offered: Map<string, OfferedSnapshot>;
-  whole: LogPosition | null;
+  /** The snapshots being received, by content, and the last entry of the one that is complete. */
+  incomingSnapshots: Map<string, IncomingSnapshot>;
+  completeSnapshot: LogPosition | null;
   /** Local reads, the leader's responses to them, and other servers' reads with the number of responses still allowed. */
-  reads: Map<number, AskedRead>;
+  reads: Map<number, ReadArrival>;
   readResponses: Map<number, { readonly term: Term; readonly readIndexes: Index[] }>;
-  readRequests: Map<string, { readonly asked: AskedRead; open: number }>;
+  readRequests: Map<string, { readonly arrival: ReadArrival; pending: number }>;
   /** The configuration that the node has reported to be in force. */
-  announced: Index;
+  reportedConfigurationIndex: Index;
   /** The server's term when its current turn began. */
   turnTerm: Term;
   /** In this turn, it has entered a new term, must campaign, or must write a new log start. */
@@ -172,14 +173,14 @@ export interface Server {
 export interface Cluster {
   readonly servers: Map<MemberId, Server>;
   readonly terms: Map<Term, TermState>;
-  /** Members whose disk was lost for good. */
-  readonly gone: Set<MemberId>;
+  /** Members whose disk was lost permanently. */
+  readonly wiped: Set<MemberId>;
   /** Every server has left the terms below this one, so they are forgotten. */
   oldestTerm: Term;
   /** The highest index that was committed in a forgotten term. */
   oldestCommit: Index;
   /** The newest term that had a leader. */
-  newestLed: Term;
+  lastTermWithLeader: Term;
   readonly knownEntries: KnownEntries;
   /** The committed log and its configurations. */
   readonly committed: TermLog;
@@ -194,19 +195,19 @@ export type MessageCheck<Type extends TraceMessage["type"]> = (
   message: MessageOf<Type>,
 ) => void;
 
-const NOTHING: LogPosition = { index: 0, term: 0 };
-const NOBODY: TraceConfiguration = { voters: [], votersOutgoing: [], learners: [] };
+const LOG_ORIGIN: LogPosition = { index: 0, term: 0 };
+const EMPTY_CONFIGURATION: TraceConfiguration = { voters: [], votersOutgoing: [], learners: [] };
 
 export function createCluster(): Cluster {
   return {
     servers: new Map(),
     terms: new Map(),
-    gone: new Set(),
+    wiped: new Set(),
     oldestTerm: 0,
     oldestCommit: 0,
-    newestLed: 0,
+    lastTermWithLeader: 0,
     knownEntries: new KnownEntries(),
-    committed: new TermLog(NOTHING),
+    committed: new TermLog(LOG_ORIGIN),
     configurations: [],
   };
 }
@@ -214,36 +215,36 @@ export function createCluster(): Cluster {
 export function createServer(id: MemberId): Server {
   return {
     id,
-    known: false,
+    hasStarted: false,
     up: false,
     term: 0,
     votedFor: null,
     role: "follower",
-    log: new TermLog(NOTHING),
+    log: new TermLog(LOG_ORIGIN),
     commitIndex: 0,
     lastApplied: 0,
-    configurations: [{ index: 0, configuration: NOBODY }],
-    snapshot: NOTHING,
+    configurations: [{ index: 0, configuration: EMPTY_CONFIGURATION }],
+    snapshot: LOG_ORIGIN,
     diskTerm: 0,
     diskVote: null,
     durableIndex: 0,
-    handedIndex: 0,
+    submittedIndex: 0,
     batches: [],
     lastTicket: 0,
     repair: null,
     diskRecovering: false,
     repaired: null,
-    asked: new Map(),
+    hadRequestedEntry: new Map(),
     everDurable: new Map(),
-    heardTerm: 0,
+    highestSeenTerm: 0,
     requiredTerm: 0,
     inboxes: new Map(),
-    offered: new Map(),
-    whole: null,
+    incomingSnapshots: new Map(),
+    completeSnapshot: null,
     reads: new Map(),
     readResponses: new Map(),
     readRequests: new Map(),
-    announced: 0,
+    reportedConfigurationIndex: 0,
     turnTerm: 0,
     termIsNew: false,
     mustCampaign: false,
@@ -261,25 +262,25 @@ export function serverOf(cluster: Cluster, id: MemberId): Server {
 }
 
 export function termState(cluster: Cluster, term: Term): TermState {
-  let facts = cluster.terms.get(term);
-  if (facts === undefined) {
-    facts = {
+  let state = cluster.terms.get(term);
+  if (state === undefined) {
+    state = {
       term,
       votes: new Map(),
       durableVotes: new Map(),
       sentVotes: new Set(),
       campaigns: new Map(),
-      asked: new Set(),
-      told: new Set(),
+      sentVoteRequests: new Set(),
+      transferCandidates: new Set(),
       preCampaigns: new Map(),
-      sentPromises: new Set(),
+      sentPreVotes: new Set(),
       leadership: null,
       sentAcks: new Map(),
       sentRounds: new Map(),
     };
-    cluster.terms.set(term, facts);
+    cluster.terms.set(term, state);
   }
-  return facts;
+  return state;
 }
 
 export function inboxOf(server: Server, term: Term): Inbox {
@@ -294,7 +295,7 @@ export function inboxOf(server: Server, term: Term): Inbox {
       requests: new Map(),
       commit: 0,
       round: 0,
-      told: false,
+      receivedTimeoutNow: false,
     };
     server.inboxes.set(term, inbox);
   }
@@ -327,7 +328,7 @@ export function ownLeadership(cluster: Cluster, server: Server): Leadership | nu
 }
 
 export function configurationOf(server: Server): TraceConfiguration {
-  return server.configurations.at(-1)?.configuration ?? NOBODY;
+  return server.configurations.at(-1)?.configuration ?? EMPTY_CONFIGURATION;
 }
 
 /** Whether the candidate's last entry has a later term, or the same term and at least the same index (Raft 5.4.1). */
@@ -336,8 +337,8 @@ export function isUpToDate(candidate: LogPosition, voter: LogPosition): boolean 
 }
 
 /** A server acts in its current term. */
-export function checkTerm(server: Server, term: Term, what: string): void {
-  if (term !== server.term) refuse("termRises", `${server.id} ${what} in term ${term}, but is in ${server.term}`);
+export function checkTerm(server: Server, term: Term, action: string): void {
+  if (term !== server.term) refuse("termRises", `${server.id} ${action} in term ${term}, but is in ${server.term}`);
 }
 
 export const samePosition = (left: LogPosition, right: LogPosition): boolean =>

@@ -1,6 +1,6 @@
 /**
  * A log as in Figure 7 of the paper: a term for each index. That is enough, because index and term identify an entry and
- * everything before it (Log Matching). Terms never fall along a log, so a few runs describe a long one.
+ * everything before it (Log Matching). Terms never decrease along a log, so a few runs describe a long one.
  */
 import type { Index, LogPosition, Term } from "../../core/index.js";
 import { refuse } from "./rules.js";

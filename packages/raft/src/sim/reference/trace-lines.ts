@@ -33,15 +33,15 @@ export function printTrace(records: Iterable<TraceRecord>, finding?: string): st
 /** Throws a `TraceError` that names the line. */
 export function parseTrace(text: string): TraceRecord[] {
   const records: TraceRecord[] = [];
-  let headed = false;
+  let hasHeader = false;
   for (const [index, content] of text.split("\n").entries()) {
     if (content.trim() === "") continue;
     const value = parseLine(content, index + 1);
-    if (headed) records.push(asRecord(value, index + 1));
+    if (hasHeader) records.push(asRecord(value, index + 1));
     else checkHeader(value, index + 1);
-    headed = true;
+    hasHeader = true;
   }
-  if (!headed) throw new TraceError(1, "there is no header");
+  if (!hasHeader) throw new TraceError(1, "there is no header");
   return records;
 }
 
@@ -61,8 +61,8 @@ function checkHeader(value: unknown, line: number): void {
 }
 
 function asRecord(value: unknown, line: number): TraceRecord {
-  const wrong = wrongWithRecord(value);
-  if (wrong !== null) throw new TraceError(line, wrong);
+  const problem = validateRecord(value);
+  if (problem !== null) throw new TraceError(line, problem);
   return value as TraceRecord;
 }
 
@@ -96,15 +96,15 @@ const listOf =
   (check: Check): Check =>
   (value) => {
     if (!Array.isArray(value)) return "must be a list";
-    const wrong = value.map(check).find((each) => each !== null);
-    return wrong === undefined ? null : `has an element that ${wrong}`;
+    const problem = value.map(check).find((each) => each !== null);
+    return problem === undefined ? null : `has an element that ${problem}`;
   };
 
-function wrongWith(value: unknown, checks: Readonly<Record<string, Check>>): string | null {
+function validateFields(value: unknown, checks: Readonly<Record<string, Check>>): string | null {
   if (!isObject(value)) return "must be an object";
   for (const [name, check] of Object.entries(checks)) {
-    const wrong = check(value[name]);
-    if (wrong !== null) return `"${name}" ${wrong}`;
+    const problem = check(value[name]);
+    if (problem !== null) return `"${name}" ${problem}`;
   }
   return null;
 }
@@ -112,16 +112,16 @@ function wrongWith(value: unknown, checks: Readonly<Record<string, Check>>): str
 const object =
   (checks: Readonly<Record<string, Check>>): Check =>
   (value) =>
-    wrongWith(value, checks);
+    validateFields(value, checks);
 
 /** Checks an object whose `type` determines its fields. */
-function wrongWithOneOf(value: unknown, kinds: Readonly<Record<string, Readonly<Record<string, Check>>>>): string | null {
+function validateUnion(value: unknown, kinds: Readonly<Record<string, Readonly<Record<string, Check>>>>): string | null {
   if (!isObject(value)) return "must be an object";
   const { type } = value;
   const checks = typeof type === "string" && Object.hasOwn(kinds, type) ? kinds[type] : undefined;
   if (checks === undefined) return `type ${JSON.stringify(type)} is unknown`;
-  const wrong = wrongWith(value, checks);
-  return wrong === null ? null : `${String(type)}: ${wrong}`;
+  const problem = validateFields(value, checks);
+  return problem === null ? null : `${String(type)}: ${problem}`;
 }
 
 const role = oneOf("follower", "preCandidate", "candidate", "leader");
@@ -201,7 +201,7 @@ export const MESSAGES: { readonly [Type in TraceMessage["type"]]: Checks<Extract
   },
 };
 
-const message: Check = (value) => wrongWithOneOf(value, MESSAGES);
+const message: Check = (value) => validateUnion(value, MESSAGES);
 
 const RECORDS: { readonly [Type in TraceRecord["type"]]: Checks<Extract<TraceRecord, { readonly type: Type }>> } = {
   start: { node: text, ...hardState, snapshot: object(snapshot), logStart: object(position), entries: listOf(entry) },
@@ -235,4 +235,4 @@ const RECORDS: { readonly [Type in TraceRecord["type"]]: Checks<Extract<TraceRec
   invariantViolated: { node: text, invariant: text, detail: text },
 };
 
-const wrongWithRecord: Check = (value) => wrongWithOneOf(value, RECORDS);
+const validateRecord: Check = (value) => validateUnion(value, RECORDS);

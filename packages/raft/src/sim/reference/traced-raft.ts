@@ -47,22 +47,22 @@ function configurationIn({ voters, votersOutgoing, learners }: Configuration): T
 }
 
 /** Entries are immutable and are sent several times, so each is converted once. */
-const seen = new WeakMap<Entry, TraceEntry>();
+const convertedEntries = new WeakMap<Entry, TraceEntry>();
 
 export function traceEntry(entry: Entry): TraceEntry {
-  const known = seen.get(entry);
+  const known = convertedEntries.get(entry);
   if (known !== undefined) return known;
   const { index, term, type, data } = entry;
   const configuration = type === "configuration" ? decodeConfiguration(data) : null;
   const plain = { index, term, type, digest: digestOf(data) };
   const stamp = type === "session" ? (readStamp(data)?.ledFor ?? null) : null;
-  const made = {
+  const converted = {
     ...plain,
     ...(configuration === null ? {} : { configuration: configurationIn(configuration) }),
     ...(stamp === null ? {} : { stamp }),
   };
-  seen.set(entry, made);
-  return made;
+  convertedEntries.set(entry, converted);
+  return converted;
 }
 
 export function traceMessage(message: Message): TraceMessage {
@@ -164,9 +164,9 @@ export class TracedRaft extends Raft {
   }
 
   override snapshotInstalled(now: Micros, metadata: SnapshotMetadata): boolean {
-    const inForce = super.snapshotInstalled(now, metadata);
-    if (inForce) this.#snapshot(metadata, true);
-    return inForce;
+    const wasInstalled = super.snapshotInstalled(now, metadata);
+    if (wasInstalled) this.#snapshot(metadata, true);
+    return wasInstalled;
   }
 
   #snapshot(metadata: SnapshotMetadata, received: boolean): void {
