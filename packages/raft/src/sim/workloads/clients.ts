@@ -46,10 +46,11 @@ export interface ClientsOptions<Machine extends StateMachine, State> {
   readonly scheduler: Scheduler;
   readonly applyOrder: ApplyOrderChecker<Machine>;
   readonly coverage: Coverage;
+  /** Fails the run with this message. */
   readonly complain: (text: string) => never;
   /** True if no node's clock jumps. */
   readonly clocksAreFair: boolean;
-  /** The nodes that a client may ask now. */
+  /** The nodes that clients can currently reach. */
   readonly reachableNodes: () => readonly ReachableNode<Machine>[];
 }
 
@@ -61,20 +62,20 @@ interface Client<Machine extends StateMachine> {
   /** The reachable node that the client used last, and the log index of its latest acknowledged write. */
   nodeIndex: number;
   lastIndex: Index;
-  /** The operation to repeat next, because its outcome is unknown. */
-  again: ClientOperation<Machine> | null;
+  /** The operation to retry next, because it was refused or its outcome is unknown. */
+  retry: ClientOperation<Machine> | null;
   /** A process may have only one operation in flight, so a client gets a new process number after an unknown outcome. */
   process: number;
 }
 
-interface Pending<Machine extends StateMachine> {
+interface PendingRequest<Machine extends StateMachine> {
   readonly node: ReachableNode<Machine>;
   expiresAt: Micros;
   /** The request was past its deadline at the last check. */
   late: boolean;
   /** The client has timed out, but the node must still settle the request. */
-  givenUp: boolean;
-  readonly gone: () => void;
+  timedOut: boolean;
+  readonly onNoResponse: () => void;
 }
 
 /** What a read returned, and how many commands the state contained. */
@@ -84,7 +85,7 @@ interface ReadResponse {
   readonly output: unknown;
 }
 
-interface ReadSeen<Machine> {
+interface ObservedRead<Machine> {
   readonly position: number;
   readonly query: (machine: Machine) => unknown;
   readonly output: string;
@@ -98,11 +99,11 @@ const MAX_IDLE_MICROS = 3_000_000;
 export class Clients<Machine extends StateMachine, State> {
   readonly #options: ClientsOptions<Machine, State>;
   readonly #clients: Client<Machine>[];
-  readonly #pending = new Set<Pending<Machine>>();
+  readonly #pending = new Set<PendingRequest<Machine>>();
   readonly history: Operation[] = [];
-  readonly #reads: ReadSeen<Machine>[] = [];
+  readonly #reads: ObservedRead<Machine>[] = [];
   /** Checksums of the commands that clients sent, by operation number. */
-  readonly #asked = new Map<number, number>();
+  readonly #commandDigests = new Map<number, number>();
   readonly #notExecuted = new Set<number>();
   readonly #unknown = new Set<number>();
   /** The index of each operation that was acknowledged. */
@@ -110,11 +111,11 @@ export class Clients<Machine extends StateMachine, State> {
   #operations = 0;
   #processes = 0;
   #active = false;
-  /** Counts calls of `begin`. */
-  #beginning = 0;
+  /** Incremented whenever the clients start or resume, which invalidates the operations scheduled before. */
+  #generation = 0;
   #sweeping = false;
   /** The highest number of commands that any response so far has reflected. */
-  #seen = 0;
+  #observedPosition = 0;
   writes = 0;
   reads = 0;
 
@@ -125,17 +126,17 @@ export class Clients<Machine extends StateMachine, State> {
       const random = new SeededRandom(seed, 5000 + number);
       const client: Client<Machine> = {
         number,
-        session: this.#sessionOf(number, random, () => client),
+        session: this.#createSession(number, random, () => client),
         random,
         nodeIndex: number,
         lastIndex: 0,
-        again: null,
+        retry: null,
         process: this.#newProcess(),
       };
       return client;
     });
     applyOrder.onFirst = (operation) => {
-      const digest = this.#asked.get(operation);
+      const digest = this.#commandDigests.get(operation);
       if (digest === undefined) complain(`${applyOrder.blame(operation)} was applied, but no client requested it`);
       if (this.#notExecuted.has(operation))
         complain(`${applyOrder.blame(operation)} was applied, but a client was told that it was not executed`);
@@ -146,17 +147,19 @@ export class Clients<Machine extends StateMachine, State> {
   begin(): void {
     if (this.#active) return;
     this.#active = true;
-    this.#beginning += 1;
+    this.#generation += 1;
     const { scheduler, plan } = this.#options;
     for (const client of this.#clients)
-      scheduler.schedule(client.random.between(plan.pauseLow, plan.pauseHigh), () => this.#act(client, this.#beginning));
+      scheduler.schedule(client.random.between(plan.pauseLow, plan.pauseHigh), () =>
+        this.#startOperation(client, this.#generation),
+      );
     if (!this.#sweeping) this.#sweep();
   }
 
   /** Stops issuing requests. Requests in flight still complete. */
   pause(): void {
     this.#active = false;
-    for (const { session } of this.#clients) session?.rest();
+    for (const { session } of this.#clients) session?.goIdle();
   }
 
   /** True while any client is waiting for a response. */
@@ -169,7 +172,7 @@ export class Clients<Machine extends StateMachine, State> {
     for (const pending of [...this.#pending]) {
       if (pending.node.host !== host) continue;
       this.#pending.delete(pending);
-      if (!pending.givenUp) pending.gone();
+      if (!pending.timedOut) pending.onNoResponse();
     }
   }
 
@@ -183,15 +186,15 @@ export class Clients<Machine extends StateMachine, State> {
     this.#operations += 1;
     const number = this.#operations;
     const bytes = numbered(number, command);
-    this.#asked.set(number, crc32c(bytes));
+    this.#commandDigests.set(number, crc32c(bytes));
     const done = (error: RaftError | null, result: ProposeResult | null): void => {
-      if (error?.outcome === "not-executed") this.#refused(number, error.message);
+      if (error?.outcome === "not-executed") this.#recordRefusal(number, error.message);
       settle(result?.result ?? null);
     };
     submitProposal(host, bytes, this.#options.plan.timeoutMs, done, "", onlyInTerm);
   }
 
-  #refused(number: number, reason: string): void {
+  #recordRefusal(number: number, reason: string): void {
     const { applyOrder, complain } = this.#options;
     this.#notExecuted.add(number);
     if (applyOrder.positionOf(number) >= 0)
@@ -229,46 +232,46 @@ export class Clients<Machine extends StateMachine, State> {
     return this.#processes - 1;
   }
 
-  /** `beginning`: the value of #beginning when this was scheduled. If clients were paused since then, it does nothing. */
-  #act(client: Client<Machine>, beginning: number): void {
-    if (!this.#active || beginning !== this.#beginning) return;
+  /** Starts a client's next operation, unless the clients have been paused since `generation`. */
+  #startOperation(client: Client<Machine>, generation: number): void {
+    if (!this.#active || generation !== this.#generation) return;
     const { scheduler, workload, coverage } = this.#options;
-    const again = (): void => {
-      scheduler.schedule(this.#pauseOf(client), () => this.#act(client, beginning));
+    const scheduleNext = (): void => {
+      scheduler.schedule(this.#thinkTime(client), () => this.#startOperation(client, generation));
     };
-    const node = this.#nodeFor(client);
-    if (node === null || client.session?.busy === true) return again();
-    if (client.lastIndex > 0 && client.random.chance(30)) return this.#readOwn(client, node, again);
+    const node = this.#pickNode(client);
+    if (node === null || client.session?.busy === true) return scheduleNext();
+    if (client.lastIndex > 0 && client.random.chance(30)) return this.#readOwnWrite(client, node, scheduleNext);
     this.#operations += 1;
-    const { again: repeated } = client;
-    client.again = null;
-    if (repeated !== null) coverage.note("writeRepeated");
-    const operation = repeated ?? workload.operation(client.random, this.#viewOf(client, node));
-    if ("query" in operation) this.#read(client, node, operation, again);
-    else if (client.session !== null) this.#writeInSession(client, client.session, node, operation, again);
-    else this.#write(client, node, operation, this.#operations, again);
+    const { retry } = client;
+    client.retry = null;
+    if (retry !== null) coverage.note("writeRepeated");
+    const operation = retry ?? workload.operation(client.random, this.#viewOf(client, node));
+    if ("query" in operation) this.#read(client, node, operation, scheduleNext);
+    else if (client.session !== null) this.#writeInSession(client, client.session, node, operation, scheduleNext);
+    else this.#write(client, node, operation, this.#operations, scheduleNext);
   }
 
   #viewOf(client: Client<Machine>, { host, deployed = 0 }: ReachableNode<Machine>): ClientView {
     return { client: client.number, number: this.#operations, deployed, stateVersion: host.executor?.status().stateVersion ?? 0 };
   }
 
-  /** The node that was asked last, or another. */
-  #nodeFor(client: Client<Machine>): ReachableNode<Machine> | null {
+  /** Usually returns the node that the client used last, and sometimes switches to a random one. */
+  #pickNode(client: Client<Machine>): ReachableNode<Machine> | null {
     const { reachableNodes, plan } = this.#options;
     const available = reachableNodes();
     if (client.random.chance(plan.restlessPerMille)) client.nodeIndex = client.random.below(1024);
     return available[client.nodeIndex % Math.max(1, available.length)] ?? null;
   }
 
-  #pauseOf({ random, session }: Client<Machine>): Micros {
+  #thinkTime({ random, session }: Client<Machine>): Micros {
     const { pauseLow, pauseHigh, sessions } = this.#options.plan;
     if (session !== null && sessions !== null && random.chance(sessions.awayPerMille))
       return random.between(pauseLow, Math.min(2000 * sessions.expireAfterMs, MAX_IDLE_MICROS));
     return random.between(pauseLow, pauseHigh);
   }
 
-  #sessionOf(number: number, random: SeededRandom, client: () => Client<Machine>): SessionClient<Machine> | null {
+  #createSession(number: number, random: SeededRandom, client: () => Client<Machine>): SessionClient<Machine> | null {
     const { plan, scheduler, coverage, complain, clocksAreFair } = this.#options;
     // Plans of earlier versions have no sessions.
     const sessions = plan.sessions ?? null;
@@ -281,28 +284,34 @@ export class Clients<Machine extends StateMachine, State> {
       random,
       complain,
       clocksAreFair,
-      node: () => this.#nodeFor(client()),
-      expect: (node, gone) => {
-        const pending = this.#expect(client(), node, gone);
-        return () => this.#pending.delete(pending) && !pending.givenUp;
+      pickNode: () => this.#pickNode(client()),
+      trackRequest: (node, onNoResponse) => {
+        const pending = this.#trackRequest(client(), node, onNoResponse);
+        return () => this.#pending.delete(pending) && !pending.timedOut;
       },
     });
   }
 
   // ---- Writing ----
 
-  #write(client: Client<Machine>, node: ReachableNode<Machine>, write: WriteOperation, number: number, again: () => void): void {
-    const { command, done, refused, unknown } = this.#begin(client, write, number);
-    const pending = this.#expect(client, node, () => {
+  #write(
+    client: Client<Machine>,
+    node: ReachableNode<Machine>,
+    write: WriteOperation,
+    number: number,
+    scheduleNext: () => void,
+  ): void {
+    const { command, done, refused, unknown } = this.#beginWrite(client, write, number);
+    const pending = this.#trackRequest(client, node, () => {
       unknown();
-      again();
+      scheduleNext();
     });
     const settle: SettleProposal = (error, result) => {
-      if (!this.#pending.delete(pending) || pending.givenUp) return;
+      if (!this.#pending.delete(pending) || pending.timedOut) return;
       if (result !== null) done(result);
       else if (error?.outcome === "not-executed") refused(error);
       else unknown();
-      again();
+      scheduleNext();
     };
     // Half of the clients are named callers, which gives each its own fairness queue.
     const caller = client.number % 2 === 0 ? "" : `client ${client.number}`;
@@ -318,30 +327,30 @@ export class Clients<Machine extends StateMachine, State> {
     session: SessionClient<Machine>,
     node: ReachableNode<Machine>,
     first: WriteOperation,
-    again: () => void,
+    scheduleNext: () => void,
   ): void {
     const { plan, workload } = this.#options;
-    const writes = [this.#begin(client, first, this.#operations)];
+    const writes = [this.#beginWrite(client, first, this.#operations)];
     for (let more = client.random.between(1, plan.sessions?.burst ?? 1); more > 1; more -= 1) {
       this.#operations += 1;
       const operation = workload.operation(client.random, this.#viewOf(client, node));
       if ("query" in operation) continue;
       client.process = this.#newProcess();
-      writes.push(this.#begin(client, operation, this.#operations));
+      writes.push(this.#beginWrite(client, operation, this.#operations));
     }
-    session.write(writes, again);
+    session.write(writes, scheduleNext);
   }
 
   /** Records a write, and checks its outcome. */
-  #begin(client: Client<Machine>, write: WriteOperation, number: number): SessionWrite {
+  #beginWrite(client: Client<Machine>, write: WriteOperation, number: number): SessionWrite {
     const { plan, scheduler, coverage, applyOrder, complain } = this.#options;
     const command = numbered(number, write.command);
-    this.#asked.set(number, crc32c(command));
+    this.#commandDigests.set(number, crc32c(command));
     applyOrder.evidence?.asked(number, write);
-    const floor = this.#seen;
+    const minPosition = this.#observedPosition;
     const record = this.#recorder(client, write, scheduler.now());
-    const repeatLater = (): void => {
-      if (client.random.chance(plan.stubbornPerMille)) client.again = write;
+    const maybeRetry = (): void => {
+      if (client.random.chance(plan.stubbornPerMille)) client.retry = write;
     };
     return {
       command,
@@ -353,28 +362,28 @@ export class Clients<Machine extends StateMachine, State> {
           );
         if (crc32c(result) !== applyOrder.order[position]?.resultDigest)
           complain(`the client of ${applyOrder.blame(number)} received a different result than the state machines returned`);
-        if (position < floor)
+        if (position < minPosition)
           complain(
-            `${applyOrder.blame(number)} was applied at position ${position}, but a request that completed before it began had already seen position ${floor}`,
+            `${applyOrder.blame(number)} was applied at position ${position}, but a request that completed before it began had already seen position ${minPosition}`,
           );
         this.acknowledged.set(number, index);
-        this.#seen = Math.max(this.#seen, position + 1);
+        this.#observedPosition = Math.max(this.#observedPosition, position + 1);
         client.lastIndex = index;
         this.writes += 1;
         const output = outputOf(write, result);
         if (output !== NOT_EXECUTED) record(output, scheduler.now());
       },
       refused: (error) => {
-        this.#refused(number, error?.message ?? "several times");
+        this.#recordRefusal(number, error?.message ?? "several times");
         coverage.note(error?.code === "overloaded" ? "overloaded" : "writeRefused");
         if (error?.reason === "applyLag") coverage.note("overloadedByLag");
         if (error?.reason === "entryReplaced") coverage.note("writeReplaced");
-        repeatLater();
+        maybeRetry();
       },
       unknown: () => {
         this.#unknown.add(number);
         coverage.note("writeUnknown");
-        repeatLater();
+        maybeRetry();
         record(null, null);
       },
       executed: () => {
@@ -386,12 +395,12 @@ export class Clients<Machine extends StateMachine, State> {
 
   // ---- Reading ----
 
-  #read(client: Client<Machine>, node: ReachableNode<Machine>, read: ReadOperation<Machine>, again: () => void): void {
+  #read(client: Client<Machine>, node: ReachableNode<Machine>, read: ReadOperation<Machine>, scheduleNext: () => void): void {
     const { plan, scheduler, coverage, complain } = this.#options;
     const consistency = read.consistency ?? (client.random.chance(plan.leasePerMille) ? "lease" : "linearizable");
     const call = scheduler.now();
-    const floor = this.#seen;
-    const pending = this.#expect(client, node, again);
+    const minPosition = this.#observedPosition;
+    const pending = this.#trackRequest(client, node, scheduleNext);
     const query = (machine: CheckedMachine<Machine>): ReadResponse | null => {
       const executor = machine[EXECUTOR];
       if (executor != null && isOutdated(executor))
@@ -402,19 +411,19 @@ export class Clients<Machine extends StateMachine, State> {
     };
     if (node.host.running?.runner.isBusy === true) coverage.note("readWaitedForSlices");
     submitQuery(node.host, consistency, plan.timeoutMs, query, (error, response) => {
-      if (!this.#pending.delete(pending) || pending.givenUp) return;
+      if (!this.#pending.delete(pending) || pending.timedOut) return;
       if (response === null) {
         coverage.note(error?.code === "overloaded" ? "overloaded" : "readRefused");
-        return again();
+        return scheduleNext();
       }
-      if (response.value === null) return again();
+      if (response.value === null) return scheduleNext();
       const { position, output, appliedIndex } = response.value;
       if (consistency === "linearizable" || consistency === "lease") {
-        if (position < floor)
+        if (position < minPosition)
           complain(
-            `a read at ${node.name} saw ${position} commands, but a request that completed before it began had already seen ${floor}`,
+            `a read at ${node.name} saw ${position} commands, but a request that completed before it began had already seen ${minPosition}`,
           );
-        this.#seen = Math.max(this.#seen, position);
+        this.#observedPosition = Math.max(this.#observedPosition, position);
         this.reads += 1;
         if (node.host.running?.raft.role === "follower") coverage.note("readOnFollower");
         const describe = () => `${operationText(read)} at ${node.name}`;
@@ -423,19 +432,19 @@ export class Clients<Machine extends StateMachine, State> {
       } else if (consistency !== "stale") {
         this.#checkAtLeast(node, appliedIndex, consistency.atLeast);
       }
-      again();
+      scheduleNext();
     });
   }
 
   /** Reads the client's own last write from any node, without a round of messages. */
-  #readOwn(client: Client<Machine>, node: ReachableNode<Machine>, again: () => void): void {
+  #readOwnWrite(client: Client<Machine>, node: ReachableNode<Machine>, scheduleNext: () => void): void {
     const { plan } = this.#options;
     const { lastIndex } = client;
-    const pending = this.#expect(client, node, again);
+    const pending = this.#trackRequest(client, node, scheduleNext);
     submitRead(node.host, { atLeast: lastIndex }, plan.timeoutMs, (_error, machine) => {
-      if (!this.#pending.delete(pending) || pending.givenUp) return;
+      if (!this.#pending.delete(pending) || pending.timedOut) return;
       if (machine !== null) this.#checkAtLeast(node, machine.appliedIndex, lastIndex);
-      again();
+      scheduleNext();
     });
   }
 
@@ -452,24 +461,24 @@ export class Clients<Machine extends StateMachine, State> {
     call: Micros,
   ): (output: unknown, end: Micros | null) => void {
     // Capture this now, because the client's process number may change before the operation ends.
-    const own = client.process;
+    const processNumber = client.process;
     const { f, key = null, input = null } = operation;
     return (output, end) => {
-      this.history.push({ process: own, f, key, input, output, call, return: end });
+      this.history.push({ process: processNumber, f, key, input, output, call, return: end });
       if (end === null) client.process = this.#newProcess();
     };
   }
 
   /** Registers a request. The client times out by its own clock, so it does not wait forever for a paused node. */
-  #expect(client: Client<Machine>, node: ReachableNode<Machine>, gone: () => void): Pending<Machine> {
+  #trackRequest(client: Client<Machine>, node: ReachableNode<Machine>, onNoResponse: () => void): PendingRequest<Machine> {
     const { plan, scheduler } = this.#options;
     const { timeoutMs } = plan;
-    const pending: Pending<Machine> = {
+    const pending: PendingRequest<Machine> = {
       node,
       expiresAt: node.host.clock.now() + timeoutMs * 1000,
       late: false,
-      givenUp: false,
-      gone,
+      timedOut: false,
+      onNoResponse,
     };
     this.#pending.add(pending);
     // The node's deadline starts at its next turn, which is later if the node is paused.
@@ -478,9 +487,9 @@ export class Clients<Machine extends StateMachine, State> {
     });
     scheduler.schedule(2 * timeoutMs * 1000, () => {
       if (!this.#pending.has(pending)) return;
-      pending.givenUp = true;
+      pending.timedOut = true;
       client.nodeIndex += 1;
-      gone();
+      onNoResponse();
     });
     return pending;
   }

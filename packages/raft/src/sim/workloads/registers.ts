@@ -57,22 +57,22 @@ export class Registers implements StateMachine {
 /** Registers with a deliberate bug: their snapshots omit the first key. Use them to see what a failure report looks like. */
 export class ForgetfulRegisters extends Registers {
   override snapshot(): Iterable<Uint8Array> {
-    const whole = new Registers();
-    for (const [key, value] of this.values) if (key > 0) whole.values.set(key, value);
-    return whole.snapshot();
+    const incomplete = new Registers();
+    for (const [key, value] of this.values) if (key > 0) incomplete.values.set(key, value);
+    return incomplete.snapshot();
   }
 }
 
-function command(kind: number, key: number, expected: number, value: number, filling: number): Uint8Array {
-  const writer = new ByteWriter(18 + filling);
+function command(kind: number, key: number, expected: number, value: number, paddingBytes: number): Uint8Array {
+  const writer = new ByteWriter(18 + paddingBytes);
   writer.u8(kind);
   writer.u8(key);
   writer.u64(expected);
   writer.u64(value);
   // Some commands are all zeros, which the log must not mistake for unwritten space.
-  const rest = new Uint8Array(filling);
-  if (value % 3 !== 0) rest.fill(1 + (value % 255));
-  writer.raw(rest);
+  const padding = new Uint8Array(paddingBytes);
+  if (value % 3 !== 0) padding.fill(1 + (value % 255));
+  writer.raw(padding);
   return writer.finish();
 }
 
@@ -85,15 +85,15 @@ export const registers: Workload<Registers, RegisterState> = {
     const key = random.below(KEYS);
     const kind = random.below(10);
     if (kind < 4) return { f: "read", key, query: (machine) => machine.values.get(key) ?? 0 };
-    const filling = random.chance(60) ? random.below(6000) : random.below(120);
-    if (kind < 8) return { f: "write", key, input: number, command: command(WRITE, key, 0, number, filling) };
+    const paddingBytes = random.chance(60) ? random.below(6000) : random.below(120);
+    if (kind < 8) return { f: "write", key, input: number, command: command(WRITE, key, 0, number, paddingBytes) };
     // A guess at the current value, which is sometimes right.
     const expected = Math.max(0, number - random.between(1, 12));
     return {
       f: "cas",
       key,
       input: [expected, number],
-      command: command(SWAP, key, expected, number, filling),
+      command: command(SWAP, key, expected, number, paddingBytes),
       answer: (result) => new ByteReader(result).u8() === 1,
     };
   },

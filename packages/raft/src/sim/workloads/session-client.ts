@@ -3,8 +3,14 @@
  * outcome. If a node dies or does not respond, it resumes the session on another node and proposes the same commands in the same
  * order. It has several commands in flight, sometimes closes its session, and sometimes stays idle until the session expires.
  *
- * It checks Exactly once (docs/internals/invariants.md): every response to a command is the same, and no session expires early.
- * The apply-order checker verifies that each command is applied only once.
+ * A burst of writes goes through these steps:
+ *
+ * 1. `#attempt` picks a node, or completes the burst if every write has settled or no attempts are left.
+ * 2. `#open` opens or resumes the session on that node, unless the current handle can be reused.
+ * 3. `#propose` sends the writes. Once all the requests have ended, `#scheduleAttempt` returns to step 1.
+ *
+ * The client checks Exactly once (docs/internals/invariants.md): every response to a command is the same, and no session expires
+ * early. The apply-order checker verifies that each command is applied only once.
  */
 import type { Index, Micros } from "../../core/types.js";
 import { crc32c } from "../../runtime/crc32c.js";
@@ -35,117 +41,123 @@ export interface SessionClientOptions<Machine extends StateMachine> {
   readonly scheduler: Scheduler;
   readonly coverage: Coverage;
   readonly random: SeededRandom;
+  /** Fails the run with this message. */
   readonly complain: (text: string) => never;
-  /** The node to ask now. Null: no node is up. */
-  readonly node: () => ReachableNode<Machine> | null;
+  /** Chooses the node for the next attempt. Returns null if no node is up. */
+  readonly pickNode: () => ReachableNode<Machine> | null;
   /**
-   * Registers a request to a node. `gone` is called if the node will never respond. The returned function reports whether the
-   * response is still wanted.
+   * Registers a request to a node. `onNoResponse` is called if the node exits or the client times out. Call the returned function
+   * once, when the response arrives. It unregisters the request, and returns false if the response is too late to be used.
    */
-  readonly expect: (node: ReachableNode<Machine>, gone: () => void) => () => boolean;
+  readonly trackRequest: (node: ReachableNode<Machine>, onNoResponse: () => void) => () => boolean;
   /** No clock jumps, so there is a bound on how far cluster time can have advanced. */
   readonly clocksAreFair: boolean;
 }
 
+/** The writes of one call to `write`. They have consecutive sequence numbers, and are retried together. */
 interface Burst {
-  /** Answered commands are removed from the front. */
-  commands: readonly Asked[];
-  /** The sequence number of the first command. Null: none has been numbered. */
-  from: number | null;
-  rounds: number;
-  readonly over: () => void;
+  /** Each attempt removes the settled writes at the front. Settled writes after an unsettled one are sent again. */
+  writes: readonly PendingWrite[];
+  /** The sequence number of the first write, or null until the burst is first proposed. */
+  firstSequence: number | null;
+  attemptsLeft: number;
+  readonly onComplete: () => void;
 }
 
-interface Asked extends SessionWrite {
+interface PendingWrite extends SessionWrite {
+  /** True once `done`, `refused` or `unknown` has been called. */
   settled: boolean;
   /** True if an earlier attempt may have been executed. */
   inDoubt: boolean;
-  /** The first answer. Later answers must be the same. */
+  /** The first response, which the response to every retry must equal. */
   response: { readonly index: Index; readonly digest: number } | null;
 }
 
 type Handle<Machine extends StateMachine> = ClientSession<CheckedMachine<Machine>>;
 
-const PAUSE_MICROS = 20_000;
-/** After this many attempts the outcome is reported as unknown. */
-const ROUNDS = 12;
-/** A clock may be fast by a twentieth (draw-plan.ts), and stamps are rounded. */
-const FASTEST_CLOCK = 1.06;
+const RETRY_DELAY_MICROS = 20_000;
+/** After this many attempts, the client gives up on a burst's unsettled writes. */
+const MAX_ATTEMPTS = 12;
+/** A clock may be fast by 5% (draw-plan.ts), and stamps are rounded. */
+const MAX_CLOCK_RATE = 1.06;
 
 export class SessionClient<Machine extends StateMachine> {
   readonly #options: SessionClientOptions<Machine>;
-  #id: Index | null = null;
+  /** Null if the next attempt must open a new session. */
+  #sessionId: Index | null = null;
+  /** The lowest sequence number that no write has been given. */
   #nextSequence = 1;
   #busy = false;
   #isIdle = false;
-  #handle: { readonly at: ReachableNode<Machine>["host"]; readonly session: Handle<Machine> } | null = null;
+  /** The session's handle on the node where it was last opened or resumed. */
+  #handle: { readonly host: ReachableNode<Machine>["host"]; readonly session: Handle<Machine> } | null = null;
   /** When the newest request that kept the session alive was sent. */
-  #usedAt: Micros = 0;
+  #lastUsedAt: Micros = 0;
 
   constructor(options: SessionClientOptions<Machine>) {
     this.#options = options;
   }
 
-  /** Some write has not been reported yet. */
+  /** True while a burst is in progress. */
   get busy(): boolean {
     return this.#busy;
   }
 
   /** Stops keeping the session alive until the next write. */
-  rest(): void {
+  goIdle(): void {
     this.#isIdle = true;
     if (this.#busy) return;
     this.#handle?.session.detach();
     this.#handle = null;
   }
 
-  /** Writes all commands at once. Must not be called while busy. Calls `over` when every outcome is reported. */
-  write(writes: readonly SessionWrite[], over: () => void): void {
+  /** Writes all commands at once. Must not be called while busy. Calls `onComplete` when every outcome is reported. */
+  write(writes: readonly SessionWrite[], onComplete: () => void): void {
     this.#busy = true;
     this.#isIdle = false;
-    const commands = writes.map((write): Asked => ({ ...write, settled: false, inDoubt: false, response: null }));
-    this.#round({
-      commands,
-      from: null,
-      rounds: ROUNDS,
-      over: () => {
+    const pending = writes.map((write): PendingWrite => ({ ...write, settled: false, inDoubt: false, response: null }));
+    this.#attempt({
+      writes: pending,
+      firstSequence: null,
+      attemptsLeft: MAX_ATTEMPTS,
+      onComplete: () => {
         this.#busy = false;
-        if (this.#isIdle) this.rest();
-        over();
+        if (this.#isIdle) this.goIdle();
+        onComplete();
       },
     });
   }
 
-  #round(burst: Burst): void {
-    const { node, random, plan } = this.#options;
-    if (burst.commands.every(({ settled }) => settled)) {
-      if (this.#handle !== null && random.chance(plan.closePerMille)) return this.#close(burst.over);
-      return burst.over();
+  #attempt(burst: Burst): void {
+    const { pickNode, random, plan } = this.#options;
+    if (burst.writes.every(({ settled }) => settled)) {
+      if (this.#handle !== null && random.chance(plan.closePerMille)) return this.#close(burst.onComplete);
+      return burst.onComplete();
     }
-    if (burst.rounds === 0) return this.#giveUp(burst);
-    burst.rounds -= 1;
-    const responded = burst.commands.findIndex(({ settled }) => !settled);
-    burst.commands = burst.commands.slice(responded);
-    if (burst.from !== null) burst.from += responded;
-    const chosen = node();
-    if (chosen === null) return this.#again(burst);
-    const next = burst.from ?? this.#nextSequence;
-    const known = this.#handle;
-    if (this.#id !== null && known?.at === chosen.host && known.session.nextSequence === next)
-      return this.#propose(burst, chosen, known.session);
-    this.#open(burst, chosen, next);
+    if (burst.attemptsLeft === 0) return this.#giveUp(burst);
+    burst.attemptsLeft -= 1;
+    const settledCount = burst.writes.findIndex(({ settled }) => !settled);
+    burst.writes = burst.writes.slice(settledCount);
+    if (burst.firstSequence !== null) burst.firstSequence += settledCount;
+    const node = pickNode();
+    if (node === null) return this.#scheduleAttempt(burst);
+    const next = burst.firstSequence ?? this.#nextSequence;
+    const handle = this.#handle;
+    if (this.#sessionId !== null && handle?.host === node.host && handle.session.nextSequence === next)
+      return this.#propose(burst, node, handle.session);
+    this.#open(burst, node, next);
   }
 
-  #again(burst: Burst): void {
-    this.#options.scheduler.schedule(PAUSE_MICROS, () => this.#round(burst));
+  #scheduleAttempt(burst: Burst): void {
+    this.#options.scheduler.schedule(RETRY_DELAY_MICROS, () => this.#attempt(burst));
   }
 
   /** Opens or resumes the session at this node, so that its next command has number `nextSequence`. */
   #open(burst: Burst, node: ReachableNode<Machine>, nextSequence: number): void {
-    const { plan, timeoutMs, expect, coverage, scheduler } = this.#options;
-    const id = this.#id;
-    const askedAt = scheduler.now();
-    const isWanted = expect(node, () => this.#again(burst));
+    const { plan, timeoutMs, trackRequest, coverage, scheduler } = this.#options;
+    const id = this.#sessionId;
+    const sentAt = scheduler.now();
+    const acceptResponse = trackRequest(node, () => this.#scheduleAttempt(burst));
     const request = {
       expireAfterMs: plan.expireAfterMs,
       keepAlive: plan.keepAlive,
@@ -153,138 +165,151 @@ export class SessionClient<Machine extends StateMachine> {
       resume: id === null ? undefined : { id, nextSequence },
     };
     openClientSession(node.host, request, (error, session) => {
-      if (!isWanted()) return;
+      if (!acceptResponse()) return;
       if (session === null) {
-        if (error?.code === "sessionExpired") this.#expired(burst);
-        else this.#again(burst);
+        if (error?.code === "sessionExpired") this.#onExpired(burst);
+        else this.#scheduleAttempt(burst);
         return;
       }
       if (id === null) this.#nextSequence = 1;
       else coverage.note("sessionResumed");
       this.#handle?.session.detach();
-      this.#id = session.id;
-      this.#usedAt = askedAt;
-      this.#handle = { at: node.host, session };
+      this.#sessionId = session.id;
+      this.#lastUsedAt = sentAt;
+      this.#handle = { host: node.host, session };
       this.#propose(burst, node, session);
     });
   }
 
   /**
-   * Proposes all commands from the first unanswered one, in order, so that each gets the same number as before. If the session
-   * refuses one because too many are waiting, that one and all after it wait for the next round.
+   * Proposes the burst's writes in order, so that each gets the same sequence number as before. If the session refuses a write
+   * because too many are pending, that write and all later ones wait for the next attempt.
    */
   #propose(burst: Burst, node: ReachableNode<Machine>, session: Handle<Machine>): void {
-    const { timeoutMs, expect, scheduler, complain, plan } = this.#options;
-    burst.from ??= this.#nextSequence;
-    const from = burst.from;
-    this.#nextSequence = Math.max(this.#nextSequence, burst.from + burst.commands.length);
-    const askedAt = scheduler.now();
-    let waitedFor = burst.commands.length;
+    const { timeoutMs, trackRequest, scheduler, complain, plan } = this.#options;
+    burst.firstSequence ??= this.#nextSequence;
+    const { firstSequence } = burst;
+    this.#nextSequence = Math.max(this.#nextSequence, burst.firstSequence + burst.writes.length);
+    const sentAt = scheduler.now();
+    let outstanding = burst.writes.length;
     let expired = false;
-    const one = (): void => {
-      waitedFor -= 1;
-      if (waitedFor > 0) return;
-      if (expired) this.#expired(burst);
-      else this.#again(burst);
+    const onSettled = (): void => {
+      outstanding -= 1;
+      if (outstanding > 0) return;
+      if (expired) this.#onExpired(burst);
+      else this.#scheduleAttempt(burst);
     };
-    const propose = (asked: Asked, offset: number): void => {
-      if (session.nextSequence > from + offset)
-        complain(`command ${from + offset} of session ${session.id} would get the number ${session.nextSequence}`);
-      if (session.nextSequence < from + offset || node.isOver()) return one();
-      const isWanted = expect(node, () => {
-        asked.inDoubt = true;
-        one();
+    const propose = (write: PendingWrite, offset: number): void => {
+      if (session.nextSequence > firstSequence + offset)
+        complain(`command ${firstSequence + offset} of session ${session.id} would get the number ${session.nextSequence}`);
+      // A refused write uses no sequence number, so this write would take its predecessor's.
+      if (session.nextSequence < firstSequence + offset || node.isOver()) return onSettled();
+      const acceptResponse = trackRequest(node, () => {
+        write.inDoubt = true;
+        onSettled();
       });
-      this.#retryHastily(node, asked, { session: session.id, sequence: from + offset, lowestWaiting: from });
-      session.propose(asked.command, timeoutMs, (error, result) => {
-        if (!isWanted()) return;
+      this.#sendEarlyDuplicate(node, write, {
+        session: session.id,
+        sequence: firstSequence + offset,
+        lowestWaiting: firstSequence,
+      });
+      session.propose(write.command, timeoutMs, (error, result) => {
+        if (!acceptResponse()) return;
         if (error?.code === "sessionExpired") expired = true;
-        if (error?.outcome !== "not-executed") asked.inDoubt = true;
-        if (result !== null) this.#responded(asked, result, askedAt);
-        else if (error?.code === "resultUnavailable" && error.outcome === "executed") this.#notKept(asked);
-        one();
+        if (error?.outcome !== "not-executed") write.inDoubt = true;
+        if (result !== null) this.#onResult(write, result, sentAt);
+        else if (error?.code === "resultUnavailable" && error.outcome === "executed") this.#onResultUnavailable(write);
+        onSettled();
       });
     };
     const gap = plan.gapMicros ?? 0;
-    for (const [offset, asked] of burst.commands.entries()) {
-      if (gap === 0) propose(asked, offset);
-      else scheduler.schedule(offset * gap, () => propose(asked, offset));
+    for (const [offset, write] of burst.writes.entries()) {
+      if (gap === 0) propose(write, offset);
+      else scheduler.schedule(offset * gap, () => propose(write, offset));
     }
   }
 
-  /** Resuming a session takes a commit, so an ordinary retry hardly ever reaches a leader that has yet to apply the original. */
-  #retryHastily(node: ReachableNode<Machine>, asked: Asked, numbers: Omit<SessionCommand, "kind" | "command">): void {
+  /**
+   * Sometimes sends a duplicate shortly after the original, and ignores its response. An ordinary retry hardly ever reaches a
+   * leader that has yet to apply the original, because resuming a session takes a commit.
+   */
+  #sendEarlyDuplicate(
+    node: ReachableNode<Machine>,
+    write: PendingWrite,
+    numbers: Omit<SessionCommand, "kind" | "command">,
+  ): void {
     const { plan, random, timeoutMs } = this.#options;
     if (plan.hastyPerMille === undefined || !random.chance(plan.hastyPerMille)) return;
-    asked.inDoubt = true;
+    write.inDoubt = true;
     const { clock } = node.host;
-    const request = encodeSessionRequest({ kind: "command", ...numbers, command: asked.command });
+    const request = encodeSessionRequest({ kind: "command", ...numbers, command: write.command });
     clock.setTimer(clock.now() + random.below(2 ** random.between(10, 17)), () => {
       submitSessionRequest(node.host, request, { time: clock.now() + timeoutMs * 1000 }, () => undefined, "");
     });
   }
 
-  #responded(asked: Asked, result: ProposeResult, askedAt: Micros): void {
+  #onResult(write: PendingWrite, result: ProposeResult, sentAt: Micros): void {
     const { complain } = this.#options;
-    this.#usedAt = Math.max(this.#usedAt, askedAt);
+    this.#lastUsedAt = Math.max(this.#lastUsedAt, sentAt);
     const response = { index: result.index, digest: crc32c(result.result) };
-    const before = asked.response;
-    if (before !== null && (before.index !== response.index || before.digest !== response.digest))
+    const previous = write.response;
+    if (previous !== null && (previous.index !== response.index || previous.digest !== response.digest))
       complain(
-        `a command of session ${this.#id} returned one result at index ${before.index} and a different one at ${response.index}`,
+        `a command of session ${this.#sessionId} returned one result at index ${previous.index} and a different one at ${response.index}`,
       );
-    asked.response = response;
-    if (asked.settled) return;
-    asked.settled = true;
-    asked.done(result);
+    write.response = response;
+    if (write.settled) return;
+    write.settled = true;
+    write.done(result);
   }
 
   /** The command was executed, but its result is no longer stored. */
-  #notKept(asked: Asked): void {
+  #onResultUnavailable(write: PendingWrite): void {
     this.#options.coverage.note("sessionResultNotKept");
-    asked.executed();
-    if (asked.settled) return;
-    asked.settled = true;
-    asked.unknown();
+    write.executed();
+    if (write.settled) return;
+    write.settled = true;
+    write.unknown();
   }
 
-  #giveUp({ commands, over }: Burst): void {
-    for (const asked of commands) this.#settle(asked);
-    over();
+  #giveUp({ writes, onComplete }: Burst): void {
+    for (const write of writes) this.#settleWithoutResult(write);
+    onComplete();
   }
 
-  #settle(asked: Asked): void {
-    if (asked.settled) return;
-    asked.settled = true;
-    if (asked.inDoubt) asked.unknown();
-    else asked.refused(null);
+  /** Reports a write without a result as refused only if none of its attempts can have been executed. */
+  #settleWithoutResult(write: PendingWrite): void {
+    if (write.settled) return;
+    write.settled = true;
+    if (write.inDoubt) write.unknown();
+    else write.refused(null);
   }
 
   /** A node reports that the session has expired. Outcomes that are unknown now stay unknown. */
-  #expired(burst: Burst): void {
+  #onExpired(burst: Burst): void {
     const { coverage, plan, scheduler, clocksAreFair, complain } = this.#options;
     coverage.note("sessionToldExpired");
-    const unused = scheduler.now() - this.#usedAt;
-    if (clocksAreFair && unused * FASTEST_CLOCK < plan.expireAfterMs * 1000)
+    const idleMicros = scheduler.now() - this.#lastUsedAt;
+    if (clocksAreFair && idleMicros * MAX_CLOCK_RATE < plan.expireAfterMs * 1000)
       complain(
-        `session ${this.#id} expired ${unused / 1000} ms after its last use, but may be idle for ${plan.expireAfterMs} ms`,
+        `session ${this.#sessionId} expired ${idleMicros / 1000} ms after its last use, but may be idle for ${plan.expireAfterMs} ms`,
       );
-    this.#forget();
+    this.#discardSession();
     this.#giveUp(burst);
   }
 
   /** Closes the session and forgets it, whether or not the request succeeds. */
-  #close(over: () => void): void {
+  #close(onComplete: () => void): void {
     const session = this.#handle?.session;
-    this.#forget();
-    if (session === undefined) return over();
+    this.#discardSession();
+    if (session === undefined) return onComplete();
     session.close(this.#options.timeoutMs, () => undefined);
-    over();
+    onComplete();
   }
 
-  #forget(): void {
+  #discardSession(): void {
     this.#handle?.session.detach();
-    this.#id = null;
+    this.#sessionId = null;
     this.#handle = null;
   }
 }

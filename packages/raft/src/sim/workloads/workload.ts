@@ -59,7 +59,7 @@ export interface SimulatedNode<Machine> extends SimulatedProcess {
    * node's `propose`.
    */
   propose(command: Uint8Array, settle: (result: Uint8Array | null) => void, onlyInTerm?: Term): void;
-  /** `settle` is not called if the node can't answer. */
+  /** `settle` is not called if the read fails. */
   query<T>(consistency: Consistency, query: (machine: Machine) => T, settle: (value: T) => void): void;
 }
 
