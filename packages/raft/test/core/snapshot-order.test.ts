@@ -135,7 +135,7 @@ test("a partial snapshot is discarded when another snapshot at the same index is
   expect(raft.snapshotInstalled(0, snapshotAt(3, 1))).toBe(true);
   const installed = settle(raft);
   expect(dropped(installed)).toEqual([3]);
-  // Whoever sends the other one need not go on.
+  // The sender of the partial snapshot can stop.
   const reported = installed.flatMap(({ messages }) => messages);
   expect(reported).toMatchObject([{ to: "c", message: { type: "InstallSnapshotResponse", status: "installed" } }]);
 });
@@ -150,22 +150,22 @@ test("a snapshot file that is rewritten during a transfer is sent again from the
   raft.compact(0, 3);
   becomeLeader(raft);
   const { currentTerm: term } = raft;
-  const asked = (outputs: readonly Output[]): readonly number[] =>
+  const readOffsets = (outputs: readonly Output[]): readonly number[] =>
     outputs.flatMap(({ snapshotReads }) => snapshotReads.map(({ offset }) => offset));
   const sent = (outputs: readonly Output[]): readonly Message[] =>
     outputs.flatMap(({ messages }) => messages.flatMap(({ message }) => (message.type === "InstallSnapshot" ? [message] : [])));
   const refusal = { type: "AppendEntriesResponse", term, success: false, matchIndex: 0, hintIndex: 0, hintTerm: 0 } as const;
-  expect(asked(hears(raft, "c", { ...refusal, prevLogIndex: 3 }))).toEqual([0]);
+  expect(readOffsets(hears(raft, "c", { ...refusal, prevLogIndex: 3 }))).toEqual([0]);
   const read = (offset: number, hash: string): readonly Output[] => {
     raft.snapshotChunkRead(0, "c", 3, offset, { data: new Uint8Array(10), done: false, content: { length: 100, hash } });
     return settle(raft);
   };
   expect(sent(read(0, "one"))).toMatchObject([{ offset: 0, content: { hash: "one" } }]);
   const on = { type: "InstallSnapshotResponse", term, lastIncludedIndex: 3, lastIncludedTerm: 1, status: "continue" } as const;
-  expect(asked(hears(raft, "c", { ...on, offset: 10 }))).toEqual([10]);
+  expect(readOffsets(hears(raft, "c", { ...on, offset: 10 }))).toEqual([10]);
   const changed = read(10, "other");
   expect(sent(changed)).toEqual([]);
-  expect(asked(changed)).toEqual([0]);
+  expect(readOffsets(changed)).toEqual([0]);
   expect(sent(read(0, "other"))).toMatchObject([{ offset: 0, content: { hash: "other" } }]);
 });
 
@@ -206,12 +206,12 @@ test("entries that conflict with a snapshot are removed from disk, even if they 
 
 test("a pending log rewrite is dropped if the log has since been compacted past the older snapshot", () => {
   const entries = [command(1, 1), command(2, 1), command(3, 1), command(4, 1)];
-  const rewritten = (cutTo: number): unknown => {
+  const rewritten = (compactTo: number): unknown => {
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 4 }, entries });
     settle(raft);
     raft.snapshotTaken(0, snapshotAt(4, 1));
     raft.rewriteLog(0, 2);
-    raft.compact(0, cutTo);
+    raft.compact(0, compactTo);
     return settle(raft).find(({ persist }) => persist !== null)?.persist?.logStart ?? null;
   };
   expect(rewritten(2)).toEqual({ position: { index: 2, term: 1 }, keepSuffix: false });
@@ -231,7 +231,7 @@ test("entries after an installed snapshot are kept if they match it, and discard
 });
 
 test("a new leader resumes a partial snapshot transfer only if its snapshot has the same bytes", () => {
-  const goesOn = (content: typeof CHUNK.content | null, offset: number): readonly (readonly [string, number])[] => {
+  const afterLeaderChange = (content: typeof CHUNK.content | null, offset: number): readonly (readonly [string, number])[] => {
     const raft = startCore({ hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 }, entries: [command(1, 1)] });
     hears(raft, "b", { ...CHUNK, content });
     raft.snapshotChunkWritten(0, 3, 1);
@@ -243,12 +243,12 @@ test("a new leader resumes a partial snapshot transfer only if its snapshot has 
       ),
     ]);
   };
-  expect(goesOn(CHUNK.content, 10)).toEqual([
+  expect(afterLeaderChange(CHUNK.content, 10)).toEqual([
     ["writes", 10],
     ["wants", 20],
   ]);
-  expect(goesOn(CHUNK.content, 20)).toEqual([["wants", 10]]);
-  expect(goesOn(null, 0)).toEqual([
+  expect(afterLeaderChange(CHUNK.content, 20)).toEqual([["wants", 10]]);
+  expect(afterLeaderChange(null, 0)).toEqual([
     ["writes", 0],
     ["wants", 10],
   ]);
@@ -291,7 +291,9 @@ test("an installed snapshot overtakes a late report of applied entries, and a la
   raft.snapshotInstalled(0, snapshotAt(3, 1));
   settle(raft);
   raft.applied(0, 1);
-  expect([raft.compact(0, 1).index, raft.lastApplied, raft.take().events]).toEqual([3, 3, []]);
+  expect(raft.compact(0, 1).index).toBe(3);
+  expect(raft.lastApplied).toBe(3);
+  expect(raft.take().events).toEqual([]);
 });
 
 test("a snapshot's configuration replaces those of the entries that it covers", () => {
@@ -315,7 +317,7 @@ describe("a follower that has the first chunk of a snapshot", () => {
   const LAST = { ...FIRST, offset: 10, done: true };
   const writesIn = (outputs: readonly Output[]): number => outputs.flatMap(({ snapshotWrites }) => snapshotWrites).length;
 
-  function begun(): Raft {
+  function withFirstChunk(): Raft {
     const raft = startCore();
     hears(raft, "b", FIRST);
     return raft;
@@ -329,26 +331,28 @@ describe("a follower that has the first chunk of a snapshot", () => {
     ["a future term", { offset: 0, lastIncludedTerm: 3 }],
     ["no entries", { offset: 0, lastIncludedIndex: 0 }],
   ])("does not write a chunk of a snapshot with %s", (_what, other) => {
-    const raft = begun();
-    expect([writesIn(hears(raft, "b", { ...LAST, ...other })), writesIn(hears(raft, "b", LAST))]).toEqual([0, 1]);
+    const raft = withFirstChunk();
+    expect(writesIn(hears(raft, "b", { ...LAST, ...other }))).toBe(0);
+    expect(writesIn(hears(raft, "b", LAST))).toBe(1);
   });
 
   test("continues when an earlier snapshot is rejected or installed", () => {
-    const raft = begun();
+    const raft = withFirstChunk();
     raft.snapshotRejected(0, 2, 1);
     raft.snapshotInstalled(0, snapshotAt(2, 1));
-    expect([messagesOf(settle(raft)), writesIn(hears(raft, "b", LAST))]).toEqual([[], 1]);
+    expect(messagesOf(settle(raft))).toEqual([]);
+    expect(writesIn(hears(raft, "b", LAST))).toBe(1);
   });
 
   test("reports the installation to a leader that was reelected during the transfer", () => {
-    const raft = begun();
+    const raft = withFirstChunk();
     hears(raft, "b", { ...LAST, term: 3 });
     raft.snapshotInstalled(0, snapshotAt(3, 1));
     expect(messagesOf(settle(raft))).toMatchObject([{ term: 3, status: "installed" }]);
   });
 
   test("does not respond in a new term to a chunk of the previous one", () => {
-    const raft = begun();
+    const raft = withFirstChunk();
     hears(raft, "b", LAST);
     hears(raft, "c", heartbeat(3));
     raft.snapshotInstalled(0, snapshotAt(3, 1));
@@ -356,8 +360,9 @@ describe("a follower that has the first chunk of a snapshot", () => {
   });
 
   test("asks for nothing more while it installs the last chunk", () => {
-    const raft = begun();
+    const raft = withFirstChunk();
     raft.receive(0, "b", LAST);
-    expect([raft.hasWork, messagesOf(hears(raft, "b", FIRST))]).toEqual([true, []]);
+    expect(raft.hasWork).toBe(true);
+    expect(messagesOf(hears(raft, "b", FIRST))).toEqual([]);
   });
 });

@@ -159,7 +159,8 @@ describe("a command in a session", () => {
     // Without a leader, the next attempt stays in the queue.
     follower.harness.clock.advance(3000);
     proposals.shed([...proposals.waiting]);
-    expect([follower.harness.values, follower.outcomes]).toEqual([[7], ["7: timeout, unknown"]]);
+    expect(follower.harness.values).toEqual([7]);
+    expect(follower.outcomes).toEqual(["7: timeout, unknown"]);
   });
 
   test("is not forwarded in one request with a plain command", () => {
@@ -168,10 +169,8 @@ describe("a command in a session", () => {
     follower.harness.propose(6, follower.outcomes);
     follower.propose(session, 7);
     follower.serveAll();
-    expect([follower.harness.values, follower.outcomes]).toEqual([
-      [6, 7],
-      ["done 3", "7: 2 at 4"],
-    ]);
+    expect(follower.harness.values).toEqual([6, 7]);
+    expect(follower.outcomes).toEqual(["done 3", "7: 2 at 4"]);
   });
 
   test("fails at once with overloaded if no earlier attempt is in doubt", () => {
@@ -200,13 +199,13 @@ describe("a command in a session", () => {
     follower.serveAll();
     expect(follower.outcomes.slice(1)).toEqual(["1: 1 at 3", "2: 2 at 4"]);
     const { executed, lowestWaiting } = follower.harness.host.running?.runner.sessions.sessions.get(session.id) ?? {};
-    expect([executed?.size, lowestWaiting]).toEqual([2, 1]);
+    expect(executed?.size).toBe(2);
+    expect(lowestWaiting).toBe(1);
     follower.propose(session, 4);
     follower.serveAll();
     expect(session.nextSequence).toBe(4);
-    expect([executed?.size, follower.harness.host.running?.runner.sessions.sessions.get(session.id)?.lowestWaiting]).toEqual([
-      1, 3,
-    ]);
+    expect(executed?.size).toBe(1);
+    expect(follower.harness.host.running?.runner.sessions.sessions.get(session.id)?.lowestWaiting).toBe(3);
   });
 
   test("that its caller aborts has an unknown outcome, and is no longer pending", () => {
@@ -247,7 +246,8 @@ describe("a command in a session", () => {
     const session = follower.openSession();
     const reported: string[] = [];
     session.propose(new Uint8Array(11), undefined, (error) => reported.push(`${error?.code}`));
-    expect([reported, session.nextSequence]).toEqual([["tooLarge"], 1]);
+    expect(reported).toEqual(["tooLarge"]);
+    expect(session.nextSequence).toBe(1);
     session.propose(new Uint8Array(10), undefined, (error) => reported.push(`${error?.code ?? "done"}`));
     follower.serveAll();
     expect(reported).toEqual(["tooLarge", "done"]);
@@ -258,7 +258,8 @@ describe("a command in a session", () => {
     const session = follower.openSession();
     follower.propose(session, 1);
     follower.propose(session, 2);
-    expect([follower.outcomes, session.nextSequence]).toEqual([["2: overloaded, not-executed"], 2]);
+    expect(follower.outcomes).toEqual(["2: overloaded, not-executed"]);
+    expect(session.nextSequence).toBe(2);
     follower.serveAll();
     follower.propose(session, 3);
     follower.serveAll();
@@ -373,7 +374,8 @@ describe("a session", () => {
     // The client's process exits here, and another resumes from its saved state.
     const { outcomes } = follower;
     const resumed = follower.openSession({ resume: { id: session.id, nextSequence: from } });
-    expect([resumed.id, resumed.expireAfter]).toEqual([session.id, session.expireAfter]);
+    expect(resumed.id).toBe(session.id);
+    expect(resumed.expireAfter).toBe(session.expireAfter);
     outcomes.length = 0;
     for (const value of [2, 3, 4]) follower.propose(resumed, value);
     follower.serveAll();
@@ -407,7 +409,8 @@ describe("a session", () => {
     follower.propose(resumed, 1);
     // A refused command uses up no sequence number, but the previous client may have sent it under that number.
     follower.propose(resumed, 2);
-    expect([follower.outcomes, resumed.nextSequence]).toEqual([["2: overloaded, unknown"], 2]);
+    expect(follower.outcomes).toEqual(["2: overloaded, unknown"]);
+    expect(resumed.nextSequence).toBe(2);
     follower.serveAll();
     follower.propose(resumed, 2);
     follower.serveAll();
@@ -468,14 +471,15 @@ test("sessions work through a node's promise API, and survive its restart", asyn
     [3, 5],
     [4, 6],
   ]);
-  expect([session.id, session.nextSequence, session.expireAfterMs]).toEqual([2, 5, 60_000]);
+  expect(session).toMatchObject({ id: 2, nextSequence: 5, expireAfterMs: 60_000 });
   first.close();
   const second = new NodeHarness(disk, ["a"], options);
   second.lead();
   expect(second.host.running?.raft.snapshot.lastIncludedIndex).toBeGreaterThan(0);
   const again = await run(second, createNodeApi(second.host).openSession({ resume: { id: session.id, nextSequence: 4 } }));
   const repeated = await run(second, again.propose(Uint8Array.of(8)));
-  expect([repeated.result[0], repeated.index]).toEqual([4, 6]);
+  expect(repeated.result[0]).toBe(4);
+  expect(repeated.index).toBe(6);
   expect(second.values).toEqual([5, 6, 7, 8]);
   await run(second, again.keepAlive());
   await run(second, again.close());
