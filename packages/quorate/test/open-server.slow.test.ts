@@ -1,5 +1,5 @@
 /** `import { openServer } from "quorate"`: a server inside a program. */
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { freePorts } from "@quorate/test-support";
@@ -119,6 +119,8 @@ test.each<[string, Partial<ServerOptions>, string]>([
   ["no name", { name: undefined }, 'name is missing: set it to this node\'s name in cluster, such as "a"'],
   ["a number out of range", { electionTimeoutMs: 1 }, "electionTimeoutMs is 1: it must be a whole number from 10"],
 ])("%s is refused before anything is touched", async (_, wrong, sentence) => {
-  const refused = openServer({ ...(await alone()), directory: join(folder, "never"), ...wrong });
+  const directory = join(mkdtempSync(join(folder, "refused-")), "data");
+  const refused = openServer({ ...(await alone()), directory, ...wrong });
   await expect(refused).rejects.toMatchObject({ code: "invalidArgument", message: expect.stringContaining(sentence) });
+  expect(existsSync(directory), "the data directory exists").toBe(false);
 });

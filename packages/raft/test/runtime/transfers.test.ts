@@ -118,14 +118,20 @@ describe("leadership", () => {
     const nodes = new VirtualNodes(["a", "b", "c"]);
     const leader = nodes.lead();
     nodes.run(500);
-    const writing = nodes.writing(leader);
+    const term = nodes.node(leader).host.status().currentTerm;
+    const appended = nodes.propose(leader);
+    nodes.run(0.1);
+    const queued = nodes.propose(leader);
+    expect(appended.settled).toBeNull();
     const seconds = closed(nodes, leader);
     expect(nodes.lead()).not.toBe(leader);
     expect(seconds).toBeLessThan(0.3);
-    writing.stop();
-    // The closed node's pending proposals settled, either through the new leader or as not executed.
+    // The old leader commits the proposal that it has appended, and forwards the queued one to its successor.
+    expect(appended.settled).toMatchObject({ error: null, result: { term } });
+    expect(queued.settled).toMatchObject({ error: null, result: { term: term + 1 } });
+    expect(nodes.propose(leader).settled?.error).toMatchObject({ code: "closed", outcome: "not-executed" });
     nodes.run(100);
-    for (const { code } of writing.failed) expect(code).toBe("closed");
+    expect(nodes.node(nodes.lead()).host.running?.runner.machine.count).toBe(2);
   });
 
   test("is transferred even if the closing leader's vote is needed", () => {
