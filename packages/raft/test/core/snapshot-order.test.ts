@@ -359,6 +359,26 @@ describe("a follower that has the first chunk of a snapshot", () => {
     expect(messagesOf(settle(raft))).toEqual([]);
   });
 
+  test("forgets the finished transfer once the snapshot is installed", () => {
+    const raft = withFirstChunk();
+    hears(raft, "b", LAST);
+    expect(raft.snapshotInstalled(0, snapshotAt(3, 1))).toBe(true);
+    expect(messagesOf(settle(raft))).toMatchObject([{ status: "installed" }]);
+    // The leader would be sent this rejection if the transfer were still in progress.
+    raft.snapshotRejected(0, 3, 1);
+    expect(messagesOf(settle(raft))).toEqual([]);
+  });
+
+  test("forgets the finished transfer if the snapshot is not installed, and can receive it again", () => {
+    const raft = withFirstChunk();
+    hears(raft, "b", LAST);
+    becomeLeader(raft);
+    expect(raft.snapshotInstalled(0, snapshotAt(3, 1))).toBe(false);
+    const outputs = hears(raft, "c", { ...FIRST, term: raft.currentTerm + 1 });
+    expect(writesIn(outputs)).toBe(1);
+    expect(messagesOf(outputs)).toMatchObject([{ status: "continue", offset: 10 }]);
+  });
+
   test("asks for nothing more while it installs the last chunk", () => {
     const raft = withFirstChunk();
     raft.receive(0, "b", LAST);

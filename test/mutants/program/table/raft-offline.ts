@@ -78,6 +78,14 @@ export const OFFLINE: readonly Mutant[] = [
       replace: "log.endIsLost",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/offline/new-file.ts", "runtime/offline/backup-durability", [
+    {
+      id: "OF26",
+      title: "the directory of a published backup is not synced",
+      find: 'yield* perform((done) => disk.syncDirectory(path.slice(0, Math.max(0, path.lastIndexOf("/"))), done));',
+      replace: "",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/offline/backup.ts", "runtime/offline/recover", [
     {
       id: "OF12",

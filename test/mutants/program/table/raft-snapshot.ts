@@ -10,6 +10,12 @@ export const SNAPSHOT: readonly Mutant[] = [
       replace: "unsavedFrom >= lastIncludedIndex",
     },
     {
+      id: "SN74",
+      title: "a finished snapshot transfer is still treated as in progress",
+      find: "if (received?.finishing === true) state.receiving = null;",
+      replace: "",
+    },
+    {
       id: "SN01",
       title: "a snapshot at or below the commit index is installed",
       find: 'if (lastIncludedIndex <= state.commitIndex || state.role === "leader") return false;',
