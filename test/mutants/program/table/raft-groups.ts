@@ -2,6 +2,14 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const GROUPS: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/group/requests.ts", "runtime/process/tenants", [
+    {
+      id: "QU04",
+      title: "a host without a replica serves its empty or frozen state",
+      find: "if (wanted === 0 && node.isOutsider)",
+      replace: "if (wanted === -1 && node.isOutsider)",
+    },
+  ]),
   ...bugsIn("packages/raft/src/core/replication/quiescence.ts", "core/quiescence", [
     {
       id: "QU01",
@@ -177,13 +185,15 @@ export const GROUPS: readonly Mutant[] = [
       replace: 'founding?.voters[0] === memberId("", 0n)',
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/host-removal.ts", "runtime/process/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/process/group-surveys.ts", "runtime/process/host-removal", [
     {
       id: "DR05",
       title: "a host's removal ignores the old half of a joint configuration",
       find: "{ ...NO_CONFIGURATION, voters, votersOutgoing }",
       replace: "{ ...NO_CONFIGURATION, voters }",
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/host-removal.ts", "runtime/process/host-removal", [
     {
       id: "DR06",
       title: "a host's removal counts voters that are gone",

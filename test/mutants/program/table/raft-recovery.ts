@@ -274,30 +274,12 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/host-removal.ts", "runtime/process/host-removal", [
-    {
-      id: "BK36",
-      title: "a host's removal counts voters whose group has failed",
-      find: "if (!report.isRunning) stopped",
-      replace: "if (report.group < 0) stopped",
-    },
+  ...bugsIn("packages/raft/src/runtime/process/group-surveys.ts", "runtime/process/host-removal", [
     {
       id: "BK37",
       title: "a host's removal trusts the longest log instead of the latest",
       find: "report.lastTerm - known.lastTerm || ",
       replace: "",
-    },
-    {
-      id: "BK38",
-      title: "a host's removal counts a host that was removed during the check",
-      find: "judgeRemoval(remaining, currentHosts(), leaving)",
-      replace: "judgeRemoval(survey, [...survey.keys()], leaving)",
-    },
-    {
-      id: "BK39",
-      title: "a host's removal that was reported as aborted still happens",
-      find: "if (!isAborted) abandon =",
-      replace: "abandon =",
     },
     {
       id: "BK40",
@@ -308,8 +290,8 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK41",
       title: "a host's removal accepts the response to an earlier check",
-      find: " || response.requestId !== requestId",
-      replace: "",
+      find: "this.#onResponse.get(note.requestId)",
+      replace: "[...this.#onResponse.values()][0]",
     },
     {
       id: "BK42",
@@ -334,6 +316,26 @@ export const RECOVERY: readonly Mutant[] = [
       title: "a host's removal trusts the shortest log of a term",
       find: "report.lastIndex - known.lastIndex",
       replace: "known.lastIndex - report.lastIndex",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/host-removal.ts", "runtime/process/host-removal", [
+    {
+      id: "BK36",
+      title: "a host's removal counts voters whose group has failed",
+      find: "if (!report.isRunning) stopped",
+      replace: "if (report.group < 0) stopped",
+    },
+    {
+      id: "BK38",
+      title: "a host's removal counts a host that was removed during the check",
+      find: "judgeRemoval(remaining, currentHosts, leaving)",
+      replace: "judgeRemoval(survey, [...survey.keys()], leaving)",
+    },
+    {
+      id: "BK39",
+      title: "a host's removal that was reported as aborted still happens",
+      find: "if (!isAborted) abandon =",
+      replace: "abandon =",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/process/group-placement.ts", "runtime/process/host-removal", [

@@ -106,7 +106,8 @@ export interface MachineDefinition<State, Commands, Events = Record<never, never
   ): MachineClient<State, Commands>;
   /**
    * Yields the current result of a query, and then each different result as this member applies commands. A slow consumer skips to
-   * the latest result. The iteration ends when the node closes or the signal is aborted.
+   * the latest result. The iteration ends when the node closes or the signal is aborted. If a host's group moves away, it
+   * throws an error with the reason `noReplica`.
    *
    * ```ts
    * for await (const balance of bank.watch(node, (accounts) => accounts.get("ada"))) console.log(balance);

@@ -195,7 +195,7 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    */
   readonly clockDriftPerMille?: number;
   /**
-   * A leadership transfer without a named target chooses the voter with the highest priority. 0 to 100, default 1.
+   * A leadership transfer without a named target chooses the caught-up voter with the highest priority. 0 to 100, default 1.
    *
    * A node with priority 0 is chosen only by name. It still starts an election after five election timeouts without a leader,
    * because it may be the only node whose log is recent enough to win.

@@ -126,7 +126,7 @@ export interface ReadOptions {
 
 /** Options for `transferLeadership`. */
 export interface TransferOptions {
-  /** The name of the voter that should lead. Defaults to the voter with the highest priority, and then the longest log. */
+  /** The name of the voter that should lead. Defaults to the caught-up voter with the highest priority. */
   readonly to?: string;
   /** The promise always settles within this time. At most 86,400,000 (one day), default 5,000. */
   readonly timeoutMs?: number;

@@ -41,8 +41,7 @@ const LOAD_TIMEOUT_MS = 86_400_000;
 /** The number of groups that are created together, sharing their syncs. */
 const MAX_CREATE_BATCH = 64;
 /** Groups open and close a few at a time, or the host would fall silent, and its peers would take it for dead. */
-const MAX_OPENING = 128;
-const MAX_CLOSING = 64;
+const MAX_CONCURRENT = 128;
 /** A closing host starts no further hand-over after this time, so that it exits within the usual grace periods. */
 const HAND_OVERS_MICROS = 8_000_000;
 /** The delay before retrying a directory change that failed, for example for lack of space. */
@@ -144,7 +143,7 @@ export class GroupHost<Machine extends StateMachine> {
         return done(error);
       }
       const openings = known.map((hosted) => () => this.#openNode(hosted));
-      runTask(() => together(openings, MAX_OPENING), done);
+      runTask(() => together(openings, MAX_CONCURRENT), done);
     });
   }
 
@@ -577,7 +576,7 @@ export class GroupHost<Machine extends StateMachine> {
         () =>
           perform((closed) => node.close(() => clock.setImmediate(() => closed(null)), handsOver && clock.now() < until)),
     );
-    runTask(() => together(closings, handsOver ? MAX_CLOSING : closings.length), ended);
+    runTask(() => together(closings, handsOver ? MAX_CONCURRENT : closings.length), ended);
     // Unlock the directory only after all pending writes have finished.
     this.#changes.run(function* () {}, ended);
   }

@@ -78,6 +78,37 @@ test("the elections after the loss of a host are paced, and a group with a calle
   expect(fleet.awake("a")).toBe(0);
 });
 
+test("groups without a quorum step down promptly, stop campaigning, and recover when a host returns", () => {
+  let campaigns = 0;
+  const fleet = new Fleet("abc", 450, {
+    happened: (_host, _group, { type }) => void (type === "electionTimeout" && campaigns++),
+  });
+  for (const name of "bc") fleet.kill(name);
+  fleet.run(2000);
+  expect(fleet.leads("a")).toBe(0);
+  fleet.run(3000);
+  campaigns = 0;
+  fleet.run(5000);
+  expect(campaigns).toBe(0);
+  fleet.start("b");
+  fleet.run(8000);
+  expect(fleet.leads("a") + fleet.leads("b")).toBe(450);
+});
+
+test("a caller whose replica cannot win the election does not wait for the pacer of another host", () => {
+  const fleet = new Fleet("abc", 1);
+  fleet.transfer("a", "g0", "c");
+  fleet.kill("b");
+  fleet.write("a", "g0", 1);
+  fleet.run(1000);
+  // From now on, the queue on a never advances.
+  Object.assign(fleet.node("a", "g0").hostProcess.pacer ?? {}, { review: () => undefined });
+  fleet.kill("c");
+  fleet.start("b");
+  fleet.write("b", "g0", 2);
+  expect(fleet.read("b", "g0")).toEqual([1, 2]);
+});
+
 test("a host's metrics count its groups, and have the series of the selected groups only", () => {
   const fleet = new Fleet("abcd", 4);
   const host = fleet.api("a");

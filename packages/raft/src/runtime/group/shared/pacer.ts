@@ -6,7 +6,6 @@
  * Only turns and timers wait here, and only in groups without callers. The core learns of every event immediately. To Raft, a paced
  * group is merely slow, so safety is not affected.
  */
-import type { Raft } from "../../../core/raft.js";
 import type { Micros } from "../../../core/types.js";
 import type { Clock, Random } from "../../ports.js";
 
@@ -18,23 +17,22 @@ const VISITS_PER_TURN = 256;
 const MAX_ACTIVE = 128;
 
 export interface Paced {
-  readonly raft: Pick<Raft, "quiescent" | "role">;
-  resume(): void;
+  readonly isQuiescent: boolean;
+  /** Returns how long the group counts as active unless it quiesces, or 0 if it has started nothing. */
+  resume(): Micros;
 }
 
 export class Pacer {
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #maxActiveMicros: Micros;
   readonly #waiting: Paced[] = [];
   /** When each active group stops counting, because it may be busy or have no quorum. */
   readonly #active = new Map<Paced, Micros>();
   #isScheduled = false;
 
-  constructor(clock: Clock, random: Random, maxActiveMicros: Micros) {
+  constructor(clock: Clock, random: Random) {
     this.#clock = clock;
     this.#random = random;
-    this.#maxActiveMicros = maxActiveMicros;
   }
 
   /** A group must not be added again before it has been resumed. */
@@ -55,13 +53,12 @@ export class Pacer {
 
   #resumeSome(): void {
     const now = this.#clock.now();
-    for (const [group, until] of this.#active) if (group.raft.quiescent || now >= until) this.#active.delete(group);
+    for (const [group, until] of this.#active) if (group.isQuiescent || now >= until) this.#active.delete(group);
     const limit = Math.min(MAX_ACTIVE, this.#active.size + STARTS_PER_TURN);
     for (let visits = 0; visits < VISITS_PER_TURN && this.#waiting.length > 0 && this.#active.size < limit; visits += 1) {
       const group = this.#takeAny();
-      group.resume();
-      const isActive = !group.raft.quiescent && group.raft.role !== "follower";
-      if (isActive && !this.#active.has(group)) this.#active.set(group, now + this.#maxActiveMicros);
+      const activeMicros = group.resume();
+      if (activeMicros > 0) this.#active.set(group, now + activeMicros);
     }
     if (this.#waiting.length > 0 && this.#active.size < MAX_ACTIVE) this.review();
   }
