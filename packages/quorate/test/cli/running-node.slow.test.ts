@@ -152,6 +152,9 @@ test("a host is replaced in all groups, even after an interruption, and the grou
     await add(await b.createGroup(name, { members: members.split(""), timeoutMs: GENEROUS_MS }));
     await a.createGroup(name, { timeoutMs: GENEROUS_MS });
   }
+  const mirrored = await a.createGroup("mirrored", { members: ["a"], timeoutMs: GENEROUS_MS });
+  await add(mirrored);
+  await mirrored.membership.add({ name: "b", address: addressOf("b") }, { learner: true });
   const replace = (words = `--remove b --add ${addressOf("c")}`) => run(`member replace --all-groups --data a ${words}`);
   expect(await replace("--remove b --add 127.0.0.1:1")).toMatch(/^1 .*there is no host at 127.0.0.1:1/);
   expect(await replace(`--remove x --add ${addressOf("c")}`)).toMatch(/^1 .*x is not a host/);
@@ -169,12 +172,14 @@ test("a host is replaced in all groups, even after an interruption, and the grou
   expect(await replace()).toMatch(
     /^1 .*\] one: changed.*could not change groups full, packed: c is already a member.*b also votes in group lone/s,
   );
+  expect(mirrored.status()).toMatchObject({ voters: ["a"], learners: ["c"] });
   expect(await replace()).toMatch(/^1 .*in 0 of 2 local groups/s);
   expect(await run(`status --data b ${PATIENT}`)).toMatch(/begun +not a member +- +a,c\n.*one +not a member +- +a,c\n/s);
   expect(await run("member remove b --data a")).toMatch(/^0 .*warning: removing b stops all voters of group "lone".*\ndone/s);
   const status = await run(`status --data a ${PATIENT}`);
   expect(status).toContain("group lone says: no current host votes in it");
-  expect(status).toContain("groups full, packed say: the voters of this group include hosts that were removed (b)");
+  expect(status.match(/include hosts that were removed/g)).toHaveLength(1);
+  expect(await run("member remove b --group lone --data a")).toMatch(/^1 .*this host is not a member of the group/);
 });
 
 test("a replica says what it waits for, and is not recovered while it has a leader", async () => {

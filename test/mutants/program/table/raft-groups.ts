@@ -6,8 +6,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "QU04",
       title: "a host without a replica serves its empty or frozen state",
-      find: "if (wanted === 0 && node.isOutsider)",
-      replace: "if (wanted === -1 && node.isOutsider)",
+      find: "if (needsNoEntry && node.isOutsider)",
+      replace: "if (needsNoEntry && !isStale && node.isOutsider)",
     },
   ]),
   ...bugsIn("packages/raft/src/core/replication/quiescence.ts", "core/quiescence", [

@@ -53,10 +53,13 @@ export async function replaceInAllGroups(
       // An interrupted run leaves its changes in progress.
       await run({ kind: "wait" }, requests);
       const { members } = (await node.describe(timeoutMs)).status;
-      if (!members.some((member) => member.name === old)) return null;
-      if (members.some((member) => member.name === added.name))
-        return `${added.name} is already a member: repeat the command with another host in --add`;
-      await run({ kind: "replace", remove, add: [added] }, requests);
+      const [leaving, coming] = [old, added.name].map((host) => members.find((member) => member.name === host));
+      if (leaving === undefined) return null;
+      if (leaving.voter && coming !== undefined)
+        return `${added.name} is already a member: ${coming.voter ? "" : "remove that learner, or "}repeat the command with another host in --add`;
+      // A learner is replaced by a learner, so that the quorum stays the same.
+      if (!leaving.voter && coming === undefined) await run({ kind: "add", members: [added], learner: true }, requests);
+      await run(leaving.voter ? { kind: "replace", remove, add: [added] } : { kind: "remove", names: remove }, requests);
       return null;
     } catch (error) {
       const after = await node.describe(timeoutMs).catch(() => null);

@@ -37,7 +37,7 @@ export function nodeRequests(node: NodeClient, directory: string, force: boolean
       } catch (error) {
         if (error instanceof CallError) return { broken: error.message, arrived: isSent && error.reachedServer };
         if (!(error instanceof RaftError)) throw error;
-        return { error };
+        return error.reason === "noReplica" ? { refused: error.message } : { error };
       }
     },
   };

@@ -36,6 +36,8 @@ function logOf({ lastLogIndex }: MembersView, { matchIndex, connected, started }
 function remarks({ leader, configuration, answeredBy, state, recovering, members }: MembersView): string[] {
   const { joint, staged, committed } = configuration;
   const under = members.length > 0 && (staged !== null || joint || !committed);
+  if (state === "joining" && leader === null && members.length > 0)
+    return [`${answeredBy} is not a member, so this list may be out of date: run the command on a member`];
   return [
     ...(members.length === 0
       ? [`${answeredBy} is ${state === "founding" ? "bootstrapping" : state}: it knows no members yet`]

@@ -50,15 +50,17 @@ export function checkVersioning(
   const { timers = 1_000_000, events = 100_000 } = readMachineOptions("limits", limits);
   const isStrict = readMachineOptions("defineMachine", { strict: options.strict }).strict === true;
   const allowed = checkInteger("holdAtVersion", options.holdAtVersion ?? version, 0, version);
-  if (options.heldInitial !== undefined && allowed === version)
+  // An unversioned log is replayed from `initial`, so it must not start from a state that a later deploy removes.
+  const holdsVersion = allowed > 0 && allowed < version;
+  if (options.heldInitial !== undefined && !holdsVersion)
     process.emitWarning(
-      "defineMachine ignores heldInitial, because no earlier version is held: set holdAtVersion to the version of heldInitial, or remove heldInitial",
+      "defineMachine ignores heldInitial, because holdAtVersion is not an earlier version of at least 1: set it to the version of heldInitial, or remove heldInitial",
       "QuorateWarning",
     );
   return {
     version,
     allowed,
-    initialVersion: options.heldInitial === undefined ? version : allowed,
+    initialVersion: options.heldInitial !== undefined && holdsVersion ? allowed : version,
     migrations: checkMigrations(migrations, version),
     limits: { timers, events },
     strictness: isStrict ? "strict" : { warn: hiddenKeyWarning() },

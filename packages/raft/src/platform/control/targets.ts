@@ -1,7 +1,7 @@
 /** Finds the node that a call on the local socket is meant for. */
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { NodeReadiness } from "../../runtime/api/node.js";
-import { checkReadinessOnce } from "../../runtime/facade/node-api.js";
+import { checkReadinessOnce, hostWarningsOf } from "../../runtime/facade/node-api.js";
 import { RaftError, type RaftHost, type RaftHostStatus, type RaftNode, type ReplicaStatus } from "../../runtime/index.js";
 import type { Description } from "./protocol.js";
 import type { ControlledNode } from "./service.js";
@@ -9,8 +9,7 @@ import type { ControlledNode } from "./service.js";
 type Details = Pick<Description, "alarms" | "groups">;
 type GroupDescription = NonNullable<Description["groups"]>[number];
 
-const NO_HOSTS =
-  "no current host votes in it: restore it from a backup or a removed host's directory (docs/guides/disaster.md), or call host.removeGroup";
+const NO_HOSTS = "no current host votes in it: restore it from a backup or a removed host's directory (docs/guides/disaster.md)";
 
 export interface Target {
   readonly node: ControlledNode;
@@ -57,8 +56,16 @@ async function describeGroup(
   locateMs: number,
 ): Promise<GroupDescription> {
   if (group.state !== "joining") {
-    const { leader, voters = [], learners = [], warnings = [] } = host.group(group.name)?.status() ?? {};
-    return { ...group, leader: leader?.name ?? null, voters, learners, warnings };
+    const node = host.group(group.name);
+    const { leader, voters = [], learners = [], warnings = [] } = node?.status() ?? {};
+    const shared = node === null ? [] : hostWarningsOf(node);
+    return {
+      ...group,
+      leader: leader?.name ?? null,
+      voters,
+      learners,
+      warnings: warnings.filter((each) => !shared.includes(each)),
+    };
   }
   const location = locateMs > 0 ? await host.locate(group.name, { refresh: true, timeoutMs: locateMs }).catch(() => null) : null;
   return { ...group, leader: null, voters: location?.voters ?? [], warnings: location?.voters.length === 0 ? [NO_HOSTS] : [] };

@@ -178,6 +178,11 @@ export function hazardsOf(node: RaftNode<StateMachine>): readonly string[] {
   return GROUPS.get(node)?.hazards.warnings ?? [];
 }
 
+/** @internal The warnings of a group that its host also reports, for all its groups together. */
+export function hostWarningsOf(node: RaftNode<StateMachine>): readonly string[] {
+  return GROUPS.get(node)?.hostWarnings ?? [];
+}
+
 /** @internal Like `node.readiness()`, but does not start the background check, which would keep an idle group awake for good. */
 export async function checkReadinessOnce(node: RaftNode<StateMachine>, timeoutMs: number): Promise<NodeReadiness> {
   const group = GROUPS.get(node);

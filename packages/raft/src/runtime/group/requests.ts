@@ -151,8 +151,10 @@ export function submitRead<Machine extends StateMachine>(
     unavailable(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
   if (refusal !== null) return settleNow(settle, refusal);
   if (isStale && running === null) return settleNow(settle, notBootstrapped(node));
+  const standing = (consistency as { readonly [WHILE_STANDING]?: Standing })[WHILE_STANDING];
+  const needsNoEntry = wanted !== null && standing === undefined && wanted <= (running?.raft.lastApplied ?? 0);
   // This state is empty or frozen. Other reads wait, because the host may be about to be added.
-  if (wanted === 0 && node.isOutsider) return settleNow(settle, withoutReplica(notExecuted("notLeader", NO_REPLICA)));
+  if (needsNoEntry && node.isOutsider) return settleNow(settle, withoutReplica(notExecuted("notLeader", NO_REPLICA)));
   // With a full disk a sole voter cannot persist its vote, and so cannot commit its log. What it has applied stays readable.
   const replayIndex = running === null || running.driver.outOfSpace !== null ? 0 : running.replayIndex;
   const atLeast = wanted === null ? null : Math.max(wanted, replayIndex);
@@ -166,7 +168,6 @@ export function submitRead<Machine extends StateMachine>(
       settle,
       notExecuted("overloaded", `${reads.count} reads are already pending (maxPendingReads): try again shortly`),
     );
-  const standing = (consistency as { readonly [WHILE_STANDING]?: Standing })[WHILE_STANDING];
   const read: Read = {
     expiresAt: deadline(node, timeoutMs),
     settled: false,
@@ -270,7 +271,8 @@ export function submitTransfer(
   const refusal = unavailable(node) ?? checkTimeout(timeoutMs);
   const target = running?.raft.configuration.members.find(({ name }) => name === to)?.id ?? null;
   if (refusal !== null) return settleNow(settle, refusal);
-  if (running === null || running.raft.leaderId === null) return settleNow(settle, transferRefused("notLeader"));
+  if (running === null || running.raft.leaderId === null)
+    return settleNow(settle, redirected(node, transferRefused("notLeader")));
   if (to !== null && target === null) return settleNow(settle, transferRefused("unknownTarget"));
   if (to !== null && target === running.raft.leaderId) return settleNow(settle, null, to);
   if (transfers.count >= MAX_TRANSFERS) return settleNow(settle, transferRefused("transferInProgress"));
@@ -314,7 +316,16 @@ export function submitChange(
     (expectedIndex === null ? null : checkIndex("expectedIndex", expectedIndex)) ??
     checkChange(wanted);
   if (refusal !== null || membership === null) return settleNow(settle, refusal ?? notBootstrapped(node));
-  return membership.submit(wanted, expectedIndex, timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS, onProgress, settle, untilCommitted);
+  const finish: typeof settle = (error, result) => settle(error && redirected(node, error), result);
+  return membership.submit(wanted, expectedIndex, timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS, onProgress, finish, untilCommitted);
+}
+
+/** A host without a replica knows neither the leader nor the members, so those refusals would mislead. */
+function redirected({ isOutsider }: RequestTarget, error: RaftError): RaftError {
+  const { code, outcome } = error;
+  return isOutsider && (code === "notLeader" || code === "unknownMember")
+    ? withoutReplica({ code, outcome, message: NO_REPLICA })
+    : error;
 }
 
 function notBootstrapped({ blocker }: RequestTarget): RaftError {

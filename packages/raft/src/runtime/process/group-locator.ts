@@ -13,12 +13,13 @@ import type { TimerHandle } from "../ports.js";
 import type { GroupReport } from "../wire/notes.js";
 import type { LocalGroups } from "./group-placement.js";
 import { type GroupSurveys, isQuorumOf, laterOf, reportOf } from "./group-surveys.js";
+import { hasStandIn } from "./restore-group.js";
 
 /** Where a group runs. It is a hint, because the group can move at any time. */
 export interface GroupLocation {
   /** The names of the hosts that vote in the group, sorted. It is empty if all of them have been removed from the cluster. */
   readonly voters: readonly string[];
-  /** Whether this host is one of them. */
+  /** Whether this host is one of them, and its replica has not failed. */
   readonly local: boolean;
 }
 
@@ -38,7 +39,9 @@ interface Round {
 interface Lookup {
   readonly group: Group;
   /** Only later rounds count. */
-  readonly afterRound: number;
+  afterRound: number;
+  /** The latest round that had started when the lookup began. */
+  readonly roundAtStart: number;
   readonly settle: Settle<GroupLocation>;
 }
 
@@ -63,7 +66,7 @@ export class GroupLocator {
     if (!root.isUp) return settle(notExecuted("closed", "the host has stopped"), null);
     if (group.isUp && !group.isOutsider && group.running?.raft.leaderId != null)
       return settle(null, this.#locationIn(reportOf(group), group));
-    const lookup = { group, afterRound: refresh ? this.#started.number : 0, settle };
+    const lookup = { group, afterRound: refresh ? this.#started.number : 0, roundAtStart: this.#started.number, settle };
     if (this.#trySettle(lookup)) return;
     if (this.#lookups.size >= root.options.maxPendingReads)
       return settle(
@@ -124,9 +127,24 @@ export class GroupLocator {
     const fallback = { ...own, lastIndex: -1, lastTerm: 0, voters: group.founding?.voters ?? [] };
     const report = laterOf(this.#latest.get(group.number), own.voters.length > 0 ? own : fallback);
     const hasReported = (id: MemberId): boolean => id === this.#ownId || this.#counts(this.#respondedTo.get(id), lookup);
-    if (!this.#counts(this.#ended, lookup) && !isQuorumOf(report, hasReported)) return false;
+    const location = this.#locationIn(report, group);
+    // Operators restore a group that has no hosts, so that verdict needs fresh reports from every host.
+    const isEmpty = location.voters.length === 0;
+    if (isEmpty) lookup.afterRound = lookup.roundAtStart;
+    if (!this.#counts(this.#ended, lookup) && (isEmpty || !isQuorumOf(report, hasReported))) return false;
     this.#lookups.delete(lookup);
-    lookup.settle(null, this.#locationIn(report, group));
+    const doubt = isEmpty
+      ? doubtAbout(
+          report,
+          this.#surveys.hosts.filter((id) => !hasReported(id)),
+        )
+      : null;
+    if (doubt === null) lookup.settle(null, location);
+    else
+      lookup.settle(
+        notExecuted("notLeader", `the hosts of group "${group.name}" are not known, because ${doubt}: try again later`),
+        null,
+      );
     return true;
   }
 
@@ -135,10 +153,10 @@ export class GroupLocator {
   }
 
   /** A voter that is no longer a host cannot serve. Neither can this host without a replica, whatever the report says. */
-  #locationIn({ voters, votersOutgoing }: GroupReport, { isOutsider }: Group): GroupLocation {
+  #locationIn({ voters, votersOutgoing }: GroupReport, { isOutsider, hasStopped }: Group): GroupLocation {
     const hosts = this.#surveys.hosts.filter((id) => !isOutsider || id !== this.#ownId);
     const voting = hosts.filter((id) => voters.includes(id) || votersOutgoing.includes(id));
-    return { voters: voting.map(memberName).sort(), local: voting.includes(this.#ownId) };
+    return { voters: voting.map(memberName).sort(), local: voting.includes(this.#ownId) && !hasStopped };
   }
 
   readonly #stop = (): void => {
@@ -146,4 +164,10 @@ export class GroupLocator {
     for (const { settle } of this.#lookups) settle(notExecuted("closed", "the host has stopped"), null);
     this.#lookups.clear();
   };
+}
+
+/** Why a group may have hosts, although its latest report lists none. */
+function doubtAbout(report: GroupReport, silent: readonly MemberId[]): string | null {
+  if (silent.length > 0) return `${silent.map(memberName).join(", ")} did not respond`;
+  return hasStandIn(report) ? "its restore has not finished" : null;
 }

@@ -87,8 +87,6 @@ export class GroupPlacement implements Placement {
     if (listings.length === 0) return null;
     const affected = [...new Set(listings.map(({ group }) => group))].sort((a, b) => a.number - b.number);
     const former = [...new Set(listings.map(({ id }) => memberName(id)))].sort().join(", ");
-    // All groups use the same words, so that a status can print them once.
-    const which = subject === this.#host.root ? groupsText(affected.map(({ name }) => name)) : "this group";
-    return `the voters of ${which} include hosts that were removed (${former}): remove them with quorate member remove --group or host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
+    return `the voters of ${groupsText(affected.map(({ name }) => name))} include hosts that were removed (${former}): remove them with quorate member remove --group or host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
   }
 }

@@ -4,7 +4,7 @@
  *
  * A replica quiesces only if it has its leader's whole log, so an idle group needs no check. An awake one proves the same with a read.
  */
-import type { Micros } from "../../core/types.js";
+import type { MemberId, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { submitRead } from "../group/requests.js";
 import { groupsText, type LocalGroups } from "./group-placement.js";
@@ -14,6 +14,7 @@ const PATIENCE_TIMEOUTS = 10;
 const MAX_READS = 128;
 
 interface Subject extends LocalGroups {
+  readonly surveys: { readonly hosts: readonly MemberId[] };
   /** Whether groups that existed at this index of the group list have yet to be opened here. */
   isOpening(through: number): boolean;
 }
@@ -38,7 +39,7 @@ export class HostReadiness {
     const { broken, replicas } = census;
     // This is a bad release or a bad host, not a bad tenant.
     if (broken.size > Math.max(1, replicas.size / 2))
-      return `most replicas on this host have stopped or run outdated code (${namesOf(broken)}): see quorate status`;
+      return `most replicas on this host have stopped or run outdated code (${namesOf(broken)}): find the cause with quorate status, fix it, and restart this host`;
     if (this.#pending === null) return "the host is opening its groups";
     return this.#pending.size === 0 ? null : `waiting for ${namesOf(this.#pending)} to find a leader and catch up`;
   }
@@ -57,7 +58,15 @@ export class HostReadiness {
       if (!census.awake.has(group) || census.broken.has(group)) this.#finish(group);
       else if (!census.leaderless.has(group)) this.#read(group);
     }
-    if (now - this.#progressAt > PATIENCE_TIMEOUTS * root.options.electionTimeoutMs * 1000) this.#pending.clear();
+    if (now - this.#progressAt > PATIENCE_TIMEOUTS * root.options.electionTimeoutMs * 1000)
+      for (const group of this.#pending) if (!this.#mayMissLeader(group)) this.#pending.delete(group);
+  }
+
+  /** If a connected quorum elects no leader, the other members may follow one that only this host cannot reach. */
+  #mayMissLeader({ running, hostProcess }: Group): boolean {
+    if (running === null || running.search.lacksQuorum) return false;
+    const { id: own, configuration } = running.raft;
+    return this.#host.surveys.hosts.some((id) => id !== own && configuration.voters.includes(id) && hostProcess.isDown(id));
   }
 
   #read(group: Group): void {

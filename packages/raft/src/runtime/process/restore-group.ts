@@ -23,7 +23,7 @@ export function standInFor(host: MemberRecord): Configuration {
   return soleVoter({ ...host, id: host.id.slice(memberName(host.id).length) }, false);
 }
 
-export function hasStandIn({ voters }: Configuration): boolean {
+export function hasStandIn({ voters }: Pick<Configuration, "voters">): boolean {
   return voters.some((id) => memberName(id) === "");
 }
 

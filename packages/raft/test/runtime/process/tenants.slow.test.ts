@@ -1,6 +1,7 @@
 /** Groups that run on some hosts: every host can say where, and a host without a replica never poses as one. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { defineMachine, type RaftHost, type RaftNode } from "../../../src/index.js";
+import { submitTransfer } from "../../../src/runtime/group/requests.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
 import { Fleet } from "./fleet.js";
 
@@ -59,8 +60,10 @@ describe("a host without a replica", () => {
     const client = counter.client(nodeOn(name));
     await expect(add(name)).rejects.toMatchObject({ ...NO_REPLICA, code: "timeout" });
     await expect(fleet.settled(nodeOn(name).openSession())).rejects.toMatchObject(NO_REPLICA);
-    for (const consistency of ["stale", "linearizable", { atLeast: 0 }] as const)
+    for (const consistency of ["stale", "linearizable", { atLeast: 0 }, { atLeast: 1 }] as const)
       await expect(fleet.settled(client.read(() => 1, { consistency }))).rejects.toMatchObject(NO_REPLICA);
+    await expect(nodeOn(name).membership.remove("a")).rejects.toMatchObject(NO_REPLICA);
+    await expect(nodeOn(name).transferLeadership()).rejects.toMatchObject(NO_REPLICA);
     expect(await add("a")).toBe(1);
   });
 
@@ -154,6 +157,25 @@ describe("locate", () => {
     expect(seen.surveys).toBe(4);
   });
 
+  test("does not report a group as without hosts while a host that may have it is silent", async () => {
+    const { fleet } = start();
+    fleet.create("c", "moved", ["c"]);
+    fleet.run(1000);
+    fleet.move("c", "moved", { add: "d", remove: "c" });
+    await fleet.settled(fleet.api("a").membership.remove("c"));
+    fleet.kill("d");
+    await expect(fleet.settled(fleet.api("e").locate("moved"))).rejects.toThrow("d did not respond");
+    fleet.start("d");
+    fleet.run(2000);
+    expect(await fleet.settled(fleet.api("e").locate("moved"))).toEqual({ voters: ["d"], local: false });
+  });
+
+  test("does not route calls to a local replica that has failed", async () => {
+    const { fleet } = start();
+    fleet.node("a", "g0").fail("its machine threw");
+    expect(await fleet.settled(fleet.api("a").locate("g0"))).toEqual({ voters: ["a", "b", "c"], local: false });
+  });
+
   test("does not disturb the check of a removal, which returns its warning", async () => {
     const { fleet } = start();
     fleet.create("a", "lone", ["d"]);
@@ -232,6 +254,17 @@ describe("readiness", () => {
     expect(nodeOn("c").status().lastApplied).toBe(nodeOn("a").status().lastApplied);
   });
 
+  test("keeps waiting for a group whose leader only this host cannot reach", () => {
+    const { fleet } = start("abc");
+    fleet.result((done) => submitTransfer(fleet.at("a").host.root, "b", 5000, done));
+    fleet.transfer("a", "g0", "a");
+    fleet.close("c");
+    fleet.network.cut("a:7000", "c:7000");
+    fleet.start("c");
+    fleet.run(100);
+    expect(readinessAfter(fleet, 30_000, fleet.api("c")).reason).toContain('"g0"');
+  });
+
   test("tolerates a failed tenant and one without a quorum, but not a host on which most have failed", () => {
     const { fleet } = start("abc", 4);
     for (const name of "abc") fleet.node(name, "g0").fail("its machine threw");
@@ -272,6 +305,13 @@ describe("a group that is created during a deploy", () => {
     fleet.create("a", "g0");
     expect(await add("a")).toBe(201);
     expect(nodeOn("a").status().warnings).toEqual([expect.stringContaining("heldInitial")]);
+  });
+
+  test("ignores heldInitial while the state is unversioned, because its log is replayed from initial", () => {
+    const warned = vi.spyOn(process, "emitWarning").mockReturnValue();
+    onTestFinished(() => warned.mockRestore());
+    expect(define({ holdAtVersion: 0, heldInitial: { count: 7 } })().state).toEqual({ count: 0 });
+    expect(warned).toHaveBeenCalledOnce();
   });
 
   test("causes a warning on a canary without a hold", () => {

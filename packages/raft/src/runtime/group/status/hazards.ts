@@ -20,7 +20,7 @@ function ownAddressUnreachable(name: string, announced: string, listed: string):
 }
 
 function holdExceeded(allowed: number): string {
-  return `the state of a group is beyond holdAtVersion (${allowed}), so that group will stop serving if you roll back. A new group starts at the version of initial, unless the definition also has heldInitial: add the initial state of version ${allowed} there, or remove holdAtVersion`;
+  return `the state of a group is beyond holdAtVersion (${allowed}), so that group will stop serving if you roll back. New groups start at version ${allowed} only while every host has both holdAtVersion and heldInitial. Remove the hold once you no longer need to roll back`;
 }
 
 interface Subject extends Pick<GroupContext, "hostProcess" | "leader" | "number" | "options" | "warning"> {
@@ -72,7 +72,7 @@ export class Hazards {
     const { executor } = this.#group;
     if (executor === null || this.#holdWarning !== null) return;
     const { version, allowed } = executor.code;
-    if (allowed === version || executor.status().stateVersion <= allowed) return;
+    if (allowed === version || allowed === 0 || executor.status().stateVersion <= allowed) return;
     this.#holdWarning = holdExceeded(allowed);
     this.update();
   }
