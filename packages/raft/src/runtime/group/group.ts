@@ -143,6 +143,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly loader: StateLoader<Machine>;
   /** Null until the directory is open. */
   storage: NodeStorage | null = null;
+  /** @internal True if its host is closing. The group refuses new requests while it waits for its turn to hand over. */
+  isHostClosing = false;
   failure: string | null = null;
   /** The thrown value, if an exception caused the failure. */
   failureCause: unknown = undefined;

@@ -53,6 +53,7 @@ export interface RequestTarget<Machine extends StateMachine = StateMachine>
   readonly transfers: Transfers;
   readonly whenStopped: Set<() => void>;
   readonly isUp: boolean;
+  readonly isHostClosing: boolean;
   readonly state: NodeStatus["state"];
   readonly failure: string | null;
   readonly failureCause: unknown;
@@ -370,9 +371,9 @@ function expireWithoutDriver(node: RequestTarget, at: Micros): void {
 
 /** Why this node cannot accept requests, or null if it can. */
 export function unavailable(node: RequestTarget): RaftError | null {
-  if (node.isUp) return null;
+  if (node.isUp && !node.isHostClosing) return null;
   const { state } = node;
-  if (state === "closed") return notExecuted("closed", "the node is closed");
+  if (state === "closed" || node.isHostClosing) return notExecuted("closed", "the node is closed");
   if (state === "removed") return notExecuted("removed", node.failure ?? "this member was removed", node.leader());
   if (state === "failed")
     return notExecuted("failed", `the node has failed: ${node.failure ?? "unknown reason"}`, node.leader(), node.failureCause);

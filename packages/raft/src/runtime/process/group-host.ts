@@ -570,6 +570,7 @@ export class GroupHost<Machine extends StateMachine> {
       if (left === 0) this.root.close(done, handsOver);
     };
     const { clock } = this.#ports;
+    for (const { node } of this.#groups.values()) node.isHostClosing = true;
     const until = clock.now() + HAND_OVERS_MICROS;
     const closings = [...this.#groups.values()].map(
       ({ node }) =>

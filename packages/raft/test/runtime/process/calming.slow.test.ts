@@ -109,6 +109,15 @@ test("a caller whose replica cannot win the election does not wait for the pacer
   expect(fleet.read("b", "g0")).toEqual([1, 2]);
 });
 
+test("a closing host refuses calls to all its groups at once, although it hands them over a few at a time", async () => {
+  const fleet = new Fleet("abc", 130);
+  const host = fleet.api("a");
+  const closed = host.close();
+  await expect(host.group("g129")?.propose(new Uint8Array(4))).rejects.toMatchObject({ code: "closed", outcome: "not-executed" });
+  await fleet.settled(closed);
+  expect(fleet.leads("b") + fleet.leads("c")).toBe(130);
+});
+
 test("a host's metrics count its groups, and have the series of the selected groups only", () => {
   const fleet = new Fleet("abcd", 4);
   const host = fleet.api("a");
