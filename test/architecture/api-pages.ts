@@ -166,7 +166,7 @@ function codeOf(text: string, statement: Statement): string {
   const declared = statement.type === "ExportNamedDeclaration" ? (statement.declaration ?? statement) : statement;
   let code = "";
   let from = declared.start;
-  if (declared.type === "ClassDeclaration" || declared.type === "TSInterfaceDeclaration") {
+  if (declared.type === "ClassDeclaration") {
     let before = declared.body.start + 1;
     for (const member of declared.body.body) {
       const isPrivate =

@@ -50,6 +50,7 @@ const BANS: Readonly<Partial<Record<Folder, readonly Ban[]>>> = {
 /** The promise face: what a program awaits is made here, and nothing in these files decides anything. */
 export const PROMISE_FACE: ReadonlySet<string> = new Set([
   "packages/raft/src/runtime/facade/raft-host.ts",
+  "packages/raft/src/runtime/facade/replica-hook.ts",
   "packages/raft/src/runtime/api/node.ts",
   "packages/raft/src/runtime/facade/node-api.ts",
   "packages/raft/src/runtime/api/event-stream.ts",

@@ -27,7 +27,7 @@ export interface RaftStart {
   readonly logReset?: boolean;
   /** Set if the disk lost data. Holds what followed `entries`, if known, and the first request ID to use after this restart. */
   readonly recovering?: { readonly remaining: readonly LogItem[] | null; readonly firstRequestId: number };
-  /** @internal */
+  /** @internal Lets a host influence the choice of a successor. */
   readonly preference?: Preference;
 }
 
