@@ -30,7 +30,7 @@ test("an overdue batch frees its bytes, but its commands count until it is known
   const flights = new Flights();
   flights.sent(1, 500, 1000, 0);
   expect(() => flights.sent(1, 1, 1, 0)).toThrow("counts each batch once");
-  flights.doubtUnanswered(0);
+  flights.markSuspectedLost(0);
   expect(flights).toMatchObject({ commands: 500, bytes: 0 });
   flights.dropUnanswered(0);
   expect(flights).toMatchObject({ commands: 0, bytes: 0, newest: null });

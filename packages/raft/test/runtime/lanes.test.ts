@@ -11,7 +11,14 @@ import { BytesDisk } from "./log/bytes-disk.js";
 import { NodeHarness } from "./node-harness.js";
 
 function proposal(caller: string, bytes = 1, entryType: Proposal["entryType"] = "command"): Proposal {
-  return createProposal(entryType, caller, new Uint8Array(bytes), { time: 0 }, 0, () => undefined);
+  return createProposal({
+    entryType,
+    caller,
+    command: new Uint8Array(bytes),
+    since: { time: 0 },
+    timeout: 0,
+    settle: () => undefined,
+  });
 }
 
 describe("per-caller queues", () => {

@@ -9,9 +9,15 @@ function proposal(timeout = 1000): { readonly proposal: Proposal; readonly told:
   const told: string[] = [];
   return {
     told,
-    proposal: createProposal("command", "", new Uint8Array(10), { time: 0 }, timeout, (error, result) =>
-      told.push(error === null ? `done at ${result?.index}/${result?.term}` : `${error.code}, ${error.outcome}`),
-    ),
+    proposal: createProposal({
+      entryType: "command",
+      caller: "",
+      command: new Uint8Array(10),
+      since: { time: 0 },
+      timeout,
+      settle: (error, result) =>
+        told.push(error === null ? `done at ${result?.index}/${result?.term}` : `${error.code}, ${error.outcome}`),
+    }),
   };
 }
 

@@ -19,9 +19,14 @@ function queueOf(...groups: Waiting[]) {
   for (const [count, waited, caller = "", timeout = 5] of groups)
     for (let each = 0; each < count; each += 1)
       proposals.add(
-        createProposal("command", caller, Uint8Array.of(1), { time: -waited * 1e6 }, timeout * 1e6, (error) =>
-          errors.push(error),
-        ),
+        createProposal({
+          entryType: "command",
+          caller,
+          command: Uint8Array.of(1),
+          since: { time: -waited * 1e6 },
+          timeout: timeout * 1e6,
+          settle: (error) => errors.push(error),
+        }),
       );
   const shed = (ledSeconds = 60): number => {
     detectOverload(proposals, 0, PACE, 0, ledSeconds * 1e6, 0);
@@ -91,6 +96,15 @@ test("time without a leader does not start the shedding", () => {
 test("an overload ends with the last pending command", () => {
   const proposals = new Proposals();
   proposals.overload.recordMiss(5e6);
-  proposals.add(createProposal("command", "", Uint8Array.of(1), { time: 0 }, 5e6, () => undefined));
+  proposals.add(
+    createProposal({
+      entryType: "command",
+      caller: "",
+      command: Uint8Array.of(1),
+      since: { time: 0 },
+      timeout: 5e6,
+      settle: () => undefined,
+    }),
+  );
   expect(proposals.overload.isActive).toBe(false);
 });

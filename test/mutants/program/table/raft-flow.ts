@@ -68,7 +68,7 @@ export const FLOW: readonly Mutant[] = [
     {
       id: "OV05",
       title: "the bytes of an overdue batch are freed twice",
-      find: "if (!flight.isInDoubt) this.bytes -=",
+      find: "if (!flight.isSuspectedLost) this.bytes -=",
       replace: "this.bytes -=",
     },
   ]),

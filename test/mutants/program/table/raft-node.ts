@@ -135,8 +135,8 @@ export const NODE: readonly Mutant[] = [
     {
       id: "ND26",
       title: "a closing node keeps using a state machine that fails during the leadership transfer",
-      find: '    if (lifecycle.phase === "handingOver") {',
-      replace: 'if (lifecycle.phase === "handingOver") { if (reason !== "") return;',
+      find: '    if (this.#lifecycle.phase === "handingOver") {',
+      replace: 'if (this.#lifecycle.phase === "handingOver") { if (reason !== "") return;',
     },
   ]),
 ];

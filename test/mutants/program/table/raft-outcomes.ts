@@ -14,8 +14,8 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU02",
       title: "a refused command of a resumed session is reported as not executed",
-      find: "counted(this.#node, acrossAttempts(refusal))",
-      replace: "counted(this.#node, refusal)",
+      find: "recordRefusal(this.#node, acrossAttempts(refusal))",
+      replace: "recordRefusal(this.#node, refusal)",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/proposals/fairness.ts", "runtime/lanes", [

@@ -232,18 +232,18 @@ export class Member {
       return this.#readiness.isReady ? "waiting to be promoted, or confirmed as a standby" : this.#readiness.blocker;
     const leader = this.#reportedLeader;
     if (leader !== null) {
-      const refusal = group.fault === null ? "" : ` (${group.fault})`;
+      const refusal = group.health.fault === null ? "" : ` (${group.health.fault})`;
       return `waiting to be contacted by the leader at ${leader}, which must be able to reach ${group.options.address} and admits at most ${MAX_MEMBERS} members${refusal}`;
     }
     const missing = this.#missingVoters.map(({ name, address }) => `${name} at ${address}`);
-    if (missing.length === 0) return group.fault ?? "no leader is known";
+    if (missing.length === 0) return group.health.fault ?? "no leader is known";
     return `no leader: waiting for the voters ${missing.join(", ")}. ${this.#adviceOnMissingVoters}`;
   }
 
   get #adviceOnMissingVoters(): string {
     if (this.needsRecovery) return this.#parts.running.runner.durable === null ? RECOVERY_ADVICE : ON_DISK_RECOVERY_ADVICE;
     if (this.#discoveryLacksQuorum) return `Discovery lists too few voters for a quorum. ${SCALE_ADVICE}`;
-    return this.#parts.group.fault ?? "Check that they are running with their data, and can be reached";
+    return this.#parts.group.health.fault ?? "Check that they are running with their data, and can be reached";
   }
 
   get #missingVoters(): readonly MemberRecord[] {

@@ -142,7 +142,8 @@ export class ReplicaHost<Machine extends StateMachine> {
     runTask(
       () => this.#open(),
       (error) => {
-        if (error !== null) return this.close(() => done(asOpeningError("dataDirectory", error)), false);
+        const leave = false;
+        if (error !== null) return this.close(() => done(asOpeningError("dataDirectory", error)), leave);
         done(null);
         this.#tick();
       },
@@ -438,8 +439,9 @@ export class ReplicaHost<Machine extends StateMachine> {
     this.#stop();
     const [node, port, updates] = [this.node, this.#port, this.#updates];
     const { disk } = this.#ports;
+    const handsOver = true;
     const release = function* (): Task<void> {
-      if (node !== null) yield* perform((done) => node.close(() => done(null), true));
+      if (node !== null) yield* perform((done) => node.close(() => done(null), handsOver));
       if (port !== null) yield* perform((done) => port.close(() => done(null)));
       yield* perform((done) => updates.run(() => perform((unlocked) => disk.unlock(unlocked)), done));
     };

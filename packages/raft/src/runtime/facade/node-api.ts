@@ -72,7 +72,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     const refusal = refuseProposal(node, command, timeoutMs, caller);
     if (refusal !== null) return Promise.reject(refusal);
     const promise = new Promise<ProposeResult>(keepResolve);
-    acceptProposal(node, command, timeoutMs, settlePromise, caller, keptResolve, onlyInTerm);
+    acceptProposal(node, { command, timeoutMs, settle: settlePromise, caller, waiter: keptResolve, onlyInTerm });
     return promise;
   }
 

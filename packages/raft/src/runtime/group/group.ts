@@ -26,7 +26,7 @@ import type { GroupPayload, PeerLog } from "../wire/payload.js";
 import type { GroupContext, ProcessServices } from "./context.js";
 import { handOver } from "./hand-over.js";
 import { Transfers } from "./leadership/transfers.js";
-import { STATE_DROPPED } from "./machine/dropped-machine.js";
+import { Lifecycle, type StopCode } from "./lifecycle.js";
 import type { MembershipWork } from "./membership/membership.js";
 import { type BackupSource, openBackup } from "./online-backup.js";
 import { Proposals } from "./proposals/proposals.js";
@@ -34,37 +34,24 @@ import { Reads } from "./reads.js";
 import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
 import { type LoadedState, StateLoader } from "./state-loader.js";
 import { Hazards } from "./status/hazards.js";
+import { Health } from "./status/health.js";
 import { EventCounts } from "./status/metrics.js";
 import { knownBlockerOf, Readiness } from "./status/readiness.js";
-import { recoveringIn, statusOf } from "./status/status.js";
+import { statusOf } from "./status/status.js";
 import type { NodeStorage, StoredGroup } from "./storage.js";
 
 /** How long a removed node keeps running, so that its last messages are delivered. */
 const FINAL_HEARTBEATS = 3;
-const MAX_OBSTACLES = 8;
-/** The log counts as stalled when a write has waited this long, or for an election timeout if that is longer. */
-const MIN_STALL_MS = 2000;
 
-type StopCode = "closed" | "failed" | "removed";
-
-/**
- *     starting -> running -> handingOver
- *         |          |            |
- *         +----------+------------+--> stopping -> stopped
- *
- * - `starting`: the state is being loaded, or the initial members are finding each other. There is no core yet.
- * - `running`: the core runs, and requests are served.
- * - `handingOver`: `close` was called. New requests are refused, but the core runs until hand-over.ts is done or aborted.
- * - `stopping`: the core has stopped, and pending requests are settled. The address and the directory are being released.
- * - `stopped`: both are released, and the callbacks of `close` in `waiting` have been called.
- *
- * `code` is what `status().state` reports. Closing a failed or removed group changes that, and ends its event stream.
- */
-type Lifecycle =
-  | { readonly phase: "starting" }
-  | { readonly phase: "running" }
-  | { readonly phase: "handingOver"; code: StopCode; readonly waiting: (() => void)[]; abort: (() => void) | null }
-  | { phase: "stopping" | "stopped"; code: StopCode; readonly waiting: (() => void)[] };
+interface Stop {
+  readonly code: StopCode;
+  /** The message with which pending requests fail. */
+  readonly reason: string;
+  /** Listeners see this event before any request is settled. */
+  readonly event?: NodeEvent;
+  /** Called once the address and the directory are released, before the callbacks of `close`. */
+  readonly onReleased: () => void;
+}
 
 /** The process that hosts a group. Only the group itself may ask it to begin or end the group. */
 export interface GroupProcess extends ProcessServices {
@@ -137,6 +124,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly counts = new EventCounts();
   /** @internal */
   readonly hazards: Hazards = new Hazards(this);
+  /** @internal */
+  readonly health: Health = new Health(this);
   /** Callbacks that run once, when the node closes or fails. */
   readonly whenStopped = new Set<() => void>();
   /** @internal */
@@ -150,9 +139,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   failureCause: unknown = undefined;
   /** @internal When a backup was last read to its end, in Unix seconds. It is not stored, so it is null after a restart. */
   lastBackupAt: number | null = null;
-  /** Null until the group has started. */
   #started: StartedGroup<Machine> | null = null;
-  #lifecycle: Lifecycle = { phase: "starting" };
+  readonly #lifecycle = new Lifecycle();
+  #abortHandOver: (() => void) | null = null;
   #loaded: LoadedState<Machine> | null = null;
   #readiness: Readiness | null = null;
   readonly #placement: Placement | null;
@@ -160,12 +149,6 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly onTurn: (() => void) | null;
   /** The callback of `open`, until the group listens. That can be before or after its core starts. */
   #openCallback: ((error: Error | null) => void) | null = null;
-  /**
-   * The warnings since this node last knew a leader, oldest first. They explain why it cannot serve and what to do. They are kept
-   * so that `status()` and request errors report the same reasons as the event stream.
-   */
-  #obstacles: readonly string[] = [];
-  #reportedRecovery: string | null = null;
   /** Notes that peers sent before this group started, by peer name. */
   readonly #earlyNotes = new Map<string, { readonly from: MemberId; readonly note: PeerLog }>();
   /** A listener that sees every event as it happens, for tools that run in the same thread. */
@@ -200,6 +183,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return this.hostProcess.clock;
   }
 
+  /** Null until the group has started. It stays set after a stop, so check `isUp` before you start any work. */
   get running(): StartedGroup<Machine> | null {
     return this.#started;
   }
@@ -216,7 +200,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   get state(): NodeStatus["state"] {
     const raft = this.#started?.raft;
-    if ("code" in this.#lifecycle) return this.#lifecycle.code;
+    if (this.#lifecycle.stopCode !== null) return this.#lifecycle.stopCode;
     if (raft === undefined) return "founding";
     return isListed(raft) && !this.isOutsider ? "running" : "joining";
   }
@@ -307,7 +291,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.#loaded = null;
     const started = startGroup(this, storage, { ...loaded, snapshot: snapshot ?? loaded.snapshot }, founding);
     this.#started = started;
-    this.#lifecycle = { phase: "running" };
+    this.#lifecycle.transition("running");
     started.notes.updatePeers();
     started.driver.start(started.log, started.snapshots);
     for (const { from, note } of this.#earlyNotes.values()) started.notes.heardLog(from, note);
@@ -363,22 +347,6 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return this.#readiness?.isReady ?? null;
   }
 
-  /** @internal Why the log is stalled, or null if it is not. The text is constant for one cause, so that repeats can be dropped. */
-  get stall(): string | null {
-    const started = this.#started;
-    const since = started?.driver.stalledSince ?? null;
-    const limitMs = Math.max(MIN_STALL_MS, this.options.electionTimeoutMs);
-    if (since === null || this.clock.now() - since < limitMs * 1000) return null;
-    const cause = this.hostProcess.diskShortage ?? "the disk is slow or does not respond";
-    return started?.driver.outOfSpace ?? `the log is stalled, and a write has waited for more than ${limitMs} ms: ${cause}`;
-  }
-
-  /** @internal */
-  get obstacles(): readonly string[] {
-    const current = [this.executor?.refusal ?? null, this.#started?.driver.outOfSpace ?? this.stall];
-    return [...new Set([...this.#obstacles, ...current.filter((each) => each !== null)])];
-  }
-
   /** @internal */
   get hostWarnings(): readonly string[] {
     return this.#placement?.warningsOf(this) ?? [];
@@ -389,12 +357,14 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return knownBlockerOf(this);
   }
 
-  /** @internal A problem that needs an operator's attention, or null. Unlike `blocker`, it ignores a leader that is merely absent. */
-  get fault(): string | null {
-    const started = this.#started;
-    if (started?.runner.isDropped === true) return STATE_DROPPED;
-    const recovering = started === null ? null : recoveringIn(started.raft);
-    return started?.driver.outOfSpace ?? this.stall ?? this.executor?.refusal ?? this.#obstacles.at(-1) ?? recovering;
+  /** @deprecated Use `health.stall`. */
+  get stall(): string | null {
+    return this.health.stall;
+  }
+
+  /** @deprecated Use `health.obstacles`. */
+  get obstacles(): readonly string[] {
+    return this.health.obstacles;
   }
 
   // ---- Events ----
@@ -403,19 +373,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.publish({ type: "warning", message });
   }
 
-  /** Emits a warning when the recovery status has changed. */
-  #reportRecovery(): void {
-    const recovering = this.#started === null ? null : recoveringIn(this.#started.raft);
-    if (recovering === null || recovering === this.#reportedRecovery) return;
-    this.#reportedRecovery = recovering;
-    this.warning(recovering);
-  }
-
   /** Reports an event to the status, the metrics and the listeners. It starts no work: see `handleEvent`. */
   publish(event: NodeEvent): void {
-    if (event.type === "warning" && this.leader() === null)
-      this.#obstacles = [...this.#obstacles.filter((each) => each !== event.message), event.message].slice(-MAX_OBSTACLES);
-    if (event.type === "leaderChanged" && event.leader !== null) this.#obstacles = [];
+    this.health.record(event);
     this.counts.add(event);
     this.onEvent?.(event);
     this.events.publish(event);
@@ -434,7 +394,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   #prepareFor(event: NodeEvent, { notes }: StartedGroup<Machine>): void {
     switch (event.type) {
       case "recoveryWaits":
-        return this.#reportRecovery();
+        return this.health.reportRecovery();
       case "configurationCommitted":
         notes.notifyNonMembers();
         return notes.updatePeers();
@@ -515,7 +475,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     const advice = this.#placement?.reasonToKeepData ?? "its data directory can be moved aside";
     const reason = `this member was removed from the cluster (configuration ${configurationIndex}); ${advice}`;
     this.failure = reason;
-    this.#stop("removed", reason, { type: "removed", reason }, () => this.onFailure?.(reason));
+    this.#stop({ code: "removed", reason, event: { type: "removed", reason }, onReleased: () => this.onFailure?.(reason) });
   }
 
   /** @internal The process's transport failed, or could not bind its address. */
@@ -531,10 +491,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       this.publish({ type: "invariantViolated", invariant: cause.invariant, detail: cause.detail });
     // A closing node keeps running during its leadership transfer. Stop it now, because a state machine that failed on one entry
     // must not be given the next.
-    const lifecycle = this.#lifecycle;
-    if (lifecycle.phase === "handingOver") {
+    if (this.#lifecycle.phase === "handingOver") {
       this.publish({ type: "failed", reason });
-      return lifecycle.abort?.();
+      return this.#abortHandOver?.();
     }
     if (this.hasStopped) return;
     this.failure = reason;
@@ -542,10 +501,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     // The node can fail before it listens, because committed entries are applied immediately.
     const opened = this.#takeOpenCallback();
     const failure = `the node has failed: ${reason}`;
-    this.#stop("failed", failure, { type: "failed", reason }, () => {
+    const onReleased = (): void => {
       opened?.(new RaftError("failed", failure, { outcome: "not-executed", retry: "never", cause }));
       this.onFailure?.(reason);
-    });
+    };
+    this.#stop({ code: "failed", reason: failure, event: { type: "failed", reason }, onReleased });
   }
 
   stepDown(): void {
@@ -558,19 +518,16 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
    */
   close(done: () => void, handsOver = false): void {
     const lifecycle = this.#lifecycle;
-    if ("code" in lifecycle) {
-      if (lifecycle.code !== "closed") this.events.close();
-      lifecycle.code = "closed";
-      if (lifecycle.phase === "stopped") done();
-      else lifecycle.waiting.push(done);
-      return;
-    }
-    const waiting = [done];
-    const stop = (): void => this.#stop("closed", "the node was closed", null, () => this.events.close(), waiting);
+    const { stopCode } = lifecycle;
+    // A group that has stopped by itself keeps its event stream open until it is closed.
+    if (stopCode === "failed" || stopCode === "removed") this.events.close();
+    lifecycle.stopCode = "closed";
+    lifecycle.whenStopped(done);
+    if (stopCode !== null) return;
+    const stop = (): void => this.#stop({ code: "closed", reason: "the node was closed", onReleased: () => this.events.close() });
     if (!handsOver || this.#started === null) return stop();
-    const handingOver: Lifecycle = { phase: "handingOver", code: "closed", waiting, abort: null };
-    this.#lifecycle = handingOver;
-    handingOver.abort = handOver(this, this.proposals, this.#started, stop);
+    lifecycle.transition("handingOver");
+    this.#abortHandOver = handOver(this, this.proposals, this.#started, stop);
   }
 
   #closeDirectory(done: () => void): void {
@@ -579,15 +536,13 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     else this.storage.close(done);
   }
 
-  /** Enters `stopping`, and then `stopped`. Listeners see the `event` that explains it before any request is settled. */
-  #stop(code: StopCode, reason: string, event: NodeEvent | null, stopped: () => void, waiting: (() => void)[] = []): void {
-    const lifecycle: Lifecycle = { phase: "stopping", code, waiting };
-    this.#lifecycle = lifecycle;
-    if (event !== null) this.publish(event);
+  #stop({ code, reason, event, onReleased }: Stop): void {
+    this.#lifecycle.stopCode = code;
+    this.#lifecycle.transition("stopping");
+    if (event !== undefined) this.publish(event);
     const done = (): void => {
-      stopped();
-      lifecycle.phase = "stopped";
-      for (const each of waiting.splice(0)) each();
+      onReleased();
+      this.#lifecycle.transition("stopped");
     };
     const started = this.#started;
     this.hazards.stop();

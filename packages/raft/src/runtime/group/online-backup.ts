@@ -10,7 +10,7 @@ import type { Raft } from "../../core/raft.js";
 import { type Entry, type Index, type LogPosition, NO_POSITION } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
 import type { GroupContext } from "./context.js";
-import { type RequestTarget, submitRead, unavailable } from "./requests.js";
+import { type RequestTarget, refuseIfStopped, submitRead } from "./requests.js";
 import { type BackupHead, BackupWriter } from "./snapshots/backup-file.js";
 import type { SnapshotStore } from "./snapshots/snapshot-store.js";
 import type { SnapshotWork } from "./snapshots/snapshot-work.js";
@@ -64,7 +64,7 @@ function refuseLocal(group: Source): RaftError | null {
       outcome: "not-executed",
       retry: "elsewhere",
     });
-  const stopped = unavailable(group);
+  const stopped = refuseIfStopped(group);
   if (stopped !== null) return stopped;
   if (raft?.recovering != null) return refuse("has lost part of its log, and is waiting for a repair");
   // A member whose removal is not committed still counts, because it may be the only survivor.

@@ -24,12 +24,16 @@ export function settleNow<T>(settle: Settle<T>, error: RaftError | null, result:
   return null;
 }
 
+interface ErrorDetail {
+  readonly leader?: LeaderHint | null;
+  readonly cause?: unknown;
+  readonly reason?: ErrorReason;
+}
+
 export function notExecuted(
   code: "timeout" | "aborted" | "closed" | "overloaded" | "tooLarge" | "notLeader" | "failed" | "removed",
   message: string,
-  leader: LeaderHint | null = null,
-  cause?: unknown,
-  reason?: ErrorReason,
+  { leader = null, cause, reason }: ErrorDetail = {},
 ): RaftError {
   const retry = code === "removed" ? "elsewhere" : FINAL.has(code) ? (leader === null ? "never" : "elsewhere") : "now";
   return new RaftError(code, message, { outcome: "not-executed", retry, leader, cause, reason });
@@ -38,8 +42,7 @@ export function notExecuted(
 export function unknownOutcome(
   code: "timeout" | "aborted" | "closed" | "failed" | "removed" | "leadershipLost",
   message: string,
-  leader: LeaderHint | null = null,
-  cause?: unknown,
+  { leader = null, cause }: Omit<ErrorDetail, "reason"> = {},
 ): RaftError {
   return new RaftError(code, message, {
     outcome: "unknown",

@@ -69,7 +69,7 @@ export function submitProposal(
 ): GiveUp | null {
   const refusal = refuseProposal(node, command, timeoutMs, caller);
   if (refusal !== null) return settleNow(settle, refusal);
-  const proposal = acceptProposal(node, command, timeoutMs, settle, caller, null, onlyInTerm);
+  const proposal = acceptProposal(node, { command, timeoutMs, settle, caller, onlyInTerm });
   return (code) => node.proposals.abandon(proposal, code);
 }
 
@@ -80,15 +80,21 @@ export function refuseProposal(
   timeoutMs: number | undefined,
   caller: string,
 ): RaftError | null {
-  return counted(
+  return recordRefusal(
     node,
-    unavailable(node) ??
-      outdated(node) ??
+    refuseIfStopped(node) ??
+      refuseIfOutdated(node) ??
       checkTimeout(timeoutMs) ??
       checkCaller(caller) ??
       refuseSize(node, command) ??
       refuseOverload(node, command, caller),
   );
+}
+
+interface CommandRequest extends Pick<Proposal, "caller" | "command" | "onlyInTerm" | "settle"> {
+  readonly timeoutMs: number | undefined;
+  /** Passed to `settle`, so that many proposals can share that function. */
+  readonly waiter?: unknown;
 }
 
 /**
@@ -98,16 +104,23 @@ export function refuseProposal(
  */
 export function acceptProposal(
   node: RequestTarget,
-  command: Uint8Array,
-  timeoutMs: number | undefined,
-  settle: SettleProposal,
-  caller: string,
-  waiter: unknown = null,
-  onlyInTerm: Term = 0,
+  { command, timeoutMs, settle, caller, waiter, onlyInTerm }: CommandRequest,
 ): Proposal {
   const since = node.running?.driver.proposalMoment ?? { time: node.clock.now() };
   const copy = node.proposals.copy(command);
-  return add(node, createProposal("command", caller, copy, since, micros(timeoutMs), settle, waiter, onlyInTerm));
+  return add(
+    node,
+    createProposal({
+      entryType: "command",
+      caller,
+      command: copy,
+      since,
+      timeout: micros(timeoutMs),
+      settle,
+      waiter,
+      onlyInTerm,
+    }),
+  );
 }
 
 /** Submits a session request. The session has already checked its size and deadline. */
@@ -118,14 +131,17 @@ export function submitSessionRequest(
   settle: SettleProposal,
   caller: string,
 ): GiveUp | null {
-  const refusal = counted(node, unavailable(node) ?? outdated(node) ?? refuseOverload(node, request, caller));
+  const refusal = recordRefusal(node, refuseIfStopped(node) ?? refuseIfOutdated(node) ?? refuseOverload(node, request, caller));
   if (refusal !== null) return settleNow(settle, refusal);
-  const proposal = add(node, createProposal("session", caller, request, expiry, 0, settle));
+  const proposal = add(
+    node,
+    createProposal({ entryType: "session", caller, command: request, since: expiry, timeout: 0, settle }),
+  );
   return (code) => node.proposals.abandon(proposal, code);
 }
 
 /** Records a refusal in the metrics. */
-export function counted({ proposals }: RequestTarget, refusal: RaftError | null): RaftError | null {
+export function recordRefusal({ proposals }: RequestTarget, refusal: RaftError | null): RaftError | null {
   if (refusal !== null) proposals.meters.failed(refusal);
   return refusal;
 }
@@ -149,7 +165,7 @@ export function submitRead<Machine extends StateMachine>(
   const isStale = consistency === "stale";
   const wanted = isStale ? 0 : consistency === "linearizable" ? null : consistency.atLeast;
   const refusal =
-    unavailable(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
+    refuseIfStopped(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
   if (refusal !== null) return settleNow(settle, refusal);
   if (isStale && running === null) return settleNow(settle, notBootstrapped(node));
   const standing = (consistency as { readonly [WHILE_STANDING]?: Standing })[WHILE_STANDING];
@@ -175,10 +191,10 @@ export function submitRead<Machine extends StateMachine>(
     query,
     isDue: standing === undefined ? undefined : () => read.settled || currentStanding(node) !== standing,
     settle(error) {
-      const now = node.running;
+      const started = node.running;
       if (error?.code === "timeout" && node.isOutsider) settle(withoutReplica(error), null);
-      else if (error !== null || now === null) settle(error ?? unexplained(), null);
-      else settle(null, now.runner.machine);
+      else if (error !== null || started === null) settle(error ?? unexplained(), null);
+      else settle(null, started.runner.machine);
     },
   };
   reads.add(read, atLeast);
@@ -244,7 +260,7 @@ function readAndQuery<Machine extends StateMachine, T>(
 ): (() => void) | null {
   let result: QueryResult<T> | null = null;
   const finish: Settle<Machine> = (error, machine) => {
-    const refusal = error ?? outdated(node);
+    const refusal = error ?? refuseIfOutdated(node);
     settle(refusal, machine === null || refusal !== null ? null : (result ?? { value: query(machine) }));
   };
   const limit = timeLimit === undefined ? null : sliceLimitOf(timeLimit, node.running?.raft, node.options);
@@ -254,7 +270,8 @@ function readAndQuery<Machine extends StateMachine, T>(
     limit,
     name: () => timeLimit.name(),
     run(stopwatch) {
-      if (node.running !== null && outdated(node) === null) result = { value: query(node.running.runner.machine, stopwatch) };
+      if (node.running !== null && refuseIfOutdated(node) === null)
+        result = { value: query(node.running.runner.machine, stopwatch) };
     },
   });
 }
@@ -269,7 +286,7 @@ export function submitTransfer(
   settle: Settle<string>,
 ): (() => void) | null {
   const { running, transfers } = node;
-  const refusal = unavailable(node) ?? checkTimeout(timeoutMs);
+  const refusal = refuseIfStopped(node) ?? checkTimeout(timeoutMs);
   const target = running?.raft.configuration.members.find(({ name }) => name === to)?.id ?? null;
   if (refusal !== null) return settleNow(settle, refusal);
   if (running === null || running.raft.leaderId === null)
@@ -312,7 +329,7 @@ export function submitChange(
 ): ((error: RaftError) => void) | null {
   const membership = node.running?.membership ?? null;
   const refusal =
-    unavailable(node) ??
+    refuseIfStopped(node) ??
     checkTimeout(timeoutMs) ??
     (expectedIndex === null ? null : checkIndex("expectedIndex", expectedIndex)) ??
     checkChange(wanted);
@@ -370,18 +387,21 @@ function expireWithoutDriver(node: RequestTarget, at: Micros): void {
 }
 
 /** Why this node cannot accept requests, or null if it can. */
-export function unavailable(node: RequestTarget): RaftError | null {
+export function refuseIfStopped(node: RequestTarget): RaftError | null {
   if (node.isUp && !node.isHostClosing) return null;
   const { state } = node;
   if (state === "closed" || node.isHostClosing) return notExecuted("closed", "the node is closed");
-  if (state === "removed") return notExecuted("removed", node.failure ?? "this member was removed", node.leader());
+  if (state === "removed") return notExecuted("removed", node.failure ?? "this member was removed", { leader: node.leader() });
   if (state === "failed")
-    return notExecuted("failed", `the node has failed: ${node.failure ?? "unknown reason"}`, node.leader(), node.failureCause);
+    return notExecuted("failed", `the node has failed: ${node.failure ?? "unknown reason"}`, {
+      leader: node.leader(),
+      cause: node.failureCause,
+    });
   return null;
 }
 
 /** Code that is older than the state would misread it, and misinterpret the results of commands. */
-function outdated(node: RequestTarget): RaftError | null {
+function refuseIfOutdated(node: RequestTarget): RaftError | null {
   const refusal = node.executor?.refusal ?? null;
   return refusal === null ? null : new RaftError("outdated", refusal, { outcome: "not-executed", retry: "elsewhere" });
 }
@@ -402,7 +422,7 @@ function refuseOverload({ options, proposals, running }: RequestTarget, command:
   const lag = running === null ? 0 : running.raft.commitIndex - running.raft.lastApplied;
   if (lag > options.maxApplyLag) {
     const message = `the state machine is ${lag} entries behind the commit index (maxApplyLag): try again shortly`;
-    return notExecuted("overloaded", message, null, undefined, "applyLag");
+    return notExecuted("overloaded", message, { reason: "applyLag" });
   }
   if (isUrgent(caller) && command.length > 0 && proposals.heldBy(caller).bytes + command.length <= URGENT_BYTES) return null;
   if (proposals.count >= options.maxPendingProposals)

@@ -40,7 +40,7 @@ export function awaitsRestore({ founding, storage, running, isUp }: Group): bool
 }
 
 function interruption(name: string | null, cause?: unknown): RaftError {
-  return unknownOutcome("closed", `the group "${name}" was closed or removed while it was being restored`, null, cause);
+  return unknownOutcome("closed", `the group "${name}" was closed or removed while it was being restored`, { cause });
 }
 
 /** The error of a restore that has begun. `isInterrupted` means that its group was removed, or its host was closed. */
@@ -48,7 +48,7 @@ export function restoreFailure(name: string, thrown: unknown, isInterrupted: boo
   if (thrown instanceof RaftError) return thrown;
   if (isInterrupted) return interruption(name, thrown);
   const message = `the group "${name}" could not be restored: ${asError(thrown).message}. Fix the cause, and call restoreGroup again on this host`;
-  return unknownOutcome("failed", message, null, thrown);
+  return unknownOutcome("failed", message, { cause: thrown });
 }
 
 /** Writes the backup to the storage of an empty node. The group must then be reopened with the log that this returns. */

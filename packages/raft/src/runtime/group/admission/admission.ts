@@ -74,8 +74,8 @@ export class Admission {
 
   /** A batch gets half of the limit, because the commands of other members wait for a versioned leader's current batch. */
   get #availableCommands(): number {
-    // The response to one more command shows whether the batches in doubt are lost.
-    const probe = this.flights.newest?.isInDoubt === true ? 1 : 0;
+    // The response to one more command shows whether the suspected batches are lost.
+    const probe = this.flights.newest?.isSuspectedLost === true ? 1 : 0;
     return Math.max(Math.min(this.#limit - this.flights.commands, Math.ceil(this.#limit / 2)), probe);
   }
 
@@ -150,7 +150,7 @@ export class Admission {
 
   readonly #completed = (flight: Flight, now: Micros): void => {
     const { meter, proposals } = this.#parts;
-    if (!flight.isInDoubt) this.window.measure(flight, now);
+    if (!flight.isSuspectedLost) this.window.measure(flight, now);
     if (meter.completed(flight, now)) this.#commandLimit.correct(now - flight.sentAt, proposals.typicalTimeout);
   };
 }

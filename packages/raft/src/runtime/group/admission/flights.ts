@@ -17,7 +17,7 @@ export interface Flight {
   readonly since: Micros;
   /** Null until the leader has responded. */
   lastIndex: Index | null;
-  isInDoubt: boolean;
+  isSuspectedLost: boolean;
 }
 
 export class Flights {
@@ -43,7 +43,7 @@ export class Flights {
       sentAt: now,
       since,
       lastIndex: null,
-      isInDoubt: false,
+      isSuspectedLost: false,
     };
     this.#flights.set(id, this.newest);
     this.commands += commands;
@@ -66,7 +66,7 @@ export class Flights {
     if (flight === undefined) return;
     this.#flights.delete(id);
     if (flight === this.newest) this.newest = [...this.#flights.values()].at(-1) ?? null;
-    if (!flight.isInDoubt) this.bytes -= flight.bytes;
+    if (!flight.isSuspectedLost) this.bytes -= flight.bytes;
     this.commands -= flight.commands;
     this.lightCommands -= flight.lightCommands;
     if (this.newest === null && (this.bytes !== 0 || this.commands !== 0))
@@ -87,12 +87,12 @@ export class Flights {
    * Like `dropUnanswered`, but without proof of the loss. The bytes have left the link, but the commands still count, because a
    * versioned leader responds only once it has run them.
    */
-  doubtUnanswered(time: Micros): boolean {
+  markSuspectedLost(time: Micros): boolean {
     let hasChanged = false;
     for (const flight of this.#flights.values()) {
       if (flight.sentAt > time) break;
-      if (flight.lastIndex !== null || flight.isInDoubt) continue;
-      flight.isInDoubt = true;
+      if (flight.lastIndex !== null || flight.isSuspectedLost) continue;
+      flight.isSuspectedLost = true;
       this.bytes -= flight.bytes;
       hasChanged = true;
     }

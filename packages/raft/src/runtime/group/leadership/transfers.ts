@@ -120,7 +120,7 @@ export class Transfers {
   }
 
   settleAll(code: "closed" | "failed" | "removed", reason: string, cause?: unknown): void {
-    for (const { settle } of this.#take(() => true)) settle(unknownOutcome(code, reason, null, cause), null);
+    for (const { settle } of this.#take(() => true)) settle(unknownOutcome(code, reason, { cause }), null);
   }
 
   #end(which: (pending: Pending) => boolean, refusal: Exclude<Refusal, "self">): void {

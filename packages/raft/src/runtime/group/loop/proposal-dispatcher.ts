@@ -19,7 +19,7 @@ const BATCH_COUNT = 4096;
  * saves, because each turn wakes every follower.
  */
 const MAX_PER_TURN = 1024;
-/** Each batch costs every member a write and a sync, which outweighs the overlap of smaller halves. */
+/** A batch is not split below this size, because the extra sync on every member would cost more than pipelining saves. */
 const MIN_HALF_COUNT = 64;
 /** A forwarded request is presumed lost after this many election timeouts without a response or a sign of life. */
 const LOST_TIMEOUTS = 2;
@@ -115,11 +115,11 @@ export class ProposalDispatcher {
     const { raft, proposals, electionMicros } = this.#parts;
     if (raft.role === "leader") return;
     const isSilent = now - this.linkBusyAt >= LOST_TIMEOUTS * electionMicros;
-    const hasNewDoubt = this.#admission.flights.doubtUnanswered(
+    const hasNewSuspects = this.#admission.flights.markSuspectedLost(
       now - (isSilent ? LOST_TIMEOUTS : MAX_EXCUSED_TIMEOUTS) * electionMicros,
     );
-    // If commands are waiting, the response to the next one settles the doubt. Retries would only add to the backlog.
-    if (hasNewDoubt && !proposals.hasWaiting) this.#lostAt = now;
+    // If commands are waiting, the response to the next one shows whether they are lost. Retries would only add to the backlog.
+    if (hasNewSuspects && !proposals.hasWaiting) this.#lostAt = now;
     this.#admission.flights.dropUnanswered(now - FORGET_TIMEOUTS * electionMicros);
   }
 
@@ -218,9 +218,7 @@ export class ProposalDispatcher {
         notExecuted(
           "overloaded",
           "the leader has reached its limit of uncommitted (maxPendingBytes) or unapplied commands (maxApplyLag): try again shortly",
-          null,
-          undefined,
-          "applyLag",
+          { reason: "applyLag" },
         ),
       );
     } else {

@@ -156,7 +156,7 @@ export class MembershipWork {
     const { leadership } = this.#parts.driver;
     for (const pending of this.#pending)
       if (pending.requestId !== null && pending.askedOf !== leadership)
-        this.#finish(pending, unknownOutcome("leadershipLost", LEADER_LOST, this.#parts.group.leader()));
+        this.#finish(pending, unknownOutcome("leadershipLost", LEADER_LOST, { leader: this.#parts.group.leader() }));
   }
 
   /** A peer reports that the committed configuration at this index excludes this node. */
@@ -205,7 +205,7 @@ export class MembershipWork {
     // committed earlier.
     const termAtIndex = raft.termAt(index);
     if (index > 0 && termAtIndex !== null && termAtIndex !== term)
-      return this.#finish(pending, notExecuted("notLeader", NOT_COMMITTED, this.#parts.group.leader()));
+      return this.#finish(pending, notExecuted("notLeader", NOT_COMMITTED, { leader: this.#parts.group.leader() }));
     if (index > 0 && termAtIndex !== null) pending.isCommitted = true;
     if (pending.isCommitted && pending.untilCommitted) return this.#finish(pending, null, { configurationIndex: index });
     // Once no further step is pending, the current configuration is the change's outcome.

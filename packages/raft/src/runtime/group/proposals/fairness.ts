@@ -60,8 +60,16 @@ export class Fairness {
     return this.#callers.get(caller) ?? NOTHING;
   }
 
-  /** Counts a command as pending, or as no longer pending. */
-  hold({ caller, command }: Proposal, by: 1 | -1): void {
+  /** Counts a command as pending. */
+  hold(proposal: Proposal): void {
+    this.#count(proposal, 1);
+  }
+
+  release(proposal: Proposal): void {
+    this.#count(proposal, -1);
+  }
+
+  #count({ caller, command }: Proposal, by: 1 | -1): void {
     this.count += by;
     this.bytes += by * command.length;
     if (caller === "") return;

@@ -57,20 +57,23 @@ export interface Proposal {
   next: Proposal | null;
 }
 
+type NewProposal = Pick<Proposal, "caller" | "command" | "entryType" | "settle" | "since" | "timeout"> &
+  Partial<Pick<Proposal, "onlyInTerm" | "waiter">>;
+
 /**
  * Thousands of proposals are created per turn, so they all have one shape and use a plain literal. Object spread is ten times
  * slower.
  */
-export function createProposal(
-  entryType: ProposedType,
-  caller: string,
-  command: Uint8Array,
-  since: Moment,
-  timeout: Micros,
-  settle: SettleProposal,
-  waiter: unknown = null,
-  onlyInTerm: Term = 0,
-): Proposal {
+export function createProposal({
+  entryType,
+  caller,
+  command,
+  since,
+  timeout,
+  settle,
+  waiter = null,
+  onlyInTerm = 0,
+}: NewProposal): Proposal {
   return {
     entryType,
     caller,

@@ -9,7 +9,7 @@ import type { ProposeResult } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { TimerHandle } from "../../ports.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../outcomes.js";
-import { checkTimeout, counted, type RequestTarget, refuseSize } from "../requests.js";
+import { checkTimeout, type RequestTarget, recordRefusal, refuseSize } from "../requests.js";
 import type { SessionRequest } from "../session-table/request.js";
 import type { SessionReply } from "../session-table/table.js";
 import { asUnknown, retryUntilKnown } from "./retry-until-known.js";
@@ -107,7 +107,7 @@ export class ClientSession<Machine extends StateMachine> {
     // Even if this attempt was not executed, an attempt from before the client restarted may have been.
     const acrossAttempts = (error: RaftError | null): RaftError | null =>
       error !== null && sequence < this.#inDoubtBelow ? asUnknown(error) : error;
-    if (refusal !== null) return settleNow(settle, counted(this.#node, acrossAttempts(refusal)));
+    if (refusal !== null) return settleNow(settle, recordRefusal(this.#node, acrossAttempts(refusal)));
     this.#nextSequence += 1;
     this.#waiting.add(sequence);
     let asked = false;

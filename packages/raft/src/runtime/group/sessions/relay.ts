@@ -4,7 +4,15 @@ import { invalid } from "../../api/given-options.js";
 import type { ProposeResult, SessionPosition } from "../../api/node.js";
 import { type GiveUp, type Settle, settleNow } from "../outcomes.js";
 import type { SettleProposal } from "../proposals/proposal.js";
-import { checkCaller, checkTimeout, counted, micros, type RequestTarget, refuseSize, submitSessionRequest } from "../requests.js";
+import {
+  checkCaller,
+  checkTimeout,
+  micros,
+  type RequestTarget,
+  recordRefusal,
+  refuseSize,
+  submitSessionRequest,
+} from "../requests.js";
 import { encodeSessionRequest } from "../session-table/request.js";
 import { errorOf } from "./client-session.js";
 
@@ -20,7 +28,7 @@ export function relayCommand(
   settle: Settle<ProposeResult>,
 ): GiveUp | null {
   const refusal = checkPosition(position) ?? checkTimeout(timeoutMs) ?? checkCaller(caller) ?? refuseSize(node, command);
-  if (refusal !== null) return settleNow(settle, counted(node, refusal));
+  if (refusal !== null) return settleNow(settle, recordRefusal(node, refusal));
   const { id, sequence, lowestWaiting } = position;
   const request = encodeSessionRequest({ kind: "command", session: id, sequence, lowestWaiting, command }, node.proposals.room);
   const applied: SettleProposal = (error, _position, reply) => {

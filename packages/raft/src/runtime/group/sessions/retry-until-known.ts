@@ -128,7 +128,7 @@ export function asUnknown(error: RaftError): RaftError {
     case "aborted":
     case "closed":
     case "failed":
-      return unknownOutcome(error.code, `${error.message}; an earlier attempt may have been executed`, error.leader);
+      return unknownOutcome(error.code, `${error.message}; an earlier attempt may have been executed`, { leader: error.leader });
     default:
       return new RaftError(error.code, `${error.message}; an earlier attempt may have been executed`, {
         outcome: "unknown",

@@ -13,6 +13,7 @@ import type { TimerHandle } from "../../ports.js";
 import type { GroupContext } from "../context.js";
 import { IF_QUORUM_LOST, NO_REPLICA } from "../outcomes.js";
 import { submitQuery } from "../requests.js";
+import type { Health } from "./health.js";
 import { peersOf, type StatusSource } from "./status.js";
 
 /** The following durations are in election timeouts. An election starts at most two timeouts after the leader's last message. */
@@ -22,7 +23,7 @@ const READ_TIMEOUTS = 5;
 /** The interval between reads without a sign of trouble. In a large cluster, it is one timeout per member. */
 const ROUTINE_TIMEOUTS = 5;
 
-type Context = StatusSource & Pick<GroupContext, "warning"> & { readonly stall: string | null; readonly fault: string | null };
+type Context = StatusSource & Pick<GroupContext, "warning"> & { readonly health: Health };
 
 export class Readiness {
   readonly #group: Context;
@@ -79,7 +80,8 @@ export class Readiness {
 
   /** Warns once, at the second tick. After a pause of the process, the first can come before the disk's response is read. */
   #warnOfStall(): void {
-    const { stall, running } = this.#group;
+    const { health, running } = this.#group;
+    const { stall } = health;
     this.#stalledTicks = stall === null ? 0 : this.#stalledTicks + 1;
     // The driver reports a full disk itself.
     if (stall !== null && this.#stalledTicks === 2 && running?.driver.outOfSpace === null) this.#group.warning(stall);
@@ -130,22 +132,23 @@ export function probeReadiness(group: Context, timeoutMs: number, done: (reason:
 
 /** The conditions that a successful read does not prove. */
 function canServe(group: Context): boolean {
-  return group.isUp && (group.executor?.refusal ?? null) === null && group.stall === null;
+  return group.isUp && (group.executor?.refusal ?? null) === null && group.health.stall === null;
 }
 
 function blockerOf(group: Context): string {
-  const { state, failure, running, stall } = group;
+  const { state, failure, running, health } = group;
   if (state === "closed" || failure !== null) return failure ?? "the member is closed";
   const guess =
     running?.raft.role === "leader"
       ? "the member leads, but its reads do not complete: it is overloaded, is applying its log, or has no quorum"
       : "the member is catching up with the leader";
-  return stall ?? knownBlockerOf(group) ?? guess;
+  return health.stall ?? knownBlockerOf(group) ?? guess;
 }
 
 /** The reason that both `readiness()` and the errors of requests give. Null for a sound member that reaches its leader. */
 export function knownBlockerOf(group: Context): string | null {
-  const { fault, running, hostProcess } = group;
+  const { running, hostProcess } = group;
+  const { fault } = group.health;
   if (group.isOutsider) return NO_REPLICA;
   const leader = group.leader();
   if (leader === null || running === null) return whyNoLeader(group);
@@ -156,7 +159,8 @@ export function knownBlockerOf(group: Context): string | null {
 }
 
 function whyNoLeader(group: Context): string {
-  const { state, fault, obstacles, running } = group;
+  const { state, running } = group;
+  const { fault, obstacles } = group.health;
   const reasons = new Set(fault === null ? obstacles : [...obstacles, fault]);
   if (state === "joining")
     reasons.add("this node is not a member yet: an existing member must add it with node.membership.add or quorate member add");

@@ -18,7 +18,7 @@ import type { NodeStorage } from "../storage.js";
 
 export interface StatusSource extends RequestTarget, Pick<GroupContext, "hostProcess" | "number"> {
   readonly storage: NodeStorage | null;
-  readonly obstacles: readonly string[];
+  readonly health: { readonly obstacles: readonly string[] };
   readonly hostWarnings: readonly string[];
   readonly hazards: { readonly warnings: readonly string[] };
   readonly hasStopped: boolean;
@@ -27,7 +27,8 @@ export interface StatusSource extends RequestTarget, Pick<GroupContext, "hostPro
 export const LOG_LOST = "part of the log is lost: this member cannot vote or lead until the other members have repaired it";
 
 export function statusOf(group: StatusSource): NodeStatus {
-  const { options, storage, state, failure, obstacles } = group;
+  const { options, storage, state, failure } = group;
+  const { obstacles } = group.health;
   const raft = group.running?.raft ?? null;
   const now = group.clock.now();
   const { voters, learners, members } = membersOf(raft, group.running?.membership.obstacles);

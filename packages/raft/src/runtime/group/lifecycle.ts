@@ -1,0 +1,47 @@
+/**
+ * The phases of a group's replica:
+ *
+ *     starting -> running -> handingOver
+ *         |          |            |
+ *         +----------+------------+--> stopping -> stopped
+ *
+ * - `starting`: the state is being loaded, or the initial members are finding each other. There is no core yet.
+ * - `running`: the core runs, and requests are served.
+ * - `handingOver`: `close` was called. New requests are refused, but the core runs until hand-over.ts is done or aborted.
+ * - `stopping`: the core has stopped, and pending requests are settled. The address and the directory are being released.
+ * - `stopped`: both are released.
+ */
+import { invariant } from "../../core/invariants.js";
+
+type Phase = "starting" | "running" | "handingOver" | "stopping" | "stopped";
+export type StopCode = "closed" | "failed" | "removed";
+
+const NEXT_PHASES: Readonly<Record<Phase, readonly Phase[]>> = {
+  starting: ["running", "stopping"],
+  running: ["handingOver", "stopping"],
+  handingOver: ["stopping"],
+  stopping: ["stopped"],
+  stopped: [],
+};
+
+export class Lifecycle {
+  #phase: Phase = "starting";
+  /** What `status().state` reports once a shutdown has begun. Closing a failed or removed group changes it to `closed`. */
+  stopCode: StopCode | null = null;
+  readonly #onStopped: (() => void)[] = [];
+
+  get phase(): Phase {
+    return this.#phase;
+  }
+
+  transition(next: Phase): void {
+    invariant(NEXT_PHASES[this.#phase].includes(next), "a group follows its lifecycle", `${this.#phase} to ${next}`);
+    this.#phase = next;
+    if (next === "stopped") for (const callback of this.#onStopped.splice(0)) callback();
+  }
+
+  whenStopped(callback: () => void): void {
+    if (this.#phase === "stopped") callback();
+    else this.#onStopped.push(callback);
+  }
+}
