@@ -9,6 +9,8 @@ const FULL_LOG_MIB = 256;
 /** The growth that is noise: a segment or a snapshot in progress, calls in flight, compiled code and the allocator. */
 const MAX_GROWTH = { residentMib: 25, heapMib: 5, buffersMib: 10, descriptors: 2, timers: 4, listeners: 2 };
 const MAX_CPU_GROWTH = { cpuPercent: 3 };
+/** Requests wait for their commits, so a busy disk lowers the rate for a while. The whole run must keep this share of it. */
+const MIN_RATE_SHARE = 0.5;
 /** Modules that were loaded on demand stay after `close`. So does compiled code, whose size depends on the optimizer. */
 const MAX_LEFT = { heapDataMib: 6, buffersMib: 4, descriptors: 0, timers: 0, listeners: 0 };
 
@@ -66,10 +68,13 @@ export function judge({ before, early, samples, late, closed, health, problems }
   const first = { ...halves.first, ...early };
   const second = { ...halves.second, ...late };
   const hasStalled = [first, second, baseHalves.first, baseHalves.second].some((half) => half.requestsPerSecond === 0);
+  const isSlowed = whole.requestsPerSecond < MIN_RATE_SHARE * base.requestsPerSecond;
+  const rates = `${whole.requestsPerSecond.toFixed(1)} per second, compared with ${base.requestsPerSecond.toFixed(1)} alone`;
   const maxAdded = { ...MAX_ADDED, residentMib: MAX_ADDED.residentMib + (hasFullLog ? FULL_LOG_MIB : 0) };
   const failures = [
     ...new Set(problems),
     ...(hasStalled ? ["no request was served for half of the run"] : []),
+    ...(isSlowed ? [`the application serves too few requests: ${rates}`] : []),
     // A busy machine may cause an election.
     ...(health.passed > 10 * health.failed ? [] : [`${health.failed} health checks failed, and ${health.passed} passed`]),
     ...exceeded("exceeds the application alone", maxAdded, base, whole),

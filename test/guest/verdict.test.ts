@@ -52,6 +52,15 @@ test("a member that becomes too slow to keep up fails", () => {
   expect(failures).toEqual([expect.stringContaining("cpuPercent grows")]);
 });
 
+test("a member that slows its application throughout fails, unless the application is as slow alone", () => {
+  const [slow, slowAlone] = [
+    { ...MEMBER, rate: 8 },
+    { ...ALONE, rate: 8 },
+  ];
+  expect(judge(runOf(slow, slow), runOf(ALONE, ALONE), false).failures).toEqual([expect.stringContaining("too few requests")]);
+  expect(judge(runOf(slow, slow), runOf(slowAlone, slowAlone), false).failures).toEqual([]);
+});
+
 test("a half without requests fails, because it predicts nothing", () => {
   const { failures } = judge(runOf({ ...MEMBER, rate: 0 }, MEMBER), runOf(ALONE, ALONE), false);
   expect(failures).toEqual(["no request was served for half of the run"]);
