@@ -9,16 +9,21 @@ import { offlineCommand } from "../../src/cli/offline/run.js";
 const processes = new Processes();
 afterAll(() => processes.endAll());
 
-async function backUp(directory: string, file: string): Promise<{ readonly file: string; readonly deleted: string[] }> {
+async function backUp(
+  directory: string,
+  file: string,
+  series: { keep?: number } = { keep: 2 },
+  warnings: string[] = [],
+): Promise<{ readonly file: string; readonly deleted: string[] }> {
   const lines: string[] = [];
   const ignore = (): void => undefined;
   await offlineCommand(
-    { kind: "backup", source: directory, endpoints: [directory], directory, file, uncommitted: false, keep: 2, json: true },
+    { kind: "backup", source: directory, endpoints: [directory], directory, file, uncommitted: false, ...series, json: true },
     {
       print: (line) => void lines.push(line),
       write: null,
       inform: ignore,
-      warn: ignore,
+      warn: (message) => void warnings.push(message),
       ask: null,
       showProgress: ignore,
       isTerminal: false,
@@ -82,4 +87,18 @@ test("deletes only its own series' abandoned temporary files, even if the backup
   }
   await expect(backUp(processes.folder(), join(folder, "shop"))).rejects.toThrow("no backup was written");
   expect(readdirSync(folder).sort()).toEqual([...others, recent].sort());
+});
+
+test("without --keep, deletes the abandoned temporary files of that name, and names younger ones", async () => {
+  const folder = processes.folder();
+  const [recent, other] = ["monday.ffffffff.part", "tuesday.0123abcd.part"];
+  for (const name of ["monday.0123abcd.part", recent, other]) {
+    const modified = new Date(Date.now() - (name === recent ? 23 : 25) * 3_600_000);
+    writeFileSync(join(folder, name), "");
+    utimesSync(join(folder, name), modified, modified);
+  }
+  const warnings: string[] = [];
+  await expect(backUp(processes.folder(), join(folder, "monday"), {}, warnings)).rejects.toThrow("no backup was written");
+  expect(readdirSync(folder).sort()).toEqual([recent, other]);
+  expect(warnings).toEqual([expect.stringContaining(recent)]);
 });

@@ -26,17 +26,25 @@ export async function nextInSeries(prefix: string, group?: string): Promise<stri
   return `${series}-${new Date().toISOString().replaceAll(/[-:]/g, "")}.backup`;
 }
 
-/** Deletes the temporary files that killed runs have left in the series of `next`, and resolves with them. It never rejects. */
-export async function deleteAbandoned(next: string, warn: (message: string) => void): Promise<string[]> {
-  const [folder, series] = [dirname(next), seriesOf(basename(next))];
+/**
+ * Deletes the temporary files that killed runs have left for the name `next`, or for its whole series, and resolves with them. It
+ * warns of files that are too young to delete, and never rejects.
+ */
+export async function deleteAbandoned(next: string, isSeries: boolean, warn: (message: string) => void): Promise<string[]> {
+  const folder = dirname(next);
+  const targetOf = (name: string): string | null => (isSeries ? seriesOf(name) : name);
   const deleted: string[] = [];
   // If the folder is unusable, the backup itself reports why.
   for (const name of await readdir(folder).catch(() => [])) {
-    if (!TEMPORARY.test(name) || seriesOf(name.replace(TEMPORARY, "")) !== series) continue;
+    if (!TEMPORARY.test(name) || targetOf(name.replace(TEMPORARY, "")) !== targetOf(basename(next))) continue;
     const file = join(folder, name);
     try {
       const stats = await lstat(file);
-      if (!stats.isFile() || Date.now() - stats.mtimeMs < ABANDONED_MS) continue;
+      if (!stats.isFile()) continue;
+      if (Date.now() - stats.mtimeMs < ABANDONED_MS) {
+        warn(`the temporary file ${file} is less than 24 hours old, and was kept: delete it unless another backup is running`);
+        continue;
+      }
       await unlink(file);
       deleted.push(file);
     } catch (error) {

@@ -146,7 +146,7 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
   const uncommitted = command.uncommitted || command.local === true;
   const file = keep === undefined ? command.file : await nextInSeries(command.file, group);
   // This comes first, because those files may occupy the space that the backup needs.
-  const abandoned = keep === undefined ? undefined : await deleteAbandoned(file, host.warn);
+  const abandoned = await deleteAbandoned(file, keep !== undefined, host.warn);
   const { leftOut, ...backup } = isServer(command)
     ? { ...(await backUpServer(command, file, host)), leftOut: undefined }
     : await withProgress(host, ({ onProgress }) => backUpDirectory(source, file, { uncommitted, group, onProgress }));
@@ -157,7 +157,7 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
     );
   // The new file has been synced, read back and verified by now.
   const deleted = keep === undefined ? undefined : await deleteOlder(file, backup.head, keep);
-  for (const each of [...(abandoned ?? []), ...(deleted ?? [])]) lines.push(`deleted: ${each}`);
+  for (const each of [...abandoned, ...(deleted ?? [])]) lines.push(`deleted: ${each}`);
   report(host, command, lines, { ...backupFacts(file, backup), leftOut, deleted, abandoned });
   return 0;
 }
