@@ -3,7 +3,7 @@ import fs, { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { createDisk } from "../../src/platform/index.js";
 import type { DiskFile } from "../../src/runtime/ports.js";
 
@@ -114,4 +114,32 @@ test("files larger than 2 GiB are read and written in chunks", async () => {
   }
   expect(reads).toEqual([4096, 4096 + GIBIBYTE, 4096 + 2 * GIBIBYTE]);
   expect(writes).toEqual([0, GIBIBYTE, 2 * GIBIBYTE]);
+});
+
+const freeBytes = (): Promise<number | null> =>
+  new Promise((resolve) => createDisk(folder).freeBytes?.((_error, bytes) => resolve(bytes)));
+
+test("the free space of a real volume is reported in bytes", async () => {
+  const { bavail, bsize } = fs.statfsSync(folder);
+  // Other tests write to the same volume.
+  expect(((await freeBytes()) ?? 0) / (bavail * bsize)).toBeCloseTo(1, 0);
+});
+
+test.each([
+  [{ bsize: 4096, blocks: 100, bavail: 10 }, 40_960],
+  [{ bsize: 4096, blocks: 100, bavail: 0 }, 0],
+  [{ bsize: 2 ** 20, frsize: 4096, blocks: 100, bavail: 10 }, 40_960],
+  [{ bsize: 4096, frsize: 0, blocks: 100, bavail: 10 }, 40_960],
+  [{ bsize: 4096, blocks: 0, bavail: 0 }, null],
+  [{ bsize: 4096, blocks: -100, bavail: 10 }, null],
+  [{ bsize: 4096, blocks: 100, bavail: -10 }, null],
+])("the free space for %j is %s", async (stats, expected) => {
+  const fake = (_path: string, done: (error: null, result: object) => void): void => void setImmediate(done, null, stats);
+  const statfs = vi.spyOn(fs, "statfs").mockImplementation(fake as never);
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    statfs.mockRestore();
+    syncBuiltinESMExports();
+  });
+  expect(await freeBytes()).toBe(expected);
 });

@@ -240,11 +240,7 @@ export function createDisk(directory: string): Disk {
       waitsForDescriptors = isOn;
     },
     shortage: () => (starved > 0 ? NO_DESCRIPTORS : fileCalls.isPoolFull ? POOL_FULL : null),
-    freeBytes(callback) {
-      fileCalls.run("statfs", [location], (error, stats) =>
-        error === null ? callback(null, stats.bavail * stats.bsize) : callback(diskError(error, "statfs", location), null),
-      );
-    },
+    freeBytes: (callback) => readFreeBytes(location, callback),
     open(path, mode, callback) {
       withDescriptor<number>(
         () => !isRefused(callback),
@@ -345,5 +341,16 @@ function createDurably(path: string, done: (error: SystemError | null) => void, 
     // Some file systems, such as /proc, return ENOENT although the parent exists. Retrying would loop forever.
     if (error.code !== "ENOENT" || parentIsThere || dirname(path) === path) return done(error);
     createDurably(dirname(path), (parentError) => (parentError === null ? createDurably(path, done, true) : done(parentError)));
+  });
+}
+
+function readFreeBytes(location: string, callback: DiskResult<number>): void {
+  fileCalls.run("statfs", [location], (error, stats) => {
+    if (error !== null) return callback(diskError(error, "statfs", location), null);
+    // A file system without a size, such as ramfs, reports no blocks. A count that has overflowed is negative.
+    if (stats.blocks <= 0 || stats.bavail < 0)
+      return callback(new DiskError("OTHER", "statfs", location, "the free space is unknown"), null);
+    // Blocks are counted in `frsize`, which older runtimes omit. On virtiofs, `bsize` is 256 times as large.
+    callback(null, stats.bavail * (stats.frsize || stats.bsize));
   });
 }

@@ -35,7 +35,7 @@ interface Calls {
   ftruncate(descriptor: number, length: number): void;
   fstat(descriptor: number): Pick<fs.Stats, "size">;
   stat(path: string): Pick<fs.Stats, "mode">;
-  statfs(path: string): Pick<fs.StatsFs, "bavail" | "bsize">;
+  statfs(path: string): Pick<fs.StatsFs, "bavail" | "blocks" | "bsize"> & { readonly frsize?: number };
   readdir(path: string): string[];
   mkdir(path: string, options: { readonly mode: number }): void;
   rename(from: string, to: string): void;
