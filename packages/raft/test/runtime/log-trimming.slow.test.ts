@@ -107,6 +107,34 @@ test("a state that has shrunk frees its snapshots on request, even if one is bei
   expect(countAfterRestart(world, "a")).toBe(3);
 });
 
+test.each([
+  ["space is freed", 8, 8, 100, 3000],
+  ["space is freed for a state that has grown", 1, 8, 100, 3000],
+  ["the state has shrunk", 8, 1, 0, 600_000],
+])("an early snapshot that did not fit waits until %s", (_, firstMib, lastMib, freedMib, withinMs) => {
+  let [mebibytes, attempts] = [firstMib, 0];
+  class Padded extends Tally {
+    override snapshot(): Iterable<Uint8Array> {
+      attempts += 1;
+      return Array<Uint8Array>(mebibytes).fill(new Uint8Array(MEBIBYTE));
+    }
+  }
+  const world = new VirtualNodes(["a"], { ...DEFAULT_SEGMENTS, stateMachine: () => new Padded() });
+  commit(world, world.lead(), 10, MEBIBYTE);
+  world.run(10_000);
+  commit(world, "a", 18, MEBIBYTE);
+  const { virtualDisk } = world.node("a");
+  virtualDisk.capacity = virtualDisk.usedBytes + 5 * MEBIBYTE;
+  virtualDisk.before = (kind) => (kind === "write" && virtualDisk.usedBytes >= virtualDisk.capacity ? "ENOSPC" : null);
+  [mebibytes, attempts] = [8, 0];
+  world.run(300_000);
+  expect([attempts, snapshotsTaken(world, "a")]).toEqual([1, 1]);
+  mebibytes = lastMib;
+  virtualDisk.capacity += freedMib * MEBIBYTE;
+  world.run(withinMs);
+  expect([attempts, snapshotsTaken(world, "a")]).toEqual([2, 2]);
+});
+
 describe("the directory, while commands arrive one at a time", () => {
   /** A member with a snapshot of this many MiB. `write` returns the peak size of its directory in MiB. */
   function memberWith(mebibytes: number, options = {}, names = ["a"]) {

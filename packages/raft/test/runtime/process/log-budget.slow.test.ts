@@ -199,3 +199,17 @@ test.each([{ trailingEntries: 10_001 }, { snapshotLogEntries: 100_001 }])(
     expect([logBytes("a"), count("snapshotTaken")]).toEqual([200 * COMMAND_BYTES, 0]);
   },
 );
+
+test("a group whose snapshot did not fit waits for space before it tries again", () => {
+  const { world, write, logBytes, count } = hosts(["a"]);
+  const { virtualDisk } = world.at("a");
+  virtualDisk.capacity = virtualDisk.usedBytes;
+  virtualDisk.before = (kind, path) => (kind === "open" && path.includes("taking") ? "ENOSPC" : null);
+  write(20);
+  world.run(60_000);
+  expect(count("warning")).toBe(GROUPS.length);
+  virtualDisk.capacity = Number.POSITIVE_INFINITY;
+  virtualDisk.before = null;
+  world.run(2000);
+  expect(logBytes("a")).toBeLessThan(1.05 * BUDGET);
+});

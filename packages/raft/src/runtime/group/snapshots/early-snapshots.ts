@@ -21,9 +21,10 @@ import {
   PAUSE_FACTOR,
   RETRY_MICROS,
 } from "./snapshot-policy.js";
+import { SpaceWait } from "./space-wait.js";
 
 type Parts = Pick<SnapshotParts, "files" | "group" | "log" | "raft" | "runner">;
-type Work = Pick<Snapshotter, "hurry" | "isStopped" | "isWriting" | "observe">;
+type Work = Pick<Snapshotter, "hurry" | "isStopped" | "isWriting" | "neededBytes" | "observe">;
 
 const MEBIBYTE = 1024 * 1024;
 /** The load is watched for this long before each decision. */
@@ -38,6 +39,7 @@ export class EarlySnapshots {
   readonly #parts: Parts;
   readonly #work: Work;
   readonly #compaction: LogCompaction;
+  readonly #space: SpaceWait;
   readonly #copyPace: Pace;
   readonly #isEnabled: boolean;
   #isTrimming = false;
@@ -59,6 +61,7 @@ export class EarlySnapshots {
     this.#parts = parts;
     this.#work = work;
     this.#compaction = compaction;
+    this.#space = new SpaceWait(parts, work);
     this.#copyPace = new Pace(clock, PAUSE_FACTOR, () => this.#isOverdue || work.isStopped);
     this.#isEnabled = parts.runner.durable === null && hostProcess.logBudgets === null && !asksForLongLog(options);
     this.review();
@@ -97,7 +100,7 @@ export class EarlySnapshots {
     }
     this.#overdueBytes ??= overdueLogOnDisk(log.bytesOnDisk, seen.snapshotBytes, this.#freeBytes);
     const mayBeMigrating = seen.isMigrating || (seen.applied === before.applied && this.#expectsMigration());
-    if (!mayBeMigrating && group.clock.now() >= this.#retryAt) this.#begin();
+    if (!mayBeMigrating && group.clock.now() >= this.#retryAt && this.#space.allowsAttempt()) this.#begin();
     this.review();
   }
 
@@ -148,6 +151,7 @@ export class EarlySnapshots {
     const { group, log } = this.#parts;
     this.#isTrimming = false;
     this.#overdueBytes = null;
+    this.#space.attemptEnded(hasFailed);
     if (!hasFailed) {
       this.#retryAt = 0;
       this.#retryMicros = 0;

@@ -11,9 +11,10 @@ import type { LogCompaction } from "./log-compaction.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
 import { maxSharedLogOnDisk, RETRY_MICROS } from "./snapshot-policy.js";
+import { SpaceWait } from "./space-wait.js";
 
 type Parts = Pick<SnapshotParts, "driver" | "files" | "group" | "log" | "peers" | "raft" | "runner">;
-type Work = Pick<Snapshotter, "isStopped" | "observe" | "sync" | "take">;
+type Work = Pick<Snapshotter, "isStopped" | "neededBytes" | "observe" | "sync" | "take">;
 
 /** The part of its log that a group keeps in any case, for a follower that lags under the next leader. */
 const KEPT_SHARE = 1 / 8;
@@ -22,11 +23,12 @@ export class LogShare {
   readonly #parts: Parts;
   readonly #work: Work;
   readonly #compaction: LogCompaction;
+  readonly #space: SpaceWait;
   readonly #budgets: LogBudgets;
   readonly #inMemory: LogHolder = { excess: () => this.#excessInMemory, reduce: (done) => this.#reduceInMemory(done) };
   readonly #onDisk: LogHolder = {
     excess: () => Math.max(0, this.#compaction.unreleasedBytes - this.#snapshotBytes),
-    reduce: (done) => this.#mayStart && this.#compaction.releaseCompacted(this.#ending(done)),
+    reduce: (done) => this.#mayStart && this.#space.allowsAttempt() && this.#compaction.releaseCompacted(this.#ending(done)),
   };
   readonly #segments: LogHolder = { excess: () => this.#excessSegmentBytes, reduce: (done) => this.#trim(done) };
   #trimmedIndex: Index | null = null;
@@ -38,6 +40,7 @@ export class LogShare {
     this.#parts = parts;
     this.#work = work;
     this.#compaction = compaction;
+    this.#space = new SpaceWait(parts, work);
     this.#budgets = budgets;
   }
 
@@ -115,11 +118,12 @@ export class LogShare {
   /** A snapshot is followed by the usual compaction, which must not overtake a follower either. */
   get #maySnapshot(): boolean {
     const { group, raft } = this.#parts;
-    return this.#neededIndex >= compactionPoint(raft, raft.lastApplied, group.options);
+    return this.#neededIndex >= compactionPoint(raft, raft.lastApplied, group.options) && this.#space.allowsAttempt();
   }
 
   #ending(done: () => void): (hasFailed: boolean) => void {
     return (hasFailed) => {
+      this.#space.attemptEnded(hasFailed);
       if (hasFailed) this.#retryAt = this.#parts.group.clock.now() + RETRY_MICROS;
       done();
     };

@@ -32,6 +32,7 @@ export interface SnapshotParts {
 export interface Snapshotter {
   readonly isStopped: boolean;
   readonly pace: Pace;
+  readonly neededBytes: number;
   observe(): Observation;
   isWriting(writer?: object | null): boolean;
   take(done?: (error: Error | null) => void): void;

@@ -358,11 +358,12 @@ export class SnapshotStore {
     return this.#stored.findLast(({ position: { index, term } }) => index === position.index && term === position.term) ?? null;
   }
 
-  /** Reports the free space on the disk, unless it is unknown. Space for a missing second snapshot counts as used. */
-  freeBytes(done: (bytes: number) => void): void {
-    this.#disk.freeBytes?.((_error, bytes) => {
+  /** Reports the free space on the disk, or null if it is unknown. Space for a missing second snapshot counts as used. */
+  freeBytes(done: (bytes: number | null) => void): void {
+    if (this.#disk.freeBytes === undefined) return done(null);
+    this.#disk.freeBytes((_error, bytes) => {
       const reserved = this.#stored.length === 1 ? (this.#stored[0]?.table?.content.length ?? 0) : 0;
-      if (bytes !== null) done(bytes - reserved);
+      done(bytes === null ? null : bytes - reserved);
     });
   }
 

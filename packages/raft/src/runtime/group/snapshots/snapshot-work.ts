@@ -37,6 +37,9 @@ import {
 import { createTakeover, type Takeover } from "./snapshot-takeover.js";
 import { SnapshotWriter } from "./snapshot-writer.js";
 
+/** Covers the framing of a snapshot file, and small changes in the free space. */
+const MARGIN_BYTES = 1024 * 1024;
+
 class StateDropped extends Error {}
 
 export class SnapshotWork implements Snapshotter {
@@ -53,6 +56,8 @@ export class SnapshotWork implements Snapshotter {
   #isSyncing = false;
   #unreadable: Index | null = null;
   #failedAt: Micros | null = null;
+  /** How far the last snapshot got, if it failed. */
+  #failedBytes = 0;
   isStopped = false;
 
   constructor(parts: SnapshotParts) {
@@ -92,6 +97,12 @@ export class SnapshotWork implements Snapshotter {
       isSending: isOnDisk && [...raft.progress.values()].some(({ state }) => state === "snapshot"),
       sinceFailure: this.#failedAt === null ? Number.POSITIVE_INFINITY : group.clock.now() - this.#failedAt,
     };
+  }
+
+  /** The least space that the next snapshot is expected to need. A failed attempt can show that the state has grown. */
+  get neededBytes(): number {
+    const { raft, files } = this.parts;
+    return Math.max(files.bytesOf(positionOf(raft.snapshot)), this.#failedBytes + MARGIN_BYTES);
   }
 
   /** How many of these upcoming entries can be applied before a snapshot is due. */
@@ -227,6 +238,7 @@ export class SnapshotWork implements Snapshotter {
   #written(metadata: SnapshotMetadata, error: Error | null, bytes: number): void {
     const { group, driver } = this.parts;
     const index = metadata.lastIncludedIndex;
+    this.#failedBytes = error === null ? 0 : (this.#writer?.writtenBytes ?? 0);
     if (error !== null) {
       this.#failedAt = group.clock.now();
       this.#endWriter(error);
