@@ -29,6 +29,7 @@ export { RepeatedWarnings } from "./platform/log/repeated-warnings.js";
 export { freeBuffer } from "./platform/process/free-buffer.js";
 export { startWorker } from "./platform/process/start-worker.js";
 export { listenOptions } from "./platform/tcp/address.js";
+export { rotatingLookup } from "./platform/tcp/dial.js";
 export { isLoopbackByName } from "./platform/tcp/loopback-name.js";
 export { WarningLimiter } from "./platform/tcp/warnings.js";
 export { NO_CERTIFICATE, TlsAcceptor } from "./platform/tls/acceptor.js";

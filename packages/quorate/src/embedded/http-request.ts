@@ -59,7 +59,7 @@ export async function httpRequest(
   }).catch(async (error: NodeJS.ErrnoException) => {
     // A server that refuses the certificate closes an HTTP/1.1 connection without a word.
     const mayBeRefused = target?.isSecure === true && (error.code === "ECONNRESET" || error.code === "EPIPE");
-    const refusal = mayBeRefused ? await askRefusal(dial(target, credentials, 0), timeoutMs) : null;
+    const refusal = mayBeRefused ? await askRefusal(dial(target, credentials, 0, timeoutMs), timeoutMs) : null;
     throw refusal === null ? asCallError(error, timeoutMs) : new CallError(CallCode.UNAVAILABLE, refusal);
   });
   return { status: response.statusCode ?? 0, body: bodyOf(response, timeoutMs) };

@@ -38,6 +38,21 @@ test.skipIf(process.platform !== "linux")("the client tries the other DNS record
   expect(stuck.requests).toBeGreaterThan(0);
 });
 
+test("the client reports a slow lookup, does not repeat it, and uses its late answer", async () => {
+  const server = await mockServer(succeed);
+  const lookup = vi.spyOn(dns, "lookup").mockImplementation(() => undefined);
+  onTestFinished(() => lookup.mockRestore());
+  const endpoint = new Endpoint(`slow.test:${server.port}`, { connectTimeoutMs: 300 });
+  onTestFinished(() => endpoint.close());
+  for (let dial = 0; dial < 2; dial += 1)
+    await expect(endpoint.connect({ skipsBackoff: true })).rejects.toThrow("the DNS lookup of slow.test did not finish");
+  expect(lookup).toHaveBeenCalledOnce();
+  const answer = lookup.mock.calls[0]?.at(-1) as (error: null, records: unknown) => void;
+  answer(null, [{ address: "127.0.0.1", family: 4 }]);
+  await using store = connect({ endpoints: endpoint.address });
+  expect(await store.put("a", "1", { timeoutMs: 20_000 })).toBe(7);
+});
+
 test("a brief election causes no redial", async () => {
   const server = await mockServer((stream, headers) => (server.requests === 1 ? NO_LEADER : succeed)(stream, headers));
   await using store = connect({ endpoints: server.address });

@@ -277,7 +277,7 @@ test("a member that has not bootstrapped returns Unavailable within the client's
     const status = await call(lonely.port, "/etcdserverpb.Maintenance/Status", frame(EMPTY));
     expect([status.code, status.text]).toEqual([
       GrpcCode.UNAVAILABLE,
-      "the cluster bootstraps once all initial members are running at the same time; not connected: other0, other1",
+      "the cluster bootstraps once all initial members are running at the same time; not connected: other0, other1: connection refused (ECONNREFUSED)",
     ]);
     const moved = await call(lonely.port, "/etcdserverpb.Maintenance/MoveLeader", frame(EMPTY));
     expect([moved.code, moved.text]).toEqual([GrpcCode.FAILED_PRECONDITION, "etcdserver: not leader"]);

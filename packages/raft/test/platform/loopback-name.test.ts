@@ -12,14 +12,17 @@ const EXTERNAL = "127.0.0.9";
 const unresolved = vi.hoisted(() => new Set<string>());
 
 vi.mock("node:os", () => ({ networkInterfaces: () => ({ eth0: [{ address: "127.0.0.9", internal: false }] }) }));
-vi.mock("node:dns/promises", () => ({
-  async lookup(name: string) {
+vi.mock(import("../../src/platform/tcp/names.js"), async (original) => ({
+  ...(await original()),
+  async resolveName(name: string) {
     if (unresolved.has(name)) throw new Error("ENOTFOUND");
-    return { address: name.endsWith("remote.test") ? "192.0.2.1" : "127.0.1.1" };
+    return [{ address: name.endsWith("remote.test") ? "elsewhere" : "127.0.1.1", family: 4 }];
   },
 }));
+// Whatever the code under test believes, its sockets stay on loopback.
+vi.mock(import("../../src/platform/tcp/dial.js"), () => ({ dial: ({ port }: { port: number }) => connect(port, "127.0.0.1") }));
 
-// Sockets use this function, so whatever the code under test believes, they stay on loopback.
+// Listeners use this function.
 beforeEach(() => {
   const real = dns.lookup as (...all: unknown[]) => void;
   const fake = (name: string, ...rest: unknown[]): void => real(name.endsWith(".test") ? "127.0.0.1" : name, ...rest);

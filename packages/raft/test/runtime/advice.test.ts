@@ -100,6 +100,18 @@ test("a rejected handshake is reported by every member, for as long as the node 
   for (const name of "abc") expect(cluster.warnings(name)).toBe("");
 });
 
+test("the status and errors say why the last dial failed, until the peer connects", () => {
+  const cluster = new Cluster();
+  const { host } = cluster.node("b");
+  const peer = () => host.status().peers.find(({ name }) => name === "c");
+  for (const name of "ac") cluster.kill(name);
+  cluster.run(2500);
+  expect(peer()?.dialFailure).toBe("connection refused");
+  expect(host.blocker).toContain("c at c:7000: connection refused");
+  cluster.restart("c", {}, "kept");
+  expect(peer()).not.toHaveProperty("dialFailure");
+});
+
 test("a follower that lacks the entry that admitted a node does not call it a former member", () => {
   const cluster = new Cluster();
   cluster.kill("d");

@@ -139,7 +139,7 @@ describe("when all members have moved", () => {
     for (const name of ["b", "c", "d"]) world.start(name, `${name}2:7001`);
     world.until("they say it", () => ["b", "c", "d"].every((name) => world.warnings(name).length > 0));
     expect(world.warnings("b").at(-1)).toMatch(
-      /^no leader is known, and c, d cannot be reached\. Tried: c:7000, d:7000, a2:7001\. Check that they are running\. If they have moved, put the new address of any member/,
+      /^no leader is known, and c, d cannot be reached\. Tried: c:7000, d:7000, a2:7001: connection refused\. Check that they are running\. If they have moved, put the new address of any member/,
     );
     world.stop("b", "c", "d");
     world.initialMembers = [{ name: "a", address: "c2:7001" }];

@@ -60,5 +60,7 @@ function bootstrapText({ peers, obstacles }: NodeStatus): string {
   if (obstacles.length > 0) return obstacles.join("; ");
   const missing = peers.filter(({ connected }) => !connected).map(({ name }) => name);
   const who = missing.length === 0 ? "" : `; not connected: ${missing.join(", ")}`;
-  return `the cluster bootstraps once all initial members are running at the same time${who}`;
+  const failures = new Set(peers.flatMap(({ dialFailure }) => dialFailure ?? []));
+  const why = failures.size === 0 ? "" : `: ${[...failures].join("; ")}`;
+  return `the cluster bootstraps once all initial members are running at the same time${who}${why}`;
 }

@@ -48,6 +48,9 @@ function remarks({ leader, configuration, answeredBy, state, recovering, members
       ? [`reported by ${answeredBy}; only the leader knows the replication progress`]
       : []),
     ...obstaclesIn(members),
+    ...members.flatMap(({ name, started, dialFailure }) =>
+      started && dialFailure !== undefined ? [printable(`${answeredBy} cannot connect to ${name}: ${dialFailure}`)] : [],
+    ),
     ...members
       .filter(({ started, obstacle }) => !started && obstacle === undefined && !under && leader !== null)
       .map(({ name }) => `${name} was never started: remove it with quorate member remove ${name}`),

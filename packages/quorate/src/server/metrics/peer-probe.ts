@@ -3,7 +3,7 @@
  * waits for the member to close its side. It uses no peer protocol message, so it works between all versions.
  */
 import { connect } from "node:net";
-import { parseAddress } from "@quorate/raft/internal";
+import { parseAddress, rotatingLookup } from "@quorate/raft/internal";
 
 const TIMEOUT_MS = 5000;
 
@@ -20,7 +20,7 @@ export class PeerProbe {
     const target = parseAddress(address);
     if (target === null || this.#inFlight.has(name)) return;
     this.#inFlight.add(name);
-    const socket = connect({ ...target, noDelay: true, timeout: TIMEOUT_MS });
+    const socket = connect({ ...target, lookup: rotatingLookup(0, TIMEOUT_MS), noDelay: true, timeout: TIMEOUT_MS });
     let askedAt = 0;
     socket.once("connect", () => {
       askedAt = performance.now();

@@ -1,5 +1,5 @@
 /** Implements the `discover` option for Node.js: DNS lookups, lists and functions, and recognizing this machine's own address. */
-import { lookup, Resolver } from "node:dns/promises";
+import { Resolver } from "node:dns/promises";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { invalidOption, invalidValue, shown } from "../../runtime/api/given-options.js";
@@ -12,6 +12,7 @@ import type { ReplicaPorts } from "../../runtime/discovery/replica-host.js";
 import { asError } from "../../runtime/task.js";
 import { formatAddress, isLocalhost, parseAddress } from "../tcp/address.js";
 import { checkListening } from "../tcp/listener.js";
+import { resolveName } from "../tcp/names.js";
 import { completed, searchedNames } from "./dns-complete.js";
 
 const LOOKUP_TIMEOUT_MS = 5000;
@@ -129,7 +130,7 @@ function typeOf([host = ""]: readonly string[]): "A" | "AAAA" {
  * one would look like an unreachable replica.
  */
 async function systemHosts(name: string): Promise<readonly string[]> {
-  const found = await lookup(name, { all: true });
+  const found = await resolveName(name);
   const family = found.some((each) => each.family === 4) ? 4 : 6;
   return found.filter((each) => each.family === family).map(({ address }) => address);
 }

@@ -5,6 +5,7 @@ import { isEveryAddress } from "../../runtime/api/reachable-address.js";
 import type { Transport } from "../../runtime/ports.js";
 import { peerSecurityOf } from "../tls/peer-security.js";
 import { parseAddress } from "./address.js";
+import { LONG_LOOKUP_MS } from "./names.js";
 import { DEFAULT_SETTINGS, timeoutsFor } from "./options.js";
 import { sendProbe } from "./probe.js";
 import { TcpTransport } from "./transport.js";
@@ -28,6 +29,6 @@ export function createTransport(options: TransportOptions, own: string): TcpTran
 /** Sends probes as that transport would, for a caller that does not listen yet. */
 export function createProber(options: TransportOptions): NonNullable<Transport["probe"]> {
   const security = peerSecurityOf(options);
-  const settings = { ...DEFAULT_SETTINGS, ...timeoutsFor(options.electionTimeoutMs) };
+  const settings = { ...DEFAULT_SETTINGS, ...timeoutsFor(options.electionTimeoutMs), lookupTimeoutMs: LONG_LOOKUP_MS };
   return (address, request, done) => void sendProbe(address, request, security, settings, done);
 }

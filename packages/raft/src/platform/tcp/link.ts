@@ -4,7 +4,7 @@
  *
  * The states cycle: waiting (backoff) -> dialling (connect and handshake) -> open -> waiting.
  */
-import { connect, isIP, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { DecodeError, decoding } from "../../core/bytes.js";
 import type { Channel, PeerAddress, PeerHello } from "../../runtime/ports.js";
 import { FRAME_HEADER_BYTES } from "../../runtime/wire/frame.js";
@@ -19,8 +19,9 @@ import {
 import { HANDSHAKE_CUT, NO_TLS } from "../tls/error-texts.js";
 import type { PeerSecurity } from "../tls/peer-security.js";
 import { connectionErrorText, isRefusal, parseAddress } from "./address.js";
+import { dial } from "./dial.js";
 import { joinFrames } from "./frames.js";
-import { KEEP_ALIVE_DELAY_MS, type TcpContext } from "./options.js";
+import type { TcpContext } from "./options.js";
 import { RECEIPTS_SINCE_VERSION, ReceiptWatch } from "./receipts.js";
 
 /** A connection attempt that takes longer than this suggests a lost packet or a distant peer. */
@@ -32,7 +33,7 @@ export class TcpLink {
   readonly #channel: Channel;
   #state: "waiting" | "dialling" | "open" | "stopped" = "waiting";
   #socket: Socket | null = null;
-  /** The retry timer while waiting, or the timeout while dialing. */
+  /** The retry timer while waiting, or the timeout of the handshake. */
   #timer: NodeJS.Timeout | null = null;
   /** Null while there is no connection. */
   hello: PeerHello | null = null;
@@ -44,6 +45,8 @@ export class TcpLink {
   #usesPlaintext = false;
   /** The number of attempts since the last stable connection. */
   #tries = 0;
+  /** Selects the address to try first. It is never reset, so a reconnect starts with the order that has worked. */
+  #failedDials = 0;
   /** The payloads that are waiting for `flush`, and their size including frame headers. */
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
@@ -65,22 +68,19 @@ export class TcpLink {
     if (target === null) return this.#end(`its address "${this.#peer.address}" is not host:port`);
     this.#context.dialling(this.#peer.address);
     const { handshakeTimeoutMs, connectTimeoutMs } = this.#context.settings;
-    const socket = connect({ ...target, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS });
+    // The kernel retransmits a SYN after 1, 3, 7 … seconds. Starting a new attempt reconnects sooner after a partition heals.
+    const socket = dial(target, { lookupTimeoutMs: handshakeTimeoutMs, connectTimeoutMs, attempt: this.#failedDials });
     this.#socket = socket;
     const isCurrent = (): boolean => this.#socket === socket;
-    const allow = (milliseconds: number, what: string): void => {
-      this.#clearTimer();
+    socket.on("connect", () => {
+      if (!isCurrent()) return;
       const timer = setTimeout(() => {
         // Timers fire before sockets are polled, so after a process pause the response may have arrived without being read yet.
         setImmediate(() => {
-          if (this.#timer === timer) this.#end(`it did not ${what} within ${milliseconds} ms`);
+          if (this.#timer === timer) this.#end(`it did not complete the handshake within ${handshakeTimeoutMs} ms`);
         });
-      }, milliseconds);
+      }, handshakeTimeoutMs);
       this.#timer = timer;
-    };
-    socket.on("connect", () => {
-      if (!isCurrent()) return;
-      allow(handshakeTimeoutMs, "complete the handshake");
       const { tls } = this.#context;
       if (tls === null || this.#usesPlaintext) this.#begin(socket);
       else this.#secure(socket, target.host, tls);
@@ -90,12 +90,6 @@ export class TcpLink {
     });
     socket.on("close", () => {
       if (isCurrent()) this.#end("it closed the connection");
-    });
-    // The kernel retransmits a SYN after 1, 3, 7 … seconds. Starting a new attempt reconnects sooner after a partition heals.
-    if (isIP(target.host) !== 0) return allow(connectTimeoutMs, "respond");
-    allow(handshakeTimeoutMs, "resolve in DNS");
-    socket.once("lookup", () => {
-      if (isCurrent()) allow(connectTimeoutMs, "respond");
     });
   }
 
@@ -276,6 +270,7 @@ export class TcpLink {
     const { minRetryMs, maxRetryMs } = this.#context.settings;
     const lasted = this.#state === "open" && performance.now() - this.#openedAt >= maxRetryMs;
     if (lasted) this.#tries = 0;
+    if (this.#state === "dialling") this.#failedDials += 1;
     this.#drop();
     this.#state = "waiting";
     // Exponential backoff with jitter, so that nodes that were disconnected together do not all retry together. After a stable

@@ -5,11 +5,11 @@
  * The same setup is deliberate when a whole cluster runs on one machine, and such a cluster must not be exposed. The node therefore
  * listens on the machine's other addresses only once it has a peer that is not on loopback.
  */
-import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { isEveryAddress } from "../../runtime/api/reachable-address.js";
 import { isLocalhost, isLoopback, parseAddress } from "./address.js";
+import { resolveName } from "./names.js";
 
 /** @internal Whether listening on `host` has bound a loopback address, although the host does not ask for one. */
 export function isLoopbackByName(host: string, boundIp: string): boolean {
@@ -20,8 +20,8 @@ export function isLoopbackByName(host: string, boundIp: string): boolean {
 export async function locate(address: string): Promise<"local" | "remote" | "unresolved"> {
   const target = parseAddress(address);
   if (target === null || isEveryAddress(address)) return "local";
-  const found = await lookup(target.host).catch(() => null);
-  if (found === null) return "unresolved";
+  const [found] = await resolveName(target.host).catch(() => []);
+  if (found === undefined) return "unresolved";
   return isLoopback(found.address) ? "local" : "remote";
 }
 

@@ -1,18 +1,24 @@
 /** Sends one discovery probe: connects to a peer port, authenticates like a peer, writes a request and reads the response. */
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { decoding } from "../../core/bytes.js";
 import { ProbeRefused } from "../../runtime/ports.js";
 import { decodeResponse, encodeProbe, HandshakeReader, isProbe } from "../../runtime/wire/handshake.js";
 import type { PeerSecurity } from "../tls/peer-security.js";
 import { connectionErrorText, isRefusal, parseAddress } from "./address.js";
+import { dial } from "./dial.js";
 import type { TcpSettings } from "./options.js";
+
+interface ProbeSettings extends TcpSettings {
+  /** The default is short, because the next probe can use a late answer. */
+  readonly lookupTimeoutMs?: number;
+}
 
 /** Calls `done` once, and never before it returns. Returns a function that cancels the probe without a callback. */
 export function sendProbe(
   address: string,
   request: Uint8Array,
   security: PeerSecurity | null,
-  { connectTimeoutMs, handshakeTimeoutMs }: TcpSettings,
+  { connectTimeoutMs, handshakeTimeoutMs, lookupTimeoutMs = 2 * connectTimeoutMs }: ProbeSettings,
   done: (error: Error | null, response: Uint8Array | null) => void,
 ): () => void {
   const target = parseAddress(address);
@@ -20,7 +26,9 @@ export function sendProbe(
     const immediate = setImmediate(() => done(new Error("it is not a valid host:port"), null));
     return () => clearImmediate(immediate);
   }
-  let socket = connect({ ...target, noDelay: true });
+  // Twice the usual timeout, because a probe is not repeated as quickly as a link's dial.
+  let socket = dial(target, { lookupTimeoutMs, connectTimeoutMs: 2 * connectTimeoutMs, attempt: 0 });
+  let timer: NodeJS.Timeout | undefined;
   let isOver = false;
   const cancel = (): void => {
     isOver = true;
@@ -32,9 +40,6 @@ export function sendProbe(
     cancel();
     done(failure === null ? null : new Error(failure), response);
   };
-  const failAfter = (ms: number): NodeJS.Timeout => setTimeout(() => finish(`no response within ${ms} ms`), ms);
-  // Twice the usual timeout, because a probe is not repeated as quickly as a dial, and may need a name lookup.
-  let timer = failAfter(2 * connectTimeoutMs);
 
   const watch = (current: Socket): void => {
     current.on("error", (error) => finish(security?.errorText(error) ?? connectionErrorText(error)));
@@ -64,8 +69,7 @@ export function sendProbe(
   });
   watch(socket);
   socket.once("connect", () => {
-    clearTimeout(timer);
-    timer = failAfter(handshakeTimeoutMs);
+    timer = setTimeout(() => finish(`no response within ${handshakeTimeoutMs} ms`), handshakeTimeoutMs);
     if (security === null) return exchange();
     socket = security.dial(socket, target.host);
     watch(socket);

@@ -13,6 +13,7 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { invalid } from "../../runtime/api/given-options.js";
+import { serverNameOf } from "../tcp/address.js";
 import { HANDSHAKE_CUT, tlsErrorText } from "./error-texts.js";
 import { Handshakes } from "./handshakes.js";
 import type { PeerSecurity } from "./peer-security.js";
@@ -85,9 +86,10 @@ export class PeerSecret implements PeerSecurity {
     });
   }
 
-  dial(socket: Socket): TLSSocket {
+  dial(socket: Socket, host: string): TLSSocket {
     return connect({
       socket,
+      ...serverNameOf(host),
       secureContext: this.#context,
       pskCallback: () => this.#own,
       // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED=0 cannot make a certificate acceptable.

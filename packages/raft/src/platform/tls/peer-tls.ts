@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { PeerTlsOptions } from "../../runtime/api/node-options.js";
+import { serverNameOf } from "../tcp/address.js";
 import { TlsAcceptor } from "./acceptor.js";
 import { TlsCredentials } from "./credentials.js";
 import { checkServerName, tlsErrorText } from "./error-texts.js";
@@ -42,6 +43,7 @@ export class PeerTls implements PeerSecurity {
       ...this.credentials.options,
       socket,
       host,
+      ...serverNameOf(host),
       checkServerIdentity: (_name, peer) => checkServerName(host, peer) ?? this.#policyError(peer.raw),
     });
   }

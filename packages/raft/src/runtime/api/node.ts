@@ -150,6 +150,8 @@ export interface PeerStatus {
   readonly name: string;
   readonly address: string;
   readonly connected: boolean;
+  /** Why the last attempt to connect failed, such as a DNS error. Absent while the peer is connected. The wording may change. */
+  readonly dialFailure?: string;
   /**
    * The highest index that the peer is known to have stored durably. Like `nextIndex` (the next index to send) and `state`, it is
    * null unless this node is the leader.

@@ -27,7 +27,7 @@ import type { Channel, Clock, Hello, PeerAddress, PeerHello, TimerHandle, Transp
 import { printable } from "../wire/handshake.js";
 
 const MAX_NON_MEMBERS = 16;
-const MAX_REJECTION_LENGTH = 512;
+const MAX_REASON_LENGTH = 512;
 /** A non-member is kept for this many election timeouts after its last message. */
 const NON_MEMBER_TIMEOUTS = 20;
 
@@ -44,6 +44,13 @@ interface Link {
   lost: MemberId | null;
   /** From the main connection, once there is one. */
   hello: PeerHello;
+}
+
+/** How an attempt to open a main connection ended. */
+interface Dial {
+  /** Null if no node responded. */
+  readonly handshake: Handshake | null;
+  readonly failure: string | null;
 }
 
 interface Caller extends PeerAddress {
@@ -74,8 +81,8 @@ export class Peers {
   readonly #announced = new WeakMap<Hello, string>();
   /** The connected peers whose announced address matches a configuration. */
   #atKnownAddress = new WeakSet<Hello>();
-  /** The result of the latest attempt to open a main connection, by dialed address. Absent if no node responded. */
-  readonly #handshakes = new Map<string, Handshake>();
+  /** The latest attempt at each dialed address. */
+  readonly #dials = new Map<string, Dial>();
   /** The connected peers that announce a loopback address, at which this node does not find them. */
   readonly #misannounced = new WeakSet<Hello>();
   #isRenewing = false;
@@ -145,8 +152,8 @@ export class Peers {
     const names = new Set(this.dialled.map(({ name }) => name));
     const gone = [...this.#links.values()].filter(({ name }) => !names.has(name));
     for (const { name } of gone) this.#links.delete(name);
-    for (const address of this.#handshakes.keys())
-      if (!this.dialled.some((peer) => peer.address === address)) this.#handshakes.delete(address);
+    for (const address of this.#dials.keys())
+      if (!this.dialled.some((peer) => peer.address === address)) this.#dials.delete(address);
     for (const name of this.#boots.keys()) if (!this.#isListed(name)) this.#boots.delete(name);
     this.#index();
     this.#transport.setPeers(this.dialled.filter(({ name }) => name !== this.#options.id));
@@ -257,7 +264,7 @@ export class Peers {
     const link = this.#links.get(name) ?? { name, main: null, bulk: null, lost: null, hello };
     link[channel] = member;
     if (channel === "main") Object.assign(link, { lost: null, hello });
-    if (channel === "main") this.#noteHandshake(name, hello);
+    if (channel === "main") this.#noteDial(name, { handshake: hello, failure: null });
     this.#links.set(name, link);
     this.#index();
     // One of several connections to the same member is enough.
@@ -265,21 +272,25 @@ export class Peers {
     return member;
   }
 
-  /** A main connection could not be opened. `rejection` is null if no node responded, and can contain untrusted text. */
-  dialFailed(name: string, rejection: string | null): void {
-    this.#noteHandshake(name, rejection === null ? null : { rejection: printable(rejection.slice(0, MAX_REJECTION_LENGTH)) });
+  /** A main connection could not be opened. `rejection` is null if no node responded. Both texts are untrusted. */
+  dialFailed(name: string, rejection: string | null, reason = "no response"): void {
+    const failure = printable((rejection ?? reason).slice(0, MAX_REASON_LENGTH));
+    this.#noteDial(name, { handshake: rejection === null ? null : { rejection: failure }, failure });
   }
 
-  #noteHandshake(name: string, handshake: Handshake | null): void {
+  #noteDial(name: string, dial: Dial): void {
     const address = this.#addressOf(name);
-    if (address === null) return;
-    if (handshake === null) this.#handshakes.delete(address);
-    else this.#handshakes.set(address, handshake);
+    if (address !== null) this.#dials.set(address, dial);
+  }
+
+  /** Why the latest attempt to connect to this address failed, or null if it did not. */
+  dialFailureAt(address: string): string | null {
+    return this.#dials.get(address)?.failure ?? null;
   }
 
   /** The latest handshake at a dialed address, or null if no node responded to the latest attempt. */
   handshakeAt(address: string): Handshake | null {
-    return this.#handshakes.get(address) ?? null;
+    return this.#dials.get(address)?.handshake ?? null;
   }
 
   /**

@@ -56,7 +56,7 @@ test("a replica that hears the leader but cannot reach it is not ready", () => {
   const heal = replicas.fleet.network.refuse(follower.address, leader.address);
   replicas.wait(4);
   expect(follower.raft?.leaderId).toBe(leader.raft?.id);
-  expect(reasonOf(follower)).toMatch(/^no connection to the leader, app-\w+ at host\d:7000$/);
+  expect(reasonOf(follower)).toMatch(/^no connection to the leader, app-\w+ at host\d:7000: (connection refused|no response)$/);
   heal();
   replicas.wait(2);
   expectReady([follower]);

@@ -220,7 +220,8 @@ export class Endpoint {
       throw new CallError(CallCode.UNAVAILABLE, this.failure, false);
     }
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
-    return new Connection(urlOf(this.address), dial(target, this.#credentials, this.#dials), this.#connectTimeoutMs);
+    const socket = dial(target, this.#credentials, this.#dials, this.#connectTimeoutMs);
+    return new Connection(urlOf(this.address), socket, this.#connectTimeoutMs);
   }
 
   async #dial(): Promise<void> {
@@ -260,7 +261,7 @@ export class Endpoint {
   async #askRefusal(): Promise<string | null> {
     const target = parseAddress(this.address);
     if (target?.isSecure !== true || this.#isClosed) return null;
-    return await askRefusal(dial(target, this.#credentials, this.#dials - 1), this.#connectTimeoutMs);
+    return await askRefusal(dial(target, this.#credentials, this.#dials - 1, this.#connectTimeoutMs), this.#connectTimeoutMs);
   }
 
   #backOff(): void {

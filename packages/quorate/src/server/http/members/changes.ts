@@ -4,7 +4,7 @@ import { IF_QUORUM_LOST } from "@quorate/raft/internal";
 import { idOf, isUnheard } from "../../../api/cluster/ids.js";
 import { peerSchemeOf, schemeMismatch } from "../../../api/cluster/peer-url.js";
 import { shortageAfter } from "../../../api/cluster/safety.js";
-import type { ChangeProgress, MembersView, WantedMemberChange } from "./protocol.js";
+import type { ChangeProgress, MembersView, MemberView, WantedMemberChange } from "./protocol.js";
 
 type PeerTls = { readonly optional?: boolean } | undefined;
 
@@ -45,10 +45,14 @@ const copied = ({ promote, remove, demote }: NonNullable<NodeStatus["configurati
   demote: [...demote],
 });
 
-function linkTo(node: NodeStatus, name: string): { readonly connected: boolean; readonly matchIndex: number | null } {
+function linkTo(node: NodeStatus, name: string): Pick<MemberView, "connected" | "dialFailure" | "matchIndex"> {
   if (name === node.id) return { connected: true, matchIndex: node.role === "leader" ? node.lastLogIndex : null };
   const peer = node.peers.find((each) => each.name === name);
-  return { connected: peer?.connected ?? false, matchIndex: node.role === "leader" ? (peer?.matchIndex ?? null) : null };
+  return {
+    connected: peer?.connected ?? false,
+    ...(peer?.dialFailure !== undefined && { dialFailure: peer.dialFailure }),
+    matchIndex: node.role === "leader" ? (peer?.matchIndex ?? null) : null,
+  };
 }
 
 // ---- Changes ----

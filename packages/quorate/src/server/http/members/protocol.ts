@@ -27,6 +27,8 @@ const memberView = z.object({
   leader: z.boolean(),
   /** Whether the member is connected to the responding node. True for that node itself. */
   connected: z.boolean(),
+  /** Why the responding node's last attempt to connect to the member failed. */
+  dialFailure: z.string().optional(),
   /** The last log index known to be replicated to the member. Null unless the responding node is the leader. */
   matchIndex: index.nullable(),
 });

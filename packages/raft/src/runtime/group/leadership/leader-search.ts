@@ -6,8 +6,8 @@
 import { quorumValue } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
-import type { TimerHandle } from "../../ports.js";
-import type { GroupContext } from "../context.js";
+import type { PeerAddress, TimerHandle } from "../../ports.js";
+import type { GroupContext, GroupPeers } from "../context.js";
 import { IF_QUORUM_LOST } from "../outcomes.js";
 
 /** The number of election timeouts without a leader before other addresses are tried. This is longer than a normal election. */
@@ -90,7 +90,13 @@ export class LeaderSearch {
     const names = this.#raft.configuration.members.filter(({ id }) => !this.#reaches(id)).map(({ name }) => name);
     const tried = peers.dialled.filter(({ name }) => name !== options.id && peers.connectedAs(name) === null);
     this.#group.warning(
-      `no leader is known, and ${names.join(", ")} cannot be reached. Tried: ${tried.map(({ address }) => address).join(", ")}. Check that they are running. If they have moved, put the new address of any member in this node's list of initial members, under the name of any initial member, and restart this node. ${IF_QUORUM_LOST}`,
+      `no leader is known, and ${names.join(", ")} cannot be reached. Tried: ${tried.map(({ address }) => address).join(", ")}${dialFailures(peers, tried)}. Check that they are running. If they have moved, put the new address of any member in this node's list of initial members, under the name of any initial member, and restart this node. ${IF_QUORUM_LOST}`,
     );
   }
+}
+
+/** Why the last dials of these peers failed, as a suffix for a message. Peers often share a reason, which is given once. */
+export function dialFailures(peers: GroupPeers, missing: readonly PeerAddress[]): string {
+  const failures = new Set(missing.flatMap(({ address }) => peers.dialFailureAt(address) ?? []));
+  return failures.size === 0 ? "" : `: ${[...failures].join("; ")}`;
 }

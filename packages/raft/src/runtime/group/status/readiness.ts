@@ -11,6 +11,7 @@ import type { Index, Micros } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
 import type { GroupContext } from "../context.js";
+import { dialFailures } from "../leadership/leader-search.js";
 import { IF_QUORUM_LOST, NO_REPLICA } from "../outcomes.js";
 import { submitQuery } from "../requests.js";
 import type { Health } from "./health.js";
@@ -155,7 +156,7 @@ export function knownBlockerOf(group: Context): string | null {
   const { role, leaderId } = running.raft;
   if (fault !== null || role === "leader" || hostProcess.peers.reaches(leaderId ?? "")) return fault;
   // A joining member hears from the leader before it has a configuration with the leader's address.
-  return `no connection to the leader, ${leader.name}${leader.address === "" ? "" : ` at ${leader.address}`}`;
+  return `no connection to the leader, ${leader.name}${leader.address === "" ? "" : ` at ${leader.address}`}${dialFailures(hostProcess.peers, [leader])}`;
 }
 
 function whyNoLeader(group: Context): string {
@@ -167,7 +168,7 @@ function whyNoLeader(group: Context): string {
   if (reasons.size > 0) return [...reasons].join("; ");
   const missing = peersOf(group, running?.raft ?? null).filter(({ connected }) => !connected);
   if (missing.length === 0) return "no leader is known";
-  const reason = `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}`;
+  const reason = `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}${dialFailures(group.hostProcess.peers, missing)}`;
   if (running === null) return `${reason}. A new cluster bootstraps only when you start all initial members`;
   return running.search.lacksQuorum ? `${reason}. Start the missing members, or repair the network. ${IF_QUORUM_LOST}` : reason;
 }

@@ -158,11 +158,14 @@ export function peersOf({ number, options, hostProcess: { peers } }: StatusSourc
     .filter(({ name }) => name !== options.id)
     .map(({ id, name, address }) => {
       const progress = id === null ? undefined : raft?.progress.get(id);
+      // A process that has lost its disk has the member's name, but not its ID, and cannot stand in for it.
+      const connected = id === null || isPlaceholder(id) ? peers.connectedAs(name) !== null : peers.reaches(id);
+      const dialFailure = connected ? null : peers.dialFailureAt(address);
       return {
         name,
         address,
-        // A process that has lost its disk has the member's name, but not its ID, and cannot stand in for it.
-        connected: id === null || isPlaceholder(id) ? peers.connectedAs(name) !== null : peers.reaches(id),
+        connected,
+        ...(dialFailure !== null && { dialFailure }),
         matchIndex: progress?.matchIndex ?? null,
         nextIndex: progress?.nextIndex ?? null,
         state: progress?.state ?? null,
