@@ -141,7 +141,10 @@ export interface EventOptions {
 
 /** Options for `close`. */
 export interface CloseOptions {
-  /** Whether a leader transfers leadership before it closes, which takes at most one election timeout. Default true. */
+  /**
+   * Whether the node first lets its pending commands finish and, if it leads, transfers leadership. That takes at most one election
+   * timeout. Default true.
+   */
   readonly handOver?: boolean;
 }
 
@@ -529,8 +532,8 @@ export interface RaftNode<Machine extends StateMachine = StateMachine> extends A
    */
   events(options?: EventOptions): AsyncIterableIterator<NodeEvent>;
   /**
-   * Transfers leadership if this node leads, settles all pending calls, and releases the data directory and the port. It is safe
-   * to call more than once.
+   * Transfers leadership if this node leads, lets pending commands finish, settles all other calls, and releases the data
+   * directory and the port. It is safe to call more than once.
    *
    * ```ts
    * process.once("SIGTERM", () => void node.close());

@@ -513,8 +513,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   }
 
   /**
-   * Stops accepting requests and closes the node. With `handsOver`, a leader first transfers leadership. `done` is called once
-   * the directory and the address are released, even if the node was already closing or has just failed.
+   * Stops accepting requests and closes the node. With `handsOver`, a leader first transfers leadership, and pending commands
+   * may finish. `done` is called once the directory and the address are released, even if the node was already closing or has
+   * just failed.
    */
   close(done: () => void, handsOver = false): void {
     const lifecycle = this.#lifecycle;
