@@ -140,6 +140,28 @@ test("a member behind a proxy on another port is not reported", () => {
   for (const name of "abc") expect(cluster.warnings(name)).toBe("");
 });
 
+describe.each(["127.0.0.1:7001", "container:7000"])("a member that lists itself at the unreachable address %s", (address) => {
+  function start(): Cluster {
+    const list = [...["a", "b"].map((name) => ({ name, ...at(name) })), { name: "c", address }];
+    const cluster = new Cluster({ c: { address, cluster: list } });
+    for (const name of "ab") expect(cluster.warnings(name)).toMatch(/^c gives its own address.*A snapshot.*listenAddress/);
+    return cluster;
+  }
+
+  test("is reported until it is corrected", () => {
+    const cluster = start();
+    cluster.restart("c", {}, "kept");
+    expect(cluster.warnings("a")).toBe("");
+  });
+
+  test("is reported until the log has the right address", () => {
+    const cluster = start();
+    cluster.change({ demote: ["b"] });
+    cluster.run(6000);
+    expect(cluster.warnings("a")).toBe("");
+  });
+});
+
 test("a leader does not replicate its former wrong address, which only its own snapshot has", () => {
   const address = "127.0.0.1:7000";
   const list = [{ name: "a", address }, ...["b", "c"].map((name) => ({ name, ...at(name) }))];

@@ -190,3 +190,42 @@ test("a member does not revert an address that an operator has set ahead of its 
   world.start("b", "b2:7001");
   world.settles("a", "b", "c");
 });
+
+describe("before the first snapshot and the first membership change", () => {
+  const NAMES = ["a", "b", "c", "d", "e"];
+
+  /** Each member lists itself at its current address, and the others at their initial ones. */
+  function start(own: Record<string, string> = {}) {
+    const nodes = new VirtualNodes(NAMES, {}, (id) => ({
+      cluster: NAMES.map((name) => ({ name, address: (name === id ? own[id] : undefined) ?? `${name}:7000` })),
+    }));
+    nodes.run(1000);
+    const move = (name: string, address: string): void => {
+      own[name] = address;
+      nodes.kill(name);
+      Object.assign(nodes.node(name), { address });
+      nodes.start(name);
+      nodes.run(3000);
+    };
+    const listed = (name: string) => [
+      ...new Set(nodes.nodes.map(({ host }) => host.status().members[NAMES.indexOf(name)]?.address)),
+    ];
+    return { nodes, move, listed };
+  }
+
+  test("a move is recorded, and so is that of a member that missed the record", () => {
+    const { nodes, move, listed } = start();
+    nodes.kill("d");
+    move("c", "c2:7001");
+    move("d", "d2:7001");
+    expect([listed("c"), listed("d")]).toEqual([["c2:7001"], ["d2:7001"]]);
+    expect(nodes.nodes.flatMap(({ host }) => host.status().warnings)).toEqual([]);
+  });
+
+  test("the outage of a proxy is not taken for a move", () => {
+    const { nodes, move } = start({ c: "direct:7001" });
+    move("c", "direct:7001");
+    expect(nodes.lead()).toBe("a");
+    expect(nodes.node("a").host.status().configuration.index).toBe(0);
+  });
+});

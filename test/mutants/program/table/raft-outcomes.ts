@@ -379,4 +379,32 @@ export const OUTCOMES: readonly Mutant[] = [
       replace: "|| runs < 1)",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/peers/unsent-responses.ts", "runtime/unsent-responses", [
+    {
+      id: "OU53",
+      title: "a response reaches a later process that reuses the request's ID",
+      find: " && one.processId === other.processId",
+      replace: "",
+    },
+    {
+      id: "OU54",
+      title: "entries overtake a response that could not be sent",
+      find: "this.sendWaiting(to) && ",
+      replace: "",
+    },
+    {
+      id: "OU55",
+      title: "a request that was reported as not sent is sent later",
+      find: 'type === "ProposeResponse"',
+      replace: 'type.startsWith("Propose")',
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/hand-over.ts", "sim/known-outcomes", [
+    {
+      id: "OU56",
+      title: "a closing follower abandons its commands",
+      find: "  if (isFinished()) {",
+      replace: "  if (!leads || isFinished()) {",
+    },
+  ]),
 ];

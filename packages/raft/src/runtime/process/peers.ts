@@ -18,13 +18,13 @@
  */
 import type { MemberRecord } from "../../core/membership/configuration.js";
 import type { MemberId, Micros } from "../../core/types.js";
-import { isLocalhost, isLoopback, parseAddress } from "../api/address.js";
 import type { NodeOptions } from "../api/options.js";
 import { isEveryAddress } from "../api/reachable-address.js";
 import type { Handshake } from "../group/context.js";
 import { memberName, memberOf } from "../member-id.js";
 import type { Channel, Clock, Hello, PeerAddress, PeerHello, TimerHandle, Transport } from "../ports.js";
 import { printable } from "../wire/handshake.js";
+import { AnnouncedAddresses, isSameMember } from "./announced-addresses.js";
 
 const MAX_NON_MEMBERS = 16;
 const MAX_REASON_LENGTH = 512;
@@ -83,8 +83,7 @@ export class Peers {
   #atKnownAddress = new WeakSet<Hello>();
   /** The latest attempt at each dialed address. */
   readonly #dials = new Map<string, Dial>();
-  /** The connected peers that announce a loopback address, at which this node does not find them. */
-  readonly #misannounced = new WeakSet<Hello>();
+  readonly #announcements: AnnouncedAddresses;
   #isRenewing = false;
   #isEnded = false;
   readonly #lost: (member: MemberId) => void;
@@ -97,10 +96,12 @@ export class Peers {
     this.#transport = transport;
     this.dialled = options.cluster;
     this.#lost = lost;
+    this.#announcements = new AnnouncedAddresses(clock, transport, options.electionTimeoutMs);
   }
 
   end(): void {
     this.#isEnded = true;
+    this.#announcements.end();
     if (this.#pruning !== null) this.#clock.clearTimer(this.#pruning);
   }
 
@@ -293,30 +294,25 @@ export class Peers {
     return this.#dials.get(address)?.handshake ?? null;
   }
 
-  /**
-   * Checks a peer that announces a loopback address, although it was dialed at another host. That is correct if the announced
-   * address leads to the same member, as with an alias. Otherwise `onUnreachable` is called.
-   *
-   * A different port indicates a proxy or a tunnel, where there may be no address that works for every member. It is not checked,
-   * which also keeps a peer from choosing the local port that is probed.
-   */
-  checkAnnounced(name: string, hello: PeerHello, onUnreachable: () => void): void {
-    const { address = "" } = hello;
-    const announced = parseAddress(address);
-    const dialed = parseAddress(this.#addressOf(name) ?? "");
-    if (announced === null || announced.port !== dialed?.port || announced.host === dialed.host) return;
-    if (!isLoopback(announced.host) && !isLocalhost(announced.host)) return;
+  /** Checks the address that a peer announces, while this connection lasts. See `Announcement` for the callbacks. */
+  checkAnnounced(name: string, hello: PeerHello, onChange: () => void, maySpread = (): boolean => true): void {
+    const isConnected = (): boolean =>
+      !this.#isEnded && this.connectedAs(name) !== null && this.#links.get(name)?.hello === hello;
+    const dialedAt = this.#addressOf(name);
+    if (dialedAt !== null) this.#announcements.watch({ hello, dialedAt, isConnected, maySpread, onChange });
+  }
+
+  /** Probes an address, and calls back unless this member responds there. */
+  whenAbsent(hello: Hello, address: string, then: () => void): void {
     this.#transport.identify?.(address, (occupant) => {
-      if (occupant === "unknown" || (occupant !== "nobody" && memberOf(occupant) === memberOf(hello))) return;
-      this.#misannounced.add(hello);
-      onUnreachable();
+      if (!this.#isEnded && !isSameMember(occupant, hello)) then();
     });
   }
 
   /** The address that a connected member announces, if it has failed `checkAnnounced`. */
   unreachableAddressOf(id: MemberId): string | null {
     const hello = this.helloOf(id);
-    return hello !== null && this.#misannounced.has(hello) ? printable(hello.address ?? "") : null;
+    return hello !== null && this.#announcements.isUnreachable(hello) ? printable(hello.address ?? "") : null;
   }
 
   #addressOf(name: string | undefined): string | null {

@@ -9,7 +9,7 @@ import type { MembershipChange, MembershipRefusal } from "../../../core/membersh
 import { isJoint } from "../../../core/membership/quorum.js";
 import type { ChangeResponse } from "../../../core/message.js";
 import type { Raft } from "../../../core/raft.js";
-import type { Index, MemberId, Term } from "../../../core/types.js";
+import type { Index, MemberId, Micros, Term } from "../../../core/types.js";
 import { type LeaderHint, RaftError } from "../../api/errors.js";
 import type { MembershipProgress, MembershipResult, NewMember } from "../../api/node.js";
 import { GROUP } from "../../log/group-log.js";
@@ -58,6 +58,7 @@ interface Pending {
 export interface MembershipParts {
   readonly group: Pick<GroupContext, "blocker" | "clock" | "leader" | "mayReturn" | "number" | "warning">;
   readonly raft: Raft;
+  readonly electionMicros: Micros;
   readonly driver: Pick<Driver, "leadership" | "newRequestId" | "feed">;
   readonly peers: Pick<GroupPeers, "connectedAs" | "handshakeAt" | "reaches">;
   /** Members that are reachable at an address they announced, which differs from the one in the log. */
@@ -77,6 +78,7 @@ export class MembershipWork {
   readonly #parts: MembershipParts;
   readonly #pending = new Set<Pending>();
   #progressTimer: TimerHandle | null = null;
+  #leaderTimer: TimerHandle | null = null;
   /** Whether each peer last reported having been a member before, and where its log ended. */
   readonly #wereMembers = new Map<MemberId, { readonly wasMember: boolean; readonly lastIndex: Index }>();
   readonly #warned = new Set<MemberId>();
@@ -151,8 +153,18 @@ export class MembershipWork {
     for (const pending of this.#pending) if (pending.requestId === requestId) this.#placed(pending, { refusal: "notLeader" });
   }
 
-  /** A change that was forwarded to the lost leader may or may not be in its log. */
+  /** A follower that was paused loses its leader until they reconnect. As with commands, a response is awaited a little longer. */
   leaderLost(): void {
+    const { group, raft, electionMicros } = this.#parts;
+    const { clock } = group;
+    if (raft.leaderId !== null || this.#pending.size === 0) this.#failForwarded();
+    else this.#leaderTimer ??= clock.setTimer(clock.now() + electionMicros / 2, () => this.#failForwarded());
+  }
+
+  /** A change that was forwarded to a lost leader may or may not be in its log. */
+  #failForwarded(): void {
+    if (this.#leaderTimer !== null) this.#parts.group.clock.clearTimer(this.#leaderTimer);
+    this.#leaderTimer = null;
     const { leadership } = this.#parts.driver;
     for (const pending of this.#pending)
       if (pending.requestId !== null && pending.askedOf !== leadership)
@@ -371,7 +383,7 @@ export class MembershipWork {
   }
 
   settleAll(error: () => RaftError): void {
-    if (this.#progressTimer !== null) this.#parts.group.clock.clearTimer(this.#progressTimer);
+    for (const timer of [this.#progressTimer, this.#leaderTimer]) if (timer !== null) this.#parts.group.clock.clearTimer(timer);
     for (const pending of this.#pending) this.#finish(pending, error());
   }
 

@@ -1,19 +1,21 @@
 /**
  * Tracks members that have started at a different address from the one in the log, for example after a move to another network.
  *
- * A member announces its own move on every connection that it opens. No other node can infer a move, because an operator may have
- * put the member's future address into the log in advance. A peer that reaches the member at the new address tells the others.
- * Once the leader reaches it there, the leader records the address in the log.
+ * A member announces its own move on every connection that it opens. Other nodes infer a move only from an initial address (see
+ * `infer`), because an operator may have put the member's future address into the log in advance. A peer that reaches the member
+ * at the new address tells the others. Once the leader reaches it there, the leader records the address in the log.
  *
  * An announced address is used only for dialing. The handshake identifies the node that answers, and messages go only to the
  * intended member.
  */
 
 import type { Raft } from "../../../core/raft.js";
-import type { MemberId } from "../../../core/types.js";
+import type { Index, MemberId } from "../../../core/types.js";
+import type { NodeOptions } from "../../api/options.js";
 import { isEveryAddress } from "../../api/reachable-address.js";
-import { memberName } from "../../member-id.js";
-import type { PeerAddress } from "../../ports.js";
+import { GROUP } from "../../log/group-log.js";
+import { memberName, memberOf } from "../../member-id.js";
+import type { Hello, PeerAddress } from "../../ports.js";
 import type { Moved } from "../../wire/notes.js";
 import { encodeNote, MOVED_SINCE } from "../../wire/payload.js";
 import type { GroupPeers } from "../context.js";
@@ -22,6 +24,7 @@ interface Claim {
   readonly address: string;
   /** The member's address in the log when it announced its move. If that has changed since, the later change takes precedence. */
   readonly from: string;
+  readonly isInferred?: true;
 }
 
 const NO_MOVES: readonly Moved[] = [];
@@ -36,8 +39,13 @@ export class MovedMembers {
   readonly #hints = new Map<MemberId, string>();
   /** Members that have announced a move to the address that this node already lists, and await its confirmation. */
   readonly #unconfirmed = new Set<MemberId>();
+  /** The initial members from this node's options. Empty if all members share the initial configuration. */
+  readonly #initial: readonly PeerAddress[];
+  /** The address that each initial member announced when it was last reached at its listed address, by name. */
+  readonly #aliases = new Map<string, string | undefined>();
 
-  constructor(peers: GroupPeers, group: number, raft: Raft, ownAddress: string) {
+  constructor(peers: GroupPeers, group: number, raft: Raft, { address: ownAddress, cluster, discovered }: NodeOptions) {
+    this.#initial = group === GROUP && discovered === undefined ? cluster : [];
     this.#group = group;
     this.#peers = peers;
     this.#raft = raft;
@@ -73,8 +81,45 @@ export class MovedMembers {
     return isNew;
   }
 
+  /**
+   * Detects the move of a member that cannot announce it. Until its log has a configuration, a member takes the addresses from its
+   * own options, and so finds itself listed at the new one. It has moved if its listed address no longer leads to it, unless the two
+   * addresses are known as aliases: a proxy may just be down.
+   */
+  infer(hello: Hello, lastIndex: Index, onInferred: () => void): void {
+    const id = memberOf(hello);
+    const from = this.#listed(id);
+    const { name, address } = hello;
+    if (from === null || address === undefined || address === from || isEveryAddress(address)) return;
+    const { configurationIndex } = this.#raft;
+    const initial = this.#initial.find((member) => member.name === name)?.address;
+    const mayHaveOwnList = configurationIndex === 0 ? initial !== undefined : lastIndex < configurationIndex && initial === from;
+    const isExplained = (): boolean => this.#aliases.get(name) === address || this.#claims.get(id)?.address === address;
+    if (!mayHaveOwnList || isExplained()) return;
+    this.#peers.whenAbsent(hello, from, () => {
+      if (isExplained()) return;
+      this.#claims.set(id, { address, from, isInferred: true });
+      this.#forget();
+      onInferred();
+    });
+  }
+
+  /** Whether this member may list itself at the address that it announces, in an initial configuration that is still in effect. */
+  mayListItself(id: MemberId): boolean {
+    const claim = this.#claims.get(id);
+    return this.#initial.length > 0 && this.#raft.configurationIndex === 0 && (claim === undefined || claim.isInferred === true);
+  }
+
+  #noteAlias(id: MemberId): void {
+    const name = memberName(id);
+    if (!this.#initial.some((member) => member.name === name) || this.#peers.reachedAt(id) !== this.#listed(id)) return;
+    this.#aliases.set(name, this.#peers.helloOf(id)?.address);
+    if (this.#claims.get(id)?.isInferred === true) this.#claims.delete(id);
+  }
+
   /** A connection has opened. The peer needs to hear about known moves, and may itself be a member that has moved. */
   opened(peer: string, member: MemberId): void {
+    this.#noteAlias(member);
     this.#forget();
     for (const moved of this.#confirmedMoves) this.#send(peer, moved);
     this.#broadcastMove(member);

@@ -16,7 +16,7 @@ function joinMissing(name: string): string {
 }
 
 function ownAddressUnreachable(name: string, announced: string, listed: string): string {
-  return `${name} gives its own address as ${announced}, but this node reaches it only at ${listed}. A membership change can spread the wrong address, and cut members off. Restart ${name} with ${listed} as its address, also in its own list of initial members. To listen on another address, set listenPeer (--listen-peer)`;
+  return `${name} gives its own address as ${announced}, but this node reaches it only at ${listed}. A snapshot or a membership change can spread the wrong address, and cut members off. Restart ${name} with ${listed} as its address, also in its own list of initial members. To listen on another address, set listenAddress (listenPeer for a store, --listen-peer for quorate serve)`;
 }
 
 function holdExceeded(allowed: number): string {
@@ -92,8 +92,8 @@ export class Hazards {
   }
 
   /**
-   * Each initial member takes the addresses from its own options, until the first change replicates those of the leader. A joining
-   * node also responds to the leader at the address that the leader announces.
+   * Each initial member takes the addresses from its own options, until a snapshot or a change replicates those of the leader.
+   * A joining node also responds to the leader at the address that the leader announces.
    */
   get #addressWarnings(): readonly string[] {
     const { number, running, hostProcess } = this.#group;
