@@ -177,7 +177,7 @@ test("a host is replaced in all groups, even after an interruption, and the grou
   expect(await run(`status --data b ${PATIENT}`)).toMatch(/begun +not a member +- +a,c\n.*one +not a member +- +a,c\n/s);
   expect(await run("member remove b --data a")).toMatch(/^0 .*warning: removing b stops all voters of group "lone".*\ndone/s);
   const status = await run(`status --data a ${PATIENT}`);
-  expect(status).toContain("group lone says: no current host votes in it");
+  expect(status).toContain("group lone says: none of its voters is still in the cluster");
   expect(status.match(/include hosts that were removed/g)).toHaveLength(1);
   expect(await run("member remove b --group lone --data a")).toMatch(/^1 .*this host is not a member of the group/);
 });

@@ -87,7 +87,9 @@ export async function replaceInAllGroups(
     ...[...namesByProblem(failed)].map(([problem, names]) => `could not change ${groupNames(names.toSorted())}: ${problem}`),
     ...(elsewhere.length === 0
       ? []
-      : [`${old} also votes in ${groupNames(elsewhere, 5)}: repeat the command on the hosts that quorate status lists`]),
+      : [
+          `${old} also votes in ${groupNames(elsewhere, 5)}, which this host does not run: repeat the command on their members (see quorate status)`,
+        ]),
   ];
   for (const line of json ? [printableJson({ changed, failed, elsewhere })] : summary) output.print(line);
   return failed.length === 0 ? 0 : 1;

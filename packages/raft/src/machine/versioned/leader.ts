@@ -168,7 +168,7 @@ export class Leader implements MachineLeader {
     const older = this.#context.members().flatMap(({ name, code }) => ((code?.version ?? version) < version ? [name] : []));
     if (older.length > 0 && this.#context.isHosted === true)
       this.#context.warn(
-        `this new group starts at version ${version}, so it cannot serve on ${older.join(", ")}, or after a rollback: finish the deploy. To prevent this, deploy with holdAtVersion and heldInitial`,
+        `this new group starts at version ${version}, so it is unavailable on ${older.join(", ")} until they are upgraded, and cannot be rolled back: finish the deploy. To prevent this, deploy with holdAtVersion and heldInitial`,
       );
   }
 

@@ -54,7 +54,7 @@ export function checkVersioning(
   const holdsVersion = allowed > 0 && allowed < version;
   if (options.heldInitial !== undefined && !holdsVersion)
     process.emitWarning(
-      "defineMachine ignores heldInitial, because holdAtVersion is not an earlier version of at least 1: set it to the version of heldInitial, or remove heldInitial",
+      `defineMachine ignores heldInitial, because holdAtVersion (${options.holdAtVersion}) must be at least 1 and less than version (${version}): set it to the version of heldInitial, or remove heldInitial`,
       "QuorateWarning",
     );
   return {

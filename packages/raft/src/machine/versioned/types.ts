@@ -28,8 +28,8 @@ export interface VersioningOptions<State, Events> {
    */
   readonly holdAtVersion?: number | undefined;
   /**
-   * The `initial` of the version in `holdAtVersion`. A group that is created during the hold starts with it, and is migrated later
-   * like the others. Without it, such a group starts at `version`, and does not serve after a rollback.
+   * The initial state of version `holdAtVersion`, which must be at least 1. A group that is created during the hold starts with it,
+   * and is migrated later like the others. Without it, such a group starts at `version`, and does not serve after a rollback.
    */
   readonly heldInitial?: object | undefined;
   /** Declares the payload type of each event, as in `events: {} as { booked: Booking }`. Only its type is used. */

@@ -9,7 +9,8 @@ import type { ControlledNode } from "./service.js";
 type Details = Pick<Description, "alarms" | "groups">;
 type GroupDescription = NonNullable<Description["groups"]>[number];
 
-const NO_HOSTS = "no current host votes in it: restore it from a backup or a removed host's directory (docs/guides/disaster.md)";
+const NO_HOSTS =
+  "none of its voters is still in the cluster: restore the group from a backup or a removed host's directory (docs/guides/disaster.md)";
 
 export interface Target {
   readonly node: ControlledNode;

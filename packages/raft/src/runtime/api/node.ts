@@ -143,7 +143,7 @@ export interface EventOptions {
 export interface CloseOptions {
   /**
    * Whether the node first lets its pending commands finish and, if it leads, transfers leadership. That takes at most one election
-   * timeout. Default true.
+   * timeout, capped at 5 seconds. Default true.
    */
   readonly handOver?: boolean;
 }
@@ -226,7 +226,7 @@ export interface NodeBackupOptions {
 export interface MembershipResult {
   /** The log index of the committed configuration that the call waited for. */
   readonly configurationIndex: Index;
-  /** Present if the removal of a host has cost a group its quorum or all its voters, or may have. */
+  /** Present if removing a host left, or may have left, a group without a quorum or without voters. */
   readonly warnings?: readonly string[];
 }
 

@@ -43,7 +43,7 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
   readonly maxGroups?: number;
   /**
    * Returns each group to its preferred leader, so that a host that has restarted or joined leads its share of the groups. This
-   * overrides manual transfers, and any transfer can repeat an event. Set it on every host. Default false.
+   * overrides manual transfers, and a transfer can cause an event to be delivered twice. Set it on every host. Default false.
    */
   readonly balanceLeaders?: boolean;
 }
@@ -107,7 +107,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   group(name: string): RaftNode<Machine> | null;
   /**
    * Finds the hosts that vote in a group. Resolves with null only if a majority of the hosts confirms that the group does not
-   * exist. A host without a replica caches the location for 30 election timeouts.
+   * exist. A host without a replica caches the location for 30 election timeouts. Rejects with `notLeader` if no voter is known,
+   * but some host has not reported on the group, or its restore is unfinished.
    *
    * ```ts
    * await host.createGroup("orders");
@@ -267,7 +268,7 @@ export function createHostApi<Machine extends StateMachine>(
     createGroup: async (name, { members, timeoutMs, signal } = {}) => {
       if (Array.isArray(members) && new Set(members).size < members.length)
         warn(
-          `createGroup: the members of ${shown(name)} (${members.join(", ")}) repeat a name, so there are only ${new Set(members).size}: list each host once`,
+          `createGroup: the members of ${shown(name)} (${members.join(", ")}) repeat a name, so the group has only ${new Set(members).size} of ${members.length}: list each host once`,
         );
       return apiOf(
         await promised<HostedGroup<Machine>>(signal, (settle) => host.create(name, members ?? null, asNumber(timeoutMs), settle)),

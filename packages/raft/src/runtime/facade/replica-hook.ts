@@ -91,7 +91,8 @@ export class ReplicaHook<Machine extends StateMachine> {
   async #detach(group: Group<Machine>): Promise<void> {
     const result = this.#attached.get(group) as Partial<AsyncDisposable & Disposable> | (() => unknown) | null | undefined;
     this.#attached.delete(group);
-    if (typeof result === "function") await result();
-    else await (result?.[Symbol.asyncDispose] ?? result?.[Symbol.dispose])?.call(result);
+    const cleanUp: (() => unknown) | undefined =
+      typeof result === "function" ? result : (result?.[Symbol.asyncDispose] ?? result?.[Symbol.dispose]);
+    await cleanUp?.call(result);
   }
 }

@@ -362,6 +362,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return this.health.stall;
   }
 
+  /** @deprecated Use `health.fault`. */
+  get fault(): string | null {
+    return this.health.fault;
+  }
+
   /** @deprecated Use `health.obstacles`. */
   get obstacles(): readonly string[] {
     return this.health.obstacles;

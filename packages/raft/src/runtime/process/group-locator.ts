@@ -19,7 +19,7 @@ import { hasStandIn } from "./restore-group.js";
 export interface GroupLocation {
   /** The names of the hosts that vote in the group, sorted. It is empty if all of them have been removed from the cluster. */
   readonly voters: readonly string[];
-  /** Whether this host is one of them, and its replica has not failed. */
+  /** Whether this host is one of them, and its replica has not failed or been closed. */
   readonly local: boolean;
 }
 
@@ -50,6 +50,8 @@ export class GroupLocator {
   readonly #surveys: GroupSurveys;
   readonly #latest = new Map<number, GroupReport>();
   readonly #respondedTo = new Map<MemberId, Round>();
+  /** The groups that each host has not loaded. It reports their initial voters, but its log may have later ones. */
+  readonly #unloaded = new Map<MemberId, ReadonlySet<number>>();
   #started: Round = { number: 0, startedAt: Number.NEGATIVE_INFINITY, lastGroup: 0 };
   #ended: Round | undefined;
   #timer: TimerHandle | null = null;
@@ -90,7 +92,8 @@ export class GroupLocator {
     const { root, groups } = this.#host;
     const numbers = new Set(Array.from(groups, ({ node }) => node.number));
     for (const number of this.#latest.keys()) if (!numbers.has(number)) this.#latest.delete(number);
-    for (const id of this.#respondedTo.keys()) if (!this.#surveys.hosts.includes(id)) this.#respondedTo.delete(id);
+    for (const id of this.#respondedTo.keys())
+      if (!this.#surveys.hosts.includes(id)) for (const byHost of [this.#respondedTo, this.#unloaded]) byHost.delete(id);
     // A waiting lookup's group may have been removed, and no survey would ever count for it.
     for (const { group } of this.#lookups) numbers.add(group.number);
     const lastGroup = [...numbers].reduce((highest, number) => Math.max(highest, number), 0);
@@ -105,6 +108,8 @@ export class GroupLocator {
       },
       (host, reports) => {
         for (const report of reports) this.#latest.set(report.group, laterOf(this.#latest.get(report.group), report));
+        const unloaded = reports.filter(({ lastIndex, voters }) => lastIndex === 0 && !voters.includes(host));
+        this.#unloaded.set(host, new Set(unloaded.map(({ group }) => group)));
         this.#respondedTo.set(host, latestOf(this.#respondedTo.get(host)));
         this.#review();
       },
@@ -126,7 +131,10 @@ export class GroupLocator {
     // A host that has never held the group knows only its initial voters.
     const fallback = { ...own, lastIndex: -1, lastTerm: 0, voters: group.founding?.voters ?? [] };
     const report = laterOf(this.#latest.get(group.number), own.voters.length > 0 ? own : fallback);
-    const hasReported = (id: MemberId): boolean => id === this.#ownId || this.#counts(this.#respondedTo.get(id), lookup);
+    const hasReported = (id: MemberId): boolean =>
+      id === this.#ownId
+        ? group.running !== null
+        : this.#counts(this.#respondedTo.get(id), lookup) && this.#unloaded.get(id)?.has(group.number) !== true;
     const location = this.#locationIn(report, group);
     // Operators restore a group that has no hosts, so that verdict needs fresh reports from every host.
     const isEmpty = location.voters.length === 0;
@@ -153,10 +161,10 @@ export class GroupLocator {
   }
 
   /** A voter that is no longer a host cannot serve. Neither can this host without a replica, whatever the report says. */
-  #locationIn({ voters, votersOutgoing }: GroupReport, { isOutsider, hasStopped }: Group): GroupLocation {
+  #locationIn({ voters, votersOutgoing }: GroupReport, { isOutsider, hasStopped, isHostClosing }: Group): GroupLocation {
     const hosts = this.#surveys.hosts.filter((id) => !isOutsider || id !== this.#ownId);
     const voting = hosts.filter((id) => voters.includes(id) || votersOutgoing.includes(id));
-    return { voters: voting.map(memberName).sort(), local: voting.includes(this.#ownId) && !hasStopped };
+    return { voters: voting.map(memberName).sort(), local: voting.includes(this.#ownId) && !hasStopped && !isHostClosing };
   }
 
   readonly #stop = (): void => {
@@ -168,6 +176,6 @@ export class GroupLocator {
 
 /** Why a group may have hosts, although its latest report lists none. */
 function doubtAbout(report: GroupReport, silent: readonly MemberId[]): string | null {
-  if (silent.length > 0) return `${silent.map(memberName).join(", ")} did not respond`;
+  if (silent.length > 0) return `${silent.map(memberName).join(", ")} did not respond or could not open it`;
   return hasStandIn(report) ? "its restore has not finished" : null;
 }

@@ -11,6 +11,8 @@ import { groupsText, type LocalGroups } from "./group-placement.js";
 
 /** Replicas that stay without a leader are given up on once no other has caught up for this many election timeouts. */
 const PATIENCE_TIMEOUTS = 10;
+/** The same limit for a replica whose leader may be on an unreachable host. */
+const LONG_PATIENCE_TIMEOUTS = 60;
 const MAX_READS = 128;
 
 interface Subject extends LocalGroups {
@@ -58,8 +60,10 @@ export class HostReadiness {
       if (!census.awake.has(group) || census.broken.has(group)) this.#finish(group);
       else if (!census.leaderless.has(group)) this.#read(group);
     }
-    if (now - this.#progressAt > PATIENCE_TIMEOUTS * root.options.electionTimeoutMs * 1000)
-      for (const group of this.#pending) if (!this.#mayMissLeader(group)) this.#pending.delete(group);
+    const timeouts = (now - this.#progressAt) / (root.options.electionTimeoutMs * 1000);
+    if (timeouts <= PATIENCE_TIMEOUTS) return;
+    for (const group of this.#pending)
+      if (timeouts > LONG_PATIENCE_TIMEOUTS || !this.#mayMissLeader(group)) this.#pending.delete(group);
   }
 
   /** If a connected quorum elects no leader, the other members may follow one that only this host cannot reach. */

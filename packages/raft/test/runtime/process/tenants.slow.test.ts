@@ -47,7 +47,7 @@ function start(names = "abcde", groups = 1, options = {}) {
     }
   }
   const warningsOn = (name: string) => fleet.at(name).events.flatMap((event) => (event.type === "warning" ? event.message : []));
-  return { fleet, seen, nodeOn, add, deploy, warningsOn };
+  return { fleet, release, seen, nodeOn, add, deploy, warningsOn };
 }
 
 describe("a host without a replica", () => {
@@ -157,14 +157,20 @@ describe("locate", () => {
     expect(seen.surveys).toBe(4);
   });
 
-  test("does not report a group as without hosts while a host that may have it is silent", async () => {
-    const { fleet } = start();
+  test("does not report a group as without hosts while a host that may have it is silent or cannot open it", async () => {
+    const { fleet, release } = start();
     fleet.create("c", "moved", ["c"]);
     fleet.run(1000);
     fleet.move("c", "moved", { add: "d", remove: "c" });
     await fleet.settled(fleet.api("a").membership.remove("c"));
     fleet.kill("d");
     await expect(fleet.settled(fleet.api("e").locate("moved"))).rejects.toThrow("d did not respond");
+    release.stateMachine = (() => expect.unreachable()) as never;
+    fleet.start("d");
+    fleet.run(2000);
+    for (const name of "de") await expect(fleet.settled(fleet.api(name).locate("moved"))).rejects.toThrow("could not open it");
+    release.stateMachine = counter as never;
+    fleet.kill("d");
     fleet.start("d");
     fleet.run(2000);
     expect(await fleet.settled(fleet.api("e").locate("moved"))).toEqual({ voters: ["d"], local: false });
@@ -206,7 +212,7 @@ describe("onReplica", () => {
   test("waits for a cleanup before it runs again, reports errors, and cannot keep a host from closing", async () => {
     const { fleet, warningsOn } = start();
     const host = fleet.api("c");
-    const hook = vi.fn(() => ({ [Symbol.asyncDispose]: () => new Promise(() => undefined) }));
+    const hook = vi.fn<() => object>(() => ({ [Symbol.asyncDispose]: () => new Promise(() => undefined) }));
     host.onReplica(hook);
     host.onReplica(() => Promise.reject(new Error("no database")));
     await fleet.pass(100);
@@ -254,7 +260,7 @@ describe("readiness", () => {
     expect(nodeOn("c").status().lastApplied).toBe(nodeOn("a").status().lastApplied);
   });
 
-  test("keeps waiting for a group whose leader only this host cannot reach", () => {
+  test("waits longer for a group whose leader only this host cannot reach", () => {
     const { fleet } = start("abc");
     fleet.result((done) => submitTransfer(fleet.at("a").host.root, "b", 5000, done));
     fleet.transfer("a", "g0", "a");
@@ -263,6 +269,7 @@ describe("readiness", () => {
     fleet.start("c");
     fleet.run(100);
     expect(readinessAfter(fleet, 30_000, fleet.api("c")).reason).toContain('"g0"');
+    expect(readinessAfter(fleet, 40_000, fleet.api("c")).ready).toBe(true);
   });
 
   test("tolerates a failed tenant and one without a quorum, but not a host on which most have failed", () => {

@@ -20,7 +20,7 @@ function ownAddressUnreachable(name: string, announced: string, listed: string):
 }
 
 function holdExceeded(allowed: number): string {
-  return `the state of a group is beyond holdAtVersion (${allowed}), so that group will stop serving if you roll back. New groups start at version ${allowed} only while every host has both holdAtVersion and heldInitial. Remove the hold once you no longer need to roll back`;
+  return `a group's state is newer than holdAtVersion (${allowed}), so that group will stop serving if you roll back. New groups start at version ${allowed} only while every host has both holdAtVersion and heldInitial. Remove the hold once you no longer need to roll back`;
 }
 
 interface Subject extends Pick<GroupContext, "hostProcess" | "leader" | "number" | "options" | "warning"> {
