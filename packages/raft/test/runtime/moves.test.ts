@@ -222,6 +222,16 @@ describe("before the first snapshot and the first membership change", () => {
     expect(nodes.nodes.flatMap(({ host }) => host.status().warnings)).toEqual([]);
   });
 
+  test("a move does not spread an address at which only the leader lists itself", () => {
+    const { nodes, move } = start({ a: "container:7000" });
+    expect(nodes.lead()).toBe("a");
+    move("c", "c2:7001");
+    const calls = NAMES.map((name) => nodes.propose(name));
+    nodes.run(1000);
+    expect(calls.map(({ settled }) => settled?.error)).toEqual(NAMES.map(() => null));
+    expect(nodes.node("b").host.status().members[0]?.address).toBe("a:7000");
+  });
+
   test("the outage of a proxy is not taken for a move", () => {
     const { nodes, move } = start({ c: "direct:7001" });
     move("c", "direct:7001");

@@ -43,6 +43,8 @@ export class MovedMembers {
   readonly #initial: readonly PeerAddress[];
   /** The address that each initial member announced when it was last reached at its listed address, by name. */
   readonly #aliases = new Map<string, string | undefined>();
+  /** Whether a peer has reached this node at another address than the one in this node's configuration. */
+  #isReachedElsewhere = false;
 
   constructor(peers: GroupPeers, group: number, raft: Raft, { address: ownAddress, cluster, discovered }: NodeOptions) {
     this.#initial = group === GROUP && discovered === undefined ? cluster : [];
@@ -75,6 +77,7 @@ export class MovedMembers {
       this.#confirm(id);
       return false;
     }
+    if (id === this.#raft.id && address !== listed) this.#isReachedElsewhere = true;
     const isNew = this.#hints.get(id) !== address;
     this.#hints.set(id, address);
     this.#forget();
@@ -87,7 +90,10 @@ export class MovedMembers {
    * addresses are known as aliases: a proxy may just be down.
    */
   infer(hello: Hello, lastIndex: Index, onInferred: () => void): void {
+    if (this.#initial.length === 0) return;
     const id = memberOf(hello);
+    // The member may not have bootstrapped when the connection opened.
+    this.#reportAlias(id);
     const from = this.#listed(id);
     const { name, address } = hello;
     if (from === null || address === undefined || address === from || isEveryAddress(address)) return;
@@ -117,9 +123,27 @@ export class MovedMembers {
     if (this.#claims.get(id)?.isInferred === true) this.#claims.delete(id);
   }
 
+  /** Tells a member where this node lists and reaches it, if it announces another address. See `#mayRecord`. */
+  #reportAlias(id: MemberId): void {
+    if (this.#initial.length === 0 || this.#raft.configurationIndex > 0) return;
+    const address = this.#listed(id);
+    const connection = this.#peers.connectionTo(id, "main");
+    if (address === null || connection === null || this.#peers.reachedAt(id) !== address) return;
+    if ((this.#peers.helloOf(id)?.address ?? address) !== address) this.#send(connection, { id, address });
+  }
+
+  /**
+   * The first change replicates the leader's whole list, which cuts the leader off if its peers need another address for it.
+   * An inferred move is not worth that risk, because the member is dialed at its new address anyway.
+   */
+  #mayRecord(id: MemberId): boolean {
+    return !this.#isReachedElsewhere || this.#raft.configurationIndex > 0 || this.#claims.get(id)?.isInferred !== true;
+  }
+
   /** A connection has opened. The peer needs to hear about known moves, and may itself be a member that has moved. */
   opened(peer: string, member: MemberId): void {
     this.#noteAlias(member);
+    this.#reportAlias(member);
     this.#forget();
     for (const moved of this.#confirmedMoves) this.#send(peer, moved);
     this.#broadcastMove(member);
@@ -169,7 +193,9 @@ export class MovedMembers {
     this.#forget();
     const raft = this.#raft;
     const isAlone = raft.configuration.members.length === 1;
-    return this.#confirmedMoves.filter(({ id, address }) => id !== raft.id || isAlone || this.#hints.get(id) === address);
+    return this.#confirmedMoves.filter(({ id, address }) =>
+      id === raft.id ? isAlone || this.#hints.get(id) === address : this.#mayRecord(id),
+    );
   }
 
   /** Forgets a move once the log has the new address, has changed the address otherwise, or no longer lists the member. */
