@@ -61,6 +61,10 @@ class LogBudget {
     this.#limit = limit;
   }
 
+  get holderCount(): number {
+    return this.#holders.size;
+  }
+
   /** Must be called whenever a holder's excess may have changed. */
   update(holder: LogHolder): void {
     const excess = holder.excess();

@@ -5,12 +5,19 @@
  * The first attempt is never held back, and a rare one is made regardless, because only writing a state shows that it has shrunk.
  */
 import type { Micros } from "../../../core/types.js";
+import type { Clock } from "../../ports.js";
+import type { LogBudgets } from "../shared/log-budget.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 
 const MAX_WAIT_MICROS: Micros = 600_000_000;
 const POLL_MICROS: Micros = 250_000;
+/** All groups of a host can be waiting. Together, they take at most 1,000 readings per second. */
+const POLL_MICROS_PER_GROUP: Micros = 1000;
 
-type Parts = Pick<SnapshotParts, "files" | "group">;
+interface Parts {
+  readonly files: Pick<SnapshotParts["files"], "freeBytes">;
+  readonly group: { readonly clock: Clock; readonly hostProcess: { readonly logBudgets: LogBudgets | null } };
+}
 type Work = Pick<Snapshotter, "neededBytes">;
 
 export class SpaceWait {
@@ -44,7 +51,8 @@ export class SpaceWait {
     this.#pollAt = Number.POSITIVE_INFINITY;
     files.freeBytes((bytes) => {
       this.#freeBytes = bytes ?? Number.POSITIVE_INFINITY;
-      this.#pollAt = group.clock.now() + POLL_MICROS;
+      const groups = group.hostProcess.logBudgets?.segments.holderCount ?? 1;
+      this.#pollAt = group.clock.now() + Math.max(POLL_MICROS, groups * POLL_MICROS_PER_GROUP);
     });
   }
 }
