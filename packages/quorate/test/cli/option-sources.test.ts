@@ -1,5 +1,5 @@
 /** Options from environment variables and config files. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command, Option } from "commander";
@@ -8,6 +8,7 @@ import { run } from "../../src/cli/program.js";
 import { type Environment, withoutOptions } from "../../src/cli/sources/environment.js";
 import { OptionSources } from "../../src/cli/sources/option-sources.js";
 import { checkServerOptions } from "../../src/server/index.js";
+import { settingsOf } from "./etcd/settings-of.js";
 import { NO_ACTIONS } from "./no-actions.js";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-sources-"));
@@ -43,6 +44,40 @@ async function quorate(words: readonly string[], environment: Environment = {}) 
 const BASE = { QUORATE_NAME: "a", QUORATE_DATA: "d", QUORATE_CLUSTER: "a=127.0.0.1:2380" };
 const SECRET = "0123456789abcdef".repeat(4);
 const OTHER_SECRET = "fedcba9876543210".repeat(4);
+
+describe("a config file in Windows-1252", () => {
+  const { QUORATE_DATA: _data, ...withoutData } = BASE;
+  const latin1 = (text: string): string => file(Buffer.from(text, "latin1"));
+  const serve = (path: string, ...flags: string[]) => quorate(["serve", "--config", path, ...flags], withoutData);
+
+  it("does not start a new node, and names the value without quoting it", async () => {
+    const path = latin1(`data: d\nsecret: é${SECRET}`);
+    expect(await serve(path)).toEqual({
+      code: 2,
+      text: `quorate: secret in ${path}, line 2 is not UTF-8: save the file as UTF-8\n`,
+    });
+    await expect(settingsOf(["--config-file", latin1("data-dir: données")])).rejects.toThrow(/^data-dir in .* is not UTF-8/);
+  });
+
+  it("starts a node that has data under the garbled value, with a warning whose advice keeps that data", async () => {
+    const [written, directory] = [join(folder, "données"), join(folder, "donn\uFFFDes")];
+    mkdirSync(directory);
+    writeFileSync(join(directory, "identity"), "");
+    const { settings, text } = await serve(latin1(`directory: ${written}`));
+    expect(settings).toMatchObject({ directory });
+    expect(text).toMatch(/warning: directory in .*, line 1 is not UTF-8/);
+    const { given } = await settingsOf(["--config-file", latin1(`data-dir: ${written}`)]);
+    expect(given.warnings.join()).toContain("is not UTF-8");
+    const escaped = JSON.stringify(written).replace("é", "\\uFFFD");
+    expect(await serve(file(`data: ${escaped}`))).toEqual({ code: 0, settings, text: "" });
+  });
+
+  it("is harmless in a comment, and in a value that a flag overrides", async () => {
+    expect(await serve(latin1("# é\ndata: d # é"))).toMatchObject({ code: 0, text: "" });
+    expect(await serve(latin1("data: é"), "--data", "d")).toMatchObject({ code: 0, text: "" });
+    expect((await settingsOf(["--config-file", latin1("name: a # é")])).given.warnings).toEqual([]);
+  });
+});
 
 describe("serve", () => {
   it("prefers flags to variables, variables to the file, and the file to defaults", async () => {

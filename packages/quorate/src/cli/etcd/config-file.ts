@@ -1,7 +1,8 @@
 /** Reads etcd's YAML or JSON config file. Its keys are the flags' names, apart from a few nested sections. */
 import { LineCounter, parseDocument } from "yaml";
 import { shown } from "../parsing/values.js";
-import { readTextFile } from "../sources/text-file.js";
+import { checkGarbled } from "../sources/garbled.js";
+import { decodeTextFile } from "../sources/text-file.js";
 import { type Flag, flagNamed, suggestion } from "./flags.js";
 import { GivenFlags, misconfigured } from "./given.js";
 
@@ -52,15 +53,18 @@ const SECTIONS: ReadonlyMap<string, ReadonlyMap<string, string | null>> = new Ma
 ]);
 
 export async function readConfigFile(path: string): Promise<GivenFlags> {
+  const file = await decodeTextFile("--config-file", path);
+  const garbled: string[] = [];
   const given = new GivenFlags();
   given.isFromFile = true;
   const set = (flag: Flag, value: unknown, key: string): void => {
     const origin = `${key} in ${path}`;
     const items: readonly unknown[] = Array.isArray(value) ? value : [value];
     if (!items.every((item) => typeof item === "string")) throw misconfigured(`${origin} must be a value or a list of values`);
+    if (items.some(file.isGarbled)) garbled.push(origin);
     given.set(flag, inFlagSyntax(flag, items.join(",")), origin);
   };
-  for (const [key, value] of entriesOf(await parse(path), path)) {
+  for (const [key, value] of entriesOf(parse(file.text, path), path)) {
     const section = SECTIONS.get(key);
     const flag = flagNamed(key);
     if (flag !== undefined) set(flag, value, key);
@@ -81,15 +85,16 @@ export async function readConfigFile(path: string): Promise<GivenFlags> {
       }
     }
   }
+  given.warnings.push(...checkGarbled(garbled, given.directory, misconfigured));
   if (given.entries.length === 0) given.warnings.push(`${path} sets no options, so etcd's defaults apply`);
   return given;
 }
 
-async function parse(path: string): Promise<unknown> {
+function parse(text: string, path: string): unknown {
   const lineCounter = new LineCounter();
   // The failsafe schema keeps every value a string, so that a token such as 007 is not turned into a number.
   const options = { schema: "failsafe", uniqueKeys: false, merge: true, lineCounter } as const;
-  const document = parseDocument(await readTextFile("--config-file", path), options);
+  const document = parseDocument(text, options);
   const [error] = document.errors;
   if (error !== undefined)
     throw misconfigured(

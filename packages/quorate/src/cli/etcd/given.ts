@@ -37,6 +37,14 @@ export class GivenFlags {
     return [...this.#entries.values()];
   }
 
+  get name(): string {
+    return this.text("name") ?? "default";
+  }
+
+  get directory(): string {
+    return this.text("data-dir") ?? `${this.name}.etcd`;
+  }
+
   has(name: string): boolean {
     return this.#entries.has(name);
   }

@@ -24,8 +24,7 @@ export interface EtcdSettings {
 export function etcdSettings(given: GivenFlags): EtcdSettings {
   checkTreatments(given);
   given.choice("initial-cluster-state", ["new", "existing"]);
-  const name = given.text("name") ?? "default";
-  const directory = given.text("data-dir") ?? `${name}.etcd`;
+  const { name, directory } = given;
   const listeners = listenersOf(given);
   const peer = peerFlags(given);
   const clientTls = clientTlsOf(given, listeners, directory);

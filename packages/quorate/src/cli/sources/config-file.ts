@@ -6,15 +6,16 @@ import { isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from "yaml
 import { usage } from "../failure.js";
 import { shown } from "../parsing/values.js";
 import { closest, type Given, isUnset, type Setting } from "./layer.js";
-import { readTextFile } from "./text-file.js";
+import { decodeTextFile } from "./text-file.js";
 
 const FORM = 'write one option per line, such as "name: a"';
 
 export async function fromConfigFile(settings: ReadonlyMap<string, Setting>, path: string): Promise<readonly Given[]> {
+  const file = await decodeTextFile("--config", path);
   const lineCounter = new LineCounter();
   const at = (offset = 0): string => `${path}, line ${lineCounter.linePos(offset).line}`;
   // The failsafe schema keeps every value a string, so that a token such as 007 or 1e3 is not turned into a number.
-  const { contents, errors, warnings } = parseDocument(await readTextFile("--config", path), { schema: "failsafe", lineCounter });
+  const { contents, errors, warnings } = parseDocument(file.text, { schema: "failsafe", lineCounter });
   const [error] = [...errors, ...warnings];
   if (error?.code === "DUPLICATE_KEY") throw usage(`${at(error.pos[0])} repeats a key: remove one of the two`);
   if (error !== undefined)
@@ -43,7 +44,7 @@ export async function fromConfigFile(settings: ReadonlyMap<string, Setting>, pat
       throw usage(`${origin} continues on the next line: remove that line's indentation, or put quotes around the value`);
     const text = isNull(value) ? "" : textOf(value);
     if (text === null) throw usage(`${origin} must be a single value, a list of values, or name: address pairs`);
-    return isUnset(name, text) ? [] : [{ ...setting, text, origin }];
+    return isUnset(name, text) ? [] : [{ ...setting, text, origin, isGarbled: file.isGarbled(text) }];
   });
 }
 

@@ -8,6 +8,7 @@ import { describeFailure, usage } from "../failure.js";
 import { attributeOf, FLAGS, flagOf } from "../parsing/flags.js";
 import { shown } from "../parsing/values.js";
 import { type Environment, fromEnvironment } from "./environment.js";
+import { checkGarbled } from "./garbled.js";
 import { type Given, settingsOf, variableOf } from "./layer.js";
 
 const ALIASES = FLAGS.flatMap(({ name, alias }) => (alias === null ? [] : [[name, alias] as const]));
@@ -103,7 +104,9 @@ export class OptionSources {
       serve.setOptionValueWithSource(attributeOf(name), serve.getOptionValue(attributeOf(alias)), "config");
       this.#spellings.set(`--${name}`, `--${alias}`);
     }
-    const { secretFile } = serve.opts<{ readonly secretFile?: string }>();
+    const { data, secretFile } = serve.opts<{ readonly data?: string; readonly secretFile?: string }>();
+    const garbled = this.#applied.filter(({ isGarbled }) => isGarbled === true).map(({ origin }) => origin);
+    for (const warning of checkGarbled(garbled, data, usage)) this.#warn(warning);
     if (secretFile !== undefined) {
       const { readSecretFile } = await import("./text-file.js");
       serve.setOptionValue("secret", await readSecretFile(secretFile));

@@ -1,4 +1,5 @@
 /** Reads the small text files that options refer to. */
+import { isUtf8 } from "node:buffer";
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { invalidOption, textOf } from "@quorate/raft/internal";
@@ -14,6 +15,17 @@ const REASONS: Readonly<Record<string, string>> = {
 
 /** Accepts UTF-8 and UTF-16 with a byte order mark, and any line endings. The path may also be a pipe. */
 export async function readTextFile(flag: string, path: string): Promise<string> {
+  return (await decodeTextFile(flag, path)).text;
+}
+
+export interface DecodedFile {
+  readonly text: string;
+  /** Whether a value from the text has lost characters, because the file has another encoding, such as Windows-1252. */
+  readonly isGarbled: (value: string) => boolean;
+}
+
+/** Like `readTextFile`, for a file in which only some parts matter. */
+export async function decodeTextFile(flag: string, path: string): Promise<DecodedFile> {
   const bytes = await buffer(createReadStream(path, { end: MAX_FILE_BYTES })).catch((error: NodeJS.ErrnoException) => {
     throw invalidOption(
       flag,
@@ -23,7 +35,8 @@ export async function readTextFile(flag: string, path: string): Promise<string> 
   });
   if (bytes.length > MAX_FILE_BYTES)
     throw invalidOption(flag, path, `is ${shownPath(path)}, which is larger than 1 MiB: check the path`);
-  return textOf(bytes).replaceAll(/\r\n?/g, "\n");
+  const isUnicode = isUtf8(bytes) || ["fffe", "feff"].includes(bytes.toString("hex", 0, 2));
+  return { text: textOf(bytes).replaceAll(/\r\n?/g, "\n"), isGarbled: (value) => !isUnicode && value.includes("\uFFFD") };
 }
 
 /** Returns the secrets in a file, one per line. Comments are dropped, because a long one would otherwise be a valid secret. */
