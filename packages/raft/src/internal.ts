@@ -36,7 +36,7 @@ export { NO_CERTIFICATE, TlsAcceptor } from "./platform/tls/acceptor.js";
 export { TlsCredentials } from "./platform/tls/credentials.js";
 export { checkServerName, NO_TLS, tlsErrorText, UNTRUSTED } from "./platform/tls/error-texts.js";
 export { TLS_FIRST_BYTE } from "./platform/tls/handshakes.js";
-export { textOf } from "./platform/tls/pem.js";
+export { normalizedPem, textOf } from "./platform/tls/pem.js";
 export { openReplica, validateReplicaOptions } from "./replica.js";
 export { formatAddress, type HostAndPort, parseAddress } from "./runtime/api/address.js";
 export { WITHOUT_COMMITS } from "./runtime/api/event-stream.js";

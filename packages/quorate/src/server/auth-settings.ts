@@ -3,7 +3,7 @@ import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } fr
 import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
 import { errorMessage } from "@quorate/raft/core";
-import { invalid } from "@quorate/raft/internal";
+import { invalid, normalizedPem } from "@quorate/raft/internal";
 import { type AuthSettings, DEFAULT_AUTH_SETTINGS, type JwtKeys } from "../api/index.js";
 import type { AuthOptions, JwtOptions } from "./auth-options.js";
 
@@ -65,9 +65,8 @@ function secretKey(bytes: Buffer): KeyObject {
   return createSecretKey(bytes);
 }
 
-/** Accepts a byte order mark. */
 function pem(create: (text: string) => KeyObject): (bytes: Buffer) => KeyObject {
-  return (bytes) => create(new TextDecoder().decode(bytes));
+  return (bytes) => create(normalizedPem(bytes));
 }
 
 function readKey(file: string, what: string, parse: (bytes: Buffer) => KeyObject): KeyObject {

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { createSecureContext, rootCertificates } from "node:tls";
+import { normalizedPem, TlsCredentials } from "@quorate/raft/internal";
 import { z } from "zod";
 import { Agent, request } from "../../transport/http/node-http.js";
 import type { ServerOptions } from "../options/table.js";
@@ -107,9 +108,10 @@ export class ReportClient {
     // Node.js ignores NODE_EXTRA_CA_CERTS when it is given a list of CAs.
     const files = [clientTls?.trustedCaFile, peerTls?.trustedCaFile, clientTls?.certFile, process.env["NODE_EXTRA_CA_CERTS"]];
     const trusted = files.filter((file) => file !== undefined).filter((file) => existsSync(file));
+    const own = clientTls === undefined ? null : new TlsCredentials(clientTls, { field: "clientTls" }).options;
     const secureContext = createSecureContext({
-      ca: [...trusted.map((file) => readFileSync(file)), ...rootCertificates],
-      ...(clientTls !== undefined && { cert: readFileSync(clientTls.certFile), key: readFileSync(clientTls.keyFile) }),
+      ca: [...trusted.map((file) => normalizedPem(readFileSync(file))), ...rootCertificates],
+      ...(own !== null && { cert: own.cert, key: own.key }),
     });
     // Requests that still use the old agent have ended by then.
     const old = this.#secure?.agent;

@@ -3,6 +3,7 @@ import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign, X50
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isIPv4, isIPv6 } from "node:net";
 import { dirname } from "node:path";
+import { normalizedPem } from "@quorate/raft/internal";
 import { encode, Tag } from "./der.js";
 
 const objectId = (hex: string): Buffer => encode(Tag.objectId, Buffer.from(hex, "hex"));
@@ -96,7 +97,7 @@ function hostsExtension(hosts: readonly string[]): Buffer {
 
 function isValid(certFile: string): boolean {
   try {
-    return Date.parse(new X509Certificate(readFileSync(certFile)).validTo) > Date.now();
+    return Date.parse(new X509Certificate(normalizedPem(readFileSync(certFile))).validTo) > Date.now();
   } catch {
     return false;
   }

@@ -3,6 +3,7 @@
  * own check would instead reject every certificate once the list is past its next update.
  */
 import { readFileSync, statSync } from "node:fs";
+import { normalizedPem } from "@quorate/raft/internal";
 import { decodeAll, type Element, Tag } from "./der.js";
 
 export class RevocationList {
@@ -31,7 +32,7 @@ export class RevocationList {
     const version = `${ino} ${size} ${ctimeNs}`;
     if (version === this.#version) return;
     const bytes = readFileSync(this.#path);
-    const blocks = [...bytes.toString("latin1").matchAll(/-----BEGIN X509 CRL-----([^-]*)-----END X509 CRL-----/g)];
+    const blocks = [...normalizedPem(bytes).matchAll(/-----BEGIN X509 CRL-----([^-]*)-----END X509 CRL-----/g)];
     const lists = blocks.length === 0 ? [bytes] : blocks.map(([, body = ""]) => Buffer.from(body, "base64"));
     this.#serials = new Set(lists.flatMap(serialsIn));
     this.#version = version;

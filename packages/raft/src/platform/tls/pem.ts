@@ -21,6 +21,11 @@ export function textOf(bytes: Uint8Array): string {
   return new TextDecoder(encoding).decode(bytes);
 }
 
+/** @internal The complete blocks of any PEM file, in the form that OpenSSL requires. */
+export function normalizedPem(bytes: Uint8Array): string {
+  return Array.from(textOf(bytes).matchAll(BLOCK), ([, label = "", body = ""]) => clean(label, body)).join("");
+}
+
 /** Parses the certificates in a PEM file. An error's message completes the sentence "the file …, which ". */
 export function certificatesIn(text: string): readonly X509Certificate[] {
   const blocks = blocksIn(text);
