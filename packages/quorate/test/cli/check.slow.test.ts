@@ -268,6 +268,12 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
       ["-", "--model", "register", "--format", "jepsen-log"],
       "standard input contains no events: expected lines such as 0 :invoke :read nil",
     ],
+    [
+      '\n{:process "0", :type :invoke, :f :read}',
+      ["-", "--model", "register"],
+      "standard input: line 2: every invocation was ignored",
+    ],
+    [":a :invoke :read nil", ["-", "--model", "register"], "standard input: line 1: every invocation was ignored"],
     ["# nothing\n", ["-", "--model", "register"], "standard input: line 1: # must be followed by a tag, a set or _"],
     [
       GOOD.replace("invoke", "invok"),

@@ -56,7 +56,12 @@ async function check(settings: CheckSettings, terminal: CheckTerminal): Promise<
 }
 
 function read(text: string, { history, reading }: CheckSettings): readonly Operation[] {
-  const operations = inWords(history, () => parseHistory(text, reading));
+  const onAllSkipped = (line: number): never => {
+    throw usage(
+      `${nameOf(history)}: line ${line}: every invocation was ignored, because its process is not a number: identify clients by unquoted numbers, such as 0`,
+    );
+  };
+  const operations = inWords(history, () => parseHistory(text, { ...reading, onAllSkipped }));
   // The log parser skips lines without an event, so an unrelated file would otherwise pass as an empty, linearizable history.
   if (operations.length === 0 && text.trim() !== "" && guessFormat(text) === null)
     throw usage(`${nameOf(history)} contains no events: expected lines such as 0 :invoke :read nil`);

@@ -28,6 +28,8 @@ export interface JepsenOptions extends PairingOptions {
    * value]]`.
    */
   readonly keyed?: boolean;
+  /** @internal Called with the line of the first invocation if all invocations were skipped, because no process is a number. */
+  readonly onAllSkipped?: (line: number) => void;
 }
 
 const TYPES: readonly string[] = ["invoke", "ok", "fail", "info"];
@@ -35,6 +37,7 @@ const TYPES: readonly string[] = ["invoke", "ok", "fail", "info"];
 /** @internal Throws a `HistoryError` that names the line. */
 export function parseJepsenEdn(text: string, options: JepsenOptions = {}): Operation[] {
   const events: HistoryEvent[] = [];
+  let firstInvocation: number | null = null;
   let position = 0;
   let lastIndex = Number.NEGATIVE_INFINITY;
   for (const { value, line } of readEdnForms(withPlainLineEnds(text))) {
@@ -45,19 +48,27 @@ export function parseJepsenEdn(text: string, options: JepsenOptions = {}): Opera
       if (index < lastIndex) throw new HistoryError(`:index is ${index} after ${lastIndex}: events must be in order`, line);
       lastIndex = index;
     }
+    if (fields["type"] === "invoke") firstInvocation ??= line;
     const event = eventOf(fields, line, position);
     if (event !== null) events.push(event);
   }
-  return pairEvents(splitKeys(events, options.keyed), options);
+  return operationsOf(events, firstInvocation, options);
 }
 
 /** @internal Throws a `HistoryError` that names the line. */
 export function parseJepsenLog(text: string, options: JepsenOptions = {}): Operation[] {
   const events: HistoryEvent[] = [];
+  let firstInvocation: number | null = null;
   for (const [at, content] of withPlainLineEnds(text).split("\n").entries()) {
+    if (firstInvocation === null && /\s:invoke\s/.test(content)) firstInvocation = at + 1;
     const event = logEvent(content.trimEnd(), at + 1);
     if (event !== null) events.push(event);
   }
+  return operationsOf(events, firstInvocation, options);
+}
+
+function operationsOf(events: readonly HistoryEvent[], firstInvocation: number | null, options: JepsenOptions): Operation[] {
+  if (events.length === 0 && firstInvocation !== null) options.onAllSkipped?.(firstInvocation);
   return pairEvents(splitKeys(events, options.keyed), options);
 }
 
