@@ -1,7 +1,8 @@
 # Prometheus alerting rules for nodes, replicas and hosts of @quorate/raft. Add this file to `rule_files`. See docs/guides/monitoring.md.
 #
 # `job` is Prometheus's own label, and keeps clusters apart. If several clusters share it, add the label that distinguishes them.
-# On a host, the label `group` names the affected group, so do not use it as a target label.
+# Do not use `group`, `member`, `outcome`, `peer` or `type` as target labels: Prometheus would rename the metrics' own labels,
+# on which these rules depend. On a host, `group` names the affected group.
 groups:
   - name: quorate-raft
     rules:
@@ -15,12 +16,9 @@ groups:
           description: Restart its process. If you have removed the member, remove its target too.
 
       # This rule works even if the member's target has disappeared. It uses the leader's view, because followers exchange
-      # too few messages to detect a hung process. A host's groups share its connections.
+      # too few messages to detect a hung process. Only the leader reports peer_match_index. A host's groups share its connections.
       - alert: QuorateRaftMemberUnreachable
-        expr: |
-          max by (job, peer) (
-            quorate_raft_peer_connected{group=""} and ignoring (peer, role) quorate_raft_role{role="leader"} == 1
-          ) == 0
+        expr: max by (job, peer) (quorate_raft_peer_connected{group=""} and quorate_raft_peer_match_index) == 0
         for: 5m
         labels:
           severity: warning

@@ -2,6 +2,7 @@
 # which cover everything else. See docs/guides/discovery.md.
 #
 # `job` is Prometheus's own label, and keeps clusters apart. Usually only the leader reports an alarm, so scrape every replica.
+# Do not use `type` as a target label: Prometheus would rename the metric's own label, and these rules would never fire.
 groups:
   - name: quorate-store
     rules:

@@ -29,8 +29,12 @@ class Timeline {
     const samples = new Map<string, string>();
     for (const [instance, target] of Object.entries(targets)) {
       const text = target === null ? "up{} 0" : `up{} 1\n${target.metrics()}`;
-      for (const [, name, labels, value = ""] of text.matchAll(/^(\w+)\{(.*)\} (\S+)$/gm))
-        samples.set(`${name}{job="shop",instance="${instance}",${labels}}`, value);
+      // Pods often have a label `role`. Prometheus then renames the metric's own label.
+      for (const [, name, labels = "", value = ""] of text.matchAll(/^(\w+)\{(.*)\} (\S+)$/gm))
+        samples.set(
+          `${name}{job="shop",instance="${instance}",role="backend",${labels.replace(/\brole=/, "exported_role=")}}`,
+          value,
+        );
     }
     this.#scrapes.push(...Array.from({ length: count }, () => samples));
     return this;

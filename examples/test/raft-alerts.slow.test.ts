@@ -34,7 +34,7 @@ test.skipIf(missing).each<Case>([
       ...a({ ready: "1x9 0 1x50", has_leader: "1x9 0 1x50", warnings: "0x9 1 0x50", leader_changes_total: "1x9 3 1 3 5x50" }),
       ...commands("unknown", "0x9 2 4 6x50"),
       scrapes("shop", "1x10 0 1x50"),
-      ...member("a", { role: "1x60" }, ',role="leader"'),
+      ...member("a", { peer_match_index: "7x60" }, ',peer="b"'),
       ...member("a", { peer_connected: "1x9 0 0 0 1x50" }, ',peer="b"'),
       ...member("a", { replica_alarms: "_x9 1x8 stale" }, ',type="reducedRedundancy"'),
     ],
