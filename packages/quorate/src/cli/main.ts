@@ -233,8 +233,8 @@ else {
   await errors.finish();
   if (lost !== null) process.exit(OUTPUT_LOST);
 }
-// Node.js crashes on a normal exit after its terminal has closed, so terminate with the signal instead.
-if (hungUp) {
+// Node.js crashes on a normal exit after its terminal has closed, so terminate with the signal instead. Windows cannot send it.
+if (hungUp && process.platform !== "win32") {
   process.removeAllListeners("SIGHUP");
   process.kill(process.pid, "SIGHUP");
 } else process.exit(exitCode);

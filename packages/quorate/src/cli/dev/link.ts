@@ -17,6 +17,9 @@ const processRequest = z.object({
   name: z.string(),
 });
 
+/** Takes the place of SIGTERM on Windows. The node closes the channel, and then stops as it does when its parent has exited. */
+export const STOP_REQUEST = "quorate-dev-stop";
+
 export type ProcessList = z.infer<typeof processList>;
 export type ProcessRequest = z.infer<typeof processRequest>;
 
@@ -31,6 +34,7 @@ const RESPONSE_MS = 50;
 export function linkToDev(): ProcessControl {
   let processes: readonly DevProcess[] | null = null;
   process.on("message", (message) => {
+    if (message === STOP_REQUEST && process.connected) process.disconnect();
     processes = processList.safeParse(message).data?.processes ?? processes;
   });
   return {

@@ -10,7 +10,7 @@ import type { EventLevel } from "../serve/report.js";
 import { HELP, parseDevCommand } from "./input.js";
 import { checkPortsFree, type DevPlan, prepareDirectory, serveArguments } from "./plan.js";
 import { openScreen, type Screen, type ScreenInput } from "./screen.js";
-import { Supervisor } from "./supervisor.js";
+import { hasPosixSignals, Supervisor } from "./supervisor.js";
 import type { RecentLine, ViewState } from "./view.js";
 
 /** What `dev` needs from its own process. */
@@ -163,6 +163,10 @@ class DevCluster {
     if (action === "restart") {
       void child.restart();
       this.#respond(name, "is started again");
+      return;
+    }
+    if (action !== "kill" && !hasPosixSignals()) {
+      this.#respond(name, `cannot be paused or resumed on Windows: use "kill ${name}" and "restart ${name}"`, "warning");
       return;
     }
     const done = { kill: () => child.kill(), stop: () => child.pause(), cont: () => child.resume() }[action]();

@@ -5,7 +5,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { type EventReport, parseReport, type StatusReport } from "../serve/report.js";
 import { withoutOptions } from "../sources/environment.js";
-import { type ProcessList, type ProcessRequest, parseProcessRequest } from "./link.js";
+import { type ProcessList, type ProcessRequest, parseProcessRequest, STOP_REQUEST } from "./link.js";
 import type { NodeView, ProcessState } from "./view.js";
 
 export interface ChildPlan {
@@ -28,6 +28,11 @@ export interface SupervisorEvents {
 export const STOP_GRACE_MS = 5000;
 const GOOD_ORDER = "exit 0";
 const MAX_LAST_WORDS = 4096;
+
+/** Windows has no SIGSTOP or SIGCONT, and its SIGTERM kills a process at once. */
+export function hasPosixSignals(): boolean {
+  return process.platform !== "win32";
+}
 
 export class Supervisor {
   readonly #children: ReadonlyMap<string, SupervisedChild>;
@@ -132,7 +137,7 @@ export class SupervisedChild {
   }
 
   /** Does nothing if the process is not running. */
-  send(message: ProcessList): void {
+  send(message: ProcessList | typeof STOP_REQUEST): void {
     if (this.#process?.connected === true) this.#process.send(message, () => {});
   }
 
@@ -171,14 +176,16 @@ export class SupervisedChild {
     return this.end();
   }
 
-  /** Sends SIGTERM, and SIGKILL after the grace period. Resolves when the process is gone. */
+  /** Asks the process to stop, and kills it after the grace period. Resolves when the process is gone. */
   async end(): Promise<void> {
     const child = this.#process;
     if (child === null) return;
     this.#setLife({ phase: "stopping" });
-    child.kill("SIGTERM");
-    // A paused process receives SIGTERM only when it continues.
-    child.kill("SIGCONT");
+    if (hasPosixSignals()) {
+      child.kill("SIGTERM");
+      // A paused process receives SIGTERM only when it continues.
+      child.kill("SIGCONT");
+    } else this.send(STOP_REQUEST);
     const timer = setTimeout(() => child.kill("SIGKILL"), this.#graceMs);
     await this.#ended;
     clearTimeout(timer);

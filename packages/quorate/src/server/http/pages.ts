@@ -40,12 +40,14 @@ export function pageRoutes(page: PageName, prefix: string, directory = pageDirec
     const missing = textResponse(503, `The ${page} is missing from ${directory}. In a clone, run npm run build.`);
     return [...redirects, route(`${prefix}/`, () => missing)];
   }
-  const files = readdirSync(directory, { recursive: true, encoding: "utf8" }).flatMap((name) => {
+  const files = readdirSync(directory, { recursive: true, encoding: "utf8" }).flatMap((file) => {
+    // Windows separates folders with backslashes.
+    const name = file.replaceAll("\\", "/");
     const type = CONTENT_TYPES[extname(name)];
     if (type === undefined) return [];
     // The name of an asset contains a hash of its content.
     const caching = name.startsWith("assets/") ? "max-age=31536000, immutable" : "no-cache";
-    const handle = fileHandler(join(directory, name), type, caching);
+    const handle = fileHandler(join(directory, file), type, caching);
     return (name === "index.html" ? ["", name] : [name]).map((path) => route(`${prefix}/${path}`, handle));
   });
   return [...redirects, ...files];
