@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { defaultServerConditions, type Plugin } from "vite";
+import { defaultServerConditions, normalizePath, type Plugin } from "vite";
 import { defineConfig } from "vitest/config";
 import { CONTRACT_FILES } from "./test/contract/files.mjs";
 import { CountReporter } from "./test/runner/count-reporter.ts";
@@ -52,7 +52,8 @@ function excludedNames(): readonly string[] {
 }
 // Vitest ignores a path that matches nothing, so a renamed file would silently leave its suite.
 for (const word of process.argv)
-  if (/^packages\/.*\.test\.ts$/.test(word) && !existsSync(word)) throw new Error(`the test file ${word} does not exist`);
+  if (/^packages\/.*\.test\.ts$/.test(normalizePath(word)) && !existsSync(word))
+    throw new Error(`the test file ${word} does not exist`);
 
 // Tests connect only to their own servers, so they need no extra CAs, which Node.js would parse in every child process.
 delete process.env["NODE_EXTRA_CA_CERTS"];
@@ -81,7 +82,7 @@ const redirectToBuild: Plugin = {
   enforce: "pre",
   resolveId(specifier, importer) {
     if (importer === undefined || !specifier.startsWith(".")) return null;
-    const source = resolve(dirname(importer), specifier);
+    const source = normalizePath(resolve(dirname(importer), specifier));
     const built = source.replace(/(.*\/packages\/(?!console\/)[^/]+)\/src\//, "$1/dist/");
     if (built === source || /\/packages\/[^/]+\/src\//.test(importer)) return null;
     // Module mocks only reach the modules that Vitest loads.

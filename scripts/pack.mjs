@@ -19,7 +19,10 @@ try {
   const args = ["pack", "--silent", "--json=false", "--pack-destination", destination, ...names.map((name) => `./${name}`)];
   // npm passes the options of the outer command as variables, and there is no workspace here.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("npm_config_workspace")));
-  const tarballs = execFileSync("npm", args, { cwd: folder, env, encoding: "utf8" }).trim().split("\n");
+  // On Windows, npm is a batch file, which cannot be spawned.
+  const script = process.platform === "win32" ? process.env["npm_execpath"] : undefined;
+  const [program, programArgs] = script === undefined ? ["npm", args] : [process.execPath, [script, ...args]];
+  const tarballs = execFileSync(program, programArgs, { cwd: folder, env, encoding: "utf8" }).trim().split("\n");
   for (const name of tarballs) {
     if (isPostpack) console.error(`${name} contains the bundled package, not the files that npm lists. See npm run pack.`);
     else console.log(join(destination, name));

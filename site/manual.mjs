@@ -14,7 +14,7 @@ const CODE_OR_LINK = /^ *```.*?^ *```|`[^`\n]*`|\[((?:`[^`\n]*`|[^[\]`])*)\]\(([
 export const PAGES = [
   ...readdirSync(ROOT),
   "examples/ledger/README.md",
-  ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" }).map((name) => `docs/${name}`),
+  ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" }).map((name) => `docs/${name.replaceAll("\\", "/")}`),
 ].filter((path) => path.endsWith(".md"));
 
 /** @param {string} page */

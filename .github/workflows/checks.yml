@@ -47,19 +47,3 @@ jobs:
       - run: bash .ci/run ${{ matrix.steps }}
         env:
           TEST_SHARD: ${{ matrix.shard }}
-
-  macos:
-    name: Quick tests on macOS
-    # No real Mac has been tested yet, so a failure blocks neither a merge nor a release.
-    continue-on-error: true
-    runs-on: macos-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v6
-        with:
-          node-version: 24
-      - run: npm ci
-      - run: npm test

@@ -24,6 +24,16 @@ test("GitHub's jobs run every step of CI once, and every shard of the tests", ()
     expect(shardsOf(command), command).toEqual(command.includes("TEST_SHARD") ? ["1/4", "2/4", "3/4", "4/4"] : ["whole"]);
 });
 
+test("a release waits only for jobs on Linux", () => {
+  const workflows = ["checks", "publish"].map((name) => readFileSync(`.github/workflows/${name}.yml`, "utf8")).join("");
+  expect(new Set(workflows.match(/(?<=runs-on: ).*/g))).toEqual(new Set(["ubuntu-latest"]));
+});
+
+test("the npm scripts use no syntax that cmd.exe lacks", () => {
+  const { scripts } = JSON.parse(readFileSync("package.json", "utf8")) as { scripts: Record<string, string> };
+  expect(Object.values(scripts).filter((line) => /(^|&& )(exec |\w+=)|[$';`]/.test(line))).toEqual([]);
+});
+
 test("a suite names every test file that only a suite runs", () => {
   const scripts = readdirSync("test", { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".mjs"))

@@ -34,7 +34,8 @@ export function select(script, entries, name) {
 
 /** Builds every workspace, and exits if the build fails. */
 export function build() {
-  const { status } = spawnSync("npm", ["run", "build", "--silent"], { cwd: ROOT, stdio: "inherit" });
+  // On Windows, npm is a batch file, which only a shell can run.
+  const { status } = spawnSync("npm run build --silent", { shell: true, cwd: ROOT, stdio: "inherit" });
   if (status !== 0) process.exit(status ?? 1);
 }
 
