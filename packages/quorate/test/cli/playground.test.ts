@@ -1,10 +1,11 @@
 /** `quorate playground`, and the routes that serve a built page. Run `npm run build` first. */
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
+import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
-import { until } from "@quorate/test-support";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { Processes, until } from "@quorate/test-support";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { playground } from "../../src/cli/playground/run.js";
 import { run } from "../../src/cli/program.js";
 import { pageRoutes } from "../../src/server/http/pages.js";
@@ -80,6 +81,15 @@ test("under a prefix, redirects to the trailing slash, and explains a missing bu
     ["/console", { status: 302, headers: { location: "console/" } }],
     ["/console/", { status: 503, body: expect.stringContaining("npm run build") }],
   ]);
+});
+
+test("turns the path separator of Windows into slashes", () => {
+  const processes = new Processes();
+  onTestFinished(() => processes.endAll());
+  const folder = processes.folder();
+  mkdirSync(join(folder, "assets"));
+  for (const name of ["index.html", "assets\\page.js"]) writeFileSync(join(folder, name), "");
+  expect(pageRoutes("playground", "", folder).map(({ path }) => path)).toContain("/assets/page.js");
 });
 
 test("--print-directory prints where the static files are", async () => {
