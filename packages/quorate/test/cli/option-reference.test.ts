@@ -45,6 +45,8 @@ function page(): string {
 [an environment variable or a key in a config file](command-line.md#configuring-a-server). The [API reference](../api/quorate.md#serveroptions)
 gives their types. Numbers are integers, with their range in parentheses.
 
+For \`openStore\`, \`listenClient\` has no default: a store opens a client port only if you ask for one.
+
 \`npm run docs:api\` generates this page from [the option table](../../packages/quorate/src/server/options/table.ts).
 
 ${table(["Option", "Flag", "Default", "Meaning"], options)}
