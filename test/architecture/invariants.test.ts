@@ -28,7 +28,7 @@ function rowsOf(heading: string): readonly Row[] {
 function namesIn(folders: readonly string[]): ReadonlyMap<string, ReadonlySet<string>> {
   const names = new Map<string, Set<string>>();
   const files = folders.flatMap((folder) =>
-    readdirSync(new URL(folder, ROOT), { recursive: true, encoding: "utf8" }).map((file) => folder + file),
+    readdirSync(new URL(folder, ROOT), { recursive: true, encoding: "utf8" }).map((file) => folder + file.replaceAll("\\", "/")),
   );
   for (const file of files) {
     if (!file.endsWith(".ts")) continue;

@@ -178,7 +178,7 @@ export function readSources(): ReadonlyMap<string, string> {
     const folder = `packages/${name}/src/`;
     for (const entry of readdirSync(new URL(folder, ROOT), { recursive: true, encoding: "utf8" }).sort()) {
       if (!/\.[cm]?tsx?$/.test(entry)) continue;
-      sources.set(folder + entry, readFileSync(new URL(folder + entry, ROOT), "utf8"));
+      sources.set(folder + entry.replaceAll("\\", "/"), readFileSync(new URL(folder + entry, ROOT), "utf8"));
     }
   }
   return sources;

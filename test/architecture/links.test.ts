@@ -2,7 +2,7 @@
  * Links between the repository's files must resolve, and every claim in the comparison with other projects must link to a test.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { listFiles } from "./repository-files.js";
@@ -10,9 +10,7 @@ import { listFiles } from "./repository-files.js";
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const PAGES = [
   ...readdirSync(ROOT).filter((name) => name.endsWith(".md")),
-  ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".md"))
-    .map((name) => `docs/${name}`),
+  ...listFiles(/^docs\/.*\.md$/),
   "examples/ledger/README.md",
 ];
 
@@ -21,7 +19,7 @@ function linked(page: string, text = readFileSync(join(ROOT, page), "utf8")): re
   return [...text.matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)]
     .map(([, target = ""]) => target)
     .filter((target) => !target.includes("://"))
-    .map((target) => join(dirname(page), target));
+    .map((target) => posix.join(posix.dirname(page), target));
 }
 
 test.each(PAGES)("%s links only to files that exist", (page) => {
@@ -61,7 +59,7 @@ function anchors(page: string): readonly string[] {
 test.each(PAGES)("%s links only to headings that exist", (page) => {
   const text = readFileSync(join(ROOT, page), "utf8");
   const wrong = [...text.matchAll(/\]\(([^)#\s:]*)#([^)\s]+)\)/g)].filter(([, target = "", anchor = ""]) => {
-    const other = target === "" ? page : join(dirname(page), target);
+    const other = target === "" ? page : posix.join(posix.dirname(page), target);
     return other.endsWith(".md") && !anchors(other).includes(anchor);
   });
   expect(wrong.map(([link]) => link)).toEqual([]);

@@ -13,7 +13,7 @@ function compressedBytes(page: string, isCounted: (name: string) => boolean): nu
     .reduce((sum, name) => sum + gzipSync(readFileSync(new URL(`${page}/${name}`, WEB))).length, 0);
 }
 
-const isWorker = (name: string): boolean => name.startsWith("assets/worker-");
+const isWorker = (name: string): boolean => /^assets[\\/]worker-/.test(name);
 
 test.each(readdirSync(WEB).filter((name) => !name.includes(".")))("the %s page fits its budget", (page) => {
   const bytes = compressedBytes(page, (name) => !isWorker(name));

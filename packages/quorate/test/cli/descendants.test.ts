@@ -94,7 +94,8 @@ for (const [name, table, path] of [
   ["/proc", PROC_TABLE, "/proc/self/stat"],
   ["ps", PS_TABLE, "/bin/ps"],
 ] as const) {
-  test.skipIf(!existsSync(path))(`${name} lists this process`, () => {
+  test.skipIf(!existsSync(path))(`${name} lists this process`, ({ skip }) => {
+    skip(process.platform === "win32", "needs POSIX process IDs");
     const own = table.list().find(({ pid }) => pid === process.pid);
     expect(own).toMatchObject({ parent: process.ppid, hasExited: false });
     expect(own?.started).toBeGreaterThan(0);

@@ -36,7 +36,8 @@ test("after a heartbeat, the command may run only until the lease expires", asyn
   expect(await command.ended).toBe(0);
 });
 
-test("the command is stopped even if every scan fails", async () => {
+test("the command is stopped even if every scan fails", async ({ skip }) => {
+  skip(process.platform === "win32", "needs POSIX process groups");
   const child = spawn("sleep", ["600"], { detached: true, stdio: "ignore" });
   onTestFinished(() => void child.kill("SIGKILL"));
   const pid = child.pid ?? expect.unreachable();

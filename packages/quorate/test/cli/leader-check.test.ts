@@ -48,7 +48,8 @@ test("a running server that follows a leader prevents the recovery", async () =>
   await expect(check(await lockedFolder(), [await server({ leader: 2n })], false)).rejects.toThrow(SPLIT);
 });
 
-test("for a stopped member, only endpoints that the operator has named are asked", async () => {
+test("for a stopped member, only endpoints that the operator has named are asked", async ({ skip }) => {
+  skip(process.platform === "win32", "needs Unix domain sockets to tell that the member has stopped");
   const endpoints = [await server({ memberId: 3n, leader: 2n })];
   await expect(check(folder(), endpoints, true)).rejects.toThrow(SPLIT);
   expect(await check(folder(), endpoints, false)).toContain("no member is running");

@@ -1,4 +1,5 @@
 /** Command-line parsing, and the one-line error for each kind of invalid input. */
+import { resolve } from "node:path";
 import { invalidValue } from "@quorate/raft/internal";
 import { DiskError, RaftError, type Wording } from "@quorate/raft/runtime";
 import { describe, expect, it } from "vitest";
@@ -350,9 +351,9 @@ describe("the commands", () => {
   it("dev defaults to three nodes on the ports of etcd's own example", async () => {
     const { planned } = await say(["dev", "--data", "/tmp/x"]);
     expect(planned[0]?.nodes).toEqual([
-      { name: "a", clientAddress: "127.0.0.1:2379", peerAddress: "127.0.0.1:2380", directory: "/tmp/x/a" },
-      { name: "b", clientAddress: "127.0.0.1:22379", peerAddress: "127.0.0.1:22380", directory: "/tmp/x/b" },
-      { name: "c", clientAddress: "127.0.0.1:32379", peerAddress: "127.0.0.1:32380", directory: "/tmp/x/c" },
+      { name: "a", clientAddress: "127.0.0.1:2379", peerAddress: "127.0.0.1:2380", directory: resolve("/tmp/x/a") },
+      { name: "b", clientAddress: "127.0.0.1:22379", peerAddress: "127.0.0.1:22380", directory: resolve("/tmp/x/b") },
+      { name: "c", clientAddress: "127.0.0.1:32379", peerAddress: "127.0.0.1:32380", directory: resolve("/tmp/x/c") },
     ]);
   });
 

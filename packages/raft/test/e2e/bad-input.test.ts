@@ -89,7 +89,7 @@ function contents(of: string): string[] {
     .map((entry) => {
       const path = join(entry.parentPath, entry.name);
       const kind = entry.isFile() ? createHash("sha256").update(readFileSync(path)).digest("hex") : "folder";
-      return `${path.slice(of.length + 1)} ${kind}`;
+      return `${path.slice(of.length + 1).replaceAll("\\", "/")} ${kind}`;
     })
     .sort();
 }
@@ -121,7 +121,7 @@ test("a directory of another cluster is rejected", async () => {
     const error = await refused({ clusterToken: "another" });
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+\/data belongs to cluster [0-9a-f]{32}, but this node belongs to [0-9a-f]{32}\. Nothing was changed\. The directory holds the data of member a, so keep it\. .*\. To add members, keep the initial members .* join option, and add it with node\.membership\.add/,
+      /^\S+[\\/]data belongs to cluster [0-9a-f]{32}, but this node belongs to [0-9a-f]{32}\. Nothing was changed\. The directory holds the data of member a, so keep it\. .*\. To add members, keep the initial members .* join option, and add it with node\.membership\.add/,
     );
   });
 });
@@ -137,7 +137,7 @@ test("a directory of another node in the same cluster is rejected", async () => 
     const error = await refused({ cluster, id: "b" });
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+\/data belongs to node a, but this node is b\. Nothing was changed\. The directory has never held a vote, .* move the directory aside, and start again$/,
+      /^\S+[\\/]data belongs to node a, but this node is b\. Nothing was changed\. The directory has never held a vote, .* move the directory aside, and start again$/,
     );
   });
 });
@@ -158,7 +158,7 @@ test("a directory in a newer format is rejected", async () => {
     const error = await refused({});
     expect(error.code).toBe("dataDirectory");
     expect(error.message).toMatch(
-      /^\S+\/data has format 7, but this version supports formats up to 2: start it with the version that wrote it, or a newer one\. Nothing was changed$/,
+      /^\S+[\\/]data has format 7, but this version supports formats up to 2: start it with the version that wrote it, or a newer one\. Nothing was changed$/,
     );
   });
 });
@@ -206,11 +206,13 @@ test("a directory path below a file, or one that cannot be created, is rejected"
   const below = await refused({ directory: join(folder, "file", "data") });
   expect(below.code).toBe("dataDirectory");
   expect(below.message).toMatch(
-    /^mkdir \S+\/file\/data: ENOTDIR a component of the path is not a directory; choose another directory$/,
+    /^mkdir \S+[\\/]file[\\/]data: ENOTDIR a component of the path is not a directory; choose another directory$/,
   );
   const file = await refused({ directory: join(folder, "file") });
   expect(file.code).toBe("dataDirectory");
-  expect(file.message).toMatch(/^mkdir \S+\/file: ENOTDIR a component of the path is not a directory; choose another directory$/);
+  expect(file.message).toMatch(
+    /^mkdir \S+[\\/]file: ENOTDIR a component of the path is not a directory; choose another directory$/,
+  );
   expect(contents(folder)).toEqual(before);
   if (process.platform !== "linux") return;
   const nowhere = await refused({ directory: "/proc/quorate/data" });

@@ -40,7 +40,8 @@ function recorder(): { readonly warnings: string[]; readonly logger: RaftNodeOpt
   return { warnings, logger: { info() {}, error() {}, warn: (message) => warnings.push(message) } };
 }
 
-test("replaces what a killed process left behind, and leaves nothing behind itself", async () => {
+test("replaces what a killed process left behind, and leaves nothing behind itself", async ({ skip }) => {
+  skip(process.platform === "win32", "needs Unix domain sockets");
   const directory = processes.folder();
   mkdirSync(join(directory, `${CONTROL_SOCKET}.tmp/old`), { recursive: true });
   writeFileSync(join(directory, CONTROL_SOCKET), "");
@@ -76,7 +77,8 @@ test("does not exist with localSocket: false, or on a replaced disk", async () =
   expect(warnings.join()).not.toContain(CONTROL_SOCKET);
 });
 
-test("an invalid option, and a socket that cannot be created, only cause warnings", async () => {
+test("an invalid option, and a socket that cannot be created, only cause warnings", async ({ skip }) => {
+  skip(process.platform === "win32", "needs Unix domain sockets");
   const directory = processes.folder();
   mkdirSync(join(directory, CONTROL_SOCKET));
   const { warnings, logger } = recorder();

@@ -38,7 +38,8 @@ test("exactly one of several processes with the same ID acquires the directory, 
   }
 });
 
-test("the owner removes what killed processes left behind", async () => {
+test("the owner removes what killed processes left behind", async ({ skip }) => {
+  skip(process.platform === "win32", "needs Unix domain sockets");
   writeFileSync(join(directory, "lock.tmp-123-1"), "");
   const { lockDirectory } = await anotherStarter();
   const lock = await lockDirectory(directory);
@@ -60,7 +61,8 @@ test.for([
   ["EACCES", /cannot tell whether .* permission denied for .*lock\.1, .* run as root.*chown/],
   ["EMFILE", /cannot tell whether .*lock\.1 failed with EMFILE/],
   ["EAGAIN", /another process uses this data directory/],
-] as const)("a lock that responds with %s is reported as what it proves", async ([code, message]) => {
+] as const)("a lock that responds with %s is reported as what it proves", async ([code, message], { skip }) => {
+  skip(process.platform === "win32", "needs Unix domain sockets");
   writeFileSync(join(directory, "lock.1"), "");
   const net = await vi.importActual<typeof import("node:net")>("node:net");
   vi.doMock("node:net", () => ({ ...net, connect: () => new net.Socket().destroy(Object.assign(new Error(code), { code })) }));
@@ -72,7 +74,8 @@ test.for([
   expect(readdirSync(directory)).toEqual(["lock.1"]);
 });
 
-test("a lock that is a regular file is dead, also if connecting fails as on macOS", async () => {
+test("a lock that is a regular file is dead, also if connecting fails as on macOS", async ({ skip }) => {
+  skip(process.platform === "win32", "needs Unix domain sockets");
   writeFileSync(join(directory, "lock.5"), "");
   const net = await vi.importActual<typeof import("node:net")>("node:net");
   const error = Object.assign(new Error("not a socket"), { code: "ENOTSOCK" });
@@ -101,9 +104,10 @@ async function starterWithoutProc(addresses: string[]): Promise<Module> {
   return await anotherStarter();
 }
 
-test.each([69, 70, 73, 74, 200])(
+test.for([69, 70, 73, 74, 200])(
   "without /proc, a path of %i bytes is locked through socket addresses that fit",
-  async (bytes) => {
+  async (bytes, { skip }) => {
+    skip(process.platform === "win32", "needs Unix domain sockets");
     const long = join(directory, "d".repeat(Math.max(1, bytes - directory.length - 1)));
     mkdirSync(long);
     // A temporary directory that is too long itself must not be used.

@@ -75,8 +75,13 @@ describe("sending messages", () => {
     expect(payload.length).toBe(length);
     await b.until("the payload", () => b.received_.length === 1);
     expect(Buffer.compare(b.received_[0]?.payload ?? filled(0, 0), filled(length, 7))).toBe(0);
-    a.say("b", "the next flush");
-    expect(payload.length).toBe(0);
+    // On Windows, a write can complete after its data has arrived.
+    await expect
+      .poll(() => {
+        a.say("b", "the next flush");
+        return payload.length;
+      })
+      .toBe(0);
   });
 
   test("a frame of the maximum size arrives, and a larger one is dropped with a warning", async () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { askClusterId, importDirectory, inspectDirectory } from "@quorate/raft";
 import { prepareRecovery } from "@quorate/raft/internal";
 import { freePorts, Processes } from "@quorate/test-support";
-import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { finishForcing, forceNewCluster } from "../../../src/cli/etcd/force-new-cluster.js";
 import { findMembership, recordMembership } from "../../../src/cli/etcd/membership.js";
 import { Maintenance } from "../../../src/protocol/gen/maintenance_pb.js";
@@ -19,9 +19,10 @@ let [a, b, c] = ["", "", ""];
 
 beforeEach(async () => {
   processes = new Processes();
+  // This runs after the servers have closed, because Windows cannot remove a folder with open files.
+  onTestFinished(() => processes.endAll());
   [a = "", b = "", c = ""] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
 });
-afterEach(() => processes.endAll());
 
 async function open(options: Omit<ServerOptions, "directory"> & { readonly directory?: string }, clusterId?: string) {
   const extras = { metrics: false, clientPort: false, ...(clusterId !== undefined && { clusterId }) };
