@@ -165,12 +165,17 @@ function* writeSnapshot(disk: Disk, owner: Owner, { position, body }: SourceSnap
   const { store } = yield* openSnapshots(disk, owner);
   const file = store.receive(position);
   let offset = 0;
-  yield* body(function* (bytes) {
-    const at = offset;
-    offset += bytes.length;
-    yield* perform((done) => file.write(at, bytes, done));
-  });
-  yield* call((done) => file.finish(done));
+  try {
+    yield* body(function* (bytes) {
+      const at = offset;
+      offset += bytes.length;
+      yield* perform((done) => file.write(at, bytes, done));
+    });
+    yield* call((done) => file.finish(done));
+  } finally {
+    // Windows cannot delete the draft of a canceled import while it is open.
+    yield* perform((done) => store.close(() => done(null)));
+  }
 }
 
 /** Writes the entries as committed. `start` is the position of the snapshot that they follow. */
