@@ -12,7 +12,10 @@ const timer = setInterval(() => {
   clearInterval(timer);
   process.kill(process.pid, "SIGTERM");
 }, POLL_MS).unref();
-// A hangup also ends the shell, but the command must survive it under nohup.
-process.once("SIGHUP", () => clearInterval(timer));
+// A hangup also ends the shell, but a command that handles it must survive under nohup. Any other command still ends.
+process.once("SIGHUP", () => {
+  clearInterval(timer);
+  if (process.listenerCount("SIGHUP") === 0) process.kill(process.pid, "SIGHUP");
+});
 
 await import(new URL("../packages/quorate/dist/cli/main.js", import.meta.url).href);
