@@ -179,7 +179,7 @@ export class RandomHosts {
     if (roll < 45) return this.#storm();
     if (roll < 47) return this.#close(name);
     if (roll < 48) return this.#flip(name);
-    if (roll < 51) return this.#transfer(name, this.#pick(GROUPS));
+    if (roll < 51) return this.#transfer(this.#pick(GROUPS));
     if (roll < 53) return this.#changeMembers(name, this.#pick(GROUPS));
     if (roll < 55) return this.#fillDisk(name);
     if (roll < 70) return this.#make(name, this.#pick(GROUPS));
@@ -314,9 +314,10 @@ export class RandomHosts {
     });
   }
 
-  #transfer(name: string, group: string): void {
-    const node = this.world.at(name).host.find(group)?.node;
-    if (node?.running?.raft.role !== "leader") return;
+  #transfer(group: string): void {
+    const nodes = this.world.hosts.flatMap(({ host, clock }) => (clock.isAlive && host.find(group)?.node) || []);
+    const node = nodes.find(({ running }) => running?.raft.role === "leader");
+    if (node === undefined) return;
     submitTransfer(node, null, 5000, (error) => {
       if (error === null) this.counters.transfers += 1;
     });
