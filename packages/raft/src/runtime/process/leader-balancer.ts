@@ -18,7 +18,7 @@ const TRANSFER_TIMEOUTS = 5;
 const MAX_TRANSFERS = 8;
 const GROUPS_PER_TICK = 100;
 
-/** A pause that doubles each time that it is needed. It ends when the target's host comes up anew. */
+/** An exponential backoff. It is reset when the target's host reconnects or ends a silence. */
 interface Backoff {
   readonly upSince: Micros | null;
   readonly factor: number;
