@@ -1,8 +1,8 @@
 /**
  * The nodes of a simulated cluster: real `NodeHost`s on virtual ports, which are started, killed, powered off and restarted.
  *
- * This file checks Forgiveness (docs/internals/invariants.md). A node that fails from an injected disk fault is restarted. A node
- * with a corrupt disk may run only to be repaired, and stays down if it has lost its vote. Any other failure is a bug.
+ * This file checks "No spurious failure" (docs/internals/invariants.md). A node that fails from an injected disk fault restarts.
+ * A node with a corrupt disk may run only to be repaired, and stays down if it has lost its vote. Any other failure is a bug.
  */
 
 import type { Configuration } from "../core/membership/configuration.js";

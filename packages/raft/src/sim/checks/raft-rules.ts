@@ -9,8 +9,8 @@
  * - Nothing goes back: terms never do. Until a restart, neither do commitIndex, lastApplied and the durable log up to
  *   commitIndex. matchIndex never does while the leader leads and the follower does not restart.
  * - Order of indexes: purged ≤ snapshot ≤ applied ≤ commit ≤ last, match < next.
- * - Silence: a node that has lost part of its log neither votes nor campaigns nor leads until it is repaired.
- * - Meeting quorums: each quorum of a configuration meets each quorum of the one before it.
+ * - No vote during repair: a node that has lost part of its log neither votes nor campaigns nor leads until it is repaired.
+ * - Quorum intersection: each quorum of a configuration intersects each quorum of the previous one.
  * - One change at a time: a leader appends a configuration only when the one before is committed.
  */
 import type { Configuration } from "../../core/membership/configuration.js";
