@@ -243,3 +243,17 @@ test.each(["entries", "a snapshot"])("closing does not mark old entries as commi
   const { entries, hardState } = runSync(() => scanDirectory(disk));
   expect([entries.map(({ term }) => term), hardState.commitIndex]).toEqual([[1, 1, 1, 1], 0]);
 });
+
+test("a node that closes between a message and its turn stores only the commit index that its events have shown", () => {
+  const disk = new BytesDisk();
+  const harness = new NodeHarness(disk, ["a", "b", "c"]);
+  harness.found();
+  const append = { type: "AppendEntries", term: 1, prevLogIndex: 0, prevLogTerm: 0, leases: false } as const;
+  harness.hears("b", { ...append, entries: [entryAt(1, 1), entryAt(2, 1), entryAt(3, 1)], leaderCommit: 0 });
+  const heartbeat = { type: "Heartbeat", term: 1, readRound: 0, leases: false } as const;
+  harness.hears("b", { ...heartbeat, leaderCommit: 1 });
+  harness.tell("b", { ...heartbeat, leaderCommit: 3 });
+  expect(harness.host.running?.raft.commitIndex).toBe(3);
+  harness.close();
+  expect(runSync(() => scanDirectory(disk)).hardState.commitIndex).toBe(1);
+});

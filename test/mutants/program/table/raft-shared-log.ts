@@ -160,7 +160,6 @@ export const SHARED_LOG: readonly Mutant[] = [
       title: "the final commit index is one that no event has published",
       find: "Math.min(driver.publishedCommitIndex,",
       replace: "Math.min(raft.commitIndex,",
-      caughtBy: { file: "sim/versioned/seeds", test: "a member that closes between a message and its turn restarts" },
     },
     {
       id: "WB25",

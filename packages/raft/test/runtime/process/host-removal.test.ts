@@ -23,6 +23,8 @@ test.each([
   ["it is no voter of a group that has lost its quorum", { a: report("acx"), b: [] }, null],
   ["the old half needs it", { a: report("ac", { votersOutgoing: ["a", "b"] }), b: [], c: [] }, "stranded"],
   ["a later term has replaced it", { a: report("a", { lastTerm: 2, lastIndex: 4 }), b: report("ab") }, null],
+  ["a later entry of the same term has replaced it", { a: report("a", { lastIndex: 6 }), b: report("ab") }, null],
+  ["a later entry of the same term has added it", { a: report("a"), b: report("ab", { lastIndex: 6 }) }, "stranded"],
   ["it is the only voter", { a: [], b: report("b") }, "abandoned"],
 ])("removing b from the hosts a, b and c when %s", (_title, survey, verdict) => {
   const expected = { stranded: [], writtenOff: [], abandoned: [], ...(verdict !== null && { [verdict]: [1] }) };

@@ -7,10 +7,6 @@ import { runOf } from "./workload.js";
 const SEEDS = Number(process.env["VERSIONED_SEEDS"] ?? 6);
 const FIRST_SEED = Number(process.env["VERSIONED_FIRST_SEED"] ?? 1);
 
-test("a member that closes between a message and its turn restarts with a commit index that its trace shows", NO_TIMEOUT, () => {
-  expect(new World(runOf(806)).run().writes).toBeGreaterThan(0);
-});
-
 test("every check passes while releases are deployed and rolled back", NO_TIMEOUT, () => {
   const total = { writes: 0, fired: 0, canceled: 0, migrated: 0, rolledBack: 0, retried: 0 };
   const pipelined: Record<string, number> = {};
