@@ -1,7 +1,18 @@
 // The shell commands of the two levels above `npm test`. They do not depend on the commit or on the time left.
 
 /** The releases that must stay compatible, newest first. */
-const RELEASES = ["b3ab8898", "d19bacb9", "82cdc214", "68a75614", "fd1625d4", "5c6f2fc", "9c846f3", "da4d1ac", "2f13935"];
+const RELEASES = [
+  "319daf6a",
+  "b3ab8898",
+  "d19bacb9",
+  "82cdc214",
+  "68a75614",
+  "fd1625d4",
+  "5c6f2fc",
+  "9c846f3",
+  "da4d1ac",
+  "2f13935",
+];
 /** The supported versions of Node.js besides 24, on which .ci/run starts the steps. */
 const OLDEST_NODE = "20.19";
 const OTHER_NODES = [OLDEST_NODE, "22", "26"];

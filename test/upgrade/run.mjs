@@ -31,6 +31,7 @@ try {
         ...["upgrade.suite", "jobs-upgrade.suite", "machine-upgrade.suite"].map(
           (name) => `packages/quorate/test/e2e/${name}.test.ts`,
         ),
+        "packages/raft/test/e2e/hosts-upgrade.suite.test.ts",
         "packages/raft/test/e2e/drills.slow.test.ts",
         "examples/test/seats.slow.test.ts",
       ],

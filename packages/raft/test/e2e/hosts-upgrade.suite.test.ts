@@ -1,0 +1,106 @@
+/** Hosts with many groups are upgraded and downgraded one at a time. In every mix of releases, they must survive a failure. */
+import { pathToFileURL } from "node:url";
+import * as current from "@quorate/raft";
+import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+
+const OLD_PROGRAM = process.env["OLD_PROGRAM"];
+const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
+const NAMES = ["a", "b", "c", "d"];
+/** Each host lacks a replica of every fourth group. */
+const GROUPS = Array.from({ length: 12 }, (_, at) => ({ name: `tenant-${at}`, members: NAMES.toSpliced(at % 4, 1) }));
+
+const processes = new Processes();
+afterAll(() => processes.endAll());
+
+/** A set of bytes, so that a write with an unknown outcome can be retried. */
+function byteSet() {
+  const values = new Set<number>();
+  return {
+    values: () => [...values].sort((a, b) => a - b),
+    apply: (entries: readonly current.CommittedEntry[]) =>
+      entries.map(({ data }) => Uint8Array.of(values.add(data[0] ?? 0).size)),
+    snapshot: () => [Uint8Array.from(values)],
+    restore(chunk: Uint8Array): void {
+      for (const value of chunk) values.add(value);
+    },
+  };
+}
+
+async function retrying<T>(call: () => Promise<T>): Promise<T> {
+  for (const deadline = Date.now() + GENEROUS_MS; ; ) {
+    try {
+      return await call();
+    } catch (error) {
+      if (Date.now() > deadline || ((error as current.RaftError).retry ?? "never") === "never") throw error;
+    }
+  }
+}
+
+test.skipIf(OLD_PROGRAM === undefined)(
+  "hosts of two releases quiesce, fail over and keep every write",
+  async () => {
+    const old = (await import(new URL("../../../raft/dist/index.js", pathToFileURL(OLD_PROGRAM ?? "")).href)) as typeof current;
+    const cluster = (await freePorts(NAMES.length)).map((port, at) => ({
+      name: NAMES[at] as string,
+      address: `127.0.0.1:${port}`,
+    }));
+    const folder = processes.folder();
+    const hosts = new Map<string, current.RaftHost<ReturnType<typeof byteSet>>>();
+    onTestFinished(async () => void (await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })))));
+    const written: number[] = [];
+
+    async function open(id: string, build: typeof current): Promise<void> {
+      hosts.set(id, await build.openRaftHost({ id, cluster, directory: `${folder}/${id}`, stateMachine: byteSet }));
+    }
+    async function close(id: string, handOver: boolean): Promise<void> {
+      await hosts.get(id)?.close({ handOver });
+      hosts.delete(id);
+    }
+    const replicasOf = ({ name, members }: (typeof GROUPS)[number]) =>
+      members.filter((id) => hosts.has(id)).map((id) => present(hosts.get(id)?.group(name) ?? undefined, `${name} on ${id}`));
+    async function writeAndReadEverywhere(): Promise<void> {
+      const value = written.length;
+      written.push(value);
+      await Promise.all(
+        GROUPS.map((group) => retrying(() => present(replicasOf(group)[0], "a replica").propose(Uint8Array.of(value)))),
+      );
+      for (const node of GROUPS.flatMap(replicasOf))
+        expect(await retrying(() => node.read((machine) => machine.values()))).toEqual(written);
+    }
+    /** Only the new release counts its awake groups, but those include the groups that an older host leads. */
+    async function quiesce(): Promise<void> {
+      const awake = () => [...hosts.values()].flatMap((host) => host.metrics().match(/^\w+_host_awake_groups\S* [1-9].*/m) ?? []);
+      await until(
+        () => awake().length === 0,
+        () => `all groups to quiesce: ${awake()}`,
+      );
+    }
+
+    await Promise.all(NAMES.map((id) => open(id, old)));
+    for (const { name, members } of GROUPS)
+      await hosts.get(members[0] as string)?.createGroup(name, { members, ...LONG_TIMEOUT });
+    await until(
+      () => [...hosts.values()].every((host) => GROUPS.every(({ name }) => host.group(name) !== null)),
+      () => "every host to know every group",
+    );
+    const builds = new Map(NAMES.map((id) => [id, old]));
+    for (const build of [current, old]) {
+      for (const [at, id] of NAMES.entries()) {
+        await close(id, true);
+        await open(id, build);
+        builds.set(id, build);
+        await writeAndReadEverywhere();
+        if (build === current) expect(hosts.get(id)?.metrics()).toContain("_host_awake_groups");
+        await quiesce();
+
+        const failing = NAMES[(at + 2) % NAMES.length] as string;
+        await close(failing, false);
+        await writeAndReadEverywhere();
+        await open(failing, present(builds.get(failing), failing));
+        await writeAndReadEverywhere();
+      }
+    }
+  },
+  300_000,
+);
