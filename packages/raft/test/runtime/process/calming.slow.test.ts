@@ -31,6 +31,20 @@ test.each(FAULTS)("a quiescent leader steps down once a second host %s", (_title
   expect(fleet.leads("a")).toBe(0);
 });
 
+test("peers learn of replicas that failed while their host was reconnecting", () => {
+  const fleet = new Fleet("abc", 6);
+  const heals = ["a", "b"].map((name) => fleet.network.refuse(fleet.at("c").address, fleet.at(name).address));
+  failGroups(fleet, "c");
+  // This is too short to count as a silence.
+  fleet.run(100);
+  for (const heal of heals) heal();
+  fleet.run(6000);
+  expect(fleet.leads("a") + fleet.leads("b")).toBe(6);
+  fleet.kill("b");
+  fleet.run(6000);
+  expect(fleet.leads("a")).toBe(0);
+});
+
 test("a leader that is elected after a host has died does not wait for that host", () => {
   const fleet = new Fleet("abc", 3);
   fleet.kill("c");
