@@ -1,7 +1,7 @@
 /** Some or all members of a cluster restart at addresses that differ from those in the log. */
 import { describe, expect, test } from "vitest";
 import type { WantedChange } from "../../src/runtime/group/membership/membership.js";
-import { submitChange } from "../../src/runtime/group/requests.js";
+import { submitChange, submitTransfer } from "../../src/runtime/group/requests.js";
 import type { Founder } from "../../src/runtime/index.js";
 import { VirtualNodes } from "./virtual-nodes.js";
 
@@ -236,6 +236,18 @@ describe("before the first snapshot and the first membership change", () => {
     const { nodes, move } = start({ c: "direct:7001" });
     move("c", "direct:7001");
     expect(nodes.lead()).toBe("a");
+    expect(nodes.node("a").host.status().configuration.index).toBe(0);
+  });
+
+  test.each([
+    ["the leader restarts", "a", "a:7000"],
+    ["the member behind it gets another address", "c", "c:7002"],
+  ])("the outage of a proxy is not taken for a move if %s", (_, name, address) => {
+    const { nodes, move } = start({ c: "c:7001" });
+    move("c", "c:7001");
+    move(name, address);
+    nodes.result((done) => submitTransfer(nodes.node(nodes.lead()).host, "a", 5000, done));
+    nodes.run(1000);
     expect(nodes.node("a").host.status().configuration.index).toBe(0);
   });
 });

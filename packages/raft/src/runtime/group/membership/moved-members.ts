@@ -42,7 +42,7 @@ export class MovedMembers {
   /** The initial members from this node's options. Empty if all members share the initial configuration. */
   readonly #initial: readonly PeerAddress[];
   /** The address that each initial member announced when it was last reached at its listed address, by name. */
-  readonly #aliases = new Map<string, string | undefined>();
+  readonly #lastAnnounced = new Map<string, string | undefined>();
   /** Whether a peer has reached this node at another address than the one in this node's configuration. */
   #isReachedElsewhere = false;
 
@@ -86,8 +86,8 @@ export class MovedMembers {
 
   /**
    * Detects the move of a member that cannot announce it. Until its log has a configuration, a member takes the addresses from its
-   * own options, and so finds itself listed at the new one. It has moved if its listed address no longer leads to it, unless the two
-   * addresses are known as aliases: a proxy may just be down.
+   * own options, and so finds itself listed at the new one. It has moved if it used to announce its listed address, and that address
+   * no longer leads to it. If this node has not seen it announce that address, the address may belong to a proxy that is just down.
    */
   infer(hello: Hello, lastIndex: Index, onInferred: () => void): void {
     if (this.#initial.length === 0) return;
@@ -100,10 +100,10 @@ export class MovedMembers {
     const { configurationIndex } = this.#raft;
     const initial = this.#initial.find((member) => member.name === name)?.address;
     const mayHaveOwnList = configurationIndex === 0 ? initial !== undefined : lastIndex < configurationIndex && initial === from;
-    const isExplained = (): boolean => this.#aliases.get(name) === address || this.#claims.get(id)?.address === address;
-    if (!mayHaveOwnList || isExplained()) return;
+    const isRuledOut = (): boolean => this.#lastAnnounced.get(name) !== from || this.#claims.get(id)?.address === address;
+    if (!mayHaveOwnList || isRuledOut()) return;
     this.#peers.whenAbsent(hello, from, () => {
-      if (isExplained()) return;
+      if (isRuledOut()) return;
       this.#claims.set(id, { address, from, isInferred: true });
       this.#forget();
       onInferred();
@@ -116,10 +116,10 @@ export class MovedMembers {
     return this.#initial.length > 0 && this.#raft.configurationIndex === 0 && (claim === undefined || claim.isInferred === true);
   }
 
-  #noteAlias(id: MemberId): void {
+  #noteAnnounced(id: MemberId): void {
     const name = memberName(id);
     if (!this.#initial.some((member) => member.name === name) || this.#peers.reachedAt(id) !== this.#listed(id)) return;
-    this.#aliases.set(name, this.#peers.helloOf(id)?.address);
+    this.#lastAnnounced.set(name, this.#peers.helloOf(id)?.address);
     if (this.#claims.get(id)?.isInferred === true) this.#claims.delete(id);
   }
 
@@ -142,7 +142,7 @@ export class MovedMembers {
 
   /** A connection has opened. The peer needs to hear about known moves, and may itself be a member that has moved. */
   opened(peer: string, member: MemberId): void {
-    this.#noteAlias(member);
+    this.#noteAnnounced(member);
     this.#reportAlias(member);
     this.#forget();
     for (const moved of this.#confirmedMoves) this.#send(peer, moved);
