@@ -111,7 +111,7 @@ export class GroupHost<Machine extends StateMachine> {
     this.#process = new ProcessResources(options.node, ports, {
       ...options,
       others: () => this.#knownGroups(),
-      failedGroups: () => [...this.groups].filter(({ node }) => node.state === "failed").map(({ node }) => node.number),
+      stoppedGroups: () => [...this.groups].filter(({ node }) => node.hasStopped).map(({ node }) => node.number),
       onSurvey: (from, note) => this.surveys.received(from, note),
       onTick: () => {
         if (this.#closed) return;

@@ -31,10 +31,11 @@ test.each(FAULTS)("a quiescent leader steps down once a second host %s", (_title
   expect(fleet.leads("a")).toBe(0);
 });
 
-test("peers learn of replicas that failed while their host was reconnecting", () => {
+test.each(["failed", "were closed"])("peers learn of replicas that %s while their host was reconnecting", (how) => {
   const fleet = new Fleet("abc", 6);
   const heals = ["a", "b"].map((name) => fleet.network.refuse(fleet.at("c").address, fleet.at(name).address));
-  failGroups(fleet, "c");
+  if (how === "failed") failGroups(fleet, "c");
+  else for (const { node } of fleet.at("c").host.groups) node.close(() => undefined);
   // This is too short to count as a silence.
   fleet.run(100);
   for (const heal of heals) heal();
