@@ -48,9 +48,11 @@ test.skipIf(OLD_PROGRAM === undefined)(
     const folder = processes.folder();
     const hosts = new Map<string, current.RaftHost<ReturnType<typeof byteSet>>>();
     onTestFinished(async () => void (await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })))));
+    const builds = new Map<string, typeof current>();
     const written: number[] = [];
 
     async function open(id: string, build: typeof current): Promise<void> {
+      builds.set(id, build);
       hosts.set(id, await build.openRaftHost({ id, cluster, directory: `${folder}/${id}`, stateMachine: byteSet }));
     }
     async function close(id: string, handOver: boolean): Promise<void> {
@@ -70,11 +72,11 @@ test.skipIf(OLD_PROGRAM === undefined)(
     }
     /** Only the new release counts its awake groups, but those include the groups that an older host leads. */
     async function quiesce(): Promise<void> {
-      const awake = () => [...hosts.values()].flatMap((host) => host.metrics().match(/^\w+_host_awake_groups\S* [1-9].*/m) ?? []);
-      await until(
-        () => awake().length === 0,
-        () => `all groups to quiesce: ${awake()}`,
-      );
+      for (const [id, host] of [...hosts].filter(([name]) => builds.get(name) === current))
+        await until(
+          () => /_host_awake_groups\S* 0$/m.test(host.metrics({ groups: [] })),
+          () => `the groups on ${id} to quiesce`,
+        );
     }
 
     await Promise.all(NAMES.map((id) => open(id, old)));
@@ -84,14 +86,11 @@ test.skipIf(OLD_PROGRAM === undefined)(
       () => [...hosts.values()].every((host) => GROUPS.every(({ name }) => host.group(name) !== null)),
       () => "every host to know every group",
     );
-    const builds = new Map(NAMES.map((id) => [id, old]));
     for (const build of [current, old]) {
       for (const [at, id] of NAMES.entries()) {
         await close(id, true);
         await open(id, build);
-        builds.set(id, build);
         await writeAndReadEverywhere();
-        if (build === current) expect(hosts.get(id)?.metrics()).toContain("_host_awake_groups");
         await quiesce();
 
         const failing = NAMES[(at + 2) % NAMES.length] as string;
