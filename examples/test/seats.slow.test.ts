@@ -7,11 +7,11 @@ import { type Child, freePorts, Processes, pause, until } from "@quorate/test-su
 import { expect, onTestFinished, test } from "vitest";
 import { describeError } from "../seats/errors.js";
 
-const SERVER = fileURLToPath(new URL("../dist/seats/server.js", import.meta.url));
+const EXAMPLE = fileURLToPath(new URL("../dist/seats", import.meta.url));
 /** In the upgrade suite, the service's first release runs on an older Quorate, if that has this form of the example. */
 const OLD_EXAMPLES = process.env["OLD_PROGRAM"]?.replace(/packages.quorate.dist.*/, "examples");
 const HAS_OLD_SERVER = OLD_EXAMPLES !== undefined && existsSync(join(OLD_EXAMPLES, "seats/seats.test.ts"));
-const FIRST_SERVER = HAS_OLD_SERVER ? join(OLD_EXAMPLES, "dist/seats/server.js") : SERVER;
+const OLD_SERVER = HAS_OLD_SERVER ? join(OLD_EXAMPLES, "dist/seats/server.js") : null;
 const NAMES = ["a", "b", "c"];
 const SEATS = 1500;
 /** The load stays within a window of seats that moves with the test's progress, so that customers compete and seats never run out. */
@@ -22,6 +22,7 @@ type Seat = { id: string; status: string; customer?: string };
 
 class Service {
   readonly #processes = new Processes();
+  readonly #server = join(this.#processes.withBundles(EXAMPLE), "server.js");
   readonly #children = new Map<string, Child>();
   readonly #ports: number[];
   readonly data = this.#processes.folder();
@@ -34,7 +35,8 @@ class Service {
   async start(name: string, release: string, environment: Record<string, string> = {}): Promise<Child> {
     const ports = { PEER_PORTS: this.#ports.slice(0, 3).join(), HTTP_PORTS: this.#ports.slice(3).join() };
     const settings = { DATA: this.data, SEATS: String(SEATS), HOLD_MS: "1500", ...ports, ...environment };
-    const child = this.#processes.node(name, release === "1" ? FIRST_SERVER : SERVER, [name, release], settings);
+    const server = release === "1" && OLD_SERVER !== null ? OLD_SERVER : this.#server;
+    const child = this.#processes.node(name, server, [name, release], settings);
     this.#children.set(name, child);
     await child.waitForLine((line) => line.includes("runs release"), "that it listens");
     return child;

@@ -3,11 +3,12 @@
  * when the test finishes or the test runner exits.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { BUNDLES } from "./bundles.js";
 import { GENEROUS_MS, until } from "./waiting.js";
 
 export interface Ended {
@@ -138,6 +139,16 @@ export class Processes {
     const folder = mkdtempSync(join(diskFolder(tmpdir()), "quorate-test-"));
     this.#folders.add(folder);
     return folder;
+  }
+
+  /** Copies a file or a folder into a temporary project that has the bundled packages installed, and returns the copy's path. */
+  withBundles(source: string): string {
+    const project = this.folder();
+    writeFileSync(join(project, "package.json"), '{ "type": "module" }');
+    symlinkSync(BUNDLES, join(project, "node_modules"), "junction");
+    const copy = join(project, basename(source));
+    cpSync(source, copy, { recursive: true });
+    return copy;
   }
 
   async endAll(): Promise<void> {

@@ -2,7 +2,7 @@
 import { chmodSync, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { dialAt } from "@quorate/raft/internal";
-import { type Child, freePort, Processes, until } from "@quorate/test-support";
+import { type Child, freePort, Processes, RAFT_BUNDLE, until } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 import { quorate } from "../embedded/commands.js";
 
@@ -10,7 +10,6 @@ const processes = new Processes();
 afterAll(() => processes.endAll());
 
 const NOBODY = 65_534;
-const LIBRARY = new URL("../../../raft/dist/index.js", import.meta.url).href;
 
 /** Runs a node, and then each line of its input as a statement. */
 const programOf = (options: object, extras: string): string => `
@@ -20,7 +19,7 @@ const programOf = (options: object, extras: string): string => `
   const relieve = () => taken.splice(0).forEach((each) => fs.closeSync(each));
   const input = require("node:readline").createInterface({ input: process.stdin });
   console.log("starting");
-  import(${JSON.stringify(LIBRARY)}).then(async ({ defineMachine, openRaftNode }) => {
+  import(${JSON.stringify(RAFT_BUNDLE)}).then(async ({ defineMachine, openRaftNode }) => {
     const stateMachine = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
     const node = await openRaftNode({ ...${JSON.stringify(options)}, stateMachine, ${extras} });
     const add = () => stateMachine.client(node, { timeoutMs: 60000 }).add();

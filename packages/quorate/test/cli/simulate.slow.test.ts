@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { drawPlan, parseTrace } from "@quorate/raft/sim";
-import { CLI, Processes } from "@quorate/test-support";
+import { CLI, Processes, RAFT_BUNDLE } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, it } from "vitest";
 
 let processes: Processes;
@@ -61,8 +61,7 @@ it("a finding is described in at most ten lines, saved, and replayed with the sa
 /** Writes a module whose workload breaks its invariant with the third booking. */
 function writeWorkload(name: string): string {
   const file = join(folder, `${name}.mjs`);
-  const library = new URL("../../../../dist/node_modules/@quorate/raft/dist/index.js", import.meta.url).href;
-  const source = `import { defineMachine } from "${library}";
+  const source = `import { defineMachine } from "${RAFT_BUNDLE}";
     const seats = defineMachine({ initial: { booked: 0 }, commands: { book: (state) => ++state.booked } });
     export default {
       name: "${name}",

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { compileFunction } from "node:vm";
-import { present } from "@quorate/test-support";
+import { BUNDLES, present } from "@quorate/test-support";
 import { transformWithOxc } from "vite";
 
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
@@ -44,8 +44,8 @@ export async function loadExample<Exports>(
 
 /** What the programs print, each in a module of its own, in a new folder. */
 export async function runProgram(text: string): Promise<readonly string[]> {
-  // Below node_modules, so that quorate is found as an installed package is.
-  const folder = mkdtempSync(join(ROOT, "node_modules", ".page-"));
+  // From here, imports find the bundled packages first, and then the workspace's other dependencies.
+  const folder = mkdtempSync(join(BUNDLES, "..", "page-"));
   const position = mkdtempSync(join(tmpdir(), "quorate-page-"));
   try {
     writeFileSync(join(folder, "page.mts"), text);

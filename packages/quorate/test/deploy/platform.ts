@@ -30,6 +30,7 @@ export async function request(address: string, path: string, method = "GET"): Pr
 export class Platform implements AsyncDisposable {
   readonly processes = new Processes();
   readonly #bin = this.processes.folder();
+  readonly #folder = this.processes.withBundles(FOLDER);
   readonly #dns: DnsServer;
   readonly #peerPort: number;
   readonly #httpPort: number;
@@ -57,7 +58,7 @@ export class Platform implements AsyncDisposable {
       HOST: ip,
       PATH: [this.#bin, dirname(process.execPath), process.env["PATH"]].join(delimiter),
     };
-    const child = this.processes.start(ip, "env", ["-C", FOLDER, ...workload.command], environment);
+    const child = this.processes.start(ip, "env", ["-C", this.#folder, ...workload.command], environment);
     const replica = { workload, ip, address: `${ip}:${this.#httpPort}`, disk, child };
     this.#running.add(replica);
     this.#publish();

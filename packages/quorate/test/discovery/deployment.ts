@@ -87,6 +87,7 @@ export class Deployment implements AsyncDisposable {
   readonly #dns: DnsServer;
   readonly #options: Partial<StoreOptions>;
   readonly #folder = this.processes.folder();
+  readonly #app = this.processes.withBundles(APP);
   readonly peerPort: number;
   readonly #clientPort: number;
   readonly #all: Pod[] = [];
@@ -118,7 +119,7 @@ export class Deployment implements AsyncDisposable {
     // All of these addresses belong to this machine, so a process cannot recognize its own without help.
     const addresses = { peerAddress: `127.0.0.${host}:${this.peerPort}`, listenClient: `127.0.0.${host}:${this.#clientPort}` };
     const options = { ...this.#options, ...addresses, directory, name };
-    const pod = new Pod(id, placement, this.processes.node(name, APP, [JSON.stringify({ id, hasLoad, options })]));
+    const pod = new Pod(id, placement, this.processes.node(name, this.#app, [JSON.stringify({ id, hasLoad, options })]));
     this.#all.push(pod);
     this.#listed.add(host);
     this.#publish();

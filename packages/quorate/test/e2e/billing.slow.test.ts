@@ -2,11 +2,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Child, freePorts, Processes, present, until } from "@quorate/test-support";
+import { type Child, freePorts, Processes, present, QUORATE_BUNDLE, until } from "@quorate/test-support";
 import { test } from "vitest";
 
 const PROGRAM = fileURLToPath(new URL("billing-process.mjs", import.meta.url));
-const ENTRY = new URL("../../dist/index.js", import.meta.url).href;
 const RESTARTS = Number(process.env["BILLING_RESTARTS"] ?? 2);
 const CUSTOMERS = 100 * RESTARTS;
 /** The other workers finish their charges too, so this leaves work for the run after the last restart. */
@@ -29,7 +28,7 @@ test.concurrent.for([
     const members = cluster.map(({ name }) => ({ name, cluster, directory: processes.folder(), segmentBytes: 1024 * 1024 }));
     const start = async (index: number): Promise<Child> => {
       const settings = { open: members[index], customers: CUSTOMERS, stopsJobFirst };
-      const child = processes.node("replica", PROGRAM, [ENTRY, file, JSON.stringify(settings)]);
+      const child = processes.node("replica", PROGRAM, [QUORATE_BUNDLE, file, JSON.stringify(settings)]);
       await child.waitForLine((line) => line === "ready", "that it is ready");
       return child;
     };

@@ -1,5 +1,5 @@
 /** A member under RLIMIT_DATA, as `ulimit -d` and systemd's LimitDATA set it, uses only the memory that the limit really leaves. */
-import { CLI, freePorts, Processes, until } from "@quorate/test-support";
+import { CLI, freePorts, Processes, QUORATE_BUNDLE, until } from "@quorate/test-support";
 import { afterAll, expect, test } from "vitest";
 import { canLimit, limitedTo } from "./data-limit.js";
 
@@ -38,7 +38,7 @@ test.skipIf(!canLimit)("the quota fits into the remaining memory, and so do the 
 
 test.skipIf(!canLimit)("a store's own thread fits into the remaining memory", async () => {
   const program = `
-    import { openStore } from ${JSON.stringify(new URL("../../dist/index.js", import.meta.url).href)};
+    import { openStore } from ${JSON.stringify(QUORATE_BUNDLE)};
     const store = await openStore({ directory: process.argv[1], singleNode: true, thread: true });
     console.log(await store.increment("visits"));
     await store.close();`;

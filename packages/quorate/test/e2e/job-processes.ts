@@ -2,11 +2,11 @@
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Child, Processes, until } from "@quorate/test-support";
+import { type Child, Processes, QUORATE_BUNDLE, until } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, vi } from "vitest";
 
 const PROGRAM = fileURLToPath(new URL("job-process.mjs", import.meta.url));
-export const NEW = new URL("../../dist/index.js", import.meta.url).href;
+export const NEW = QUORATE_BUNDLE;
 export const SMALL = { segmentBytes: 1024 * 1024 };
 
 export interface Event {

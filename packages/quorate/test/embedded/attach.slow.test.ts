@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkBackup } from "@quorate/raft";
-import { CLI, freePorts, Processes, until } from "@quorate/test-support";
+import { CLI, freePorts, Processes, QUORATE_BUNDLE, until } from "@quorate/test-support";
 import { type EmbeddedStore, openServer, openStore, type StoreOptions } from "quorate";
 import { afterAll, describe, expect, test } from "vitest";
 import type { ClusterState } from "../../src/server/console/wire.js";
@@ -15,7 +15,6 @@ afterAll(() => processes.endAll());
 
 const SMALL = { segmentBytes: 1024 * 1024 };
 const NOBODY = 65_534;
-const INDEX = new URL("../../dist/index.js", import.meta.url).href;
 
 function open(directory: string, options: Partial<StoreOptions> = {}): Promise<EmbeddedStore> {
   return openStore({ ...SMALL, directory, ...options });
@@ -24,7 +23,7 @@ function open(directory: string, options: Partial<StoreOptions> = {}): Promise<E
 /** An application that closes its store when it reads a line, and then has nothing left to do. */
 async function startApplication(directory: string, options: Partial<StoreOptions> = {}) {
   const program = `
-    const store = await (await import("${INDEX}")).openStore(${JSON.stringify({ ...SMALL, directory, ...options })});
+    const store = await (await import("${QUORATE_BUNDLE}")).openStore(${JSON.stringify({ ...SMALL, directory, ...options })});
     console.log("ready");
     process.stdin.once("data", () => store.close().then(() => process.stdin.destroy()));`;
   const child = processes.start("application", process.execPath, ["--input-type=module", "-e", program]);

@@ -16,7 +16,7 @@ test.concurrent.each([
   const folder = processes.folder();
   const journal = new Journal(join(folder, "journal"));
   const environment = { DIRECTORY: join(folder, name), JOURNAL: journal.path, THREAD: thread, WORKERS: "4" };
-  const primary = processes.node("primary", WORKER_APP, [], environment);
+  const primary = processes.node("primary", processes.withBundles(WORKER_APP), [], environment);
   let workers = await journal.untilStarted(4);
   await journal.untilProgress(workers);
   for (const signal of ["SIGKILL", "SIGINT"] as const) {

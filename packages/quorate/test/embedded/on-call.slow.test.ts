@@ -2,7 +2,7 @@
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { freePorts, Processes, present } from "@quorate/test-support";
+import { freePorts, Processes, present, QUORATE_BUNDLE } from "@quorate/test-support";
 import { type EmbeddedStore, openStore, type StoreOptions } from "quorate";
 import { afterAll, expect, test } from "vitest";
 import type { Holders } from "../../src/server/console/wire.js";
@@ -33,7 +33,7 @@ function printedOptions(output: string, position = 0, placeholders: Readonly<Rec
 }
 
 const APPLICATION = `
-  const { openStore } = await import("${new URL("../../dist/index.js", import.meta.url).href}");
+  const { openStore } = await import("${QUORATE_BUNDLE}");
   process.chdir(process.argv[1]);
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
   const store = await openStore({ directory: "data", segmentBytes: ${SMALL.segmentBytes}, logger });

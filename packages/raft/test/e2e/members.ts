@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { type Child, freePorts, type Processes, until } from "@quorate/test-support";
 import type { NodeStatus } from "../../src/index.js";
 
-const MEMBER = fileURLToPath(new URL("./fixtures/dist/member.js", import.meta.url));
+const FIXTURES = fileURLToPath(new URL("./fixtures/dist", import.meta.url));
 
 export interface MemberOptions {
   /** Options of openRaftNode. */
@@ -26,11 +26,13 @@ export class Cluster {
   readonly folder: string;
   readonly ports: readonly number[];
   readonly #processes: Processes;
+  readonly #program: string;
   readonly #options: MemberOptions;
   readonly #members = new Map<string, Child>();
 
   private constructor(processes: Processes, names: readonly string[], ports: readonly number[], options: MemberOptions) {
     this.#processes = processes;
+    this.#program = join(processes.withBundles(FIXTURES), "member.js");
     this.names = names;
     this.ports = ports;
     this.#options = options;
@@ -62,7 +64,7 @@ export class Cluster {
 
   /** Starts a member, once more if it ran before; does not wait for it. */
   start(name: string, more: MemberOptions = {}): Child {
-    const command = [...(more.under ?? this.#options.under ?? []), process.execPath, MEMBER, name];
+    const command = [...(more.under ?? this.#options.under ?? []), process.execPath, this.#program, name];
     const child = this.#processes.start(name, command[0] ?? "", command.slice(1), {
       CLUSTER: this.addresses,
       DATA: this.directory(name),

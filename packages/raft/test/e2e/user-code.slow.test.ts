@@ -22,7 +22,8 @@ afterEach(() => processes.endAll());
 
 function start(id: string, cluster: readonly object[]): Member {
   const options = JSON.stringify({ id, cluster, directory: processes.folder(), electionTimeoutMs: ELECTION_TIMEOUT_MS });
-  const child = processes.start(id, "sh", ["-c", 'ulimit -n 256 && exec "$@"', "sh", process.execPath, MEMBER, options]);
+  const program = processes.withBundles(MEMBER);
+  const child = processes.start(id, "sh", ["-c", 'ulimit -n 256 && exec "$@"', "sh", process.execPath, program, options]);
   const waiting: ((outcome: never) => void)[] = [];
   child.onLine((line) => {
     const response = JSON.parse(line) as { id: number; outcome: never };
