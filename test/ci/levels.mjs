@@ -35,14 +35,19 @@ const STATIC_CHECKS = [
   suite("install --from tarballs"),
 ];
 
-/** These steps often wait for timeouts and elections. */
-const COMPATIBILITY = [suite("contract"), suite(`upgrade --from ${RELEASES[0]}`)];
+/** These steps often wait for timeouts and elections, and the last one waits the most. */
+const COMPATIBILITY = [suite(`upgrade --from ${RELEASES[0]}`), suite("contract")];
 
 /** On GitHub, TEST_SHARD divides the slow tests among several jobs. */
+const SHARD = '--shard "$TEST_SHARD"';
+
+/** The slow tests that need only CPU time, such as the simulations. In CI, they use the cores while other steps wait. */
+const PURE_TESTS = `TESTS=slow npm test --silent -- --project pure --maxWorkers 100% ${SHARD}`;
+
 const TESTS = [
   onNode(OLDEST_NODE, "npm test --silent"),
   // Some of these tests are skipped without etcd 3.7.
-  'node test/tools/build-etcd.mjs 3.7.5; TESTS=slow WITHOUT_CONTRACT=1 npm test --silent -- --shard "$TEST_SHARD"',
+  `node test/tools/build-etcd.mjs 3.7.5; TESTS=slow WITHOUT_CONTRACT=1 npm test --silent -- --project '!pure' ${SHARD}`,
 ];
 
 /**
@@ -56,8 +61,9 @@ export const CI_STAGES = [
       "npm run simulate --silent -- --first-seed 1 --seeds 3 --jobs 1",
       suite("portability --only esm,windows --scenarios embedded"),
       suite("heap --only node --scenarios install,install-classic,migrate,grow"),
+      PURE_TESTS,
     ],
-    [...COMPATIBILITY, suite("partitions --short")],
+    [suite("partitions --short"), ...COMPATIBILITY],
   ],
   // This step compares CPU times and pauses, so nothing runs beside it.
   [[suite("guest --sample")]],
@@ -69,6 +75,7 @@ export const CI = CI_STAGES.flat(2);
 export const RELEASE = [
   ...STATIC_CHECKS,
   ...COMPATIBILITY,
+  PURE_TESTS,
   ...TESTS,
   ...RELEASES.slice(1).map((release) => suite(`upgrade --from ${release}`)),
   `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
