@@ -1,6 +1,7 @@
 /** A green run of CI or of the release check must mean that its steps ran. */
 import { readdirSync, readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { sampled } from "@quorate/test-support";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { SUITES } from "../runner/suite-table.mjs";
 import { CI, RELEASE } from "./levels.mjs";
 import { countsOf, onRuntime, summarize } from "./results.mjs";
@@ -22,6 +23,16 @@ test("GitHub's jobs run every step of CI once, and every shard of the tests", ()
     jobs.filter(([, steps]) => selections(steps).some((text) => command.includes(text))).map(([, , shard]) => shard ?? "whole");
   for (const command of CI)
     expect(shardsOf(command), command).toEqual(command.includes("TEST_SHARD") ? ["1/4", "2/4", "3/4", "4/4"] : ["whole"]);
+});
+
+test("a sample is never empty, and successive turns cover every case", () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const cases = ["a", "b", "c", "d"];
+  vi.stubEnv("TEST_SAMPLE", "1");
+  expect([0, 1, 2].map((turn) => sampled(cases, turn))).toEqual([["a", "d"], ["b"], ["c"]]);
+  expect([0, 1, 2].map((turn) => sampled(["a", "b"], turn))).toEqual([["a"], ["b"], ["a"]]);
+  vi.stubEnv("TEST_SAMPLE", "0");
+  expect(sampled(cases, 1)).toEqual(cases);
 });
 
 test("a release waits only for jobs on Linux", () => {

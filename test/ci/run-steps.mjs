@@ -52,7 +52,7 @@ async function run(command, print) {
   const began = performance.now();
   const child = spawn("timeout", ["--kill-after=20", String(limit), "bash", "-c", `exec 2>&1; ${command}`], {
     cwd: ROOT,
-    env: { ...process.env, PASSED_TESTS: record },
+    env: { ...process.env, PASSED_TESTS: record, TEST_SAMPLE: release ? "0" : "1" },
     stdio: ["ignore", "pipe", "inherit"],
   });
   // `timeout` gives the step a process group of its own, and forwards the signal to all of it.

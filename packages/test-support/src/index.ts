@@ -8,4 +8,5 @@ export * from "./fixtures.js";
 export * from "./golden-script.js";
 export * from "./ports.js";
 export * from "./processes.js";
+export * from "./sample.js";
 export * from "./waiting.js";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { drawPlan, registers, World } from "@quorate/raft/sim";
-import { CLI } from "@quorate/test-support";
+import { CLI, sampled } from "@quorate/test-support";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { SimulationPlayer } from "../../src/playground/engine/simulation-player.js";
@@ -174,28 +174,27 @@ describe.skipIf(chromiumMissing)("the playground", () => {
     expect(await page.locator(".ring-node").count()).toBe(5);
   });
 
-  test.each([
-    ["light", 1440],
-    ["dark", 1440],
-    ["light", 390],
-    ["dark", 390],
-  ] as const)(
-    "axe finds no accessibility violation, and nothing overflows, in the %s theme at %i pixels",
-    async (theme, width) => {
-      const page = await open("#scenario=log-repair", { theme, width, reducedMotion: true });
-      await press(page, "Continue");
-      await eventNamed(page, "denied g's vote").click();
-      await page
-        .getByRole("button", { name: /^AppendEntries from/ })
-        .first()
-        .press("Enter");
-      expect(await accessibilityViolations(page)).toEqual([]);
-      expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
+  test.each(
+    sampled([
+      ["light", 1440],
+      ["dark", 1440],
+      ["light", 390],
+      ["dark", 390],
+    ] as const),
+  )("axe finds no accessibility violation, and nothing overflows, in the %s theme at %i pixels", async (theme, width) => {
+    const page = await open("#scenario=log-repair", { theme, width, reducedMotion: true });
+    await press(page, "Continue");
+    await eventNamed(page, "denied g's vote").click();
+    await page
+      .getByRole("button", { name: /^AppendEntries from/ })
+      .first()
+      .press("Enter");
+    expect(await accessibilityViolations(page)).toEqual([]);
+    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
 
-      const faults = "0.timeout.a_200000.snapshot.b_210000.crash.c_210000.slowDisk.d_210000.partition.e_220000.write.a";
-      await page.goto(`${server.url}#t=245000&do=${faults}`);
-      await page.getByText("Watch Raft at work").waitFor();
-      expect(await accessibilityViolations(page)).toEqual([]);
-    },
-  );
+    const faults = "0.timeout.a_200000.snapshot.b_210000.crash.c_210000.slowDisk.d_210000.partition.e_220000.write.a";
+    await page.goto(`${server.url}#t=245000&do=${faults}`);
+    await page.getByText("Watch Raft at work").waitFor();
+    expect(await accessibilityViolations(page)).toEqual([]);
+  });
 });

@@ -5,7 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts, GENEROUS_MS, Processes } from "@quorate/test-support";
+import { freePorts, GENEROUS_MS, Processes, sampled } from "@quorate/test-support";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type ConnectAuthOptions, connect, type Store } from "../../src/client/index.js";
 import { relay } from "./mock-server.js";
@@ -63,8 +63,12 @@ async function nginx(upstreams: readonly (readonly string[])[]): Promise<string[
   return endpoints;
 }
 
-describe.each([["quorate", QUORATE] as const, ...ETCDS])("%s", (_name, launch) => {
-  describe.each([undefined, APP])("with the credentials %o", (auth) => {
+const SERVERS = [["quorate", QUORATE] as const, ...ETCDS];
+
+describe.each(SERVERS)("%s", (server, launch) => {
+  const position = SERVERS.findIndex(([name]) => name === server);
+  // Quorate comes first, so a sample tests it with credentials.
+  describe.each(sampled([APP, undefined], position))("with the credentials %o", (auth) => {
     const start = (prefix: string, size = 1): Promise<SecuredCluster> =>
       auth === undefined ? SecuredCluster.start(launch, { prefix, size }) : SecuredCluster.withApp(launch, { prefix, size });
 

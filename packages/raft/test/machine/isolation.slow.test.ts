@@ -4,6 +4,7 @@
  */
 import { randomFillSync } from "node:crypto";
 import { types } from "node:util";
+import { sampled } from "@quorate/test-support";
 import { describe, expect, test } from "vitest";
 import { type DefinedMachine, defineMachine } from "../../src/index.js";
 import { defaultCodec } from "../../src/machine/values/codec.js";
@@ -195,7 +196,7 @@ const SETTINGS = ["versioned", "classic"].flatMap((type) =>
   ["short", "long"].flatMap((length) => ["initial", "changed"].map((phase) => [length, phase, type] as const)),
 );
 
-describe.each(SETTINGS)("a %s query on the %s state of a %s machine", (length, phase, type) => {
+describe.each(sampled(SETTINGS))("a %s query on the %s state of a %s machine", (length, phase, type) => {
   const read = <Result>(machine: DefinedMachine<State>, query: (state: State) => Result): Result =>
     machine.read((state) => {
       if (length === "long") scan(state);

@@ -2,6 +2,7 @@
  * The reference model must accept the core's behavior under random faults, and reject traces in which a single record was changed
  * to violate Raft. `REFERENCE_SEEDS=10000` runs more seeds, and `REFERENCE_FIRST_SEED` selects other ones.
  */
+import { isSample } from "@quorate/test-support";
 import { describe, expect, it } from "vitest";
 import { drawPlan, type Plan } from "../../../src/sim/index.js";
 import { Reference, TracedRaft, type TraceRecord } from "../../../src/sim/reference/index.js";
@@ -100,7 +101,7 @@ describe("the reference model and scripted membership changes", () => {
 
 /** Two positions per trace, so that no single trace supplies all of them. */
 const MAX_SITES = 2;
-const TRACES = 3;
+const TRACES = isSample() ? 1 : 3;
 
 const MAX_RUNS = 200;
 

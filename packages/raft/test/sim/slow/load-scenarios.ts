@@ -1,4 +1,5 @@
-/** Tables of loads. `npm run suite -- slow` runs each on every kind of state machine, and CI takes the kinds in turn. */
+/** Tables of loads. `npm run suite -- slow` runs each on every kind of state machine, and other runs take the kinds in turn. */
+import { sampled } from "@quorate/test-support";
 import { expect, test } from "vitest";
 import { type LoadShape, OpenLoad } from "./open-load.js";
 import { type Setting, SlowCluster } from "./slow-cluster.js";
@@ -49,7 +50,7 @@ export function slowEvery(count: number): Script {
 }
 
 export function testScenarios<Given extends Scenario>(run: (given: Given) => void, table: Record<string, NoInfer<Given>>): void {
-  for (const [position, [title, given]] of Object.entries(table).entries()) {
+  for (const [position, [title, given]] of sampled(Object.entries(table)).entries()) {
     const { kinds = ["classic", "versioned"] } = given;
     for (const kind of IS_FULL ? kinds : [kinds[position % kinds.length]])
       test(`${title} (${kind})`, () => run({ ...given, isVersioned: kind === "versioned", isBlocking: kind === "blocking" }));

@@ -1,0 +1,15 @@
+const STEP = 3;
+
+/** `.ci/run` samples the slowest tests, to stay within its time limit. Every other run includes all cases. */
+export function isSample(): boolean {
+  return process.env["TEST_SAMPLE"] === "1";
+}
+
+/**
+ * Returns the cases of a slow test: every third one in CI, and otherwise all of them. If the same cases run in several settings,
+ * pass each setting's position as `turn`, so that the settings take different cases.
+ */
+export function sampled<Case>(cases: readonly Case[], turn = 0): readonly Case[] {
+  const first = turn % Math.min(STEP, cases.length);
+  return isSample() ? cases.filter((_, index) => index % STEP === first) : cases;
+}
