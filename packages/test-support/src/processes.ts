@@ -145,7 +145,9 @@ export class Processes {
   withBundles(source: string): string {
     const project = this.folder();
     writeFileSync(join(project, "package.json"), '{ "type": "module" }');
-    symlinkSync(BUNDLES, join(project, "node_modules"), "junction");
+    // Windows restricts symbolic links.
+    if (process.platform === "win32") cpSync(BUNDLES, join(project, "node_modules"), { recursive: true });
+    else symlinkSync(BUNDLES, join(project, "node_modules"));
     const copy = join(project, basename(source));
     cpSync(source, copy, { recursive: true });
     return copy;

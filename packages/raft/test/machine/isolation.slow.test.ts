@@ -193,10 +193,10 @@ const WRITES: Record<string, (value: never) => unknown> = {
 };
 
 const SETTINGS = ["versioned", "classic"].flatMap((type) =>
-  ["short", "long"].flatMap((length) => ["initial", "changed"].map((phase) => [length, phase, type] as const)),
+  sampled(["short", "long"].flatMap((length) => ["initial", "changed"].map((phase) => [length, phase, type] as const))),
 );
 
-describe.each(sampled(SETTINGS))("a %s query on the %s state of a %s machine", (length, phase, type) => {
+describe.each(SETTINGS)("a %s query on the %s state of a %s machine", (length, phase, type) => {
   const read = <Result>(machine: DefinedMachine<State>, query: (state: State) => Result): Result =>
     machine.read((state) => {
       if (length === "long") scan(state);

@@ -21,6 +21,8 @@ export interface Scenario extends Partial<Setting>, LoadShape {
   /** The time of a sync after the warm-up. */
   readonly diskMs?: number;
   readonly before?: Script;
+  /** Keeps the scenario in every sample, because no other scenario covers its subject. */
+  readonly isAlwaysRun?: boolean;
 }
 
 export function setUp({ capacity = 125, via, isCold, diskMs, before, ...given }: Scenario) {
@@ -50,7 +52,9 @@ export function slowEvery(count: number): Script {
 }
 
 export function testScenarios<Given extends Scenario>(run: (given: Given) => void, table: Record<string, NoInfer<Given>>): void {
-  for (const [position, [title, given]] of sampled(Object.entries(table)).entries()) {
+  const sample = sampled(Object.keys(table));
+  for (const [position, [title, given]] of Object.entries(table).entries()) {
+    if (given.isAlwaysRun !== true && !sample.includes(title)) continue;
     const { kinds = ["classic", "versioned"] } = given;
     for (const kind of IS_FULL ? kinds : [kinds[position % kinds.length]])
       test(`${title} (${kind})`, () => run({ ...given, isVersioned: kind === "versioned", isBlocking: kind === "blocking" }));
