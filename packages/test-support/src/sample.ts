@@ -1,6 +1,6 @@
 const STEP = 3;
 
-/** `.ci/run` samples the slowest tests, to stay within its time limit. Every other run includes all cases. */
+/** `.ci/run` samples the slowest tests to stay within its time limit. The release check and local runs include all cases. */
 export function isSample(): boolean {
   return process.env["TEST_SAMPLE"] === "1";
 }
