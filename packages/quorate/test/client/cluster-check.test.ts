@@ -1,5 +1,5 @@
 /** The client's check of cluster IDs, against servers that report what a test tells them to. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { connect } from "../../src/client/index.js";
 import { StatusResponseSchema } from "../../src/protocol/gen/maintenance_pb.js";
 import { encode } from "../../src/protocol/rpc.js";
@@ -53,6 +53,17 @@ test("a member of another cluster gets no call, and new calls fail once it has a
       message: expect.stringContaining(`cluster a at ${right.address}; cluster b at ${leftover.address}`),
     });
   expect(leftover.requests).toBe(0);
+});
+
+test("a proxy's switch to a restored cluster is no conflict, even just after the old cluster has responded", async () => {
+  const [early, late] = await Promise.all([server(memberOf(0xan)), server(refuse(14, "unavailable"))]);
+  const warn = vi.fn<() => void>();
+  await using store = connect({ endpoints: [early.address, late.address], logger: { ...QUIET, warn } });
+  await store.revision({ timeoutMs: PATIENT.timeout });
+  for (const each of [early, late]) each.status = memberOf(0xbn);
+  late.requests = 0;
+  await expect.poll(() => store.revision().then(() => late.requests), PATIENT).toBeGreaterThan(0);
+  expect(warn).not.toHaveBeenCalled();
 });
 
 test("connections that a load balancer has sent to a leftover member are replaced", async () => {

@@ -10,11 +10,16 @@ import {
   type View,
 } from "../../src/client/transport/cluster-pin.js";
 
-/** One word per endpoint: `A` is a member of cluster A that has a leader, `a` one that has none, and `A*` an old response. */
+const AGE_MS: Record<string, number> = { "": 0, "-": 1, "*": 60_000 };
+
+/**
+ * One word per endpoint: `A` is a member of cluster A that has a leader, and `a` one that has none. `A-` responded a moment before
+ * this step, and `A*` long ago.
+ */
 function viewsOf(words: string, now: number): View[] {
   const identityOf = (word: string): Identity => {
     if (word.length > 2) return { is: word } as Identity;
-    const ledAt = word === word.toLowerCase() ? null : word.endsWith("*") ? now - 60_000 : now;
+    const ledAt = word === word.toLowerCase() ? null : now - (AGE_MS[word.slice(1)] ?? 0);
     return { is: "member", id: BigInt(`0x${word[0]}`), ledAt };
   };
   return words.split(" ").map((word, index) => ({ address: `${index}`, ...identityOf(word) }));
@@ -111,9 +116,27 @@ test("the pin moves at once after a restore behind the same addresses", () => {
   expect([client.sees("b b b"), client.sees("B b b"), client.sees("B B B", 60_000)]).toEqual(["", "0 1 2", "0 1 2"]);
 });
 
-test("what a proxy's connection reported before a restore is no conflict", () => {
+test.each(["A*", "A-"])("what a proxy's connection reported before a restore (%s) is no conflict", (old) => {
   const client = pinnedToA();
-  expect([client.sees("A* A* B"), client.doubts, client.sees("B B B")]).toEqual(["0 1", 3, "0 1 2"]);
+  expect([client.sees(`${old} ${old} B`), client.doubts]).toEqual(["0 1", 3]);
+  expect([client.sees(`${old} B B`), client.sees("B B B")]).toEqual(["0", "0 1 2"]);
+});
+
+test("a conflict begins with the pinned cluster's first response after the other cluster has appeared", () => {
+  const client = pinnedToA();
+  expect(client.sees("A- B")).toBe("0");
+  client.pause(100);
+  expect(client.sees("A- B-")).toBe("conflict 0");
+});
+
+test("before a cluster is pinned, responses conflict in whatever order they arrive", () => {
+  const client = new Client();
+  expect([client.sees("A- asking"), client.sees("A- B")]).toEqual(["", "conflict"]);
+});
+
+test("an old response of another cluster is no conflict", () => {
+  const client = pinnedToA();
+  expect([client.sees("a B"), client.sees("A B*")]).toEqual(["0", "0"]);
 });
 
 test("servers whose ID cannot be learned are used if there are no others", () => {

@@ -6,8 +6,8 @@ export const CLIENT_TRANSPORT: readonly Mutant[] = [
     {
       id: "CP01",
       title: "a conflict ends with the first election",
-      find: "(state.isConflict || leading.size > 1)",
-      replace: "leading.size > 1",
+      find: "(state.isConflict || rivals.length > 1)",
+      replace: "rivals.length > 1",
     },
     {
       id: "CP02",
@@ -29,9 +29,21 @@ export const CLIENT_TRANSPORT: readonly Mutant[] = [
     },
     {
       id: "CP05",
-      title: "a response from before a restore causes a conflict",
+      title: "an old response counts as evidence of a leader",
       find: " && now - ledAt <= FRESH_MS",
       replace: "",
+    },
+    {
+      id: "CP08",
+      title: "a response from just before a restore causes a conflict",
+      find: " && ledAt >= appearedAt",
+      replace: "",
+    },
+    {
+      id: "CP09",
+      title: "no response of the pinned cluster is recent enough for a conflict",
+      find: "? state.appearedAt : now",
+      replace: "? Math.max(state.appearedAt, now) : now",
     },
   ]),
   ...bugsIn("packages/quorate/src/client/transport/http2/remote-channel.ts", "client/cluster-check", [

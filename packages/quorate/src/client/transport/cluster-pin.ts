@@ -4,7 +4,8 @@
  *
  * 1. Calls go to one cluster, the *pin*, and never to a connection that has reported another ID.
  * 2. If two clusters have a leader at the same time, other clients may have chosen differently. That is a *conflict*, which lasts
- *    until only one of them has had a leader in the last ten seconds.
+ *    until only one of them has had a leader in the last ten seconds. The pinned cluster must show its leader after the other one
+ *    has appeared, because a proxy may have switched from one to the other since the last response.
  * 3. Without a conflict, the pin moves to a cluster that has a leader once no connection to the pinned cluster remains, or that
  *    cluster has had no leader for ten seconds. An election is shorter.
  *
@@ -45,13 +46,15 @@ export interface Pinning {
   readonly pin: bigint | null;
   /** The clusters that have recently had a leader, by ID. */
   readonly sides: ReadonlyMap<bigint, Side>;
+  /** When the newest side was first seen with a leader. */
+  readonly appearedAt: number;
   readonly isConflict: boolean;
   /** Set while a cluster could be pinned, but other endpoints have yet to respond. */
   readonly gatheringSince: number | null;
   readonly at: number;
 }
 
-export const UNPINNED: Pinning = { pin: null, sides: new Map(), isConflict: false, gatheringSince: null, at: 0 };
+export const UNPINNED: Pinning = { pin: null, sides: new Map(), appearedAt: 0, isConflict: false, gatheringSince: null, at: 0 };
 
 export function advance(state: Pinning, views: readonly View[], now: number): Pinning {
   const members = views.filter((view) => view.is === "member");
@@ -63,8 +66,11 @@ export function advance(state: Pinning, views: readonly View[], now: number): Pi
   for (const id of leading) sides.set(id, { leftMs: PATIENCE_MS, addresses: addressesOf(id) });
 
   const { pin } = state;
-  const isConflict = sides.size > 1 && (state.isConflict || leading.size > 1);
-  const kept = { pin, sides, isConflict, gatheringSince: null, at: now };
+  const appearedAt = [...leading].every((id) => state.sides.has(id)) ? state.appearedAt : now;
+  const isPinConfirmed = members.some(({ id, ledAt }) => id === pin && ledAt !== null && ledAt >= appearedAt);
+  const rivals = [...leading].filter((id) => id !== pin || isPinConfirmed);
+  const isConflict = sides.size > 1 && (state.isConflict || rivals.length > 1);
+  const kept = { pin, sides, appearedAt, isConflict, gatheringSince: null, at: now };
   if (isConflict || (pin !== null && sides.has(pin) && addressesOf(pin).length > 0)) return kept;
 
   const led = members.find(({ id, ledAt }) => id !== pin && ledAt !== null && sides.has(id));
