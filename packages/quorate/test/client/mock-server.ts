@@ -85,7 +85,7 @@ export interface Relay {
 export async function relay(target: number): Promise<Relay> {
   const pairs: (readonly [Socket, Socket])[] = [];
   const server = createServer({ noDelay: true }, (near) => {
-    const far = connect({ port: self.target, host: "127.0.0.1", noDelay: true }).on("error", () => undefined);
+    const far = connect({ port: self.target, host: "127.0.0.1", noDelay: true }).on("error", () => near.destroy());
     near.on("close", () => far.destroy());
     near.pipe(far).pipe(near);
     pairs.push([near, far]);

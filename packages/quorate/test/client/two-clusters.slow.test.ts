@@ -78,9 +78,9 @@ describe.each(SERVERS)("%s", (server, launch) => {
         await wrong.stopMember(0);
         const endpoints = [...right.endpoints, ...wrong.endpoints];
         const store = open(endpoints, auth);
-        const lock = await store.tryLock("app/lock", { ttlMs: 3000 });
+        const lock = await store.tryLock("app/lock", { ttlMs: 6000 });
         const witness = right.connect(auth);
-        const lease = await store.lease({ ttlMs: 3000 });
+        const lease = await store.lease({ ttlMs: 6000 });
         await wrong.startMember(0);
         const refusal = new RegExp(`^not-executed: .*different clusters.*${endpoints[0]}.*${endpoints[1]}`);
         await expect.poll(() => tryWrite(store), POLL).toMatch(refusal);
@@ -89,7 +89,7 @@ describe.each(SERVERS)("%s", (server, launch) => {
         await expect.poll(() => tryWrite(late), POLL).toMatch(/different clusters/);
 
         // A key with a longer TTL than the leases expires first only if their renewals continue.
-        await witness.put("app/clock", "1", { ttlMs: 4000 });
+        await witness.put("app/clock", "1", { ttlMs: 7000 });
         await expect.poll(() => witness.get("app/clock"), POLL).toBeFalsy();
         lease.check();
         expect(await witness.tryLock("app/lock")).toBeNull();
