@@ -55,7 +55,7 @@ test("a member of another cluster gets no call, and new calls fail once it has a
   expect(leftover.requests).toBe(0);
 });
 
-test("a proxy's switch to a restored cluster is no conflict, even just after the old cluster has responded", async () => {
+test("a proxy's switch to a restored cluster does not cause a conflict, even just after the old cluster has responded", async () => {
   const [early, late] = await Promise.all([server(memberOf(0xan)), server(refuse(14, "unavailable"))]);
   const warn = vi.fn<() => void>();
   await using store = connect({ endpoints: [early.address, late.address], logger: { ...QUIET, warn } });

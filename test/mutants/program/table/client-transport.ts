@@ -6,8 +6,8 @@ export const CLIENT_TRANSPORT: readonly Mutant[] = [
     {
       id: "CP01",
       title: "a conflict ends with the first election",
-      find: "(state.isConflict || rivals.length > 1)",
-      replace: "rivals.length > 1",
+      find: "(state.isConflict || contenders.length > 1)",
+      replace: "contenders.length > 1",
     },
     {
       id: "CP02",

@@ -4,8 +4,8 @@
  *
  * 1. Calls go to one cluster, the *pin*, and never to a connection that has reported another ID.
  * 2. If two clusters have a leader at the same time, other clients may have chosen differently. That is a *conflict*, which lasts
- *    until only one of them has had a leader in the last ten seconds. The pinned cluster must show its leader after the other one
- *    has appeared, because a proxy may have switched from one to the other since the last response.
+ *    until only one of them has had a leader in the last ten seconds. The pinned cluster counts only if it reports a leader
+ *    after the other one has appeared, because a proxy may have switched clusters since its previous response.
  * 3. Without a conflict, the pin moves to a cluster that has a leader once no connection to the pinned cluster remains, or that
  *    cluster has had no leader for ten seconds. An election is shorter.
  *
@@ -15,7 +15,7 @@
 export const PATIENCE_MS = 10_000;
 /** A cluster that was pinned without a leader gets only enough time to be asked again. */
 const PROVISIONAL_MS = 500;
-/** Behind a proxy, a connection can outlive its cluster, so an older response is no evidence of a leader. */
+/** An older response is no evidence that its cluster still has a leader. */
 const FRESH_MS = 2000;
 /** A longer time between two steps is a pause of this process, during which no cluster could show its leader. */
 const MAX_STEP_MS = 1500;
@@ -46,7 +46,7 @@ export interface Pinning {
   readonly pin: bigint | null;
   /** The clusters that have recently had a leader, by ID. */
   readonly sides: ReadonlyMap<bigint, Side>;
-  /** When the newest side was first seen with a leader. */
+  /** When a cluster with a leader was last added to `sides`. */
   readonly appearedAt: number;
   readonly isConflict: boolean;
   /** Set while a cluster could be pinned, but other endpoints have yet to respond. */
@@ -68,8 +68,8 @@ export function advance(state: Pinning, views: readonly View[], now: number): Pi
   const { pin } = state;
   const appearedAt = [...leading].every((id) => state.sides.has(id)) ? state.appearedAt : now;
   const isPinConfirmed = members.some(({ id, ledAt }) => id === pin && ledAt !== null && ledAt >= appearedAt);
-  const rivals = [...leading].filter((id) => id !== pin || isPinConfirmed);
-  const isConflict = sides.size > 1 && (state.isConflict || rivals.length > 1);
+  const contenders = [...leading].filter((id) => id !== pin || isPinConfirmed);
+  const isConflict = sides.size > 1 && (state.isConflict || contenders.length > 1);
   const kept = { pin, sides, appearedAt, isConflict, gatheringSince: null, at: now };
   if (isConflict || (pin !== null && sides.has(pin) && addressesOf(pin).length > 0)) return kept;
 
