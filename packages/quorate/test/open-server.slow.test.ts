@@ -1,8 +1,8 @@
 /** `import { openServer } from "quorate"`: a server inside a program. */
-import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
-import { freePorts } from "@quorate/test-support";
+import { join } from "node:path";
+import { copyLiveDirectory, freePorts } from "@quorate/test-support";
 import { openServer, type ServerOptions } from "quorate";
 import { afterAll, expect, test } from "vitest";
 import { openServer as openWithExtras, type ServerExtras } from "../src/server/server.js";
@@ -46,7 +46,7 @@ test("a single member that restarts after a crash serves its last write to reads
     for (const value of ["first", "second", "third"]) await etcd.put("key").value(value);
     etcd.close();
     // What kill -9 leaves behind: the last write is in the log, but its commit is not.
-    cpSync(options.directory, crashed, { recursive: true, filter: (path) => !/lock\.|\.tmp$/.test(basename(path)) });
+    copyLiveDirectory(options.directory, crashed);
   }
   await using server = await openServer({ ...options, directory: crashed });
   const etcd = connect([server.clientAddress], 60_000);

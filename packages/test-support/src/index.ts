@@ -6,6 +6,7 @@ export * from "./dns.js";
 export * from "./etcd.js";
 export * from "./fixtures.js";
 export * from "./golden-script.js";
+export * from "./live-copy.js";
 export * from "./ports.js";
 export * from "./processes.js";
 export * from "./sample.js";

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkBackup } from "@quorate/raft";
-import { CLI, freePorts, Processes, QUORATE_BUNDLE, until } from "@quorate/test-support";
+import { CLI, copyLiveDirectory, freePorts, Processes, QUORATE_BUNDLE, until } from "@quorate/test-support";
 import { type EmbeddedStore, openServer, openStore, type StoreOptions } from "quorate";
 import { afterAll, describe, expect, test } from "vitest";
 import type { ClusterState } from "../../src/server/console/wire.js";
@@ -89,7 +89,7 @@ test("stale sockets from a crash or a copy accept no connections, and are replac
   const copy = join(processes.folder(), "copy");
   const application = await startApplication(directory);
   await quorate(`put a 1 --data ${directory}`);
-  execFileSync("cp", ["-a", directory, copy]);
+  copyLiveDirectory(directory, copy, (from, to) => execFileSync("cp", ["-a", from, to]));
   expect(await quorate(`get a --data ${copy}`)).toBe(
     `1 quorate: ${copy}: no store is running in this directory: start the application`,
   );

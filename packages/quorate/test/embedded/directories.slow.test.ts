@@ -1,9 +1,9 @@
 /** What an application sees when its data directory is deleted or cloned, and the documented way to fork a cluster. */
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, existsSync, lstatSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { CLI, freePorts, Processes } from "@quorate/test-support";
+import { CLI, copyLiveDirectory, freePorts, Processes } from "@quorate/test-support";
 import { type EmbeddedStore, openStore, type StoreOptions } from "quorate";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { recordingLogger } from "../client/warnings.js";
@@ -52,7 +52,7 @@ test.each<Partial<StoreOptions>>([{}, { thread: true }, { shared: true }])(
     const common = { expect: 1, secret: "5f".repeat(32) };
     await open({ ...common, directory: join(root, "live"), discover: [liveAddress], peerAddress: liveAddress });
     const directory = join(root, "copy");
-    cpSync(join(root, "live"), directory, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+    copyLiveDirectory(join(root, "live"), directory);
     const logger = recordingLogger();
     const options = { ...common, ...placement, directory, discover: [peerAddress], peerAddress, logger };
     const copy = await open({ ...options, waitUntilReady: false });
@@ -76,7 +76,7 @@ test("cloned volumes refuse to start, and `quorate recover` turns one into a sep
     );
   const live = await Promise.all(deploy("live", liveAddresses));
   await live[0]?.put("key", "before");
-  cpSync(join(root, "live"), join(root, "clone"), { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+  copyLiveDirectory(join(root, "live"), join(root, "clone"));
   await Promise.all(deploy("clone", forkAddresses).map((clone) => expect(clone).rejects.toThrow("is a copy of a member's")));
 
   const target = ["--name", "a", "--peer-address", forkAddresses[0] ?? "", "--to", join(root, "fork", "0"), "--yes"];

@@ -1,8 +1,8 @@
 /** Real nodes whose data directories are deleted, renamed, replaced or copied while they run. */
-import { cpSync, lstatSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts } from "@quorate/test-support";
+import { copyLiveDirectory, freePorts } from "@quorate/test-support";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { openRaftNode, openReplica, type RaftNode } from "../../src/index.js";
 import { Tally } from "../runtime/virtual-nodes.js";
@@ -41,10 +41,6 @@ async function openAlone(): Promise<RaftNode<Tally>> {
   return node;
 }
 
-function copy(from: string, to: string): void {
-  cpSync(from, to, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
-}
-
 const MISTAKES: Record<string, () => void> = {
   "is deleted": () => rmSync(data, { recursive: true }),
   "is emptied": () => {
@@ -53,7 +49,7 @@ const MISTAKES: Record<string, () => void> = {
   "is renamed": () => renameSync(data, `${data}.old`),
   "is replaced by a copy": () => {
     renameSync(data, `${data}.old`);
-    copy(`${data}.old`, data);
+    copyLiveDirectory(`${data}.old`, data);
   },
 };
 
@@ -107,7 +103,9 @@ test("a copy of a member is told to stop over TCP and cannot restart, and the me
   const [a = "", b = "", c = "", elsewhere = ""] = await addresses(4);
   const nodes = await Promise.all(["a", "b", "c"].map((name) => open(join(folder, name), name, [a, b, c])));
   await nodes[0]?.propose(Uint8Array.of(1));
-  copy(join(folder, "c"), data);
+  // The write needs only two members, and the others must have met c before they meet its copy.
+  await Promise.all(nodes.map((node) => node.read(() => null, { timeoutMs: 20_000 })));
+  copyLiveDirectory(join(folder, "c"), data);
   const twin = await open(data, "c", [a, b, elsewhere]);
   await vi.waitFor(() => expect(twin.status().failure).toMatch(`c is already running at ${c}`), LONG_TIMEOUT);
   await twin.close();
