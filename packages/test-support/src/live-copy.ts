@@ -1,5 +1,5 @@
 /** Copies the data directory of a running node, as a snapshot of its volume would. */
-import { cpSync, lstatSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, existsSync, lstatSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { GENEROUS_MS } from "./waiting.js";
 
@@ -17,7 +17,7 @@ function fingerprint(directory: string): string {
 
 /**
  * Even an idle node replaces files in the background, so a plain copy can fail on a file that has vanished, or mix two states. This
- * copies again until nothing has changed meanwhile. It replaces `to`.
+ * retries until the directory stays unchanged during a copy. It replaces `to`.
  */
 export function copyLiveDirectory(
   from: string,
@@ -33,8 +33,9 @@ export function copyLiveDirectory(
       copy(from, to);
       if (fingerprint(from) === before) return;
     } catch (error) {
+      if (!existsSync(from)) throw error;
       cause = error;
     }
   }
-  throw new Error(`made no consistent copy of ${from} in ${GENEROUS_MS} ms`, { cause });
+  throw new Error(`could not make a consistent copy of ${from} in ${GENEROUS_MS} ms`, { cause });
 }

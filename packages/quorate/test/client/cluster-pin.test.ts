@@ -116,7 +116,7 @@ test("the pin moves at once after a restore behind the same addresses", () => {
   expect([client.sees("b b b"), client.sees("B b b"), client.sees("B B B", 60_000)]).toEqual(["", "0 1 2", "0 1 2"]);
 });
 
-test.each(["A*", "A-"])("what a proxy's connection reported before a restore (%s) is no conflict", (old) => {
+test.each(["A*", "A-"])("what a proxy's connection reported before a restore (%s) does not cause a conflict", (old) => {
   const client = pinnedToA();
   expect([client.sees(`${old} ${old} B`), client.doubts]).toEqual(["0 1", 3]);
   expect([client.sees(`${old} B B`), client.sees("B B B")]).toEqual(["0", "0 1 2"]);
@@ -134,7 +134,7 @@ test("before a cluster is pinned, responses conflict in whatever order they arri
   expect([client.sees("A- asking"), client.sees("A- B")]).toEqual(["", "conflict"]);
 });
 
-test("an old response of another cluster is no conflict", () => {
+test("an old response from another cluster does not cause a conflict", () => {
   const client = pinnedToA();
   expect([client.sees("a B"), client.sees("A B*")]).toEqual(["0", "0"]);
 });

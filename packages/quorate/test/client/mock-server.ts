@@ -74,6 +74,11 @@ export async function mockServer(handle: Handler, host = "127.0.0.1", wantedPort
   return mock;
 }
 
+/** Returns the port of a server that accepts connections and never responds. */
+export async function silentPort(): Promise<number> {
+  return (await listen(createServer())).port;
+}
+
 export interface Relay {
   readonly address: string;
   /** Where new connections go. */
@@ -84,8 +89,12 @@ export interface Relay {
 
 export async function relay(target: number): Promise<Relay> {
   const pairs: (readonly [Socket, Socket])[] = [];
+  const frozen = new Set<Socket>();
   const server = createServer({ noDelay: true }, (near) => {
-    const far = connect({ port: self.target, host: "127.0.0.1", noDelay: true }).on("error", () => near.destroy());
+    const far = connect({ port: self.target, host: "127.0.0.1", noDelay: true });
+    far.on("error", () => {
+      if (!frozen.has(near)) near.destroy();
+    });
     near.on("close", () => far.destroy());
     near.pipe(far).pipe(near);
     pairs.push([near, far]);
@@ -96,7 +105,7 @@ export async function relay(target: number): Promise<Relay> {
     target,
     freeze(last) {
       for (const [near, far] of pairs) {
-        near.unpipe().pause();
+        frozen.add(near.unpipe().pause());
         far.unpipe().pause();
         if (last !== undefined) near.write(last);
       }

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { freePorts, GENEROUS_MS, Processes, sampled } from "@quorate/test-support";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type ConnectAuthOptions, connect, type Store } from "../../src/client/index.js";
-import { relay } from "./mock-server.js";
+import { relay, silentPort } from "./mock-server.js";
 import { etcdLauncher, etcdVersion, QUORATE, SecuredCluster } from "./secured.js";
 
 const APP = { user: "app", password: "app-secret" };
@@ -122,6 +122,7 @@ describe.each(SERVERS)("%s", (server, launch) => {
         const [dead] = await freePorts(1);
         const store = open([leftover, `127.0.0.1:${dead}`, silent.address, ...right.endpoints], auth);
         await expectOneHistory(store);
+        silent.target = await silentPort();
         silent.freeze();
         await expect.poll(() => tryWrite(store), POLL).toBe("written");
         for (const index of [0, 1, 2]) {

@@ -103,7 +103,7 @@ test("a copy of a member is told to stop over TCP and cannot restart, and the me
   const [a = "", b = "", c = "", elsewhere = ""] = await addresses(4);
   const nodes = await Promise.all(["a", "b", "c"].map((name) => open(join(folder, name), name, [a, b, c])));
   await nodes[0]?.propose(Uint8Array.of(1));
-  // The write needs only two members, and the others must have met c before they meet its copy.
+  // The write needs only two members, and the leader must have met c before it meets the copy.
   await Promise.all(nodes.map((node) => node.read(() => null, { timeoutMs: 20_000 })));
   copyLiveDirectory(join(folder, "c"), data);
   const twin = await open(data, "c", [a, b, elsewhere]);

@@ -4,8 +4,8 @@
  *
  * 1. Calls go to one cluster, the *pin*, and never to a connection that has reported another ID.
  * 2. If two clusters have a leader at the same time, other clients may have chosen differently. That is a *conflict*, which lasts
- *    until only one of them has had a leader in the last ten seconds. The pinned cluster counts only if it reports a leader
- *    after the other one has appeared, because a proxy may have switched clusters since its previous response.
+ *    until only one of them has had a leader in the last ten seconds. A conflict with the pinned cluster begins only when that
+ *    cluster reports a leader after the other one has appeared, because a proxy may have switched since its previous response.
  * 3. Without a conflict, the pin moves to a cluster that has a leader once no connection to the pinned cluster remains, or that
  *    cluster has had no leader for ten seconds. An election is shorter.
  *
