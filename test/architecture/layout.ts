@@ -98,10 +98,11 @@ const MACHINE_PARTS: readonly Part[] = [
 ];
 
 const RUNTIME_PARTS: readonly Part[] = [
-  { part: "the door", layer: 6, files: /^index\.ts$/ },
-  { part: "facade", layer: 5, files: /^facade\// },
-  { part: "offline", layer: 4, files: /^offline\// },
-  { part: "discovery", layer: 4, files: /^discovery\// },
+  { part: "the door", layer: 7, files: /^index\.ts$/ },
+  { part: "facade", layer: 6, files: /^facade\// },
+  { part: "offline", layer: 5, files: /^offline\// },
+  { part: "discovery", layer: 5, files: /^discovery\// },
+  { part: "host", layer: 4, files: /^host\// },
   { part: "process", layer: 3, files: /^process\// },
   { part: "group", layer: 2, files: /^group\// },
   { part: "log", layer: 1, files: /^log\// },

@@ -51,7 +51,7 @@ export const SUITES = {
       `${RAFT}/e2e/drills.slow.test.ts`,
       `${QUORATE}/e2e/drills.slow.test.ts`,
       `${QUORATE}/e2e/mistakes.suite.test.ts`,
-      `${RAFT}/runtime/process/restore-group.slow.test.ts`,
+      `${RAFT}/runtime/host/restore-group.slow.test.ts`,
       "examples/test/many-groups-drill.suite.test.ts",
     ],
   },

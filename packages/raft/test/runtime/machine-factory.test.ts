@@ -1,8 +1,8 @@
 /** A factory that returns an instance in use gets a warning, and one that only looks similar does not. */
 import { expect, test } from "vitest";
 import { StateMachineDisk } from "../../src/sim/ports/state-machine-disk.js";
-import { ledgerOn } from "./process/recovery-world.js";
-import { Ledger, VirtualHosts } from "./process/virtual-hosts.js";
+import { ledgerOn } from "./host/recovery-world.js";
+import { Ledger, VirtualHosts } from "./host/virtual-hosts.js";
 import { Tally, VirtualNodes } from "./virtual-nodes.js";
 
 const IN_USE = [expect.stringContaining("an instance that is already in use")];

@@ -4,7 +4,7 @@ import type { WantedChange } from "../../src/runtime/group/membership/membership
 import { submitChange } from "../../src/runtime/group/requests.js";
 import type { RaftError } from "../../src/runtime/index.js";
 import { SeededRandom } from "../../src/sim/ports/random.js";
-import { Ledger, type VirtualHost, VirtualHosts } from "./process/virtual-hosts.js";
+import { Ledger, type VirtualHost, VirtualHosts } from "./host/virtual-hosts.js";
 
 const three = ["a", "b", "c"];
 

@@ -1,6 +1,6 @@
 /**
  * The harness for complete nodes in one thread, on virtual clocks, disks and a network. Its subclasses only choose what a process
- * runs: a single group (virtual-nodes.ts), many groups (process/virtual-hosts.ts), or the crash simulator's node on a disk that
+ * runs: a single group (virtual-nodes.ts), many groups (host/virtual-hosts.ts), or the crash simulator's node on a disk that
  * the test supplies (log/virtual-cluster.ts).
  */
 import type { NodeEvent } from "../../src/runtime/index.js";

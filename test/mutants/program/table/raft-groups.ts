@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const GROUPS: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/runtime/group/requests.ts", "runtime/process/tenants", [
+  ...bugsIn("packages/raft/src/runtime/group/requests.ts", "runtime/host/tenants", [
     {
       id: "QU04",
       title: "a host without a replica serves its empty or frozen state",
@@ -32,7 +32,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "isAbsent(progress);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/peers/message-sender.ts", "runtime/process/shared-network", [
+  ...bugsIn("packages/raft/src/runtime/group/peers/message-sender.ts", "runtime/host/shared-network", [
     {
       id: "GR09",
       title: "the messages of every group are sent as messages of group 0",
@@ -40,13 +40,13 @@ export const GROUPS: readonly Mutant[] = [
       replace: "const bytes = encodeMessage(0, message);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/group-host.ts", "runtime/process/group-files", [
+  ...bugsIn("packages/raft/src/runtime/host/group-host.ts", "runtime/host/group-files", [
     {
       id: "GR10",
       title: "a stale group list removes a newer group, along with its votes and its log",
       find: "if (list.hasRemoved(name, group))",
       replace: "if (list.find(name)?.group !== group)",
-      caughtBy: { file: "runtime/process/shared-log" },
+      caughtBy: { file: "runtime/host/shared-log" },
     },
     {
       id: "GR11",
@@ -68,7 +68,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "this.#removalMarkers.filter((mark) => mark === through)",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/group-list.ts", "runtime/raft-host", [
+  ...bugsIn("packages/raft/src/runtime/host/group-list.ts", "runtime/raft-host", [
     {
       id: "GR12",
       title: "a recreated group reuses the number, and so the log, of a removed group",
@@ -110,7 +110,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "    for (const group of this.groups.keys()) if (group < 0 && !header.groups.has(group)) this.#forget(group);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/group-files.ts", "runtime/process/group-files", [
+  ...bugsIn("packages/raft/src/runtime/host/group-files.ts", "runtime/host/group-files", [
     {
       id: "GR26",
       title: "a group resumes without syncing the directory entry of a group file that a killed process left behind",
@@ -143,7 +143,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "if (rewriteUpTo !== null) {",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/log/open-log.ts", "runtime/process/shared-log", [
+  ...bugsIn("packages/raft/src/runtime/log/open-log.ts", "runtime/host/shared-log", [
     {
       id: "GR46",
       title: "old segments that hold the log of an irreparably corrupt group are deleted instead of quarantined",
@@ -157,7 +157,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "mustRewrite ? segments.length : 0",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/online-backup.ts", "runtime/process/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/group/online-backup.ts", "runtime/host/restore-group", [
     {
       id: "DR01",
       title: "a local backup omits the log's tail",
@@ -171,7 +171,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "raft?.failed === true",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/restore-group.ts", "runtime/process/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/host/restore-group.ts", "runtime/host/restore-group", [
     {
       id: "DR03",
       title: "a restored group keeps the backup's configurations",
@@ -185,7 +185,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: 'founding?.voters[0] === memberId("", 0n)',
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/group-surveys.ts", "runtime/process/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/group-surveys.ts", "runtime/host/host-removal", [
     {
       id: "DR05",
       title: "a host's removal ignores the old half of a joint configuration",
@@ -193,7 +193,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "{ ...NO_CONFIGURATION, voters }",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/host-removal.ts", "runtime/process/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/host-removal.ts", "runtime/host/host-removal", [
     {
       id: "DR06",
       title: "a host's removal counts voters that are gone",
@@ -207,7 +207,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/log/read-back.ts", "runtime/process/healing", [
+  ...bugsIn("packages/raft/src/runtime/log/read-back.ts", "runtime/host/healing", [
     {
       id: "DR07",
       title: "a failed group's last entry is not carried forward",
@@ -215,7 +215,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "length: last.index - start.index - 1",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/group-host.ts", "runtime/process/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/host/group-host.ts", "runtime/host/restore-group", [
     {
       id: "DR08",
       title: "a restored group adopts the database of a removed one",

@@ -165,7 +165,7 @@ export const LEADERSHIP: readonly Mutant[] = [
       caughtBy: { file: "runtime/cluster-id" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/peers.ts", "runtime/process/other-names", [
+  ...bugsIn("packages/raft/src/runtime/process/peers.ts", "runtime/host/other-names", [
     {
       id: "LE20",
       title: "a repeated handshake from the same process is mistaken for a restart",

@@ -2,7 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const LOG_BUDGET: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/runtime/group/snapshots/log-share.ts", "runtime/process/log-budget", [
+  ...bugsIn("packages/raft/src/runtime/group/snapshots/log-share.ts", "runtime/host/log-budget", [
     {
       id: "LB01",
       title: "the budget takes entries from a connected follower",
@@ -28,7 +28,7 @@ export const LOG_BUDGET: readonly Mutant[] = [
       replace: "if (!hasFailed) this.#retryAt =",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/shared/log-budget.ts", "runtime/process/log-budget", [
+  ...bugsIn("packages/raft/src/runtime/group/shared/log-budget.ts", "runtime/host/log-budget", [
     {
       id: "LB05",
       title: "the budget overrides an option that asks for a long log",

@@ -8,7 +8,7 @@ export const RECOVERY: readonly Mutant[] = [
       title: "a host outside a group takes a local backup of it",
       find: "raft?.reachable.some(({ id }) => id === raft.id) !== true",
       replace: "raft === undefined",
-      caughtBy: { file: "runtime/process/restore-group", test: "a host without a restored group's data does not mistake it" },
+      caughtBy: { file: "runtime/host/restore-group", test: "a host without a restored group's data does not mistake it" },
     },
     {
       id: "BK02",
@@ -21,7 +21,7 @@ export const RECOVERY: readonly Mutant[] = [
       title: "a local backup's end omits its entries",
       find: "tail.at(-1) ?? position",
       replace: "position",
-      caughtBy: { file: "runtime/process/restore-group", test: "a survivor's backup has all" },
+      caughtBy: { file: "runtime/host/restore-group", test: "a survivor's backup has all" },
     },
     {
       id: "BK04",
@@ -40,7 +40,7 @@ export const RECOVERY: readonly Mutant[] = [
       title: "a local backup omits the first entry after its snapshot",
       find: "entriesAfter(raft, snapshot.index)",
       replace: "entriesAfter(raft, Math.min(raft.lastLogIndex, snapshot.index + 1))",
-      caughtBy: { file: "runtime/process/restore-group", test: "a survivor's backup has all" },
+      caughtBy: { file: "runtime/host/restore-group", test: "a survivor's backup has all" },
     },
     {
       id: "BK07",
@@ -50,8 +50,8 @@ export const RECOVERY: readonly Mutant[] = [
     },
   ]),
   ...bugsIn(
-    "packages/raft/src/runtime/process/restore-group.ts",
-    { file: "runtime/process/restore-group", test: "after a power loss, a restored group is complete, or has no" },
+    "packages/raft/src/runtime/host/restore-group.ts",
+    { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
     [
       {
         id: "BK08",
@@ -64,14 +64,14 @@ export const RECOVERY: readonly Mutant[] = [
         title: "a restored group that has lost its log passes for unfinished",
         find: "recovering === null && isUntouched && ",
         replace: "",
-        caughtBy: { file: "runtime/process/restore-group", test: "counts as unfinished only if the group is untouched: it" },
+        caughtBy: { file: "runtime/host/restore-group", test: "counts as unfinished only if the group is untouched: it" },
       },
       {
         id: "BK10",
         title: "a compacted group passes for an unfinished restore",
         find: " && (lastLogIndex === 0 || hasStandIn(configuration))",
         replace: "",
-        caughtBy: { file: "runtime/process/restore-group", test: "does not overwrite a restored group whose whole log" },
+        caughtBy: { file: "runtime/host/restore-group", test: "does not overwrite a restored group whose whole log" },
       },
       {
         id: "BK11",
@@ -84,28 +84,28 @@ export const RECOVERY: readonly Mutant[] = [
         title: "a restored group loses the option leases",
         find: "soleVoter(host, options.leases)",
         replace: "soleVoter(host, false)",
-        caughtBy: { file: "runtime/process/restore-group", test: "gives the group the host's option leases:" },
+        caughtBy: { file: "runtime/host/restore-group", test: "gives the group the host's option leases:" },
       },
       {
         id: "BK13",
         title: "a backup that was replaced during the restore is accepted",
         find: "reader.finish().lastIncludedIndex !== position.index",
         replace: "reader.finish().lastIncludedIndex < 0",
-        caughtBy: { file: "runtime/process/restore-group", test: "fails if the file is replaced by another backup after it was" },
+        caughtBy: { file: "runtime/host/restore-group", test: "fails if the file is replaced by another backup after it was" },
       },
       {
         id: "BK14",
         title: "a restore drops the backup's sessions",
         find: "for (const { bytes, part } of reader.push(input)) yield*",
         replace: 'for (const { bytes, part } of reader.push(input)) if (part === "machine") yield*',
-        caughtBy: { file: "runtime/process/restore-group", test: "keeps the sessions, so that a retry is not executed again" },
+        caughtBy: { file: "runtime/host/restore-group", test: "keeps the sessions, so that a retry is not executed again" },
       },
       {
         id: "BK15",
         title: "a restore writes to a group that was closed or removed meanwhile",
         find: "if (!node.isUp) throw interrupted;",
         replace: "",
-        caughtBy: { file: "runtime/process/restore-group", test: "at any step ends a restore" },
+        caughtBy: { file: "runtime/host/restore-group", test: "at any step ends a restore" },
       },
       {
         id: "BK16",
@@ -116,8 +116,8 @@ export const RECOVERY: readonly Mutant[] = [
     ],
   ),
   ...bugsIn(
-    "packages/raft/src/runtime/process/group-host.ts",
-    { file: "runtime/process/restore-group", test: "is refused while another one of the same name is in progress" },
+    "packages/raft/src/runtime/host/group-host.ts",
+    { file: "runtime/host/restore-group", test: "is refused while another one of the same name is in progress" },
     [
       {
         id: "BK17",
@@ -130,21 +130,21 @@ export const RECOVERY: readonly Mutant[] = [
         title: "a restore overwrites an existing group",
         find: "if (!awaitsRestore(hosted.node))",
         replace: "if (!hosted.node.isUp)",
-        caughtBy: { file: "runtime/process/restore-group", test: "a host without a restored group's data does not mistake it" },
+        caughtBy: { file: "runtime/host/restore-group", test: "a host without a restored group's data does not mistake it" },
       },
       {
         id: "BK19",
         title: "a repeated restore keeps a part of the previous backup",
         find: "if (!awaitsRestore(hosted.node))",
         replace: "if (awaitsRestore(hosted.node)) return hosted;\nif (hosted.node.isUp)",
-        caughtBy: { file: "runtime/process/restore-group", test: "after a power loss, a restored group is complete, or has no" },
+        caughtBy: { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
       },
       {
         id: "BK20",
         title: "a restored group is reopened with its empty log",
         find: "directory.setRecovered(group, yield* fillGroup(empty.node, own, state));",
         replace: "yield* fillGroup(empty.node, own, state);",
-        caughtBy: { file: "runtime/process/restore-group", test: "a survivor's backup has all" },
+        caughtBy: { file: "runtime/host/restore-group", test: "a survivor's backup has all" },
       },
     ],
   ),
@@ -160,7 +160,7 @@ export const RECOVERY: readonly Mutant[] = [
       title: "a deleted snapshot is never replaced",
       find: "done(null, this.#stored.includes(stored))",
       replace: "done(null, false)",
-      caughtBy: { file: "runtime/process/healing", test: "from its snapshot file" },
+      caughtBy: { file: "runtime/host/healing", test: "from its snapshot file" },
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-draft.ts", "runtime/log/snapshot-store", [
@@ -192,14 +192,14 @@ export const RECOVERY: readonly Mutant[] = [
         title: "a backup by name takes a removed group instead of its successor",
         find: "[...names.keys()].findLast(",
         replace: "[...names.keys()].find(",
-        caughtBy: { file: "runtime/process/restore-group", test: "takes the newest group of a name, while the files" },
+        caughtBy: { file: "runtime/host/restore-group", test: "takes the newest group of a name, while the files" },
       },
       {
         id: "BK27",
         title: "damage in a host's group is missing from the directory's findings",
         find: "for (const finding of own) findings.push(",
         replace: "for (const finding of own.slice(own.length)) findings.push(",
-        caughtBy: { file: "runtime/process/restore-group", test: "a member that has lost its snapshots is reported by group" },
+        caughtBy: { file: "runtime/host/restore-group", test: "a member that has lost its snapshots is reported by group" },
       },
     ],
   ),
@@ -218,13 +218,13 @@ export const RECOVERY: readonly Mutant[] = [
         title: "an offline backup of a group lacks the data of its entries",
         find: "number === group && keeps",
         replace: "number === 0 && keeps",
-        caughtBy: { file: "runtime/process/restore-group", test: "takes the newest group of a name, while the files" },
+        caughtBy: { file: "runtime/host/restore-group", test: "takes the newest group of a name, while the files" },
       },
     ],
   ),
   ...bugsIn(
     "packages/raft/src/runtime/offline/source-state.ts",
-    { file: "runtime/process/restore-group", test: "is refused on a host" },
+    { file: "runtime/host/restore-group", test: "is refused on a host" },
     [
       {
         id: "BK30",
@@ -243,7 +243,7 @@ export const RECOVERY: readonly Mutant[] = [
         title: "a partly restored group is backed up",
         find: "(latest === undefined || !hasStandIn(latest))",
         replace: "latest !== null",
-        caughtBy: { file: "runtime/process/restore-group", test: "after a power loss, a restored group is complete, or has no" },
+        caughtBy: { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
       },
       {
         id: "BK33",
@@ -274,7 +274,7 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/group-surveys.ts", "runtime/process/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/group-surveys.ts", "runtime/host/host-removal", [
     {
       id: "BK37",
       title: "a host's removal trusts the longest log instead of the latest",
@@ -318,7 +318,7 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "known.lastIndex - report.lastIndex",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/host-removal.ts", "runtime/process/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/host-removal.ts", "runtime/host/host-removal", [
     {
       id: "BK36",
       title: "a host's removal counts voters whose group has failed",
@@ -338,7 +338,7 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "abandon =",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/group-placement.ts", "runtime/process/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/group-placement.ts", "runtime/host/host-removal", [
     {
       id: "BK46",
       title: "a removed host advises deleting a group that it could not open",
@@ -346,7 +346,7 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "=== running.raft.id) ?? false",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/process/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/host/host-removal", [
     {
       id: "BK47",
       title: "a removed host advises deleting the only copy of a group",
@@ -365,7 +365,7 @@ export const RECOVERY: readonly Mutant[] = [
       title: "a failed node still names itself as the leader",
       find: " || (this.hasStopped && leaderId === this.#started?.raft.id)",
       replace: "",
-      caughtBy: { file: "runtime/process/healing", test: "a failed group no longer leads, does not keep the log from" },
+      caughtBy: { file: "runtime/host/healing", test: "a failed group no longer leads, does not keep the log from" },
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/snapshots/snapshot-takeover.ts", "runtime/heap", [
@@ -427,7 +427,7 @@ export const RECOVERY: readonly Mutant[] = [
   ]),
   ...bugsIn(
     "packages/raft/src/runtime/group/snapshots/snapshot-writer.ts",
-    { file: "runtime/process/healing", test: "a snapshot that cannot be written is released" },
+    { file: "runtime/host/healing", test: "a snapshot that cannot be written is released" },
     [
       {
         id: "BK58",
@@ -438,8 +438,8 @@ export const RECOVERY: readonly Mutant[] = [
     ],
   ),
   ...bugsIn(
-    "packages/raft/src/runtime/process/group-list.ts",
-    { file: "runtime/process/shared-log", test: "an unrepairable group does not prevent the other groups from" },
+    "packages/raft/src/runtime/host/group-list.ts",
+    { file: "runtime/host/shared-log", test: "an unrepairable group does not prevent the other groups from" },
     [
       {
         id: "BK59",
@@ -449,25 +449,21 @@ export const RECOVERY: readonly Mutant[] = [
       },
     ],
   ),
-  ...bugsIn(
-    "packages/raft/src/runtime/offline/backup.ts",
-    { file: "runtime/process/restore-group", test: "is refused on a host" },
-    [
-      {
-        id: "BK60",
-        title: "an offline backup ignores the name of the group",
-        find: "() => true, options.group)",
-        replace: "() => true)",
-      },
-      {
-        id: "BK61",
-        title: "a restored directory ignores the option leases",
-        find: "leases: cluster.leases === true",
-        replace: "leases: false",
-        caughtBy: { file: "runtime/offline/recover", test: "a cluster that is restored or recovered with leases has them" },
-      },
-    ],
-  ),
+  ...bugsIn("packages/raft/src/runtime/offline/backup.ts", { file: "runtime/host/restore-group", test: "is refused on a host" }, [
+    {
+      id: "BK60",
+      title: "an offline backup ignores the name of the group",
+      find: "() => true, options.group)",
+      replace: "() => true)",
+    },
+    {
+      id: "BK61",
+      title: "a restored directory ignores the option leases",
+      find: "leases: cluster.leases === true",
+      replace: "leases: false",
+      caughtBy: { file: "runtime/offline/recover", test: "a cluster that is restored or recovered with leases has them" },
+    },
+  ]),
   ...bugsIn(
     "packages/raft/src/runtime/offline/recover.ts",
     { file: "runtime/offline/recover", test: "a cluster that is restored or recovered with leases has them" },

@@ -100,7 +100,7 @@ export const SHARED_LOG: readonly Mutant[] = [
       title: "only the oldest segment is read back",
       find: "this.#full.all.filter(",
       replace: "this.#full.all.slice(0, 1).filter(",
-      caughtBy: { file: "runtime/process/healing", test: "a failed group no longer leads, does not keep the log from" },
+      caughtBy: { file: "runtime/host/healing", test: "a failed group no longer leads, does not keep the log from" },
     },
     {
       id: "WB20",
@@ -133,7 +133,7 @@ export const SHARED_LOG: readonly Mutant[] = [
       title: "unreadable entries are carried forward as an empty log",
       find: "read?.get(group) ?? null;",
       replace: "read?.get(group) ?? (groups.size > 0 ? [] : null);",
-      caughtBy: { file: "runtime/process/healing", test: "unreadable entries of a failed group cause a warning" },
+      caughtBy: { file: "runtime/host/healing", test: "unreadable entries of a failed group cause a warning" },
     },
     {
       id: "WB18",
@@ -166,7 +166,7 @@ export const SHARED_LOG: readonly Mutant[] = [
       title: "a clean close does not store the commit index",
       find: 'if (code !== "failed" && started !== null) storeCommitIndex(started);',
       replace: "",
-      caughtBy: { file: "runtime/process/restore-group", test: "a clean close stores the commit index, and a power loss" },
+      caughtBy: { file: "runtime/host/restore-group", test: "a clean close stores the commit index, and a power loss" },
     },
   ]),
 ];

@@ -1,5 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-/** The public types of RaftHost, and its promise-based wrapper around ../process/group-host.ts. */
+/** The public types of RaftHost, and its promise-based wrapper around ../host/group-host.ts. */
 
 import type { RaftError } from "../api/errors.js";
 import { checkOptionNames, invalid, shown } from "../api/given-options.js";
@@ -13,10 +13,10 @@ import type { Group } from "../group/group.js";
 import { unexplained } from "../group/outcomes.js";
 import { hostMetricsOf } from "../group/status/metrics.js";
 import { roleOf } from "../group/status/status.js";
+import { GroupHost, type HostedGroup } from "../host/group-host.js";
+import type { GroupLocation } from "../host/group-locator.js";
 import { stateInBackup } from "../offline/backup.js";
 import type { Disk, Ports } from "../ports.js";
-import { GroupHost, type HostedGroup } from "../process/group-host.js";
-import type { GroupLocation } from "../process/group-locator.js";
 import { runTask, type Task } from "../task.js";
 import { createNodeApi, membershipApi, promised } from "./node-api.js";
 import { ReplicaHook } from "./replica-hook.js";

@@ -2,7 +2,7 @@
 import type { RaftNode } from "../api/node.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import type { GroupHost } from "../process/group-host.js";
+import type { GroupHost } from "../host/group-host.js";
 import { asError } from "../task.js";
 
 /** Thousands of hooks in one turn of the event loop would make the host miss its heartbeats. */

@@ -69,7 +69,7 @@ export interface GroupProcess extends ProcessServices {
   end(group: Group, done: () => void): void;
 }
 
-/** What a group needs to know about the other groups of its host. process/group-placement.ts implements and describes it. */
+/** What a group needs to know about the other groups of its host. host/group-placement.ts implements and describes it. */
 export interface Placement {
   warningsOf(group: Group): readonly string[];
   membersChanged(): void;

@@ -7,6 +7,7 @@ import type { SnapshotMetadata } from "../../core/output.js";
 import type { HardState, Index, LogPosition } from "../../core/types.js";
 import { positionIn, positionOf, verifyFile } from "../group/snapshots/snapshot-file.js";
 import { ON_DISK_MARKER } from "../group/snapshots/snapshot-store.js";
+import { readGroupFile } from "../host/group-files.js";
 import { type Degree, type Finding, worstOf } from "../log/finding.js";
 import { GROUP } from "../log/group-log.js";
 import { foreignOwner, type Owner } from "../log/owner-block.js";
@@ -14,7 +15,7 @@ import { ifThere, listFolder, readWhole, sizeOf, withFile } from "../log/read.js
 import { BLOCK_BYTES } from "../log/record.js";
 import { type Disk, DiskError } from "../ports.js";
 import { readBlock } from "../process/block.js";
-import { folderOf, listGroups, readGroupFile, snapshotFolderOf } from "../process/group-files.js";
+import { folderOf, listGroups, snapshotFolderOf } from "../process/group-folders.js";
 import { DamagedIdentity, type Identity, readIdentity } from "../process/identity.js";
 import { call, perform, type Task } from "../task.js";
 import type { FounderRecord } from "../wire/notes.js";

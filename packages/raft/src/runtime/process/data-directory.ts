@@ -22,7 +22,7 @@ import type { Disk, Ports } from "../ports.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import { checkNotBlocked } from "./block.js";
 import { adviceOnForeign } from "./foreign-directory.js";
-import { folderOf, snapshotFolderOf } from "./group-files.js";
+import { folderOf, snapshotFolderOf } from "./group-folders.js";
 import { type Identity, readIdentity, writeIdentity } from "./identity.js";
 
 export interface DirectoryOptions extends Omit<Ports, "transport">, Pick<LogOptions, "onPinned"> {

@@ -8,7 +8,7 @@ import { listFolder, readWhole } from "../log/read.js";
 import { readHead } from "../log/segment-files.js";
 import type { Disk } from "../ports.js";
 import type { Task } from "../task.js";
-import { listGroups } from "./group-files.js";
+import { listGroups } from "./group-folders.js";
 import type { Identity } from "./identity.js";
 
 const OPTIONS =

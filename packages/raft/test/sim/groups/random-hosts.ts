@@ -10,7 +10,7 @@ import type { NodeHost } from "../../../src/runtime/index.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
-import { commandOf, type Ledger, VirtualHosts } from "../../runtime/process/virtual-hosts.js";
+import { commandOf, type Ledger, VirtualHosts } from "../../runtime/host/virtual-hosts.js";
 
 const NAMES = ["a", "b", "c", "d", "e"];
 const GROUPS = ["red", "green", "blue", "grey", "gold", "pink"];

@@ -127,7 +127,7 @@ export function metricsOf(groups: readonly MetricsSource[]): string {
 }
 
 type Sized = { readonly size: number };
-/** process/group-census.ts implements and describes it. */
+/** host/group-census.ts implements and describes it. */
 type Census = Sized & Readonly<Record<"replicas" | "leaders" | "leaderless" | "awake", Sized>>;
 
 const HOST_METRICS: readonly Metric<Census>[] = [

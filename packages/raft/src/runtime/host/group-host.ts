@@ -21,8 +21,9 @@ import { checkTimeout, deadline, submitProposal, submitRead } from "../group/req
 import type { SavedState } from "../group/snapshots/backup-file.js";
 import type { StoredGroup } from "../group/storage.js";
 import type { Ports, TimerHandle } from "../ports.js";
+import type { Directory } from "../process/data-directory.js";
+import { ProcessResources } from "../process/process-resources.js";
 import { asError, call, OneByOne, perform, runTask, type Task, together } from "../task.js";
-import type { Directory } from "./data-directory.js";
 import { GroupCensus } from "./group-census.js";
 import { type GroupRecord, readGroupFiles, removeGroupFile, writeGroupFiles } from "./group-files.js";
 import { decodeOutcome, encodeCreate, encodeRemove, GroupList, type ListOutcome } from "./group-list.js";
@@ -32,8 +33,8 @@ import { GroupSurveys } from "./group-surveys.js";
 import { HostReadiness } from "./host-readiness.js";
 import { HostRemoval } from "./host-removal.js";
 import { LeaderBalancer } from "./leader-balancer.js";
-import { ProcessResources } from "./process-resources.js";
 import { awaitsRestore, fillGroup, hasStandIn, restoreFailure, standInFor } from "./restore-group.js";
+import { SilenceWatch } from "./silence-watch.js";
 
 const DEFAULT_TIMEOUT_MS = 5000;
 /** Loading a restored state takes as long as its size requires. */
@@ -110,6 +111,7 @@ export class GroupHost<Machine extends StateMachine> {
     this.#ports = ports;
     this.#process = new ProcessResources(options.node, ports, {
       ...options,
+      newWatch: (hostProcess) => new SilenceWatch(hostProcess),
       others: () => this.#knownGroups(),
       stoppedGroups: () => [...this.groups].filter(({ node }) => node.hasStopped).map(({ node }) => node.number),
       onSurvey: (from, note) => this.surveys.received(from, note),

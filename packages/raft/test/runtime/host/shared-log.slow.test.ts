@@ -1,7 +1,7 @@
 /** All groups of a process share one log. The activity or failure of one group must not cause data loss in any group. */
 import { expect, it } from "vitest";
 import { crc32c } from "../../../src/runtime/crc32c.js";
-import { folderOf } from "../../../src/runtime/process/group-files.js";
+import { folderOf } from "../../../src/runtime/process/group-folders.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { commandOf, Ledger, VirtualHosts } from "./virtual-hosts.js";
 

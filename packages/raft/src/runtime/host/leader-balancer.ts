@@ -7,8 +7,8 @@ import type { MemberId, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { submitTransfer } from "../group/requests.js";
 import { memberName } from "../member-id.js";
+import type { ProcessResources } from "../process/process-resources.js";
 import type { LocalGroups } from "./group-placement.js";
-import type { ProcessResources } from "./process-resources.js";
 
 /** A host attracts leaders once it has been up for this many election timeouts, so that a crash loop attracts none. */
 const STABLE_TIMEOUTS = 20;

@@ -6,8 +6,8 @@
 import { MAX_EXCUSED_TIMEOUTS } from "../../core/election/signs-of-life.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { TimerHandle } from "../ports.js";
+import type { PeerWatch, ProcessResources } from "../process/process-resources.js";
 import { encodeNote } from "../wire/payload.js";
-import type { ProcessResources } from "./process-resources.js";
 
 /** A leader sends a heartbeat between any two liveness messages. The other two are a margin for late timers. */
 const REMEMBERED_MESSAGES = 4;
@@ -23,7 +23,7 @@ interface Peer {
   upSince: Micros;
 }
 
-export class SilenceWatch {
+export class SilenceWatch implements PeerWatch {
   readonly #process: ProcessResources;
   readonly #peers = new Map<MemberId, Peer>();
   #timer: TimerHandle | null = null;

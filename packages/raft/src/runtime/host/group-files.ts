@@ -16,13 +16,12 @@ import type { Configuration } from "../../core/membership/configuration.js";
 import { decodeConfiguration, encodeConfiguration } from "../../core/membership/configuration-codec.js";
 import type { Index } from "../../core/types.js";
 import { crc32c } from "../crc32c.js";
-import { SNAPSHOT_FOLDER } from "../group/snapshots/snapshot-file.js";
 import { encodeChecked, PREFIX_BYTES } from "../log/checked-fields.js";
-import { GROUP } from "../log/group-log.js";
 import { ifThere, listFolder, readWhole } from "../log/read.js";
 import { REMEDY } from "../log/remedy.js";
 import { writeSynced } from "../log/replace-file.js";
 import type { Disk } from "../ports.js";
+import { folderOf, GROUPS_FOLDER, groupsIn } from "../process/group-folders.js";
 import { call, perform, type Task, together } from "../task.js";
 
 export interface GroupRecord {
@@ -46,29 +45,10 @@ export function readGroup(reader: ByteReader, group: number): GroupRecord {
   return { group, name, founding };
 }
 
-const FOLDER = "groups";
 const MAGIC = 0x50555247;
 const FORMAT = 1;
 
-const markOf = (through: Index): string => `${FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
-
-/** The directory for a group's own files. */
-export function folderOf(group: number): string {
-  return `${FOLDER}/${group.toString(16).padStart(8, "0")}`;
-}
-
-export function snapshotFolderOf(group: number): string {
-  return group === GROUP ? SNAPSHOT_FOLDER : `${folderOf(group)}/${SNAPSHOT_FOLDER}`;
-}
-
-/** The numbers of the groups that have a file. */
-export function* listGroups(disk: Disk): Task<readonly number[]> {
-  return groupsIn(yield* listFolder(disk, FOLDER));
-}
-
-function groupsIn(names: readonly string[]): readonly number[] {
-  return names.filter((name) => /^[0-9a-f]{8}\.group$/.test(name)).map((name) => Number.parseInt(name, 16));
-}
+const markOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
 
 /**
  * Reads the group files and removal markers. Throws if a file is corrupt, because only that file identifies the owner of the
@@ -77,10 +57,10 @@ function groupsIn(names: readonly string[]): readonly number[] {
 export function* readGroupFiles(
   disk: Disk,
 ): Task<{ readonly records: readonly GroupRecord[]; readonly marks: readonly Index[] }> {
-  const names = yield* listFolder(disk, FOLDER);
+  const names = yield* listFolder(disk, GROUPS_FOLDER);
   if (names.length === 0) return { records: [], marks: [] };
   // A killed process may have left these names only in the cache, and groups are about to write beneath them.
-  yield* perform((done) => disk.syncDirectory(FOLDER, done));
+  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
   const reads = groupsIn(names).map((group) => () => readGroupFile(disk, group));
   const marks = names.flatMap((name) => /^([0-9a-f]{16})\.removed$/.exec(name)?.[1] ?? []);
   return { records: yield* together(reads), marks: marks.map((mark) => Number.parseInt(mark, 16)) };
@@ -104,7 +84,7 @@ export function* readGroupFile(disk: Disk, group: number): Task<GroupRecord> {
 /** Durable when it returns, with the folders for the groups' snapshots. */
 export function* writeGroupFiles(disk: Disk, records: readonly GroupRecord[]): Task<void> {
   yield* together(records.map((record) => () => writeGroupFile(disk, record)));
-  yield* perform((done) => disk.syncDirectory(FOLDER, done));
+  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
   yield* perform((done) => disk.syncDirectory("", done));
 }
 
@@ -127,7 +107,7 @@ export function* removeGroupFile(disk: Disk, group: number, through: Index, mark
   const folder = folderOf(group);
   // The file is missing if an earlier attempt renamed it and then failed.
   yield* ifThere(perform((done) => disk.rename(`${folder}.group`, markOf(through), done)));
-  yield* perform((done) => disk.syncDirectory(FOLDER, done));
+  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
   const snapshots = `${folder}/snapshots`;
   const names = yield* call<readonly string[]>((done) => disk.list(snapshots, (_error, found) => done(null, found ?? [])));
   const rest = [...marks.filter((mark) => mark < through).map(markOf), ...names.map((name) => `${snapshots}/${name}`)];

@@ -1,6 +1,7 @@
 /** A cluster of processes with many groups, in a virtual world. */
 import type { Index } from "../../../src/core/index.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
+import type { GroupRecord } from "../../../src/runtime/host/group-files.js";
 import {
   createGroupHost,
   type GroupHost,
@@ -10,7 +11,6 @@ import {
   type RaftHostOptions,
   type StateMachine,
 } from "../../../src/runtime/index.js";
-import type { GroupRecord } from "../../../src/runtime/process/group-files.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import type { WatchedTransport } from "../../../src/sim/ports/virtual-network.js";
