@@ -40,26 +40,28 @@ export const GROUPS: readonly Mutant[] = [
       replace: "const bytes = encodeMessage(0, message);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-host.ts", "runtime/host/group-files", [
+  ...bugsIn("packages/raft/src/runtime/host/reconcile.ts", "runtime/host/group-files", [
     {
       id: "GR10",
       title: "a stale group list removes a newer group, along with its votes and its log",
-      find: "if (list.hasRemoved(name, group))",
-      replace: "if (list.find(name)?.group !== group)",
+      find: "group <= list.knownThrough",
+      replace: "group >= 0",
       caughtBy: { file: "runtime/host/shared-log" },
-    },
-    {
-      id: "GR11",
-      title: "startup discards the log of a group that is still listed, because its group file is missing",
-      find: "if (group <= list.knownThrough && !list.has(group))",
-      replace: "if (group >= 0)",
-      caughtBy: { file: "runtime/raft-host" },
     },
     {
       id: "GR25",
       title: "a restart recreates a removed group while it replays a stale group list",
-      find: "    if (this.#removalMarkers.some((mark) => mark > list.knownThrough)) return;",
-      replace: "",
+      find: "marker > list.knownThrough",
+      replace: "marker < 0",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", "runtime/host/group-files", [
+    {
+      id: "GR11",
+      title: "startup discards the log of a group that is still listed, because its group file is missing",
+      find: "if (list.hasRemoved(group)) directory",
+      replace: "if (group >= 0) directory",
+      caughtBy: { file: "runtime/raft-host" },
     },
     {
       id: "GR42",
@@ -115,7 +117,7 @@ export const GROUPS: readonly Mutant[] = [
       id: "GR26",
       title: "a group resumes without syncing the directory entry of a group file that a killed process left behind",
       find: `  // A killed process may have left these names only in the cache, and groups are about to write beneath them.
-  yield* perform((done) => disk.syncDirectory(FOLDER, done));`,
+  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));`,
       replace: "",
     },
   ]),
@@ -215,7 +217,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "length: last.index - start.index - 1",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-host.ts", "runtime/host/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", "runtime/host/restore-group", [
     {
       id: "DR08",
       title: "a restored group adopts the database of a removed one",

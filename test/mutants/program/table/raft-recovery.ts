@@ -116,7 +116,7 @@ export const RECOVERY: readonly Mutant[] = [
     ],
   ),
   ...bugsIn(
-    "packages/raft/src/runtime/host/group-host.ts",
+    "packages/raft/src/runtime/host/group-restorer.ts",
     { file: "runtime/host/restore-group", test: "is refused while another one of the same name is in progress" },
     [
       {
@@ -444,8 +444,8 @@ export const RECOVERY: readonly Mutant[] = [
       {
         id: "BK59",
         title: "a host deletes a group that its list has not reached yet",
-        find: "group <= this.knownThrough && this.find(name)",
-        replace: "this.find(name)",
+        find: "group <= this.knownThrough && !this.has(group)",
+        replace: "!this.has(group)",
       },
     ],
   ),

@@ -78,8 +78,8 @@ export class GroupList implements StateMachine {
   }
 
   /** Until the list has been applied up to a group's creation, the group's absence means nothing. */
-  hasRemoved(name: string, group: number): boolean {
-    return group <= this.knownThrough && this.find(name)?.group !== group;
+  hasRemoved(group: number): boolean {
+    return group <= this.knownThrough && !this.has(group);
   }
 
   find(name: string): GroupRecord | null {

@@ -11,8 +11,8 @@ import { notExecuted, type Settle } from "../group/outcomes.js";
 import { memberName } from "../member-id.js";
 import type { TimerHandle } from "../ports.js";
 import type { GroupReport } from "../wire/notes.js";
-import type { LocalGroups } from "./group-placement.js";
 import { type GroupSurveys, isQuorumOf, laterOf, reportOf } from "./group-surveys.js";
+import type { HostView } from "./host-view.js";
 import { hasStandIn } from "./restore-group.js";
 
 /** Where a group runs. It is a hint, because the group can move at any time. */
@@ -46,7 +46,7 @@ interface Lookup {
 }
 
 export class GroupLocator {
-  readonly #host: LocalGroups;
+  readonly #host: HostView;
   readonly #surveys: GroupSurveys;
   readonly #latest = new Map<number, GroupReport>();
   readonly #respondedTo = new Map<MemberId, Round>();
@@ -57,7 +57,7 @@ export class GroupLocator {
   #timer: TimerHandle | null = null;
   readonly #lookups = new Set<Lookup>();
 
-  constructor(host: LocalGroups, surveys: GroupSurveys) {
+  constructor(host: HostView, surveys: GroupSurveys) {
     this.#host = host;
     this.#surveys = surveys;
   }

@@ -1,30 +1,14 @@
 /** Compares the members of a host's groups with the hosts of the cluster, and warns where they no longer match. */
 import type { Group, Placement } from "../group/group.js";
 import { memberName } from "../member-id.js";
-import type { GroupCensus } from "./group-census.js";
-import type { GroupList } from "./group-list.js";
-
-/** group-host.ts implements and describes it. */
-export interface LocalGroups {
-  readonly root: Group<GroupList>;
-  readonly groups: Iterable<{ readonly node: Group }>;
-  readonly census: GroupCensus;
-}
-
-const MAX_NAMED = 5;
-
-export function groupsText(names: readonly (string | null)[]): string {
-  const listed = names.slice(0, MAX_NAMED).map((name) => JSON.stringify(name));
-  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
-  return `${names.length === 1 ? "group" : "groups"} ${listed.join(", ")}${more}`;
-}
+import { groupsText, type HostView } from "./host-view.js";
 
 export class GroupPlacement implements Placement {
-  readonly #host: LocalGroups;
+  readonly #host: HostView;
   #isDue = false;
   #warned: string | null = null;
 
-  constructor(host: LocalGroups) {
+  constructor(host: HostView) {
     this.#host = host;
   }
 

@@ -6,7 +6,7 @@ import type { Group } from "../group/group.js";
 import type { TimerHandle } from "../ports.js";
 import type { GroupReport, SurveyNote } from "../wire/notes.js";
 import { encodeNote, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
-import type { LocalGroups } from "./group-placement.js";
+import type { HostView } from "./host-view.js";
 
 /** The reports of each host that is known to be running. Null for a host whose release cannot report. */
 export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
@@ -14,11 +14,11 @@ export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
 type OnReports = (host: MemberId, reports: readonly GroupReport[]) => void;
 
 export class GroupSurveys {
-  readonly #host: LocalGroups;
+  readonly #host: HostView;
   /** The surveys in progress, by request ID. */
   readonly #onResponse = new Map<number, (from: MemberId, note: Extract<SurveyNote, { kind: "groupsResponse" }>) => void>();
 
-  constructor(host: LocalGroups) {
+  constructor(host: HostView) {
     this.#host = host;
   }
 
@@ -87,7 +87,7 @@ export class GroupSurveys {
   #reports(): GroupReport[] {
     const list = this.#host.root.running?.runner.machine;
     return [...this.#host.groups]
-      .filter(({ node }) => list?.hasRemoved(node.name ?? "", node.number) !== true)
+      .filter(({ node }) => list?.hasRemoved(node.number) !== true)
       .map(({ node }) => reportOf(node))
       .filter(({ voters }) => voters.length > 0);
   }

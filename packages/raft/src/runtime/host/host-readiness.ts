@@ -7,7 +7,7 @@
 import type { MemberId, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { submitRead } from "../group/requests.js";
-import { groupsText, type LocalGroups } from "./group-placement.js";
+import { groupsText, type HostView } from "./host-view.js";
 
 /** Replicas that stay without a leader are given up on once no other has caught up for this many election timeouts. */
 const PATIENCE_TIMEOUTS = 10;
@@ -15,7 +15,7 @@ const PATIENCE_TIMEOUTS = 10;
 const LONG_PATIENCE_TIMEOUTS = 60;
 const MAX_READS = 128;
 
-interface Subject extends LocalGroups {
+interface Subject extends HostView {
   readonly surveys: { readonly hosts: readonly MemberId[] };
   /** Whether groups that existed at this index of the group list have yet to be opened here. */
   isOpening(through: number): boolean;

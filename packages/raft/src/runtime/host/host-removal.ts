@@ -13,8 +13,8 @@ import { checkTimeout, type SubmitChange, submitChange } from "../group/requests
 import { memberName } from "../member-id.js";
 import { call, OneByOne, type Task } from "../task.js";
 import type { GroupReport } from "../wire/notes.js";
-import { groupsText, type LocalGroups } from "./group-placement.js";
 import { type GroupSurveys, isQuorumOf, laterOf, type Survey } from "./group-surveys.js";
+import { groupsText, type HostView } from "./host-view.js";
 
 /** The groups that a removal affects. */
 export interface RemovalVerdict {
@@ -51,12 +51,12 @@ export function judgeRemoval(survey: Survey, hosts: readonly MemberId[], leaving
 }
 
 export class HostRemoval {
-  readonly #host: LocalGroups;
+  readonly #host: HostView;
   /** Keeps the calls in order, so that `wait` and `cancel` apply to a removal that is still being checked. */
   readonly #calls = new OneByOne();
   readonly #surveys: GroupSurveys;
 
-  constructor(host: LocalGroups, surveys: GroupSurveys) {
+  constructor(host: HostView, surveys: GroupSurveys) {
     this.#host = host;
     this.#surveys = surveys;
   }

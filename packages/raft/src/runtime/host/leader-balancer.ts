@@ -8,7 +8,7 @@ import type { Group } from "../group/group.js";
 import { submitTransfer } from "../group/requests.js";
 import { memberName } from "../member-id.js";
 import type { ProcessResources } from "../process/process-resources.js";
-import type { LocalGroups } from "./group-placement.js";
+import type { HostView } from "./host-view.js";
 
 /** A host attracts leaders once it has been up for this many election timeouts, so that a crash loop attracts none. */
 const STABLE_TIMEOUTS = 20;
@@ -26,7 +26,7 @@ interface Backoff {
 }
 
 export class LeaderBalancer {
-  readonly #host: LocalGroups;
+  readonly #host: HostView;
   readonly #process: ProcessResources;
   readonly #stableMicros: Micros;
   #sweep: Iterator<{ readonly node: Group }> | null = null;
@@ -36,7 +36,7 @@ export class LeaderBalancer {
   /** Follows a failed transfer, because each failure stops a group's writes for an election timeout. */
   readonly #hostBackoffs = new Map<MemberId, Backoff>();
 
-  constructor(host: LocalGroups, hostProcess: ProcessResources) {
+  constructor(host: HostView, hostProcess: ProcessResources) {
     this.#host = host;
     this.#process = hostProcess;
     this.#stableMicros = STABLE_TIMEOUTS * hostProcess.options.electionTimeoutMs * 1000;

@@ -1,0 +1,175 @@
+/** The calls that go through the group list: creating, removing and locating a group. */
+import { isPlaceholder, NO_CONFIGURATION } from "../../core/membership/configuration.js";
+import type { Micros } from "../../core/types.js";
+import { RaftError } from "../api/errors.js";
+import { invalid } from "../api/given-options.js";
+import { checkName } from "../api/options.js";
+import type { StateMachine } from "../api/state-machine.js";
+import type { Group } from "../group/group.js";
+import { type GiveUp, notExecuted, type Settle, settleNow, WHO_IS_UP } from "../group/outcomes.js";
+import { checkTimeout, deadline, submitProposal, submitRead } from "../group/requests.js";
+import type { TimerHandle } from "../ports.js";
+import { call, runTask, type Task } from "../task.js";
+import type { GroupRecord } from "./group-files.js";
+import { decodeOutcome, encodeCreate, encodeRemove, type GroupList, type ListOutcome } from "./group-list.js";
+import type { GroupLocation, GroupLocator } from "./group-locator.js";
+import { closedError, type LocalGroups, type SettleGroup } from "./local-groups.js";
+
+export class GroupCalls<Machine extends StateMachine> {
+  readonly #root: Group<GroupList>;
+  readonly #local: LocalGroups<Machine>;
+  readonly #locator: GroupLocator;
+  readonly #maxGroups: number;
+
+  constructor(root: Group<GroupList>, local: LocalGroups<Machine>, locator: GroupLocator, maxGroups: number) {
+    this.#root = root;
+    this.#local = local;
+    this.#locator = locator;
+    this.#maxGroups = maxGroups;
+  }
+
+  /** Finds a group's voters. Only a linearizable read of the group list can show that the group is absent. */
+  locate(name: string, refresh: boolean, timeoutMs: number | undefined, settle: Settle<GroupLocation | "absent">): GiveUp | null {
+    const refusal = checkTimeout(timeoutMs);
+    if (refusal !== null) return settleNow(settle, refusal);
+    const { clock } = this.#root;
+    const expiresAt = deadline(this.#root, timeoutMs);
+    let isSettled = false;
+    let timer: TimerHandle | null = null;
+    const finish: typeof settle = (error, location) => {
+      if (timer !== null) clock.clearTimer(timer);
+      if (!isSettled) settle(error, location);
+      isSettled = true;
+    };
+    const giveUp = (code: "timeout" | "aborted"): void =>
+      finish(
+        notExecuted(
+          code,
+          `${code === "timeout" ? "timeoutMs elapsed" : "the signal was aborted"} before the group was located. ${this.#root.blocker ?? WHO_IS_UP}`,
+        ),
+        null,
+      );
+    runTask(
+      () => this.#locate(name, refresh, timeoutMs, expiresAt),
+      (error, location) => finish(error as RaftError | null, location),
+    );
+    if (!isSettled) timer = clock.setTimer(expiresAt, () => giveUp("timeout"));
+    return giveUp;
+  }
+
+  *#locate(name: string, refresh: boolean, timeoutMs: number | undefined, expiresAt: Micros): Task<GroupLocation | "absent"> {
+    const listed = (): GroupRecord | null => this.#root.running?.runner.machine.find(name) ?? null;
+    if (listed() === null) yield* call((done) => submitRead(this.#root, "linearizable", timeoutMs, done));
+    for (let record = listed(); record !== null; record = listed()) {
+      const { group } = record;
+      // A group that cannot be opened here may well run elsewhere.
+      const error = yield* call<RaftError | null>((done) =>
+        this.#local.whenOpen(group, expiresAt, (failure) => done(null, failure)),
+      );
+      const hosted = this.#local.get(group);
+      if (hosted !== undefined) return yield* call((done) => this.#locator.locate(hosted.node, refresh, done));
+      if (listed() === record) throw error ?? closedError();
+    }
+    return "absent";
+  }
+
+  /**
+   * Creates a group with this name, or finds the existing one, and settles once it is open locally. `members` lists process
+   * names, and null means all voters. Throws a RaftError if the name is invalid.
+   */
+  create(
+    name: string,
+    members: readonly string[] | null,
+    timeoutMs: number | undefined,
+    settle: SettleGroup<Machine>,
+  ): GiveUp | null {
+    try {
+      checkName("group", name);
+    } catch (error) {
+      return settleNow(settle, error as RaftError);
+    }
+    const { clock } = this.#root;
+    const expiresAt = deadline(this.#root, timeoutMs);
+    const propose = (leftMs: number | undefined): GiveUp | null => {
+      const command = this.#createCommand(name, members);
+      if (command instanceof RaftError) return settleNow(settle, command);
+      return this.submit(command, leftMs, (error, outcome, group) => {
+        if (outcome === "made" || outcome === "exists") return this.#local.whenOpen(group, expiresAt, settle);
+        settle(error ?? numbersUsedUp(name), null);
+      });
+    };
+    if ((this.#root.running?.raft.configuration.voters.length ?? 0) > 0) return propose(timeoutMs);
+    // The cluster is still bootstrapping, or this process has not been admitted yet. Once a read succeeds here, the members are
+    // known.
+    let abandon: GiveUp | null = null;
+    const abandonRead = submitRead(this.#root, "linearizable", timeoutMs, (error) => {
+      if (error === null) abandon = propose(Math.max(1, (expiresAt - clock.now()) / 1000));
+      else settle(new RaftError(error.code, `the members of the cluster are not known yet: ${error.message}`, error), null);
+    });
+    return (code) => {
+      abandonRead?.();
+      abandon?.(code);
+    };
+  }
+
+  #createCommand(name: string, members: readonly string[] | null): Uint8Array | RaftError {
+    const { running } = this.#root;
+    if (running === null) return notExecuted("closed", "the process is closing");
+    const refusal = this.checkGroupLimit(name);
+    if (refusal !== null) return refusal;
+    const { members: known, voters } = running.raft.configuration;
+    const chosen = known.filter((each) => (members === null ? voters.includes(each.id) : members.includes(each.name)));
+    const missing = members?.find((member) => !known.some((each) => each.name === member));
+    if (missing !== undefined || chosen.length === 0)
+      return refused(
+        "unknownMember",
+        `${missing === undefined ? "members is empty" : `${missing} is not a member`}: the members are ${known.map((each) => each.name).join(", ")}`,
+      );
+    // A placeholder's ID will change when the process connects, so it could never act as a member of the new group.
+    const placeholder = chosen.find(({ id }) => isPlaceholder(id));
+    if (placeholder !== undefined)
+      return refused("unknownMember", `${placeholder.name} has not connected yet: start it, and try again`);
+    const sorted = chosen.toSorted((a, b) => (a.id < b.id ? -1 : 1));
+    const voting = {
+      ...NO_CONFIGURATION,
+      voters: sorted.map(({ id }) => id),
+      members: sorted,
+      leases: this.#root.options.leases,
+    };
+    return encodeCreate(name, voting);
+  }
+
+  checkGroupLimit(name: string): RaftError | null {
+    const list = this.#root.running?.runner.machine;
+    if (list === undefined || list.size < this.#maxGroups || list.find(name) !== null) return null;
+    return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
+  }
+
+  /** Removes a group and its data on all processes. Settles once the list has changed, and the cleanup follows asynchronously. */
+  remove(name: string, timeoutMs: number | undefined, settle: Settle<true>): GiveUp | null {
+    return this.submit(encodeRemove(name), timeoutMs, (error, outcome) => {
+      if (outcome === "removed") settle(null, true);
+      else settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
+    });
+  }
+
+  submit(
+    command: Uint8Array,
+    timeoutMs: number | undefined,
+    settle: (error: RaftError | null, outcome: ListOutcome | null, group: number) => void,
+  ): GiveUp | null {
+    return submitProposal(this.#root, command, timeoutMs, (error, result) => {
+      if (result === null) return settle(error, null, 0);
+      const { outcome, group } = decodeOutcome(result.result);
+      settle(null, outcome, group);
+    });
+  }
+}
+
+export function refused(code: "invalidArgument" | "unknownMember", message: string): RaftError {
+  return new RaftError(code, message, { outcome: "not-executed", retry: "never" });
+}
+
+export function numbersUsedUp(name: string): RaftError {
+  return notExecuted("overloaded", `the group "${name}" cannot be created: all group numbers are used up`);
+}
