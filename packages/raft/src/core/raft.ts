@@ -7,7 +7,8 @@ import { finishIfCaughtUp, notifyOfRollback, type RepairStatus, reconcileProgres
 import { countOwnVote, mayCampaign, onElectionTimeout } from "./election/campaign.js";
 import { discountPause, quorumContactAt } from "./election/check-quorum.js";
 import { peerRefused, peerRestarted, voterReachable } from "./election/leader-gone.js";
-import { becomeFollower, resetElectionTimer } from "./election/role.js";
+import { resign } from "./election/resign.js";
+import { resetElectionTimer } from "./election/role.js";
 import { signOfLife } from "./election/signs-of-life.js";
 import { type Successor, successorsOf } from "./election/successors.js";
 import { isTransferring, type TransferRefusal, transferLeadership } from "./election/transfer.js";
@@ -220,7 +221,7 @@ export class Raft {
     this.#enter(now, (state) => {
       const target = successorsOf(state).find(({ matchIndex }) => matchIndex === state.log.lastIndex);
       if (handsOver && state.role === "leader") transferLeadership(state, target?.id ?? null);
-      if (state.role !== "follower") becomeFollower(state, state.currentTerm, null, reason);
+      resign(state, reason);
     });
   }
 
@@ -247,7 +248,7 @@ export class Raft {
    */
   dismiss(now: Micros): void {
     this.#enter(now, (state) => {
-      if (state.role !== "follower") becomeFollower(state, state.currentTerm, null, "it is no longer a member");
+      resign(state, "it is no longer a member");
       state.dismissed = true;
     });
   }
@@ -256,7 +257,7 @@ export class Raft {
   suspendCampaigns(now: Micros, isSuspended: boolean): void {
     this.#enter(now, (state) => {
       state.campaignsSuspended = isSuspended;
-      if (isSuspended && state.role !== "follower") becomeFollower(state, state.currentTerm, null, "its state is being restored");
+      if (isSuspended) resign(state, "its state is being restored");
       // A server that could not campaign may have backed off to the idle interval.
       if (!isSuspended && state.leaderId === null) resetElectionTimer(state);
     });

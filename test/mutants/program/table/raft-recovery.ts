@@ -413,8 +413,8 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK56",
       title: "a candidate whose state is dropped can still win",
-      find: 'if (isSuspended && state.role !== "follower")',
-      replace: 'if (isSuspended && state.role === "leader")',
+      find: "if (isSuspended) resign",
+      replace: 'if (isSuspended && state.role === "leader") resign',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/snapshots/restore.ts", "runtime/heap", [
