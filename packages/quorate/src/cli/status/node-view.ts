@@ -12,6 +12,7 @@ export interface NodeReport extends Description, NodeReadiness {
 
 const HEADINGS = ["ENDPOINT", "NAME", "MEMBER ID", "ROLE", "LEADER", "TERM", "INDEX", "APPLIED", "READY"];
 const RIGHT_ALIGNED = new Set(["TERM", "INDEX", "APPLIED"]);
+const MAX_VISIBLE_ROWS = 20;
 
 export function renderNodeStatus(report: NodeReport): string[] {
   const { endpoint, status, peerTls, ready, reason, groups } = report;
@@ -27,16 +28,23 @@ export function renderNodeStatus(report: NodeReport): string[] {
     commitIndex,
     lastApplied,
   ];
-  return [
-    ...table(HEADINGS, [[...cells.map(String), ready ? "yes" : "no"]]),
+  const problems = [
     ...(ready ? [] : [`not ready: ${reason}`]),
     ...warningsOf(report)
       .filter((warning) => !shownElsewhere.includes(warning))
       .map((warning) => `${endpoint} says: ${warning}`),
+    ...groupProblems(groups ?? [], status.warnings),
+  ];
+  // A pager shows only the top of a long table, and a terminal only the bottom.
+  const isLong = (groups?.length ?? 0) > MAX_VISIBLE_ROWS && problems.length > 0;
+  return [
+    ...table(HEADINGS, [[...cells.map(String), ready ? "yes" : "no"]]),
+    ...problems,
     ...(machine === undefined ? [] : [machineLine(machine)]),
     "",
     ...renderMembers(viewOf(status, peerTls)),
-    ...(groups === undefined ? [] : ["", ...groupLines(groups, status.warnings)]),
+    ...(groups === undefined ? [] : ["", ...groupTable(groups)]),
+    ...(isLong ? ["", ...problems] : []),
   ].map(printable);
 }
 
@@ -97,7 +105,9 @@ function machineLine({
   ].join("; ");
 }
 
-function groupLines(groups: NonNullable<Description["groups"]>, hostWarnings: readonly string[]): string[] {
+type Groups = NonNullable<Description["groups"]>;
+
+function groupTable(groups: Groups): string[] {
   if (groups.length === 0) return ["this host has no groups"];
   const rows = groups.map((group) => [
     group.name,
@@ -105,15 +115,18 @@ function groupLines(groups: NonNullable<Description["groups"]>, hostWarnings: re
     group.leader ?? "-",
     group.voters.join(",") || "-",
   ]);
+  return table(["GROUP", "ROLE", "LEADER", "VOTERS"], rows);
+}
+
+function groupProblems(groups: Groups, hostWarnings: readonly string[]): string[] {
   const problems = groups.flatMap(({ name, failure, warnings }) =>
     [...(failure === null ? [] : [failure]), ...warnings]
       .filter((each) => !hostWarnings.includes(each))
       .map((problem) => ({ name, problem })),
   );
-  const lines = [...namesByProblem(problems)].map(
+  return [...namesByProblem(problems)].map(
     ([problem, names]) => `${groupNames(names, 5)} ${names.length === 1 ? "says" : "say"}: ${problem}`,
   );
-  return [...table(["GROUP", "ROLE", "LEADER", "VOTERS"], rows), ...lines];
 }
 
 function table(headings: readonly string[], rows: readonly (readonly string[])[]): string[] {
