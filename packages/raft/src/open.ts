@@ -100,7 +100,7 @@ export async function openRaftHost<Machine extends StateMachine>(
       logHost(host, write);
       const onMistake = write === null ? (message: string) => warnThrough(undefined, message) : undefined;
       const [api, root] = [createHostApi(host, locateFile, onMistake), createNodeApi(host.root)];
-      void socket.open(own, write, (group) => hostTarget(api, root, group));
+      void socket.open(own, write, (group) => hostTarget(api, root, host, group));
       opened(api);
     });
   }).catch(rethrow);

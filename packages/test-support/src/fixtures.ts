@@ -5,7 +5,8 @@ import { gunzipSync } from "node:zlib";
 
 export function unpackDirectory(files: Readonly<Record<string, string>>, directory: string): void {
   for (const [path, packed] of Object.entries(files)) {
-    mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), gunzipSync(Buffer.from(packed, "base64")));
+    const isFolder = path.endsWith("/");
+    mkdirSync(join(directory, isFolder ? path : dirname(path)), { recursive: true });
+    if (!isFolder) writeFileSync(join(directory, path), gunzipSync(Buffer.from(packed, "base64")));
   }
 }

@@ -113,6 +113,8 @@ export interface Disk {
   /** Creates a hard link, and fails if `to` exists. Only backups and exports use it, and they also work without it. */
   link?(from: string, to: string, callback: DiskCallback): void;
   remove(path: string, callback: DiskCallback): void;
+  /** Removes an empty directory. Without it, each group that a host removes leaves two empty directories behind. */
+  removeDirectory?(path: string, callback: DiskCallback): void;
   syncDirectory(path: string, callback: DiskCallback): void;
   /**
    * Locks the directory for this process, or fails with EEXIST and names the holder. The lock lasts until `unlock` or process

@@ -350,7 +350,7 @@ describe("many groups in one process", () => {
     const { host } = world.at("c");
     world.at("a").host.remove("one", undefined, () => undefined);
     world.until("c has heard of it", () => host.root.running?.runner.machine.find("one") === null);
-    expect([...host.groups]).toHaveLength(2);
+    expect(world.at("c").virtualDisk.paths.filter((path) => path.endsWith(".group"))).toHaveLength(2);
     world.kill("c");
     world.start("c");
     world.until("c is open", () => world.at("c").opened);

@@ -55,19 +55,71 @@ export const GROUPS: readonly Mutant[] = [
       replace: "marker < 0",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", "runtime/host/group-files", [
+  ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", "runtime/host/removal", [
     {
       id: "GR11",
       title: "startup discards the log of a group that is still listed, because its group file is missing",
-      find: "if (list.hasRemoved(group)) directory",
-      replace: "if (group >= 0) directory",
+      find: 'if (!this.#stored.has(group)) this.#stored.set(group, "other");',
+      replace: "this.directory?.forgetGroup(group);",
       caughtBy: { file: "runtime/raft-host" },
     },
     {
+      id: "RM01",
+      title: "a host that installs a snapshot of the group list keeps serving the groups that it lacks",
+      find: "if (list !== reviewed?.list) for",
+      replace: "if (reviewed === null) for",
+    },
+    {
+      id: "RM02",
+      title: "the folders that a crash has left are never deleted",
+      find: 'for (const group of folders) this.#stored.set(group, "other");',
+      replace: "void folders;",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/group-remover.ts", "runtime/host/removal", [
+    {
       id: "GR42",
       title: "a removal replayed from a stale group list forgets a higher removal marker from before the restart",
-      find: "this.#removalMarkers.filter((mark) => mark >= through)",
-      replace: "this.#removalMarkers.filter((mark) => mark === through)",
+      find: "Math.max(through, this.marker)",
+      replace: "through",
+      caughtBy: { file: "runtime/host/group-files" },
+    },
+    {
+      id: "RM03",
+      title: "a host without a file of the group confirms its removal without a marker, and starts the group after a crash",
+      find: "files.length > 0 || through > this.#durableMarker",
+      replace: "files.length > 0",
+      caughtBy: { file: "runtime/host/removal", test: "binds a host that confirmed before" },
+    },
+    {
+      id: "RM04",
+      title: "a host confirms a removal although the group's file remains",
+      find: "for (const error of failures.values()) throw error;",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/local-groups.ts", "runtime/host/removal", [
+    {
+      id: "RM05",
+      title: "a removed group serves until its files are removed",
+      find: "hosted.node.discard(groupRemoved(hosted.record.name));",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/removal-confirmations.ts", "runtime/host/removal", [
+    {
+      id: "RM06",
+      title: "a removal counts as confirmed by a host that has announced nothing",
+      find: "(this.#through.get(id) ?? 0) >= index",
+      replace: "(this.#through.get(id) ?? index) >= index",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/election/resign.ts", "runtime/host/health", [
+    {
+      id: "QU05",
+      title: "an idle leader steps down without waking its followers",
+      find: "    broadcastHeartbeat(state);\n",
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/group-list.ts", "runtime/raft-host", [
@@ -113,6 +165,13 @@ export const GROUPS: readonly Mutant[] = [
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/group-files.ts", "runtime/host/group-files", [
+    {
+      id: "RM07",
+      title: "a removal is confirmed before its marker is durable",
+      find: "  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));\n  return failures;",
+      replace: "  return failures;",
+      caughtBy: { file: "runtime/host/removal" },
+    },
     {
       id: "GR26",
       title: "a group resumes without syncing the directory entry of a group file that a killed process left behind",

@@ -2,7 +2,15 @@
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { NodeReadiness } from "../../runtime/api/node.js";
 import { checkReadinessOnce, hostWarningsOf } from "../../runtime/facade/node-api.js";
-import { RaftError, type RaftHost, type RaftHostStatus, type RaftNode, type ReplicaStatus } from "../../runtime/index.js";
+import {
+  type GroupHost,
+  RaftError,
+  type RaftHost,
+  type RaftHostStatus,
+  type RaftNode,
+  type ReplicaStatus,
+  type StateMachine,
+} from "../../runtime/index.js";
 import type { Description } from "./protocol.js";
 import type { ControlledNode } from "./service.js";
 
@@ -34,7 +42,12 @@ export function replicaTarget(node: RaftNode | null, { ready, reason, alarms }: 
 }
 
 /** `root` is the host's node in the registry of groups. */
-export function hostTarget(host: RaftHost, root: RaftNode, group?: string): Target {
+export function hostTarget(
+  host: RaftHost,
+  root: RaftNode,
+  inner: Pick<GroupHost<StateMachine>, "readiness">,
+  group?: string,
+): Target {
   if (group !== undefined) {
     const node = host.group(group);
     if (node === null)
@@ -47,7 +60,11 @@ export function hostTarget(host: RaftHost, root: RaftNode, group?: string): Targ
   const details = async (locateMs: number): Promise<Details> => ({
     groups: await Promise.all(host.status().groups.map((each) => describeGroup(host, each, locateMs))),
   });
-  return { ...nodeTarget(root), node: { ...root, membership: host.membership, backup }, details };
+  const readiness = async (timeoutMs: number): Promise<NodeReadiness> => {
+    await new Promise<void>((decided) => inner.readiness.whenDecided(timeoutMs, decided));
+    return host.readiness();
+  };
+  return { node: { ...root, membership: host.membership, backup }, readiness, details };
 }
 
 /** What a former member remembers of a group is out of date, so it is never shown. */

@@ -270,6 +270,10 @@ export function createDisk(directory: string): Disk {
       if (isRefused(callback)) return;
       changeName((done) => fileCalls.run("unlink", [at(path)], done), ended("unlink", at(path), callback));
     },
+    removeDirectory(path, callback) {
+      if (isRefused(callback)) return;
+      changeName((done) => fileCalls.run("rmdir", [at(path)], done), ended("rmdir", at(path), callback));
+    },
     syncDirectory(path, callback) {
       const sync = (done: Done): void => syncFolder(at(path), done);
       withDescriptor(() => !isRefused(callback), sync, ended("fsync", at(path), callback));

@@ -22,7 +22,7 @@ export type ErrorReason =
   | "otherCluster"
   /** `restoreGroup` was given the name of an existing group. */
   | "groupExists"
-  /** `removeGroup` was given the name of a group that does not exist. */
+  /** The group was removed, or `removeGroup` was given the name of a group that does not exist. The name is in `value`. */
   | "groupNotFound"
   /** The host is not a member of the group. `host.locate` finds the hosts that are. */
   | "noReplica"

@@ -127,7 +127,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     backup: (options) =>
       backup(node, typeof options === "string" ? { takenAt: options } : converted(node, "backup", options ?? {})),
     status: () => node.status(),
-    metrics: () => metricsOf([node]),
+    metrics: () => metricsOf(node),
     readiness,
     failed: failureOf(node),
     events: (options) => node.events.listen(options),

@@ -100,8 +100,10 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   restoreGroup(name: string, file: string): Promise<RaftNode<Machine>>;
   /**
-   * Removes a group with its log and snapshots from all hosts. The name can then be reused. An on-disk state machine's own storage
-   * is closed, but not deleted. Rejects with the reason `groupNotFound` if there is no such group.
+   * Removes a group with its log and snapshots from all hosts, and frees its name. Resolves once the connected hosts have confirmed
+   * that they will never serve it again, but waits at most an election timeout for that, and warns about hosts that did not confirm.
+   * `timeoutMs` or an abort ends this wait with success. An on-disk state machine's own storage is closed, but not deleted. Rejects
+   * with the reason `groupNotFound` if there is no such group.
    */
   removeGroup(name: string, options?: Omit<CreateGroupOptions, "members">): Promise<void>;
   /** Returns a group's node on this host, or null if this host does not know the group. */
@@ -243,19 +245,25 @@ export function createHostApi<Machine extends StateMachine>(
 
   function metrics(options?: { readonly groups?: readonly string[] }): string {
     const names = options?.groups;
-    if (Array.isArray(names))
-      return hostMetricsOf(
-        host.root,
-        host.census,
-        [...new Set<string>(names)].flatMap((name) => host.find(name)?.node ?? []),
-      );
     // Earlier releases ignored the argument.
-    if (names !== undefined) warn(`metrics: groups is ${shown(names)}, and is ignored: pass an array of names`);
+    if (names !== undefined && !Array.isArray(names))
+      warn(`metrics: groups is ${shown(names)}, and is ignored: pass an array of names`);
+    const selected = Array.isArray(names)
+      ? [...new Set<string>(names)].flatMap((name) => host.find(name) ?? [])
+      : [...host.groups];
+    // The first scrape starts the check, and has no verdict to report.
+    const [isChecked, { ready }] = [host.isChecked, readiness()];
     return hostMetricsOf(
       host.root,
+      isChecked ? ready : null,
       host.census,
-      Array.from(host.groups, ({ node }) => node),
+      selected.map(({ node }) => node),
     );
+  }
+
+  function readiness(): NodeReadiness {
+    const reason = closing === null ? host.readiness.blocker : "the host is closed";
+    return reason === null ? { ready: true, reason } : { ready: false, reason };
   }
 
   function* restore(name: string, file: string): Task<RaftNode<Machine>> {
@@ -291,10 +299,7 @@ export function createHostApi<Machine extends StateMachine>(
     },
     locate: (name, options) => locateGroup(host, name, options),
     onReplica,
-    readiness: () => {
-      const reason = closing === null ? host.blocker : "the host is closed";
-      return reason === null ? { ready: true, reason } : { ready: false, reason };
-    },
+    readiness,
     membership: membershipApi(host.root, host.removal.submit),
     status: () => ({ host: root.status(), groups: [...host.groups].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1)) }),
     metrics,

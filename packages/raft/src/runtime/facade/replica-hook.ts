@@ -3,10 +3,8 @@ import type { RaftNode } from "../api/node.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { GroupHost } from "../host/group-host.js";
+import { SLICE_MICROS } from "../host/host-view.js";
 import { asError } from "../task.js";
-
-/** Thousands of hooks in one turn of the event loop would make the host miss its heartbeats. */
-const SLICE_MICROS = 10_000;
 
 export interface HookParts<Machine extends StateMachine> {
   readonly host: GroupHost<Machine>;

@@ -29,6 +29,7 @@ import { Transfers } from "./leadership/transfers.js";
 import { Lifecycle, type StopCode } from "./lifecycle.js";
 import type { MembershipWork } from "./membership/membership.js";
 import { type BackupSource, openBackup } from "./online-backup.js";
+import type { ErrorDetail } from "./outcomes.js";
 import { Proposals } from "./proposals/proposals.js";
 import { Reads } from "./reads.js";
 import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
@@ -47,6 +48,8 @@ interface Stop {
   readonly code: StopCode;
   /** The message with which pending requests fail. */
   readonly reason: string;
+  /** Completes the errors of those requests. */
+  readonly detail?: ErrorDetail;
   /** Listeners see this event before any request is settled. */
   readonly event?: NodeEvent;
   /** Called once the address and the directory are released, before the callbacks of `close`. */
@@ -134,6 +137,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   storage: NodeStorage | null = null;
   /** @internal True if its host is closing. The group refuses new requests while it waits for its turn to hand over. */
   isHostClosing = false;
+  /** @internal The error of new requests, once the group has been removed from its cluster. */
+  removal: RaftError | null = null;
   failure: string | null = null;
   /** The thrown value, if an exception caused the failure. */
   failureCause: unknown = undefined;
@@ -142,6 +147,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   #started: StartedGroup<Machine> | null = null;
   readonly #lifecycle = new Lifecycle();
   #abortHandOver: (() => void) | null = null;
+  /** Closes the storage that `discard` has left open. */
+  #release: (() => void) | null = null;
   #loaded: LoadedState<Machine> | null = null;
   #readiness: Readiness | null = null;
   readonly #placement: Placement | null;
@@ -435,6 +442,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
         return membership.consider();
       case "snapshotRestored":
         notes.snapshotRestored();
+        this.onTurn?.();
         return this.hazards.update();
       case "memberRemoved":
         return this.leave(event.index);
@@ -529,11 +537,33 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     if (stopCode === "failed" || stopCode === "removed") this.events.close();
     lifecycle.stopCode = "closed";
     lifecycle.whenStopped(done);
+    this.#takeRelease()?.();
     if (stopCode !== null) return;
     const stop = (): void => this.#stop({ code: "closed", reason: "the node was closed", onReleased: () => this.events.close() });
     if (!handsOver || this.#started === null) return stop();
     lifecycle.transition("handingOver");
     this.#abortHandOver = handOver(this, this.proposals, this.#started, stop);
+  }
+
+  /**
+   * @internal Stops serving at once, because the group was removed. Thousands of groups can be removed in one turn, and closing a
+   * state machine's storage may be slow, so that waits for `close`.
+   */
+  discard(removal: RaftError): void {
+    this.removal = removal;
+    if (this.#lifecycle.stopCode !== null) {
+      this.#abortHandOver?.();
+      return this.close(() => undefined);
+    }
+    const { message, reason, value, retry } = removal;
+    this.#stop({ code: "closed", reason: message, detail: { reason, value, retry }, onReleased: () => this.events.close() });
+    this.#takeOpenCallback()?.(removal);
+  }
+
+  #takeRelease(): (() => void) | null {
+    const release = this.#release;
+    this.#release = null;
+    return release;
   }
 
   #closeDirectory(done: () => void): void {
@@ -542,7 +572,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     else this.storage.close(done);
   }
 
-  #stop({ code, reason, event, onReleased }: Stop): void {
+  #stop({ code, reason, detail = { cause: this.failureCause }, event, onReleased }: Stop): void {
     this.#lifecycle.stopCode = code;
     this.#lifecycle.transition("stopping");
     if (event !== undefined) this.publish(event);
@@ -558,12 +588,14 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     started?.snapshots.stop();
     started?.search.end();
     for (const stop of [...this.whenStopped]) stop();
-    const cause = this.failureCause;
-    this.proposals.settleAll(code, reason, cause);
-    this.transfers.settleAll(code, reason, cause);
-    this.reads.settleAll(() => new RaftError(code, reason, { outcome: "not-executed", retry: "elsewhere", cause }));
-    started?.membership.settleAll(() => new RaftError(code, reason, { outcome: "unknown", retry: "elsewhere", cause }));
-    this.hostProcess.end(this, () => this.#closeDirectory(done));
+    this.proposals.settleAll(code, reason, detail);
+    this.transfers.settleAll(code, reason, detail);
+    this.reads.settleAll(() => new RaftError(code, reason, { outcome: "not-executed", retry: "elsewhere", ...detail }));
+    started?.membership.settleAll(() => new RaftError(code, reason, { outcome: "unknown", retry: "elsewhere", ...detail }));
+    this.hostProcess.end(this, () => {
+      this.#release = () => this.#closeDirectory(done);
+      if (detail.reason !== "groupNotFound") this.#takeRelease()?.();
+    });
   }
 }
 

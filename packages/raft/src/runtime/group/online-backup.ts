@@ -20,8 +20,8 @@ const CHUNK_BYTES = 64 * 1024;
 
 export interface BackupSource {
   /** Returns the next bytes of the file, or null at the end. Calls must not overlap. */
-  next(done: (error: Error | null, bytes: Uint8Array | null) => void): void;
-  close(): void;
+  readonly next: (done: (error: Error | null, bytes: Uint8Array | null) => void) => void;
+  readonly close: () => void;
 }
 
 type Opened = (error: Error | null, source: BackupSource | null) => void;
@@ -38,13 +38,14 @@ export function openBackup(group: Source, takenAt: string, opened: Opened, isLoc
     if (error !== null || storage === null || running === null) return opened(error, null);
     const { raft, snapshots } = running;
     const stream = (failure: Error | null, snapshot: LogPosition | null): void => {
-      if (snapshot === null) return opened(asRaftError(failure), null);
+      if (snapshot === null) return opened(group.removal ?? asRaftError(failure), null);
       const tail = isLocal ? entriesAfter(raft, snapshot.index) : [];
       if (tail === null) return opened(asRaftError(new Error("the log was compacted meanwhile; take the backup again")), null);
       const { files, incarnation } = storage;
       const { clusterId } = hostProcess;
       const head = { clusterId, name: options.id, incarnation, takenAt, snapshot, term: raft.currentTerm };
-      opened(null, sourceOf(files, snapshots, head, tail, completed));
+      const { next, close } = sourceOf(files, snapshots, head, tail, completed);
+      opened(null, { next: (done) => (group.removal === null ? next(done) : done(group.removal, null)), close });
     };
     // A snapshot needs an applied entry and its configuration. A member that lacks them still has its whole log.
     const hasState = raft.lastApplied > 0 && raft.configurationAt(raft.lastApplied).configuration.voters.length > 0;

@@ -1,5 +1,5 @@
 /** How requests of every kind are settled, and the errors that tell a caller whether its request was executed. */
-import { type LeaderHint, RaftError } from "../api/errors.js";
+import { type LeaderHint, type Outcome, RaftError, type Retry } from "../api/errors.js";
 import type { ErrorReason } from "../api/structured-error.js";
 
 /** A hint at the most common cause of a timeout. */
@@ -24,32 +24,37 @@ export function settleNow<T>(settle: Settle<T>, error: RaftError | null, result:
   return null;
 }
 
-interface ErrorDetail {
+export interface ErrorDetail {
   readonly leader?: LeaderHint | null;
   readonly cause?: unknown;
-  readonly reason?: ErrorReason;
+  readonly reason?: ErrorReason | undefined;
+  readonly value?: unknown;
+  /** By default, it follows from the code. */
+  readonly retry?: Retry;
 }
 
 export function notExecuted(
   code: "timeout" | "aborted" | "closed" | "overloaded" | "tooLarge" | "notLeader" | "failed" | "removed",
   message: string,
-  { leader = null, cause, reason }: ErrorDetail = {},
+  detail: ErrorDetail = {},
 ): RaftError {
-  const retry = code === "removed" ? "elsewhere" : FINAL.has(code) ? (leader === null ? "never" : "elsewhere") : "now";
-  return new RaftError(code, message, { outcome: "not-executed", retry, leader, cause, reason });
+  const retry = code === "removed" ? "elsewhere" : FINAL.has(code) ? (detail.leader == null ? "never" : "elsewhere") : "now";
+  return new RaftError(code, message, { outcome: "not-executed", retry, ...detail });
 }
 
 export function unknownOutcome(
   code: "timeout" | "aborted" | "closed" | "failed" | "removed" | "leadershipLost",
   message: string,
-  { leader = null, cause }: Omit<ErrorDetail, "reason"> = {},
+  detail: ErrorDetail = {},
 ): RaftError {
-  return new RaftError(code, message, {
-    outcome: "unknown",
-    retry: code === "closed" || code === "failed" || code === "removed" ? "elsewhere" : "now",
-    leader,
-    cause,
-  });
+  const retry = code === "closed" || code === "failed" || code === "removed" ? "elsewhere" : "now";
+  return new RaftError(code, message, { outcome: "unknown", retry, ...detail });
+}
+
+/** The error of a call to a group that has been removed. */
+export function groupRemoved(name: string, outcome: Outcome = "not-executed"): RaftError {
+  const detail = { outcome, retry: "never", reason: "groupNotFound", value: name } as const;
+  return new RaftError("closed", `the group ${JSON.stringify(name)} was removed`, detail);
 }
 
 /** The error for a read that was not confirmed before its deadline. */

@@ -54,6 +54,7 @@ export interface RequestTarget<Machine extends StateMachine = StateMachine>
   readonly whenStopped: Set<() => void>;
   readonly isUp: boolean;
   readonly isHostClosing: boolean;
+  readonly removal: RaftError | null;
   readonly state: NodeStatus["state"];
   readonly failure: string | null;
   readonly failureCause: unknown;
@@ -389,6 +390,7 @@ function expireWithoutDriver(node: RequestTarget, at: Micros): void {
 /** Why this node cannot accept requests, or null if it can. */
 export function refuseIfStopped(node: RequestTarget): RaftError | null {
   if (node.isUp && !node.isHostClosing) return null;
+  if (node.removal !== null) return node.removal;
   const { state } = node;
   if (state === "closed" || node.isHostClosing) return notExecuted("closed", "the node is closed");
   if (state === "removed") return notExecuted("removed", node.failure ?? "this member was removed", { leader: node.leader() });

@@ -1,6 +1,6 @@
 /** The calls that go through the group list: creating, removing and locating a group. */
 import { isPlaceholder, NO_CONFIGURATION } from "../../core/membership/configuration.js";
-import type { Micros } from "../../core/types.js";
+import type { Index, MemberId, Micros } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
 import { invalid } from "../api/given-options.js";
 import { checkName } from "../api/options.js";
@@ -13,19 +13,30 @@ import { call, runTask, type Task } from "../task.js";
 import type { GroupRecord } from "./group-files.js";
 import { decodeOutcome, encodeCreate, encodeRemove, type GroupList, type ListOutcome } from "./group-list.js";
 import type { GroupLocation, GroupLocator } from "./group-locator.js";
-import { closedError, type LocalGroups, type SettleGroup } from "./local-groups.js";
+import type { LocalGroups, SettleGroup } from "./local-groups.js";
+import type { RemovalConfirmations } from "./removal-confirmations.js";
+
+interface Parts<Machine extends StateMachine> {
+  readonly root: Group<GroupList>;
+  readonly local: LocalGroups<Machine>;
+  readonly locator: GroupLocator;
+  readonly confirmations: RemovalConfirmations;
+  readonly maxGroups: number;
+}
+
+type SettleRemoval = (
+  error: RaftError | null,
+  result: true | null,
+  removed?: { readonly group: number; readonly unconfirmed: readonly MemberId[] },
+) => void;
 
 export class GroupCalls<Machine extends StateMachine> {
   readonly #root: Group<GroupList>;
-  readonly #local: LocalGroups<Machine>;
-  readonly #locator: GroupLocator;
-  readonly #maxGroups: number;
+  readonly #parts: Parts<Machine>;
 
-  constructor(root: Group<GroupList>, local: LocalGroups<Machine>, locator: GroupLocator, maxGroups: number) {
-    this.#root = root;
-    this.#local = local;
-    this.#locator = locator;
-    this.#maxGroups = maxGroups;
+  constructor(parts: Parts<Machine>) {
+    this.#root = parts.root;
+    this.#parts = parts;
   }
 
   /** Finds a group's voters. Only a linearizable read of the group list can show that the group is absent. */
@@ -64,11 +75,11 @@ export class GroupCalls<Machine extends StateMachine> {
       const { group } = record;
       // A group that cannot be opened here may well run elsewhere.
       const error = yield* call<RaftError | null>((done) =>
-        this.#local.whenOpen(group, expiresAt, (failure) => done(null, failure)),
+        this.#parts.local.whenOpen(group, expiresAt, "not-executed", (failure) => done(null, failure)),
       );
-      const hosted = this.#local.get(group);
-      if (hosted !== undefined) return yield* call((done) => this.#locator.locate(hosted.node, refresh, done));
-      if (listed() === record) throw error ?? closedError();
+      const hosted = this.#parts.local.get(group);
+      if (hosted !== undefined) return yield* call((done) => this.#parts.locator.locate(hosted.node, refresh, done));
+      if (listed() === record && error !== null) throw error;
     }
     return "absent";
   }
@@ -90,26 +101,24 @@ export class GroupCalls<Machine extends StateMachine> {
     }
     const { clock } = this.#root;
     const expiresAt = deadline(this.#root, timeoutMs);
+    const steps = new Steps();
     const propose = (leftMs: number | undefined): GiveUp | null => {
       const command = this.#createCommand(name, members);
       if (command instanceof RaftError) return settleNow(settle, command);
       return this.submit(command, leftMs, (error, outcome, group) => {
-        if (outcome === "made" || outcome === "exists") return this.#local.whenOpen(group, expiresAt, settle);
-        settle(error ?? numbersUsedUp(name), null);
+        if (outcome !== "made" && outcome !== "exists") return settle(error ?? numbersUsedUp(name), null);
+        steps.start(() => this.#parts.local.whenOpen(group, expiresAt, "executed", settle));
       });
     };
-    if ((this.#root.running?.raft.configuration.voters.length ?? 0) > 0) return propose(timeoutMs);
+    if ((this.#root.running?.raft.configuration.voters.length ?? 0) > 0) return steps.start(() => propose(timeoutMs));
     // The cluster is still bootstrapping, or this process has not been admitted yet. Once a read succeeds here, the members are
     // known.
-    let abandon: GiveUp | null = null;
-    const abandonRead = submitRead(this.#root, "linearizable", timeoutMs, (error) => {
-      if (error === null) abandon = propose(Math.max(1, (expiresAt - clock.now()) / 1000));
-      else settle(new RaftError(error.code, `the members of the cluster are not known yet: ${error.message}`, error), null);
-    });
-    return (code) => {
-      abandonRead?.();
-      abandon?.(code);
-    };
+    return steps.start(() =>
+      submitRead(this.#root, "linearizable", timeoutMs, (error) => {
+        if (error === null) steps.start(() => propose(Math.max(1, (expiresAt - clock.now()) / 1000)));
+        else settle(new RaftError(error.code, `the members of the cluster are not known yet: ${error.message}`, error), null);
+      }),
+    );
   }
 
   #createCommand(name: string, members: readonly string[] | null): Uint8Array | RaftError {
@@ -141,28 +150,46 @@ export class GroupCalls<Machine extends StateMachine> {
 
   checkGroupLimit(name: string): RaftError | null {
     const list = this.#root.running?.runner.machine;
-    if (list === undefined || list.size < this.#maxGroups || list.find(name) !== null) return null;
+    if (list === undefined || list.size < this.#parts.maxGroups || list.find(name) !== null) return null;
     return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
   }
 
-  /** Removes a group and its data on all processes. Settles once the list has changed, and the cleanup follows asynchronously. */
-  remove(name: string, timeoutMs: number | undefined, settle: Settle<true>): GiveUp | null {
-    return this.submit(encodeRemove(name), timeoutMs, (error, outcome) => {
-      if (outcome === "removed") settle(null, true);
-      else settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
-    });
+  /** Removes a group and its data on all hosts. Settles once they have confirmed it (removal-confirmations.ts). */
+  remove(name: string, timeoutMs: number | undefined, settle: SettleRemoval): GiveUp | null {
+    const [calledAt, expiresAt] = [this.#root.clock.now(), deadline(this.#root, timeoutMs)];
+    const steps = new Steps();
+    return steps.start(() =>
+      this.submit(encodeRemove(name), timeoutMs, (error, outcome, group, index) => {
+        if (outcome !== "removed")
+          return settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
+        const removal = { name, group, index, calledAt, expiresAt };
+        steps.start(() => this.#parts.confirmations.wait(removal, (unconfirmed) => settle(null, true, { group, unconfirmed })));
+      }),
+    );
   }
 
   submit(
     command: Uint8Array,
     timeoutMs: number | undefined,
-    settle: (error: RaftError | null, outcome: ListOutcome | null, group: number) => void,
+    settle: (error: RaftError | null, outcome: ListOutcome | null, group: number, index: Index) => void,
   ): GiveUp | null {
     return submitProposal(this.#root, command, timeoutMs, (error, result) => {
-      if (result === null) return settle(error, null, 0);
+      if (result === null) return settle(error, null, 0, 0);
       const { outcome, group } = decodeOutcome(result.result);
-      settle(null, outcome, group);
+      settle(null, outcome, group, result.index);
     });
+  }
+}
+
+/** The steps of one call, each of which starts the next. Giving up abandons the latest. */
+class Steps {
+  #current: { giveUp: GiveUp | null } | null = null;
+
+  start(submit: () => GiveUp | null): GiveUp {
+    const step = { giveUp: null as GiveUp | null };
+    this.#current = step;
+    step.giveUp = submit();
+    return (code) => this.#current?.giveUp?.(code);
   }
 }
 

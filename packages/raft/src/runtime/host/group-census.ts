@@ -5,9 +5,10 @@
 import { type Configuration, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { MemberId } from "../../core/types.js";
 import type { Group } from "../group/group.js";
+import { CommandCounts } from "../group/proposals/command-meters.js";
 import { awaitsRestore, hasStandIn } from "./restore-group.js";
 
-const CONDITIONS = ["replicas", "present", "broken", "leaders", "leaderless", "awake", "restoring"] as const;
+const CONDITIONS = ["replicas", "present", "broken", "leaders", "leaderless", "awake", "restoring", "withEvents"] as const;
 
 type Entry = Readonly<Record<(typeof CONDITIONS)[number], boolean>> & { readonly configuration: Configuration };
 
@@ -23,6 +24,10 @@ export class GroupCensus {
   readonly leaderless = new Set<Group>();
   readonly awake = new Set<Group>();
   readonly restoring = new Set<Group>();
+  /** The groups that this host leads, and that have unhandled events. */
+  readonly withEvents = new Set<Group>();
+  /** The commands of all groups, including those that have since been removed. */
+  readonly commands = new CommandCounts();
   /** The running replicas that list each voter. */
   readonly byVoter = new Map<MemberId, Set<Group>>();
   readonly #entries = new Map<Group, Entry | null>();
@@ -33,6 +38,7 @@ export class GroupCensus {
 
   add(group: Group): void {
     this.#entries.set(group, null);
+    group.proposals.meters.totals = this.commands;
   }
 
   update(group: Group): void {
@@ -71,6 +77,7 @@ function entryOf(group: Group): Entry {
     leaderless: !isOutsider && raft?.leaderId == null,
     awake: raft?.quiescent === false,
     restoring: isOutsider && founding !== null && hasStandIn(founding) && awaitsRestore(group),
+    withEvents: raft?.role === "leader" && running?.execution?.hasEvents === true,
     configuration: raft?.configuration ?? NO_CONFIGURATION,
   };
 }

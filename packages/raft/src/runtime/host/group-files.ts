@@ -6,7 +6,8 @@
  *
  * A removed group's file is renamed to a marker, such as `groups/000000000000002f.removed`, which records how far this node has
  * applied the group list. After a restart, the list is replayed from an earlier index at which the group still exists. Without
- * the marker, the node would recreate the group having forgotten its vote. Only the name of the highest marker matters.
+ * the marker, the node would recreate the group having forgotten its vote. Only the name of the highest marker matters, so all
+ * files of a batch, and the previous marker, are renamed to the same name. The folder is deleted later (sweeper.ts).
  *
  * File: magic u32, format u16, length u32, crc32c u32, then name text, configuration blob.
  */
@@ -17,12 +18,13 @@ import { decodeConfiguration, encodeConfiguration } from "../../core/membership/
 import type { Index } from "../../core/types.js";
 import { crc32c } from "../crc32c.js";
 import { encodeChecked, PREFIX_BYTES } from "../log/checked-fields.js";
-import { ifThere, listFolder, readWhole } from "../log/read.js";
+import { GROUP } from "../log/group-log.js";
+import { ifThere, listFolder, readWhole, withFile } from "../log/read.js";
 import { REMEDY } from "../log/remedy.js";
 import { writeSynced } from "../log/replace-file.js";
 import type { Disk } from "../ports.js";
 import { folderOf, GROUPS_FOLDER, groupsIn } from "../process/group-folders.js";
-import { call, perform, type Task, together } from "../task.js";
+import { asError, perform, type Task, together } from "../task.js";
 
 export interface GroupRecord {
   readonly group: number;
@@ -50,20 +52,26 @@ const FORMAT = 1;
 
 const markOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
 
-/**
- * Reads the group files and removal markers. Throws if a file is corrupt, because only that file identifies the owner of the
- * group's votes in the log.
- */
-export function* readGroupFiles(
-  disk: Disk,
-): Task<{ readonly records: readonly GroupRecord[]; readonly marks: readonly Index[] }> {
+export interface GroupFiles {
+  readonly records: readonly GroupRecord[];
+  readonly markers: readonly Index[];
+  /** The groups that have a folder or an unfinished file, whether or not they have a record. */
+  readonly folders: readonly number[];
+}
+
+/** Throws if a file is corrupt, because only that file identifies the owner of the group's votes in the log. */
+export function* readGroupFiles(disk: Disk): Task<GroupFiles> {
   const names = yield* listFolder(disk, GROUPS_FOLDER);
-  if (names.length === 0) return { records: [], marks: [] };
+  if (names.length === 0) return { records: [], markers: [], folders: [] };
   // A killed process may have left these names only in the cache, and groups are about to write beneath them.
   yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
-  const reads = groupsIn(names).map((group) => () => readGroupFile(disk, group));
-  const marks = names.flatMap((name) => /^([0-9a-f]{16})\.removed$/.exec(name)?.[1] ?? []);
-  return { records: yield* together(reads), marks: marks.map((mark) => Number.parseInt(mark, 16)) };
+  const numbersIn = (pattern: RegExp): number[] =>
+    names.filter((name) => pattern.test(name)).map((name) => Number.parseInt(name, 16));
+  return {
+    records: yield* together(groupsIn(names).map((group) => () => readGroupFile(disk, group))),
+    markers: numbersIn(/^[0-9a-f]{16}\.removed$/),
+    folders: numbersIn(/^[0-9a-f]{8}(\.group\.tmp)?$/).filter((group) => group !== GROUP),
+  };
 }
 
 export function* readGroupFile(disk: Disk, group: number): Task<GroupRecord> {
@@ -100,16 +108,38 @@ function* writeGroupFile(disk: Disk, record: GroupRecord): Task<void> {
 }
 
 /**
- * Removes the files of a group that is absent from the group list as of index `through`. The new marker supersedes lower ones,
- * which are removed.
+ * Durably replaces the files of these groups, and the `older` markers, by one marker. Returns the errors of the groups whose files
+ * remain. Any of the files may be missing, because an earlier attempt renamed it and then failed.
  */
-export function* removeGroupFile(disk: Disk, group: number, through: Index, marks: readonly Index[]): Task<void> {
-  const folder = folderOf(group);
-  // The file is missing if an earlier attempt renamed it and then failed.
-  yield* ifThere(perform((done) => disk.rename(`${folder}.group`, markOf(through), done)));
+export function* markRemoved(
+  disk: Disk,
+  marker: Index,
+  older: readonly Index[],
+  groups: readonly number[],
+): Task<ReadonlyMap<number, Error>> {
+  const failures = new Map<number, Error>();
+  let renamed = 0;
+  const rename = function* (path: string): Task<void> {
+    if ((yield* ifThere(perform((done) => disk.rename(path, markOf(marker), done)))) !== null) renamed += 1;
+  };
+  const renameFileOf = function* (group: number): Task<void> {
+    try {
+      yield* rename(`${folderOf(group)}.group`);
+    } catch (error) {
+      failures.set(group, asError(error));
+    }
+  };
+  for (const index of older) yield* rename(markOf(index));
+  yield* together(groups.map((group) => () => renameFileOf(group)));
+  if (renamed === 0) yield* createMarker(disk, marker);
   yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
-  const snapshots = `${folder}/snapshots`;
-  const names = yield* call<readonly string[]>((done) => disk.list(snapshots, (_error, found) => done(null, found ?? [])));
-  const rest = [...marks.filter((mark) => mark < through).map(markOf), ...names.map((name) => `${snapshots}/${name}`)];
-  for (const path of rest) yield* perform((done) => disk.remove(path, () => done(null)));
+  return failures;
+}
+
+/** A marker that exists is never replaced, because it would be missing for a moment. */
+function* createMarker(disk: Disk, marker: Index): Task<void> {
+  if ((yield* ifThere(withFile(disk, markOf(marker), function* () {}))) !== null) return;
+  yield* perform((done) => disk.makeDirectory(GROUPS_FOLDER, done));
+  yield* writeSynced(disk, markOf(marker), function* () {});
+  yield* perform((done) => disk.syncDirectory("", done));
 }

@@ -29,6 +29,7 @@ import { HostRemoval } from "./host-removal.js";
 import { LeaderBalancer } from "./leader-balancer.js";
 import { type HostedGroup, LocalGroups } from "./local-groups.js";
 import { Reconciler } from "./reconciler.js";
+import { RemovalConfirmations } from "./removal-confirmations.js";
 import { SilenceWatch } from "./silence-watch.js";
 
 /** Groups open and close a few at a time, or the host would fall silent, and its peers would take it for dead. */
@@ -58,7 +59,8 @@ export class GroupHost<Machine extends StateMachine> {
   readonly #calls: GroupCalls<Machine>;
   readonly #restorer: GroupRestorer<Machine>;
   readonly census = new GroupCensus();
-  readonly #placement: GroupPlacement = new GroupPlacement(this);
+  readonly #placement: GroupPlacement = new GroupPlacement(this, () => this.#reconciler.review());
+  readonly #confirmations: RemovalConfirmations = new RemovalConfirmations(this);
   readonly surveys: GroupSurveys = new GroupSurveys(this);
   readonly removal: HostRemoval = new HostRemoval(this, this.surveys);
   #readiness: HostReadiness | null = null;
@@ -73,10 +75,14 @@ export class GroupHost<Machine extends StateMachine> {
       newWatch: (hostProcess) => new SilenceWatch(hostProcess),
       others: () => this.#reconciler.readGroups(),
       stoppedGroups: () => [...this.groups].filter(({ node }) => node.hasStopped).map(({ node }) => node.number),
-      onSurvey: (from, note) => this.surveys.received(from, note),
+      onNote: (from, note) =>
+        note.kind === "removedThrough" ? this.#confirmations.received(from, note.index) : this.surveys.received(from, note),
+      onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
+      onConnected: (name) => this.#confirmations.announceTo(name),
       onTick: () => {
         if (this.#local.isClosed) return;
         balancer?.tick();
+        this.#confirmations.tick();
         this.#readiness?.tick();
       },
       onPinned: (group, bytes, why) =>
@@ -86,23 +92,21 @@ export class GroupHost<Machine extends StateMachine> {
     });
     const balancer: LeaderBalancer | null = options.balanceLeaders === true ? new LeaderBalancer(this, this.#process) : null;
     this.root = new Group(this.#process, {
-      newMachine: () => new GroupList(() => this.#reconciler.schedule()),
+      newMachine: () => new GroupList(),
       placement: this.#placement,
     });
     // The first group owns the log and the transport, so the other groups cannot outlive it.
     this.root.onFailure = (reason) => {
       for (const { node } of this.groups) node.fail(reason);
     };
-    this.#local = new LocalGroups({
-      clock: ports.clock,
-      census: this.census,
-      newNode: (record) => this.#newNode(record),
-      warn: (message) => this.root.warning(message),
-      onChange: (forgotten) => this.#reconciler.schedule(forgotten),
-    });
-    this.#reconciler = new Reconciler(this.root, this.#local, this.#process, ports);
-    this.#calls = new GroupCalls(this.root, this.#local, new GroupLocator(this, this.surveys), options.maxGroups);
-    this.#restorer = new GroupRestorer(this.root, this.#local, this.#calls, this.#reconciler);
+    const { root } = this;
+    const [local, confirmations] = [new LocalGroups(this, (record) => this.#newNode(record)), this.#confirmations];
+    const onRemoved = (through: Index): void => confirmations.confirm(through);
+    const locator = new GroupLocator(this, this.surveys);
+    this.#local = local;
+    this.#reconciler = new Reconciler({ root, local, hostProcess: this.#process, ports, onRemoved });
+    this.#calls = new GroupCalls({ root, local, locator, confirmations, maxGroups: options.maxGroups });
+    this.#restorer = new GroupRestorer(root, local, this.#calls, this.#reconciler);
   }
 
   #newNode(record: GroupRecord): Group<Machine> {
@@ -138,10 +142,14 @@ export class GroupHost<Machine extends StateMachine> {
     return this.#reconciler.isOpening(through);
   }
 
-  /** Why this host is not ready, or null if it is. The check starts with its first use. */
-  get blocker(): string | null {
+  /** The check starts with its first use. */
+  get readiness(): HostReadiness {
     this.#readiness ??= new HostReadiness(this);
-    return this.#readiness.blocker;
+    return this.#readiness;
+  }
+
+  get isChecked(): boolean {
+    return this.#readiness !== null;
   }
 
   readonly create: GroupCalls<Machine>["create"] = (...request) => this.#calls.create(...request);

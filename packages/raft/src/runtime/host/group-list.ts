@@ -42,18 +42,14 @@ export function decodeOutcome(result: Uint8Array): { readonly outcome: ListOutco
 export class GroupList implements StateMachine {
   /** The list is small, and the host reads it without waiting for a restore. */
   readonly keepDuringRestore = true;
-  readonly #changed: () => void;
   readonly #byName = new Map<string, GroupRecord>();
-  readonly #numbers = new Set<number>();
+  readonly #byNumber = new Map<number, GroupRecord>();
   /** The groups that were added or removed since `takeChanges`. */
-  readonly #changes: GroupRecord[] = [];
+  readonly #changes: number[] = [];
   /** Groups up to this number are in the list, or were removed. */
   knownThrough: Index = 0;
-
-  /** `changed` is called after every change, in the middle of a turn. */
-  constructor(changed: () => void) {
-    this.#changed = changed;
-  }
+  /** No group was removed after this index. A snapshot does not record the exact one. */
+  lastRemoval: Index = 0;
 
   get size(): number {
     return this.#byName.size;
@@ -64,17 +60,21 @@ export class GroupList implements StateMachine {
   }
 
   has(group: number): boolean {
-    return this.#numbers.has(group);
+    return this.#byNumber.has(group);
   }
 
-  takeChanges(): readonly GroupRecord[] {
+  get(group: number): GroupRecord | undefined {
+    return this.#byNumber.get(group);
+  }
+
+  takeChanges(): readonly number[] {
     return this.#changes.splice(0);
   }
 
   #add(record: GroupRecord): void {
     this.#byName.set(record.name, record);
-    this.#numbers.add(record.group);
-    this.#changes.push(record);
+    this.#byNumber.set(record.group, record);
+    this.#changes.push(record.group);
   }
 
   /** Until the list has been applied up to a group's creation, the group's absence means nothing. */
@@ -87,13 +87,11 @@ export class GroupList implements StateMachine {
   }
 
   apply(entries: readonly CommittedEntry[]): readonly Uint8Array[] {
-    const results = entries.map(({ index, data }) => {
+    return entries.map(({ index, data }) => {
       this.knownThrough = index;
       const decoded = decoding(() => this.#execute(index, data));
       return decoded.ok ? decoded.value : encodeOutcome("malformed", 0);
     });
-    this.#changed();
-    return results;
   }
 
   #execute(index: Index, data: Uint8Array): Uint8Array {
@@ -105,8 +103,9 @@ export class GroupList implements StateMachine {
       const removed = this.#byName.get(name);
       if (removed === undefined) return encodeOutcome("unknown", 0);
       this.#byName.delete(name);
-      this.#numbers.delete(removed.group);
-      this.#changes.push(removed);
+      this.#byNumber.delete(removed.group);
+      this.#changes.push(removed.group);
+      this.lastRemoval = index;
       return encodeOutcome("removed", removed.group);
     }
     if (kind !== CREATE) throw new DecodeError("has an unknown type");
@@ -124,12 +123,12 @@ export class GroupList implements StateMachine {
     return chunksOf([...this.#byName.values()], this.knownThrough);
   }
 
-  restore(chunk: Uint8Array, last: boolean): void {
+  restore(chunk: Uint8Array): void {
     const reader = new ByteReader(chunk);
     this.knownThrough = reader.u64();
+    this.lastRemoval = this.knownThrough;
     for (let left = reader.u32(); left > 0; left -= 1) this.#add(readGroup(reader, reader.u32()));
     reader.end();
-    if (last) this.#changed();
   }
 }
 

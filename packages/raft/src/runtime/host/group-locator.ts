@@ -12,7 +12,7 @@ import { memberName } from "../member-id.js";
 import type { TimerHandle } from "../ports.js";
 import type { GroupReport } from "../wire/notes.js";
 import { type GroupSurveys, isQuorumOf, laterOf, reportOf } from "./group-surveys.js";
-import type { HostView } from "./host-view.js";
+import { type HostView, hostsOf } from "./host-view.js";
 import { hasStandIn } from "./restore-group.js";
 
 /** Where a group runs. It is a hint, because the group can move at any time. */
@@ -93,7 +93,7 @@ export class GroupLocator {
     const numbers = new Set(Array.from(groups, ({ node }) => node.number));
     for (const number of this.#latest.keys()) if (!numbers.has(number)) this.#latest.delete(number);
     for (const id of this.#respondedTo.keys())
-      if (!this.#surveys.hosts.includes(id)) for (const byHost of [this.#respondedTo, this.#unloaded]) byHost.delete(id);
+      if (!hostsOf(this.#host).includes(id)) for (const byHost of [this.#respondedTo, this.#unloaded]) byHost.delete(id);
     // A waiting lookup's group may have been removed, and no survey would ever count for it.
     for (const { group } of this.#lookups) numbers.add(group.number);
     const lastGroup = [...numbers].reduce((highest, number) => Math.max(highest, number), 0);
@@ -144,7 +144,7 @@ export class GroupLocator {
     const doubt = isEmpty
       ? doubtAbout(
           report,
-          this.#surveys.hosts.filter((id) => !hasReported(id)),
+          hostsOf(this.#host).filter((id) => !hasReported(id)),
         )
       : null;
     if (doubt === null) lookup.settle(null, location);
@@ -162,7 +162,7 @@ export class GroupLocator {
 
   /** A voter that is no longer a host cannot serve. Neither can this host without a replica, whatever the report says. */
   #locationIn({ voters, votersOutgoing }: GroupReport, { isOutsider, hasStopped, isHostClosing }: Group): GroupLocation {
-    const hosts = this.#surveys.hosts.filter((id) => !isOutsider || id !== this.#ownId);
+    const hosts = hostsOf(this.#host).filter((id) => !isOutsider || id !== this.#ownId);
     const voting = hosts.filter((id) => voters.includes(id) || votersOutgoing.includes(id));
     return { voters: voting.map(memberName).sort(), local: voting.includes(this.#ownId) && !hasStopped && !isHostClosing };
   }

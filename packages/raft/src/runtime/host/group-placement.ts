@@ -5,11 +5,14 @@ import { groupsText, type HostView } from "./host-view.js";
 
 export class GroupPlacement implements Placement {
   readonly #host: HostView;
+  readonly #reviewList: () => void;
   #isDue = false;
   #warned: string | null = null;
 
-  constructor(host: HostView) {
+  /** `reviewList` is called whenever the group list may have changed. */
+  constructor(host: HostView, reviewList: () => void) {
     this.#host = host;
+    this.#reviewList = reviewList;
   }
 
   get #groups(): readonly Group[] {
@@ -17,6 +20,7 @@ export class GroupPlacement implements Placement {
   }
 
   update(group: Group): void {
+    if (group === this.#host.root) return this.#reviewList();
     this.#host.census.update(group);
     group.hazards.checkHold();
   }

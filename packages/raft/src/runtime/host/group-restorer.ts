@@ -37,50 +37,51 @@ export class GroupRestorer<Machine extends StateMachine> {
     if (this.#restoring.has(name))
       throw refused("invalidArgument", `the group "${name}" is already being restored: await that call`);
     this.#restoring.add(name);
-    let empty: HostedGroup<Machine> | undefined;
+    /** The number of the group, once the list has it. */
+    let created: number | undefined;
     try {
       yield* call((done) => submitRead(this.#root, "linearizable", undefined, done));
       const raft = this.#root.running?.raft;
       const own = raft?.configuration.members.find(({ id }) => id === raft.id);
       const { directory } = this.#reconciler;
       if (own === undefined || directory === null) throw refused("unknownMember", "this host is not a member: add it first");
-      const created = yield* this.#createEmpty(name, standInFor(own));
-      empty = created;
-      const { group } = empty.record;
+      const group = yield* this.#createEmpty(name, standInFor(own));
+      created = group;
+      const empty = yield* this.#opened(group);
       directory.setRecovered(group, yield* fillGroup(empty.node, own, state));
-      yield* this.#reconciler.reopen(directory, created);
+      yield* this.#reconciler.reopen(empty);
       const restored = yield* this.#opened(group, LOAD_TIMEOUT_MS);
       yield* call((done) => submitRead(restored.node, "linearizable", LOAD_TIMEOUT_MS, done));
       return restored;
     } catch (thrown) {
-      throw restoreFailure(name, thrown, this.#local.isClosed || empty?.state === "ending");
+      if (created === undefined) throw thrown;
+      throw restoreFailure(name, thrown, this.#local.isClosed || this.#local.isRemoved(created));
     } finally {
       this.#restoring.delete(name);
-      this.#reconciler.schedule();
     }
   }
 
   /** Replaces the group of an interrupted restore, which may hold a part of another backup. */
-  *#createEmpty(name: string, founding: Configuration): Task<HostedGroup<Machine>> {
+  *#createEmpty(name: string, founding: Configuration): Task<number> {
     const refusal = this.#calls.checkGroupLimit(name);
     if (refusal !== null) throw refusal;
     const [outcome, group] = yield* call<[ListOutcome | null, number]>((done) =>
-      this.#calls.submit(encodeCreate(name, founding), undefined, (error, ...result) => done(error, result)),
+      this.#calls.submit(encodeCreate(name, founding), undefined, (error, listed, number) => done(error, [listed, number])),
     );
     if (outcome !== "made" && outcome !== "exists") throw numbersUsedUp(name);
+    if (outcome === "made") return group;
     const hosted = yield* this.#opened(group);
-    if (outcome === "made") return hosted;
     if (!awaitsRestore(hosted.node))
       throw new RaftError(
         "invalidArgument",
         `the group "${name}" exists, and a restore never overwrites data: choose another name, or call removeGroup first`,
         { outcome: "not-executed", retry: "never", reason: "groupExists", value: name },
       );
-    yield* call((done) => this.#calls.remove(name, undefined, done));
+    yield* call((done) => this.#calls.remove(name, undefined, (error) => done(error, null)));
     return yield* this.#createEmpty(name, founding);
   }
 
   #opened(group: number, timeoutMs?: number): Task<HostedGroup<Machine>> {
-    return call((done) => this.#local.whenOpen(group, deadline(this.#root, timeoutMs), done));
+    return call((done) => this.#local.whenOpen(group, deadline(this.#root, timeoutMs), "not-executed", done));
   }
 }

@@ -6,7 +6,7 @@ import type { Group } from "../group/group.js";
 import type { TimerHandle } from "../ports.js";
 import type { GroupReport, SurveyNote } from "../wire/notes.js";
 import { encodeNote, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
-import type { HostView } from "./host-view.js";
+import { type HostView, hostsOf } from "./host-view.js";
 
 /** The reports of each host that is known to be running. Null for a host whose release cannot report. */
 export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
@@ -22,14 +22,9 @@ export class GroupSurveys {
     this.#host = host;
   }
 
-  /** The current hosts of the cluster. */
-  get hosts(): readonly MemberId[] {
-    return this.#host.root.running?.raft.configuration.members.map(({ id }) => id) ?? [];
-  }
-
   /** Waits at most an election timeout, after which a host counts as down for its groups too. */
   run(done: (survey: Survey) => void, onReports?: OnReports): void {
-    const { hosts } = this;
+    const hosts = hostsOf(this.#host);
     const { running, clock, options, hostProcess, whenStopped } = this.#host.root;
     const { peers } = hostProcess;
     const requestId = running?.driver.newRequestId() ?? 0;
@@ -85,11 +80,7 @@ export class GroupSurveys {
   }
 
   #reports(): GroupReport[] {
-    const list = this.#host.root.running?.runner.machine;
-    return [...this.#host.groups]
-      .filter(({ node }) => list?.hasRemoved(node.number) !== true)
-      .map(({ node }) => reportOf(node))
-      .filter(({ voters }) => voters.length > 0);
+    return Array.from(this.#host.groups, ({ node }) => reportOf(node)).filter(({ voters }) => voters.length > 0);
   }
 }
 

@@ -4,19 +4,19 @@
  *
  * A replica quiesces only if it has its leader's whole log, so an idle group needs no check. An awake one proves the same with a read.
  */
-import type { MemberId, Micros } from "../../core/types.js";
+import type { Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { submitRead } from "../group/requests.js";
-import { groupsText, type HostView } from "./host-view.js";
+import { groupsText, type HostView, hostsOf } from "./host-view.js";
 
 /** Replicas that stay without a leader are given up on once no other has caught up for this many election timeouts. */
 const PATIENCE_TIMEOUTS = 10;
 /** The same limit for a replica whose leader may be on an unreachable host. */
 const LONG_PATIENCE_TIMEOUTS = 60;
 const MAX_READS = 128;
+const POLL_MICROS = 10_000;
 
 interface Subject extends HostView {
-  readonly surveys: { readonly hosts: readonly MemberId[] };
   /** Whether groups that existed at this index of the group list have yet to be opened here. */
   isOpening(through: number): boolean;
 }
@@ -29,21 +29,35 @@ export class HostReadiness {
   #pending: Set<Group> | null = null;
   readonly #reading = new Set<Group>();
   #progressAt: Micros = 0;
+  readonly #startedAt: Micros;
 
   constructor(host: Subject) {
     this.#host = host;
+    this.#startedAt = host.root.clock.now();
   }
 
   /** Why the host is not ready, or null if it is. */
   get blocker(): string | null {
     const { root, census } = this.#host;
     if (!root.readiness.isReady) return root.readiness.blocker;
-    const { broken, replicas } = census;
-    // This is a bad release or a bad host, not a bad tenant.
-    if (broken.size > Math.max(1, replicas.size / 2))
-      return `most replicas on this host have stopped or run outdated code (${namesOf(broken)}): find the cause with quorate status, fix it, and restart this host`;
+    if (this.#isMostlyBroken)
+      return `most replicas on this host have stopped or run outdated code (${namesOf(census.broken)}): find the cause with quorate status, fix it, and restart this host`;
     if (this.#pending === null) return "the host is opening its groups";
     return this.#pending.size === 0 ? null : `waiting for ${namesOf(this.#pending)} to find a leader and catch up`;
+  }
+
+  /** This is a bad release or a bad host, not a bad tenant. */
+  get #isMostlyBroken(): boolean {
+    const { broken, replicas } = this.#host.census;
+    return broken.size > Math.max(1, replicas.size / 2);
+  }
+
+  /** A check that has just started says no. Calls back once that is more than its default, or it has run for `timeoutMs`. */
+  whenDecided(timeoutMs: number, done: () => void): void {
+    const { clock, health, hasStopped, readiness } = this.#host.root;
+    const isFaulty = hasStopped || health.stall !== null || (readiness.isReady && this.#isMostlyBroken);
+    if (this.blocker === null || isFaulty || !(clock.now() < this.#startedAt + timeoutMs * 1000)) return done();
+    clock.setTimer(clock.now() + POLL_MICROS, () => this.whenDecided(timeoutMs, done));
   }
 
   /** Called once per heartbeat interval. It has nothing to do once the replicas have caught up. */
@@ -70,7 +84,7 @@ export class HostReadiness {
   #mayMissLeader({ running, hostProcess }: Group): boolean {
     if (running === null || running.search.lacksQuorum) return false;
     const { id: own, configuration } = running.raft;
-    return this.#host.surveys.hosts.some((id) => id !== own && configuration.voters.includes(id) && hostProcess.isDown(id));
+    return hostsOf(this.#host).some((id) => id !== own && configuration.voters.includes(id) && hostProcess.isDown(id));
   }
 
   #read(group: Group): void {

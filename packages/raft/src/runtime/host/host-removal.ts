@@ -14,7 +14,7 @@ import { memberName } from "../member-id.js";
 import { call, OneByOne, type Task } from "../task.js";
 import type { GroupReport } from "../wire/notes.js";
 import { type GroupSurveys, isQuorumOf, laterOf, type Survey } from "./group-surveys.js";
-import { groupsText, type HostView } from "./host-view.js";
+import { groupsText, type HostView, hostsOf } from "./host-view.js";
 
 /** The groups that a removal affects. */
 export interface RemovalVerdict {
@@ -90,13 +90,13 @@ export class HostRemoval {
   /** Returns warnings about the change, or throws a RaftError to refuse it. */
   *#check(wanted: WantedChange, isForced: boolean, timeoutMs: number | undefined): Task<readonly string[]> {
     const { root } = this.#host;
-    const { hosts } = this.#surveys;
+    const hosts = hostsOf(this.#host);
     const leaving = hosts.filter((id) => wanted.kind === "members" && wanted.remove?.includes(memberName(id)) === true);
     if (leaving.length === 0 || isForced || !root.isUp || checkTimeout(timeoutMs) !== null) return [];
     const survey = yield* call<Survey>((done) => this.#surveys.run((result) => done(null, result)));
     if (!root.isUp) return [];
     // Another change may have removed a host after it responded.
-    const currentHosts = this.#surveys.hosts;
+    const currentHosts = hostsOf(this.#host);
     const remaining = new Map([...survey].filter(([id]) => currentHosts.includes(id)));
     const { stranded, writtenOff, abandoned } = judgeRemoval(remaining, currentHosts, leaving);
     const known = new Map([...this.#host.groups].map(({ node }) => [node.number, node.name]));

@@ -1,4 +1,5 @@
-/** What the parts of a host may use of it, and how they name its groups in messages. */
+/** What the parts of a host share: their view of it, their pace, and how they name its groups in messages. */
+import type { MemberId } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import type { GroupCensus } from "./group-census.js";
 import type { GroupList } from "./group-list.js";
@@ -9,6 +10,16 @@ export interface HostView {
   readonly groups: Iterable<{ readonly node: Group }>;
   readonly census: GroupCensus;
 }
+
+/** The current hosts of the cluster. */
+export function hostsOf({ root }: Pick<HostView, "root">): readonly MemberId[] {
+  return root.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+}
+
+/** Work for thousands of groups yields to the event loop after this time, or the host would miss its heartbeats. */
+export const SLICE_MICROS = 10_000;
+/** The delay before retrying a change to the directory that failed, for example for lack of space. */
+export const RETRY_MICROS = 1_000_000;
 
 const MAX_NAMED = 5;
 

@@ -1,18 +1,18 @@
 /** The groups that a host has a node for, and the callers that wait for one to open. */
 import type { Micros } from "../../core/types.js";
-import { RaftError } from "../api/errors.js";
+import { type Outcome, RaftError } from "../api/errors.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import { type Settle, unknownOutcome } from "../group/outcomes.js";
-import type { Clock } from "../ports.js";
+import { type GiveUp, groupRemoved, type Settle, settleNow } from "../group/outcomes.js";
 import { perform, type Task } from "../task.js";
-import type { GroupCensus } from "./group-census.js";
 import type { GroupRecord } from "./group-files.js";
+import type { HostView } from "./host-view.js";
 
 /** @internal The local replica of a group. */
 export interface HostedGroup<Machine extends StateMachine> {
   readonly record: GroupRecord;
   readonly node: Group<Machine>;
+  /** A group that was removed is `ending`, and the host no longer lists it. */
   state: "opening" | "open" | "ending";
   /** Why it could not be opened. */
   refusal: string | null;
@@ -20,138 +20,146 @@ export interface HostedGroup<Machine extends StateMachine> {
 
 export type SettleGroup<Machine extends StateMachine> = Settle<HostedGroup<Machine>>;
 
-interface Parts<Machine extends StateMachine> {
-  readonly clock: Clock;
-  readonly census: GroupCensus;
-  readonly newNode: (record: GroupRecord) => Group<Machine>;
-  readonly warn: (message: string) => void;
-  /** A group has opened or was forgotten, or a caller has begun to wait. */
-  readonly onChange: (record?: GroupRecord) => void;
-}
+/** Why a caller's group did not open. Only the caller knows whether its own call has taken effect. */
+type Failure = (outcome: Outcome) => RaftError;
+type Waiter<Machine extends StateMachine> = (result: HostedGroup<Machine> | Failure) => void;
+
+const failure =
+  (code: RaftError["code"], message: string, retry: RaftError["retry"], subject = {}): Failure =>
+  (outcome) =>
+    new RaftError(code, message, { outcome, retry, ...subject });
+
+const CLOSED = failure("closed", "the host was closed before it had started the group", "elsewhere");
+const TIMED_OUT = failure(
+  "timeout",
+  "the group exists, but this host has not been able to start it yet; see its warnings",
+  "now",
+);
+const ABORTED = failure("aborted", "the group exists, but the signal was aborted before this host had started it", "now");
+const REMOVED = failure("failed", "the group was created, but has since been removed", "never", { reason: "groupNotFound" });
 
 export class LocalGroups<Machine extends StateMachine> {
-  readonly #parts: Parts<Machine>;
-  readonly #groups = new Map<number, HostedGroup<Machine>>();
-  /** The numbers of the groups with each name, oldest first. A name can be reused before its previous group is gone here. */
-  readonly #numbersByName = new Map<string, readonly number[]>();
-  /** Callers waiting until a group has opened locally, or has failed to. */
-  readonly #waiting = new Set<{ readonly group: number; readonly settle: SettleGroup<Machine> }>();
+  readonly #host: Pick<HostView, "census" | "root">;
+  readonly #newNode: (record: GroupRecord) => Group<Machine>;
+  readonly #byNumber = new Map<number, HostedGroup<Machine>>();
+  /** After a restart, a removed group and its successor can both be open until the list has caught up. The newer one has the name. */
+  readonly #byName = new Map<string, HostedGroup<Machine>>();
+  readonly #waiting = new Map<number, Set<Waiter<Machine>>>();
   isClosed = false;
 
-  constructor(parts: Parts<Machine>) {
-    this.#parts = parts;
+  constructor(host: Pick<HostView, "census" | "root">, newNode: (record: GroupRecord) => Group<Machine>) {
+    this.#host = host;
+    this.#newNode = newNode;
   }
 
   get all(): Iterable<HostedGroup<Machine>> {
-    return this.#groups.values();
+    return this.#byNumber.values();
   }
 
   get(group: number): HostedGroup<Machine> | undefined {
-    return this.#groups.get(group);
+    return this.#byNumber.get(group);
   }
 
   find(name: string): HostedGroup<Machine> | null {
-    for (const number of this.#numbersByName.get(name) ?? []) {
-      const hosted = this.#groups.get(number);
-      if (hosted !== undefined && hosted.state !== "ending") return hosted;
-    }
-    return null;
+    return this.#byName.get(name) ?? null;
+  }
+
+  isRemoved(group: number): boolean {
+    return this.#host.root.running?.runner.machine.hasRemoved(group) === true;
   }
 
   /** Adds a node that is not open yet. */
   add(record: GroupRecord): HostedGroup<Machine> {
     const { group, name } = record;
-    const hosted: HostedGroup<Machine> = { record, node: this.#parts.newNode(record), state: "opening", refusal: null };
+    const hosted: HostedGroup<Machine> = { record, node: this.#newNode(record), state: "opening", refusal: null };
     // A restored group is opened a second time.
-    if (this.#groups.has(group)) this.forget(record);
-    this.#parts.census.add(hosted.node);
-    this.#numbersByName.set(name, [...(this.#numbersByName.get(name) ?? []), group]);
-    this.#groups.set(group, hosted);
+    const previous = this.#byNumber.get(group);
+    if (previous !== undefined) this.forget(previous);
+    this.#host.census.add(hosted.node);
+    this.#byNumber.set(group, hosted);
+    if (group > (this.#byName.get(name)?.record.group ?? 0)) this.#byName.set(name, hosted);
     return hosted;
   }
 
-  forget(record: GroupRecord): void {
-    const { group, name } = record;
-    const others = this.#numbersByName.get(name)?.filter((number) => number !== group) ?? [];
-    if (others.length > 0) this.#numbersByName.set(name, others);
-    else this.#numbersByName.delete(name);
-    const hosted = this.#groups.get(group);
-    if (hosted !== undefined) this.#parts.census.delete(hosted.node);
-    this.#groups.delete(group);
-    this.#parts.onChange(record);
+  forget(hosted: HostedGroup<Machine>): void {
+    const { group, name } = hosted.record;
+    if (this.#byName.get(name) === hosted) this.#byName.delete(name);
+    this.#byNumber.delete(group);
+    this.#host.census.delete(hosted.node);
+  }
+
+  /** Hides and stops a group that was removed. Returns its node, which must still be closed. */
+  end(group: number): Group<Machine> | null {
+    const hosted = this.#byNumber.get(group);
+    if (hosted === undefined) return null;
+    hosted.state = "ending";
+    this.forget(hosted);
+    hosted.node.discard(groupRemoved(hosted.record.name));
+    return hosted.node;
   }
 
   /** A group that fails to open does not affect the others. */
   *open(hosted: HostedGroup<Machine>): Task<void> {
     const { node, record } = hosted;
-    if (this.isClosed) return;
+    if (this.isClosed || hosted.state === "ending") return;
     yield* perform((done) =>
       node.open((error) => {
-        hosted.refusal = error?.message ?? null;
-        if (hosted.state === "opening") hosted.state = "open";
-        if (error !== null) this.#parts.warn(`group "${record.name}" cannot be opened on this node: ${error.message}`);
-        this.settleWaiting(hosted);
+        if (hosted.state === "opening") {
+          hosted.state = "open";
+          hosted.refusal = error?.message ?? null;
+          if (error !== null) this.#host.root.warning(`group "${record.name}" cannot be opened on this node: ${error.message}`);
+          this.settleWaiting(hosted);
+        }
         done(null);
       }),
     );
-    // It may have been removed while it was being opened.
-    this.#parts.onChange();
   }
 
-  whenOpen(group: number, expiresAt: Micros, settle: SettleGroup<Machine>): void {
-    const hosted = this.#groups.get(group);
-    if (this.isClosed) return settle(closedError(), null);
-    if (hosted !== undefined && hosted.state !== "opening") return settleOpened(hosted, settle);
-    const { clock } = this.#parts;
-    const waiter = {
-      group,
-      settle: (error: RaftError | null, opened: HostedGroup<Machine> | null) => {
-        clock.clearTimer(timer);
-        this.#waiting.delete(waiter);
-        settle(error, opened);
-      },
+  /** `outcome` is that of the caller's call, if the group does not open. */
+  whenOpen(group: number, expiresAt: Micros, outcome: Outcome, settle: SettleGroup<Machine>): GiveUp | null {
+    const finish: Waiter<Machine> = (result) =>
+      typeof result === "function" ? settleNow(settle, result(outcome)) : settle(null, result);
+    const hosted = this.#byNumber.get(group);
+    const opened = hosted?.state === "open" ? resultOf(hosted) : null;
+    const known = this.isClosed ? CLOSED : this.isRemoved(group) ? REMOVED : opened;
+    if (known !== null) {
+      finish(known);
+      return null;
+    }
+    const { clock } = this.#host.root;
+    const waiters = this.#waiting.get(group) ?? new Set();
+    const waiter: Waiter<Machine> = (result) => {
+      if (!waiters.delete(waiter)) return;
+      if (waiters.size === 0) this.#waiting.delete(group);
+      clock.clearTimer(timer);
+      finish(result);
     };
-    const timer = clock.setTimer(expiresAt, () =>
-      waiter.settle(
-        executed("timeout", "the group was created, but this process has not been able to start it yet; see its warnings", "now"),
-        null,
-      ),
-    );
-    this.#waiting.add(waiter);
-    this.#parts.onChange();
+    const timer = clock.setTimer(expiresAt, () => waiter(TIMED_OUT));
+    this.#waiting.set(group, waiters.add(waiter));
+    return () => waiter(ABORTED);
   }
 
   settleWaiting(hosted: HostedGroup<Machine>): void {
-    for (const { group, settle } of [...this.#waiting]) if (group === hosted.record.group) settleOpened(hosted, settle);
+    this.#settle(hosted.record.group, resultOf(hosted));
   }
 
-  /** Fails the callers whose groups were created and removed before they could start here. */
-  settleRemoved(isRemoved: (group: number) => boolean): void {
-    for (const { group, settle } of [...this.#waiting])
-      if (isRemoved(group) && !this.#groups.has(group))
-        settle(executed("failed", "the group was created, but has since been removed", "never"), null);
+  /** Fails the callers whose groups were removed before they could start here. */
+  settleRemoved(): void {
+    for (const group of this.#waiting.keys()) if (this.isRemoved(group)) this.#settle(group, REMOVED);
   }
 
   close(): void {
     this.isClosed = true;
-    for (const { settle } of [...this.#waiting]) settle(closedError(), null);
+    for (const group of this.#waiting.keys()) this.#settle(group, CLOSED);
+  }
+
+  #settle(group: number, result: HostedGroup<Machine> | Failure): void {
+    for (const waiter of [...(this.#waiting.get(group) ?? [])]) waiter(result);
   }
 }
 
-function settleOpened<Machine extends StateMachine>(hosted: HostedGroup<Machine>, settle: SettleGroup<Machine>): void {
+function resultOf<Machine extends StateMachine>(hosted: HostedGroup<Machine>): HostedGroup<Machine> | Failure {
   const { refusal, record } = hosted;
-  if (refusal === null) settle(null, hosted);
-  else
-    settle(
-      executed("failed", `the group "${record.name}" exists, but cannot be opened on this node: ${refusal}`, "elsewhere"),
-      null,
-    );
-}
-
-function executed(code: "timeout" | "failed", message: string, retry: RaftError["retry"]): RaftError {
-  return new RaftError(code, message, { outcome: "executed", retry });
-}
-
-export function closedError(): RaftError {
-  return unknownOutcome("closed", "the process was closed");
+  if (refusal === null) return hosted;
+  return failure("failed", `the group "${record.name}" exists, but cannot be opened on this node: ${refusal}`, "elsewhere");
 }

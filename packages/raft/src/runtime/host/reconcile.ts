@@ -1,6 +1,14 @@
-/** Decides what a host must do so that its groups match the group list. reconciler.ts carries out the decisions. */
+/**
+ * Decides what a host must do so that its groups match the group list. reconciler.ts carries out the decisions.
+ *
+ * 1. A group is removed only if the list has reached its number and lacks it. A name can be reused, a file can be lost, and a marker
+ *    says nothing about any one group, so none of them decides.
+ * 2. No group is opened while a removal marker is ahead of the list. After a restart, the list is replayed from an older state,
+ *    which may include groups whose votes this host has already forgotten.
+ */
 import type { Index } from "../../core/types.js";
 
+/** The installed, complete list: never one that is still being restored from a snapshot. */
 export interface ListView {
   /** Groups up to this number are in the list, or were removed. */
   readonly knownThrough: Index;
@@ -8,17 +16,20 @@ export interface ListView {
 }
 
 export interface LocalView {
-  readonly isHosted: boolean;
+  /** Whether the host has a node for the group, only data on its disk, or nothing. */
+  readonly presence: "hosted" | "stored" | "none";
   /** The index of the highest removal marker, or 0. */
   readonly marker: Index;
 }
 
+/** After `wait`, ask again when the list has advanced. */
 export type Step = "open" | "remove" | "wait" | "none";
 
-export function stepFor(group: number, list: ListView, { isHosted, marker }: LocalView): Step {
-  if (list.has(group) === isHosted) return "none";
-  // Until the list has been applied up to a group's creation, the group's absence means nothing.
-  if (isHosted) return group <= list.knownThrough ? "remove" : "wait";
-  // After a restart, the list is replayed from an older state, which may include groups that were already removed here.
+export function stepFor(group: number, list: ListView, { presence, marker }: LocalView): Step {
+  if (!list.has(group)) {
+    if (presence === "none") return "none";
+    return group <= list.knownThrough ? "remove" : "wait";
+  }
+  if (presence === "hosted") return "none";
   return marker > list.knownThrough ? "wait" : "open";
 }

@@ -1,4 +1,7 @@
-/** Creates and removes a host's groups as the group list changes, regardless of which host changed it. reconcile.ts decides. */
+/**
+ * Starts and stops a host's groups as the group list changes, regardless of which host changed it. reconcile.ts decides. A removed
+ * group stops in the turn that applies its removal, and group-remover.ts does the rest.
+ */
 import type { Index } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
@@ -7,175 +10,227 @@ import type { Ports, TimerHandle } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
 import type { ProcessResources } from "../process/process-resources.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../task.js";
-import { type GroupRecord, readGroupFiles, removeGroupFile, writeGroupFiles } from "./group-files.js";
+import { type GroupRecord, readGroupFiles, writeGroupFiles } from "./group-files.js";
 import type { GroupList } from "./group-list.js";
+import { GroupRemover, type Remains } from "./group-remover.js";
+import { groupsText, RETRY_MICROS } from "./host-view.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
-import { stepFor } from "./reconcile.js";
+import { type Step, stepFor } from "./reconcile.js";
 import { hasStandIn } from "./restore-group.js";
 
 /** The number of groups that are created together, sharing their syncs. */
 const MAX_CREATE_BATCH = 64;
-/** The delay before retrying a directory change that failed, for example for lack of space. */
-const RETRY_MICROS = 1_000_000;
 const STORAGE_IN_USE =
   "a restored group needs empty storage, but its state machine opened the data of another group: move that storage aside, or include the group's id in its path";
 
-export class Reconciler<Machine extends StateMachine> {
-  readonly #root: Group<GroupList>;
-  readonly #local: LocalGroups<Machine>;
-  readonly #process: ProcessResources;
-  readonly #ports: Ports;
-  /** The groups that may have to be created or removed here, according to `#reconciledList`. */
-  readonly #unreconciled = new Map<number, GroupRecord>();
-  #reconciledList: GroupList | null = null;
-  /** The indexes of the removal markers, including those from before a restart. The last one is current. */
-  #removalMarkers: readonly Index[] = [];
-  #isReconciling = false;
-  /** Applies changes from the group list to the directory, one at a time. */
-  readonly #changes = new OneByOne();
-  #retry: TimerHandle | null = null;
-  /** Groups that could not be created or removed locally since the retry timer was set. The others proceed meanwhile. */
-  readonly #failed = new Set<number>();
+interface Parts<Machine extends StateMachine> {
+  readonly root: Group<GroupList>;
+  readonly local: LocalGroups<Machine>;
+  readonly hostProcess: ProcessResources;
+  readonly ports: Ports;
+  readonly onRemoved: (through: Index) => void;
+}
 
-  constructor(root: Group<GroupList>, local: LocalGroups<Machine>, hostProcess: ProcessResources, ports: Ports) {
-    this.#root = root;
-    this.#local = local;
-    this.#process = hostProcess;
-    this.#ports = ports;
+export class Reconciler<Machine extends StateMachine> {
+  readonly #parts: Parts<Machine>;
+  readonly #remover: GroupRemover;
+  /** The groups that have anything on the disk: their file, or only a folder or entries in the log. */
+  readonly #stored = new Map<number, "file" | "other">();
+  /** The groups whose step is `wait`, or has not been decided. */
+  readonly #undecided = new Set<number>();
+  /** The groups to open, oldest first. */
+  readonly #toOpen = new Map<number, GroupRecord>();
+  /** Groups that could not be created locally since the retry timer was set. The others proceed meanwhile. */
+  readonly #failed = new Set<number>();
+  /** The groups of the creation in progress. */
+  #creating: readonly GroupRecord[] = [];
+  readonly #creations = new OneByOne();
+  #reviewed: { readonly list: GroupList; readonly through: Index } | null = null;
+  #isScheduled = false;
+  #retry: TimerHandle | null = null;
+
+  constructor(parts: Parts<Machine>) {
+    this.#parts = parts;
+    const { root, ports, onRemoved } = parts;
+    this.#remover = new GroupRemover({
+      clock: ports.clock,
+      disk: ports.disk,
+      directory: () => this.directory,
+      isStopped: () => this.#isStopped,
+      awaitCreation: (groups) => this.#awaitCreation(groups),
+      warn: (message) => root.warning(message),
+      onRemoved,
+    });
   }
 
   get directory(): Directory | null {
-    return this.#process.directory;
+    return this.#parts.hostProcess.directory;
+  }
+
+  /** Group 0 holds the lock of the directory. */
+  get #isStopped(): boolean {
+    return this.#parts.local.isClosed || this.#parts.root.hasStopped;
   }
 
   *readGroups(): Task<readonly StoredGroup[]> {
-    const { records, marks } = yield* readGroupFiles(this.#ports.disk);
-    this.#removalMarkers = marks;
-    return records.map((record) => this.#local.add(record).node.loader);
+    const { records, markers, folders } = yield* readGroupFiles(this.#parts.ports.disk);
+    this.#remover.begin(markers);
+    for (const group of folders) this.#stored.set(group, "other");
+    for (const { group } of records) this.#stored.set(group, "file");
+    return records.map((record) => this.#parts.local.add(record).node.loader);
   }
 
-  /** `forgotten` is a group that is no longer hosted. */
-  schedule(forgotten?: GroupRecord): void {
-    if (forgotten !== undefined) return void this.#unreconciled.set(forgotten.group, forgotten);
-    if (this.#isReconciling || this.#local.isClosed) return;
-    this.#isReconciling = true;
-    this.#ports.clock.setImmediate(() => {
-      this.#isReconciling = false;
-      this.#changeNext();
-    });
-  }
-
-  #changeNext(): void {
-    const list = this.#root.running?.runner.machine;
-    const { directory } = this.#process;
-    if (list === undefined || directory === null || this.#changes.isBusy || this.#local.isClosed) return;
+  /** Call this after every turn of group 0, and when it has installed a snapshot. */
+  review(): void {
+    const { root, local } = this.#parts;
+    const list = root.running?.runner.machine;
+    const reviewed = this.#reviewed;
+    if (list === undefined || root.hasStopped || (list === reviewed?.list && list.knownThrough === reviewed.through)) return;
+    this.#reviewed = { list, through: list.knownThrough };
+    if (reviewed === null)
+      for (const group of this.directory?.unclaimed() ?? []) if (!this.#stored.has(group)) this.#stored.set(group, "other");
     // A list that was restored from a snapshot does not know which groups it has lost.
-    if (list !== this.#reconciledList) for (const { record } of this.#local.all) this.#unreconciled.set(record.group, record);
-    this.#reconciledList = list;
-    for (const record of list.takeChanges()) this.#unreconciled.set(record.group, record);
-    const marker = Math.max(0, ...this.#removalMarkers);
-    const missing: GroupRecord[] = [];
-    for (const [group, record] of this.#unreconciled) {
-      const hosted = this.#local.get(group);
-      const step = stepFor(group, list, { isHosted: hosted !== undefined, marker });
-      if (step === "none") this.#unreconciled.delete(group);
-      if (this.#failed.has(group)) continue;
-      if (step === "open" && missing.length < MAX_CREATE_BATCH) missing.push(record);
-      if (step === "remove" && hosted !== undefined && hosted.state !== "opening")
-        return this.#change(`the files of group "${record.name}" cannot be removed from this node`, [record], () =>
-          this.#remove(directory, hosted, list.knownThrough),
-        );
+    if (list !== reviewed?.list) for (const group of [...this.#stored.keys(), ...this.#toOpen.keys()]) this.#undecided.add(group);
+    for (const group of list.takeChanges()) this.#undecided.add(group);
+    const removed = new Map<number, Remains>();
+    for (const group of this.#undecided) {
+      const step = this.#stepFor(group, list);
+      const record = list.get(group);
+      if (step !== "wait") this.#undecided.delete(group);
+      if (step === "open" && record !== undefined) this.#toOpen.set(group, record);
+      else this.#toOpen.delete(group);
+      if (step !== "remove") continue;
+      removed.set(group, { node: local.end(group), mayHaveFile: this.#stored.get(group) === "file" });
+      this.#stored.delete(group);
     }
-    // These groups were removed while their entries were still in the log. A group that is still listed resumes from its log.
-    for (const group of directory.unclaimed()) if (list.hasRemoved(group)) directory.forgetGroup(group);
-    this.#local.settleRemoved((group) => list.hasRemoved(group));
-    const what = missing.length === 1 ? `group "${missing[0]?.name}"` : `${missing.length} groups`;
-    if (missing.length > 0) this.#change(`${what} cannot be started on this node`, missing, () => this.#add(directory, missing));
+    local.settleRemoved();
+    this.#remover.remove(removed, list.lastRemoval);
+    this.#schedule();
   }
 
-  /** `what` is the warning to emit if the change fails. */
-  #change(what: string, records: readonly GroupRecord[], body: () => Task<unknown>): void {
-    this.#changes.run(body, (error) => {
-      this.schedule();
-      if (error === null || this.#local.isClosed) return;
-      this.#root.warning(`${what}: ${error.message}; retrying`);
-      for (const { group } of records) this.#failed.add(group);
-      const { clock } = this.#ports;
-      this.#retry ??= clock.setTimer(clock.now() + RETRY_MICROS, () => {
-        this.#retry = null;
-        this.#failed.clear();
-        this.schedule();
-      });
+  #stepFor(group: number, list: GroupList): Step {
+    const presence = this.#parts.local.get(group) !== undefined ? "hosted" : this.#stored.has(group) ? "stored" : "none";
+    return stepFor(group, list, { presence, marker: this.#remover.marker });
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#toOpen.size === 0) return;
+    this.#isScheduled = true;
+    this.#parts.ports.clock.setImmediate(() => {
+      this.#isScheduled = false;
+      if (!this.#creations.isBusy && !this.#isStopped) this.#createNext();
     });
   }
 
-  *#add(directory: Directory, records: readonly GroupRecord[]): Task<void> {
-    yield* writeGroupFiles(this.#ports.disk, records);
-    if (!this.#local.isClosed)
-      yield* together(
-        records.map((record) => () => this.#begin(directory, record)),
-        Number.POSITIVE_INFINITY,
-      );
+  #createNext(): void {
+    const { root, ports } = this.#parts;
+    const records: GroupRecord[] = [];
+    for (const record of this.#toOpen.values())
+      if (!this.#failed.has(record.group) && records.push(record) === MAX_CREATE_BATCH) break;
+    if (records.length === 0) return;
+    this.#create(
+      records,
+      () => this.#add(records),
+      (error) => {
+        if (error === null || this.#isStopped) return;
+        const failed = records.filter(({ group }) => this.#toOpen.has(group));
+        if (failed.length === 0) return;
+        root.warning(`${groupsText(failed.map(({ name }) => name))} cannot be started on this node: ${error.message}; retrying`);
+        for (const { group } of failed) this.#failed.add(group);
+        this.#retry ??= ports.clock.setTimer(ports.clock.now() + RETRY_MICROS, () => {
+          this.#retry = null;
+          this.#failed.clear();
+          this.#schedule();
+        });
+      },
+    );
   }
 
-  *#begin(directory: Directory, record: GroupRecord): Task<void> {
-    const hosted = this.#local.add(record);
-    const isRestored = hasStandIn(record.founding);
-    const hasLog = isRestored && directory.unclaimed().includes(record.group);
+  #create(records: readonly GroupRecord[], body: () => Task<void>, done: (error: Error | null) => void): void {
+    this.#creations.run(
+      () => {
+        this.#creating = records;
+        return body();
+      },
+      (error) => {
+        this.#creating = [];
+        done(error);
+        this.#schedule();
+      },
+    );
+  }
+
+  *#awaitCreation(groups: readonly number[]): Task<void> {
+    if (this.#creating.some(({ group }) => groups.includes(group)))
+      yield* perform((done) => this.#creations.run(function* () {}, done));
+  }
+
+  *#add(records: readonly GroupRecord[]): Task<void> {
+    // A file may exist even if the attempt fails.
+    for (const { group } of records) this.#stored.set(group, "file");
+    yield* writeGroupFiles(this.#parts.ports.disk, records);
+    yield* together(
+      records.map((record) => () => this.#begin(record)),
+      Number.POSITIVE_INFINITY,
+    );
+  }
+
+  *#begin(record: GroupRecord): Task<void> {
+    const { directory } = this;
+    const { local } = this.#parts;
+    const { group, name, founding } = record;
+    if (directory === null || this.#isStopped || local.isRemoved(group)) return;
+    this.#remover.release(name);
+    const hosted = local.add(record);
+    this.#toOpen.delete(group);
+    const isRestored = hasStandIn(founding);
+    const hasLog = isRestored && directory.unclaimed().includes(group);
     try {
       yield* perform((done) => directory.addGroup(hosted.node.loader, done));
-      if (this.#local.isClosed) throw new Error("the process was closed");
+      if (local.isClosed) throw new Error("the process was closed");
       // The database of a removed group would pass for a prefix of the restored log, and this member would silently diverge.
-      if (isRestored && !hasLog && directory.storageOf(record.group).checkpoint !== null) throw new Error(STORAGE_IN_USE);
+      if (isRestored && !hasLog && directory.storageOf(group).checkpoint !== null) throw new Error(STORAGE_IN_USE);
     } catch (error) {
-      this.#local.forget(record);
+      if (hosted.state === "ending") return;
+      local.forget(hosted);
+      this.#toOpen.set(group, record);
       // Its state machine may be open.
       hosted.node.close(() => undefined);
       hosted.refusal = asError(error).message;
-      if (isRestored) this.#local.settleWaiting(hosted);
+      if (isRestored) local.settleWaiting(hosted);
       throw error;
     }
     runTask(
-      () => this.#local.open(hosted),
+      () => local.open(hosted),
       () => undefined,
     );
   }
 
-  /** `through` is an index of the group list at which the group no longer exists. */
-  *#remove(directory: Directory, hosted: HostedGroup<Machine>, through: Index): Task<void> {
-    const { group } = hosted.record;
-    hosted.state = "ending";
-    yield* perform((done) => hosted.node.close(() => done(null)));
-    // The marker may exist even if the attempt fails.
-    this.#removalMarkers = [...this.#removalMarkers.filter((mark) => mark !== through), through];
-    yield* removeGroupFile(this.#ports.disk, group, through, this.#removalMarkers);
-    // The new marker supersedes lower ones. A higher marker from before a restart stays.
-    this.#removalMarkers = this.#removalMarkers.filter((mark) => mark >= through);
-    directory.forgetGroup(group);
-    this.#local.forget(hosted.record);
-  }
-
   /** Opens a group again, after its storage has been filled. */
-  *reopen(directory: Directory, hosted: HostedGroup<Machine>): Task<void> {
-    yield* perform((done) => this.#changes.run(() => this.#reopen(directory, hosted), done));
+  *reopen(hosted: HostedGroup<Machine>): Task<void> {
+    yield* perform((done) => this.#create([hosted.record], () => this.#reopen(hosted), done));
   }
 
-  *#reopen(directory: Directory, hosted: HostedGroup<Machine>): Task<void> {
-    yield* perform((done) => hosted.node.close(() => done(null)));
-    if (!this.#local.isClosed && hosted.state !== "ending") yield* this.#begin(directory, hosted.record);
+  *#reopen({ node, record }: HostedGroup<Machine>): Task<void> {
+    yield* perform((done) => node.close(() => done(null)));
+    yield* this.#begin(record);
   }
 
+  /** Whether groups that existed at this index of the group list have yet to be opened here. */
   isOpening(through: Index): boolean {
-    const list = this.#root.running?.runner.machine;
-    const isAwaited = (group: number): boolean => group <= through && !this.#failed.has(group);
-    return [...(list?.groups ?? [])].some(
-      ({ group }) => isAwaited(group) && (this.#local.get(group)?.state ?? "opening") === "opening",
+    const list = this.#parts.root.running?.runner.machine;
+    const opening = [...this.#parts.local.all].filter(({ state }) => state === "opening").map(({ record }) => record.group);
+    return [...opening, ...this.#toOpen.keys(), ...this.#undecided].some(
+      (group) => group <= through && list?.has(group) === true && !this.#failed.has(group),
     );
   }
 
   /** Calls back once all pending writes have finished. */
   close(done: () => void): void {
-    if (this.#retry !== null) this.#ports.clock.clearTimer(this.#retry);
-    this.#changes.run(function* () {}, done);
+    if (this.#retry !== null) this.#parts.ports.clock.clearTimer(this.#retry);
+    this.#creations.run(
+      function* () {},
+      () => this.#remover.close(done),
+    );
   }
 }

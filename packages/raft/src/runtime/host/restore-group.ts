@@ -43,12 +43,18 @@ function interruption(name: string | null, cause?: unknown): RaftError {
   return unknownOutcome("closed", `the group "${name}" was closed or removed while it was being restored`, { cause });
 }
 
-/** The error of a restore that has begun. `isInterrupted` means that its group was removed, or its host was closed. */
+/**
+ * The error of a restore whose group has been created. The outcome of the step that failed says nothing about the whole restore.
+ * `isInterrupted` means that its group was removed, or its host was closed.
+ */
 export function restoreFailure(name: string, thrown: unknown, isInterrupted: boolean): RaftError {
-  if (thrown instanceof RaftError) return thrown;
   if (isInterrupted) return interruption(name, thrown);
   const message = `the group "${name}" could not be restored: ${asError(thrown).message}. Fix the cause, and call restoreGroup again on this host`;
-  return unknownOutcome("failed", message, { cause: thrown });
+  return new RaftError(thrown instanceof RaftError ? thrown.code : "failed", message, {
+    outcome: "unknown",
+    retry: thrown instanceof RaftError ? thrown.retry : "elsewhere",
+    cause: thrown,
+  });
 }
 
 /** Writes the backup to the storage of an empty node. The group must then be reopened with the log that this returns. */

@@ -39,6 +39,8 @@ export interface GroupLog {
   readonly bytesOnDisk: number;
   /** When the oldest batch that is not yet durable was queued. Null if there is none. */
   readonly oldestUnfinishedSince: Micros | null;
+  /** The same for the batches of all groups. */
+  readonly oldestOfAllSince?: Micros | null;
   /** When the disk last completed work that the queued batches were waiting for. */
   readonly progressedAt?: Micros;
 }
@@ -53,6 +55,8 @@ export interface GroupLogHandler {
    * retried until `onDurable` reports it.
    */
   onError(error: DiskError, fatal: boolean): void;
+  /** The disk is no longer full. A group that has nothing to write would otherwise never learn of that. */
+  onSpace?(): void;
   /**
    * This group's old entries are pinning much of the log. It should rewrite them, in a batch whose `logStart` keeps no suffix.
    */

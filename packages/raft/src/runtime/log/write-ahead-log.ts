@@ -128,6 +128,8 @@ export class WriteAheadLog {
   /** Set in the state `awaitingSpace`. */
   #retryTimer: TimerHandle | null = null;
   #progressedAt: Micros = 0;
+  /** True if the write in flight has run out of space, which every group was told. */
+  #wasOutOfSpace = false;
   /** True if a shrink is queued, ahead of the batches. */
   #mustShrink = false;
   /** Null until `close` is called. */
@@ -190,6 +192,7 @@ export class WriteAheadLog {
     state.reported = 0;
     const isOwn = (write: QueuedWrite): boolean => write.group === group;
     const oldest = (): Micros | null => (this.#writing.find(isOwn) ?? this.#queue.find(isOwn))?.since ?? null;
+    const oldestOfAll = (): Micros | null => (this.#writing[0] ?? this.#queue[0])?.since ?? null;
     const isUnreleased = (segment: Segment): boolean =>
       this.#needs(group, segment) && (segment.highest.get(group) ?? 0) > state.start.index;
     const bytesOnDisk = (): number => (this.#options.manyGroups === true ? this.#full.bytesFrom(isUnreleased) : this.#bytes);
@@ -211,6 +214,9 @@ export class WriteAheadLog {
       },
       get oldestUnfinishedSince() {
         return oldest();
+      },
+      get oldestOfAllSince() {
+        return oldestOfAll();
       },
       get progressedAt() {
         return progressedAt();
@@ -394,6 +400,8 @@ export class WriteAheadLog {
     if (this.#queue.length > 0) this.#progressedAt = this.#options.clock.now();
     this.#writing = [];
     this.#enter("idle");
+    if (this.#wasOutOfSpace) for (const { handler } of this.#groups.values()) handler?.onSpace?.();
+    this.#wasOutOfSpace = false;
     // Start the next write before reporting this one, so that the disk does not wait for the handlers.
     this.#pump();
     const newest = new Map<number, number>();
@@ -432,6 +440,7 @@ export class WriteAheadLog {
     if (this.#isClosing) return this.#fail(error);
     const { clock } = this.#options;
     this.#enter("awaitingSpace");
+    this.#wasOutOfSpace = true;
     this.#retryTimer = clock.setTimer(clock.now() + RETRY_MICROS, () => {
       this.#retryTimer = null;
       this.#enter("writing");

@@ -63,3 +63,9 @@ export type SurveyNote =
       readonly remaining: number;
       readonly reports: readonly GroupReport[];
     };
+
+/** The notes that only hosts exchange. */
+export type HostNote =
+  | SurveyNote
+  /** The sender will never again serve a group that was removed at or before this index of the group list. */
+  | { readonly kind: "removedThrough"; readonly index: Index };

@@ -95,7 +95,7 @@ export class VirtualDisk {
   #mount = 0;
   #lockedBy = 0;
   /** For tests: called before every operation. If it returns a code, the operation fails with it and has no effect. */
-  before: ((kind: OperationKind, path: string) => DiskErrorCode | null) | null = null;
+  before: ((kind: OperationKind, path: string, renamedFrom?: string) => DiskErrorCode | null) | null = null;
   /** Called for every fault that occurs. */
   onFault: ((what: keyof DiskFaults, path: string) => void) | null = null;
   /** Called for every file that a process removes. */
@@ -123,6 +123,10 @@ export class VirtualDisk {
 
   get paths(): readonly string[] {
     return [...this.#names.keys()].sort();
+  }
+
+  get folders(): readonly string[] {
+    return [...this.#folders].sort();
   }
 
   /** True if there are unsynced writes that a power loss could discard. */
@@ -173,6 +177,8 @@ export class VirtualDisk {
   /** The machine loses its power. A random part of the unsynced data is kept. */
   powerLoss(random: SeededRandom, outcome: PowerLossOutcome = drawOutcome(random)): void {
     this.kill();
+    // A directory whose files were removed without a sync returns, with some of them.
+    for (const { folder } of this.#changes) this.#addFolder(folder);
     for (const folder of this.#folders) {
       const changes = this.#changes.filter((each) => each.folder === folder);
       for (const change of changes.slice(0, random.below(changes.length + 1))) apply(this.#durableNames, change);
@@ -327,16 +333,16 @@ export class VirtualDisk {
         const body = (): DiskErrorCode | null => {
           if (!this.#folders.has(path)) return "ENOENT";
           const start = path === "" ? 0 : path.length + 1;
-          for (const each of this.#names.keys()) if (folderOf(each) === path) names.push(each.slice(start));
+          for (const each of this.#childrenOf(path)) names.push(each.slice(start));
           names = names.sort();
           return null;
         };
         later("list", path, body, (error) => done(error, error === null ? names : null));
       },
       makeDirectory: (path, done) => {
-        // Directories are durable immediately. A node never removes them, and losing one would lose all its files.
+        // Directories are durable immediately, because losing one would lose all its files.
         const body = (): null => {
-          for (let folder = path; folder !== ""; folder = folderOf(folder)) this.#folders.add(folder);
+          this.#addFolder(path);
           return null;
         };
         later("makeDirectory", path, body, done);
@@ -349,7 +355,7 @@ export class VirtualDisk {
           change(to, [to, content], [from, null]);
           return null;
         };
-        later("rename", to, body, done);
+        later("rename", to, body, done, this.#strike("rename", to, from));
       },
       remove: (path, done) => {
         const body = (): DiskErrorCode | null => {
@@ -357,6 +363,13 @@ export class VirtualDisk {
           this.onRemoved?.(path);
           change(path, [path, null]);
           return null;
+        };
+        later("remove", path, body, done);
+      },
+      removeDirectory: (path, done) => {
+        const body = (): DiskErrorCode | null => {
+          if (this.#childrenOf(path).length > 0) return "OTHER";
+          return this.#folders.delete(path) ? null : "ENOENT";
         };
         later("remove", path, body, done);
       },
@@ -383,6 +396,14 @@ export class VirtualDisk {
     };
   }
 
+  #addFolder(path: string): void {
+    for (let folder = path; folder !== ""; folder = folderOf(folder)) this.#folders.add(folder);
+  }
+
+  #childrenOf(path: string): readonly string[] {
+    return [...this.#names.keys(), ...this.#folders].filter((each) => each !== "" && folderOf(each) === path);
+  }
+
   /** The current name of a file, which may have been renamed while it was open. */
   #nameOf(content: VirtualFile): string {
     for (const [path, each] of this.#names) if (each === content) return path;
@@ -390,8 +411,8 @@ export class VirtualDisk {
   }
 
   /** The error to inject into this operation, or null. */
-  #strike(kind: OperationKind, path: string): DiskErrorCode | null {
-    const early = this.before?.(kind, path) ?? null;
+  #strike(kind: OperationKind, path: string, renamedFrom?: string): DiskErrorCode | null {
+    const early = this.before?.(kind, path, renamedFrom) ?? null;
     if (early !== null) return early;
     if (this.isDetached && BY_PATH.has(kind)) return "OTHER";
     const { faults } = this;

@@ -146,5 +146,5 @@ test("a host's metrics count its groups, and have the series of the selected gro
   fleet.write("a", "g3", 1);
   const gauges = host.metrics({ groups: [] }).matchAll(/^quorate_raft_host_(\w+)\S+ (\d+)/gm);
   const counts = Object.fromEntries(Array.from(gauges, ([, name, value]) => [name, Number(value)]));
-  expect(counts).toEqual({ replicas: 3, leaders: 1, leaderless_groups: 1, awake_groups: 1 });
+  expect(counts).toMatchObject({ replicas: 3, leaders: 1, leaderless_groups: 1, awake_groups: 1 });
 });

@@ -1,11 +1,28 @@
 /** Virtual hosts with many groups, and counts over those groups. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Raft } from "../../../src/core/index.js";
+import { defineMachine } from "../../../src/index.js";
 import type { WantedChange } from "../../../src/runtime/group/membership/membership.js";
 import { submitChange, submitTransfer } from "../../../src/runtime/group/requests.js";
 import { createHostApi, type RaftHost } from "../../../src/runtime/index.js";
 import { CHANGE } from "./recovery-world.js";
 import { VirtualHosts, type VirtualHostsOptions } from "./virtual-hosts.js";
+
+export const define = (more: object = {}) =>
+  defineMachine({
+    version: 1,
+    strict: true,
+    initial: { count: 0 },
+    events: {} as { added: number },
+    commands: {
+      add(state): number {
+        this.emit("added", ++state.count);
+        return state.count;
+      },
+    },
+    ...more,
+  });
+export const counter = define();
 
 export class Fleet extends VirtualHosts {
   /** Each letter of `names` is a host. The groups g0, g1 … have three replicas each, placed round-robin. */

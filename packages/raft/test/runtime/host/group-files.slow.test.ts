@@ -55,9 +55,7 @@ function removedByOlderList(seed: number): boolean {
   const idOf = (name: string): string => (at.host.find(name)?.record.group ?? 0).toString(16).padStart(8, "0");
   const [first, second] = [`groups/${idOf("first")}.group`, `groups/${idOf("second")}.group`];
   // The second group is removed first, but its file stays until the first group's file is gone and the process exits.
-  const isInList = (): boolean => (at.host.root.running?.runner.machine.find("first") ?? null) !== null;
-  at.virtualDisk.before = (kind, path) =>
-    kind === "rename" && path.endsWith(".removed") && (isInList() || !at.virtualDisk.paths.includes(first)) ? "EIO" : null;
+  at.virtualDisk.before = (_kind, _path, renamedFrom) => (renamedFrom === second ? "EIO" : null);
   remove(world, "a", "second");
   world.run(500);
   remove(world, "a", "first");
@@ -70,7 +68,7 @@ function removedByOlderList(seed: number): boolean {
   // The process receives no later entries of the list, so it knows only of the second group's removal.
   world.start("c");
   world.until("it is open", () => at.opened);
-  world.until("the second is gone", () => !has(world, "c", "second"));
+  world.until("the second is gone", () => !at.virtualDisk.paths.includes(second));
   world.run(3000);
   expect(has(world, "c", "first"), `seed ${seed}`).toBe(false);
   return (at.host.root.running?.runner.machine.find("first") ?? null) !== null;

@@ -100,7 +100,7 @@ test("a wiped host does not count as connected, and a host outside a group repor
     { name: "b", connected: true },
     { name: "c", connected: false },
   ]);
-  expect(metricsOf([world.node("a", "g"), world.node("d", "g")]).match(/has_leader\{.*/g)).toEqual([
+  expect(["a", "d"].flatMap((name) => metricsOf(world.node(name, "g")).match(/has_leader\{.*/g) ?? [])).toEqual([
     'has_leader{member="a",group="g"} 1',
   ]);
 });

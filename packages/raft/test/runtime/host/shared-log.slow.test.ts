@@ -120,11 +120,10 @@ it("a group whose file cannot be removed does not block other groups, and is rem
   const world = new VirtualHosts(["a"]);
   for (const name of ["stuck", "other"]) world.create("a", name);
   const { host, virtualDisk } = world.at("a");
-  const ending = (): readonly string[] =>
-    [...host.groups].filter(({ state }) => state === "ending").map(({ record }) => record.name);
-  // Removal renames a group's file to a marker. That always fails for "stuck".
-  virtualDisk.before = (kind, path) =>
-    kind === "rename" && path.endsWith(".removed") && `${ending()}` === "stuck" ? "EIO" : null;
+  const fileOf = (name: string): string => `${folderOf(host.find(name)?.record.group ?? 0)}.group`;
+  const [stuck, other] = [fileOf("stuck"), fileOf("other")];
+  // Removal renames a group's file to a marker.
+  virtualDisk.before = (_kind, _path, renamedFrom) => (renamedFrom === stuck ? "EIO" : null);
   const remove = (name: string): void => {
     host.remove(name, undefined, (error) => expect(error).toBeNull());
   };
@@ -134,14 +133,14 @@ it("a group whose file cannot be removed does not block other groups, and is rem
     expect.objectContaining({ type: "warning", message: expect.stringMatching(/"stuck" cannot be removed from this node/) }),
   );
   remove("other");
-  world.until("another one ends", () => [...host.groups].length === 1, 500);
+  world.until("another one ends", () => !virtualDisk.paths.includes(other), 500);
   // A new group can reuse the name, and shares no state with the old one.
   world.create("a", "stuck");
   world.write("a", "stuck", 1);
   expect(world.read("a", "stuck")).toEqual([1]);
-  expect([...host.groups]).toHaveLength(2);
+  expect(virtualDisk.paths).toContain(stuck);
   virtualDisk.before = null;
-  world.until("it is gone", () => [...host.groups].length === 1, 70_000);
+  world.until("it is gone", () => !virtualDisk.paths.includes(stuck), 2000);
   expect(world.read("a", "stuck")).toEqual([1]);
 });
 

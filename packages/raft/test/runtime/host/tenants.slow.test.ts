@@ -1,25 +1,10 @@
 /** Groups that run on some hosts: every host can say where, and a host without a replica never poses as one. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { defineMachine, type RaftHost, type RaftNode } from "../../../src/index.js";
+import type { RaftHost, RaftNode } from "../../../src/index.js";
 import { submitTransfer } from "../../../src/runtime/group/requests.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
-import { Fleet } from "./fleet.js";
+import { counter, define, Fleet } from "./fleet.js";
 
-const define = (more: object = {}) =>
-  defineMachine({
-    version: 1,
-    strict: true,
-    initial: { count: 0 },
-    events: {} as { added: number },
-    commands: {
-      add(state): number {
-        this.emit("added", ++state.count);
-        return state.count;
-      },
-    },
-    ...more,
-  });
-const counter = define();
 const NO_REPLICA = { reason: "noReplica", retry: "elsewhere", outcome: "not-executed" };
 type Node = RaftNode<ReturnType<typeof counter>>;
 

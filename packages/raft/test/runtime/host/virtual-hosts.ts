@@ -65,6 +65,8 @@ export interface VirtualHostsOptions {
   readonly applied?: (host: string, group: number, index: Index, command: number) => void;
   /** Every outgoing payload, with its sender's address. */
   readonly sent?: (from: string, payload: ReturnType<typeof decodePayload>) => void;
+  /** Every vote that a host sends, including its requests as a candidate. */
+  readonly voted?: (host: string, group: number, term: number, candidate: string) => void;
   readonly happened?: (host: string, record: GroupRecord, event: NodeEvent) => void;
 }
 
@@ -119,6 +121,12 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       const note = decoded.ok && decoded.kind === "message" ? decoded.message.type : null;
       const wasSent = transport.sendNoted(peer, channel, payload, note);
       if (wasSent) this.#settings.sent?.(address, decoded);
+      if (decoded.ok && decoded.kind === "message") {
+        const [{ group, message }, from] = [decoded, address.replace(/:.*/, "")];
+        if (message.type === "RequestVote") this.#settings.voted?.(from, group, message.term, from);
+        if (message.type === "RequestVoteResponse" && message.voteGranted)
+          this.#settings.voted?.(from, group, message.term, peer.replace(/:.*/, ""));
+      }
       return wasSent;
     };
   }

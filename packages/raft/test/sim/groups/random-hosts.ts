@@ -6,7 +6,8 @@
 
 import type { Configuration } from "../../../src/core/index.js";
 import { submitChange, submitProposal, submitTransfer } from "../../../src/runtime/group/requests.js";
-import type { NodeHost } from "../../../src/runtime/index.js";
+import { memberName, type NodeHost } from "../../../src/runtime/index.js";
+import { folderOf } from "../../../src/runtime/process/group-folders.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
@@ -19,6 +20,8 @@ export interface HostCounters {
   acknowledged: number;
   made: number;
   removed: number;
+  confirmed: number;
+  reused: number;
   kills: number;
   powerLosses: number;
   cuts: number;
@@ -40,6 +43,8 @@ export class RandomHosts {
     acknowledged: 0,
     made: 0,
     removed: 0,
+    confirmed: 0,
+    reused: 0,
     kills: 0,
     powerLosses: 0,
     cuts: 0,
@@ -64,11 +69,21 @@ export class RandomHosts {
   /** Acknowledged commands, with their group. */
   readonly #acknowledged = new Map<number, number>();
   readonly #leaders = new Map<string, string>();
+  /** Each host's vote, by group and term. */
+  readonly #votes = new Map<string, string>();
+  /** The number of every group, by name. */
+  readonly #numbers = new Map<string, Set<number>>();
+  /** Every node that a client has used. A client may keep one after its group was removed. */
+  readonly #handles: { readonly clock: VirtualClock; readonly node: NodeHost<Ledger> }[] = [];
+  /** The groups whose removal a host has confirmed, by the host's name. */
+  readonly #gone = new Map(NAMES.map((name) => [name, new Set<number>()]));
   /** Where each command was first applied. It may never be in two places. */
   readonly #keys = new Map<number, string>();
   /** The configuration of each group that had a leader after the faults had healed. */
   readonly #configurations = new Map<string, Configuration>();
   #command = 0;
+  /** The name of a group that has just been removed. */
+  #afterRemoval: string | null = null;
   #heals: (() => void)[] = [];
 
   constructor(seed: number) {
@@ -86,7 +101,19 @@ export class RandomHosts {
         // The default log budget is never reached, but a few commands exceed this one.
         ...(seed % 3 === 0 && { snapshotLogBytes: 4096, maxTrailingBytes: 1024 }),
       },
-      happened: (host, { group }, event) => {
+      sent: (from, payload) => {
+        if (payload.ok && payload.kind === "message") this.#checkNotGone(from.charAt(0), payload.group, "sends a message");
+      },
+      voted: (host, group, term, candidate) => {
+        const key = `${host} in term ${term} of group ${group}`;
+        const before = this.#votes.get(key) ?? candidate;
+        if (before !== candidate) throw new Error(`${key} votes for ${before} and for ${candidate}`);
+        this.#votes.set(key, candidate);
+      },
+      happened: (host, { group, name }, event) => {
+        const numbers = this.#numbers.get(name) ?? new Set();
+        if (numbers.size > 0 && !numbers.has(group)) this.counters.reused += 1;
+        this.#numbers.set(name, numbers.add(group));
         if (event.type === "quiescent") this.counters.rests += 1;
         if (event.type !== "roleChanged" || event.role !== "leader") return;
         this.counters.leaders += 1;
@@ -97,6 +124,7 @@ export class RandomHosts {
         this.#leaders.set(key, host);
       },
       applied: (host, group, index, command) => {
+        this.#checkNotGone(host, group, "applies a command");
         const key = `${group}/${index}`;
         const before = this.#committed.get(key);
         if (before !== undefined && before !== command)
@@ -108,6 +136,11 @@ export class RandomHosts {
         this.#keys.set(command, key);
       },
     });
+  }
+
+  #checkNotGone(host: string, group: number, deed: string): void {
+    if (this.#gone.get(host)?.has(group) === true)
+      throw new Error(`${host} confirmed the removal of group ${group}, and ${deed}`);
   }
 
   #below(limit: number): number {
@@ -122,8 +155,9 @@ export class RandomHosts {
     const world = this.world;
     world.until("the cluster is bootstrapped", () => world.hosts.every(({ host }) => host.root.running !== null), 60_000);
     for (let step = 0; step < steps; step += 1) {
-      world.run(this.#below(400));
-      this.#step();
+      world.runUntil(() => this.#afterRemoval !== null, this.#below(400));
+      if (this.#afterRemoval === null) this.#step();
+      else this.#followRemoval(this.#afterRemoval);
     }
     this.#heal();
     // Balancing starts only after the hosts have been stable for a while, and must lose nothing either.
@@ -182,7 +216,7 @@ export class RandomHosts {
     if (roll < 51) return this.#transfer(this.#pick(GROUPS));
     if (roll < 53) return this.#changeMembers(name, this.#pick(GROUPS));
     if (roll < 55) return this.#fillDisk(name);
-    if (roll < 70) return this.#make(name, this.#pick(GROUPS));
+    if (roll < 67) return this.#make(name, this.#pick(GROUPS));
     if (roll < 74) return this.#remove(name, this.#pick(GROUPS));
     if (roll < 82 && at.clock.isAlive) {
       this.counters.kills += 1;
@@ -302,15 +336,23 @@ export class RandomHosts {
   }
 
   #write(name: string, group: string): void {
-    const hosted = this.world.at(name).host.find(group);
+    const { host, clock } = this.world.at(name);
+    const hosted = host.find(group);
+    if (hosted !== null) this.#checkNotGone(name, hosted.record.group, "still lists it");
     if (hosted === null || hosted.state !== "open") return;
+    if (!this.#handles.some(({ node }) => node === hosted.node)) this.#handles.push({ clock, node: hosted.node });
+    this.#propose(hosted.node);
+  }
+
+  #propose(node: NodeHost<Ledger>): void {
     this.#command += 1;
     const command = this.#command;
-    const { group: number } = hosted.record;
-    submitProposal(hosted.node, commandOf(command, 4 + this.#below(3000)), 5000, (error) => {
+    const wasGone = this.#names.every((name) => this.#gone.get(name)?.has(node.number));
+    submitProposal(node, commandOf(command, 4 + this.#below(3000)), 5000, (error) => {
       if (error !== null) return;
+      if (wasGone) throw new Error(`group ${node.number} acknowledges ${command}, which began after its removal`);
       this.counters.acknowledged += 1;
-      this.#acknowledged.set(command, number);
+      this.#acknowledged.set(command, node.number);
     });
   }
 
@@ -356,11 +398,28 @@ export class RandomHosts {
     });
   }
 
+  /** Clients then use their old nodes, and often the name, and sometimes all hosts crash at once. */
   #remove(name: string, group: string): void {
-    if (!this.world.at(name).clock.isAlive) return;
-    this.world.at(name).host.remove(group, 5000, (error) => {
-      if (error === null) this.counters.removed += 1;
+    const { clock, host } = this.world.at(name);
+    if (!clock.isAlive) return;
+    host.remove(group, 5000, (error, _result, { group: number, unconfirmed } = { group: 0, unconfirmed: [] }) => {
+      if (error !== null) return;
+      this.counters.removed += 1;
+      if (unconfirmed.length === 0) this.counters.confirmed += 1;
+      for (const each of this.#names) if (!unconfirmed.some((id) => memberName(id) === each)) this.#gone.get(each)?.add(number);
+      for (const { node } of this.#handles.filter((each) => each.clock.isAlive && each.node.number === number))
+        this.#propose(node);
+      this.#afterRemoval = group;
     });
+  }
+
+  #followRemoval(group: string): void {
+    this.#afterRemoval = null;
+    const roll = this.#below(3);
+    if (roll === 0) return this.#make(this.#pick(this.#names), group);
+    if (roll === 1) return;
+    for (const { name, clock } of this.world.hosts) if (clock.isAlive) this.world.losePower(name, this.#chance);
+    this.world.start(this.#pick(this.#names));
   }
 
   /** The members, as one of them knows them. */
@@ -383,6 +442,15 @@ export class RandomHosts {
     });
   }
 
+  #checkSwept(): void {
+    for (const { name, host, virtualDisk } of this.world.hosts) {
+      const folders = Array.from(host.groups, ({ record }) => folderOf(record.group));
+      const isLeft = (path: string): boolean => /^groups\/\w{8}\b/.test(path) && !folders.some((each) => path.startsWith(each));
+      const left = [...virtualDisk.paths, ...virtualDisk.folders].filter(isLeft);
+      if (left.length > 0) throw new Error(`${name} still has ${left.join(", ")}`);
+    }
+  }
+
   /** All processes are back. Each group must continue, be the same everywhere, and lack nothing. */
   #heal(): void {
     const world = this.world;
@@ -403,6 +471,7 @@ export class RandomHosts {
           .join(),
       );
     world.until("all have the same groups", () => new Set(lists()).size === 1, 60_000);
+    this.#checkSwept();
     for (const { record } of [...world.at("a").host.groups]) {
       const members = this.#membersOf(record.name);
       if (members.length === 0) continue;

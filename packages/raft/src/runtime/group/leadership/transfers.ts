@@ -7,7 +7,7 @@ import type { Raft } from "../../../core/raft.js";
 import type { MemberId, Micros, Term } from "../../../core/types.js";
 import { RaftError, type RaftErrorCode } from "../../api/errors.js";
 import { memberName } from "../../member-id.js";
-import { type Settle, unknownOutcome } from "../outcomes.js";
+import { type ErrorDetail, type Settle, unknownOutcome } from "../outcomes.js";
 
 export interface PendingTransfer {
   /** Null lets the leader choose the best voter. */
@@ -119,8 +119,8 @@ export class Transfers {
       settle(unknownOutcome(code, `${why}; the leadership transfer may still complete`), null);
   }
 
-  settleAll(code: "closed" | "failed" | "removed", reason: string, cause?: unknown): void {
-    for (const { settle } of this.#take(() => true)) settle(unknownOutcome(code, reason, { cause }), null);
+  settleAll(code: "closed" | "failed" | "removed", reason: string, detail?: ErrorDetail): void {
+    for (const { settle } of this.#take(() => true)) settle(unknownOutcome(code, reason, detail), null);
   }
 
   #end(which: (pending: Pending) => boolean, refusal: Exclude<Refusal, "self">): void {

@@ -9,9 +9,14 @@ const WARNING_MICROS = 10_000_000;
 const TOO_LATE =
   "the cluster is overloaded, and this member is shedding commands that could not complete within their timeout: reduce the load, or lower maxPendingProposals to refuse the excess sooner";
 
-export class CommandMeters {
+export class CommandCounts {
   readonly outcomes = { executed: 0, "not-executed": 0, unknown: 0 };
   shed = 0;
+}
+
+export class CommandMeters extends CommandCounts {
+  /** The totals of the group's host, if it has one. They outlive the group. */
+  totals: CommandCounts | null = null;
   readonly seconds = new Histogram(BOUNDS_SECONDS);
   /** The commands that have succeeded in this turn, by start time. Reading the clock for each would be too expensive. */
   readonly #untimed: { readonly start: Micros; count: number }[] = [];
@@ -22,16 +27,19 @@ export class CommandMeters {
 
   succeeded(start: Micros): void {
     this.outcomes.executed += 1;
+    if (this.totals !== null) this.totals.outcomes.executed += 1;
     const last = this.#untimed.at(-1);
     if (last?.start === start) last.count += 1;
     else this.#untimed.push({ start, count: 1 });
   }
 
   failed(error: RaftError): void {
-    this.outcomes[error.outcome] += 1;
-    if (error.reason !== "shed" && error.code !== "overloaded") return;
-    this.shed += 1;
-    this.#lastShed = error;
+    const isShed = error.reason === "shed" || error.code === "overloaded";
+    for (const counts of this.totals === null ? [this] : [this, this.totals]) {
+      counts.outcomes[error.outcome] += 1;
+      if (isShed) counts.shed += 1;
+    }
+    if (isShed) this.#lastShed = error;
   }
 
   warnings(now: Micros): readonly string[] {

@@ -4,7 +4,7 @@
  */
 import { RaftError } from "../../api/errors.js";
 import type { TimerHandle } from "../../ports.js";
-import { type GiveUp, notExecuted, unexplained, unknownOutcome, withoutReplica } from "../outcomes.js";
+import { type GiveUp, notExecuted, unexplained, unknownOutcome } from "../outcomes.js";
 import { KEEP_ALIVE_CALLER, type Moment, type SettleProposal } from "../proposals/proposal.js";
 import { micros, type RequestTarget, submitSessionRequest } from "../requests.js";
 import { encodeSessionRequest, type SessionRequest } from "../session-table/request.js";
@@ -117,12 +117,11 @@ function isRetryable({ code, reason }: RaftError, inDoubt: boolean): boolean {
 /** An earlier attempt has an unknown outcome, so the request as a whole has one too, whatever happened to the last attempt. */
 export function asUnknown(error: RaftError): RaftError {
   if (error.outcome !== "not-executed") return error;
-  if (error.reason === "noReplica")
-    return withoutReplica({
-      code: error.code,
-      message: `${error.message}; an earlier attempt may have been executed`,
-      outcome: "unknown",
-    });
+  const { reason, value, retry } = error;
+  if (reason === "noReplica" || reason === "groupNotFound") {
+    const message = `${error.message}; an earlier attempt may have been executed`;
+    return new RaftError(error.code, message, { outcome: "unknown", retry, reason, value });
+  }
   switch (error.code) {
     case "timeout":
     case "aborted":

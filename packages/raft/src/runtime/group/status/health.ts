@@ -43,7 +43,7 @@ export class Health {
   /** Why the log is stalled, or null if it is not. The text is constant for one cause, so that repeats can be dropped. */
   get stall(): string | null {
     const { running, options, clock, hostProcess } = this.#group;
-    const since = running?.driver.stalledSince ?? null;
+    const since = running?.driver.logStalledSince ?? null;
     const limitMs = Math.max(MIN_STALL_MS, options.electionTimeoutMs);
     if (since === null || clock.now() - since < limitMs * 1000) return null;
     const cause = hostProcess.diskShortage ?? "the disk is slow or does not respond";

@@ -1,6 +1,7 @@
 /** A node's Prometheus metrics, which docs/guides/monitoring.md lists. They are computed on request, from its status. */
 import type { NodeEvent, NodeStatus, PeerStatus } from "../../api/node.js";
 import { exposition, type Labels, type Metric } from "../../prometheus.js";
+import type { CommandCounts } from "../proposals/command-meters.js";
 import type { RequestTarget } from "../requests.js";
 import type { Readiness } from "./readiness.js";
 import type { StatusSource } from "./status.js";
@@ -20,9 +21,14 @@ export class EventCounts {
 
 const ROLES = ["follower", "preCandidate", "candidate", "leader"] as const;
 
-const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts; readonly group: MetricsSource }>[] = [
+type Sample = NodeStatus & Pick<MetricsSource, "counts" | "isReady"> & { readonly group: MetricsSource };
+
+const byOutcome = ({ outcomes }: CommandCounts): [Labels, number][] =>
+  Object.entries(outcomes).map(([outcome, count]) => [{ outcome }, count]);
+
+const METRICS: readonly Metric<Sample>[] = [
   ["up", "Whether the node is a running member.", ({ state }) => state === "running"],
-  ["ready", "Whether calls through the node succeed now.", ({ group }) => group.isReady ?? []],
+  ["ready", "Whether calls through the node succeed now.", ({ isReady }) => isReady ?? []],
   ["role", "1 for the node's current role.", (node) => ROLES.map((role) => [{ role }, role === node.role])],
   ["has_leader", "Whether the node knows a leader.", ({ leader, group }) => (group.isOutsider ? [] : leader !== null)],
   ["term", "The current term.", ({ currentTerm }) => currentTerm],
@@ -34,11 +40,7 @@ const METRICS: readonly Metric<NodeStatus & { readonly counts: EventCounts; read
   ["snapshot_index", "The last index that the newest snapshot covers.", ({ snapshotIndex }) => snapshotIndex],
   ["pending_proposals", "Proposals that are waiting on this node.", ({ pendingProposals }) => pendingProposals],
   ["pending_reads", "Reads that are waiting on this node.", ({ pendingReads }) => pendingReads],
-  [
-    "commands_total",
-    "Commands that were proposed on this node, by outcome.",
-    ({ group }) => Object.entries(group.proposals.meters.outcomes).map(([outcome, count]) => [{ outcome }, count]),
-  ],
+  ["commands_total", "Commands that were proposed on this node, by outcome.", ({ group }) => byOutcome(group.proposals.meters)],
   ["commands_shed_total", "Commands that were not started because of overload.", ({ group }) => group.proposals.meters.shed],
   ["command_duration_seconds", "The time from a call to its result.", ({ group }) => group.proposals.meters.seconds],
   ["voters", "Voters in the latest configuration.", ({ voters }) => voters.length],
@@ -113,22 +115,24 @@ interface MetricsSource
   status(): NodeStatus;
 }
 
-export function metricsOf(groups: readonly MetricsSource[]): string {
-  const text = exposition(
-    METRICS,
-    groups.map((group) => [
-      { member: group.options.id, ...(group.name !== null && { group: group.name }) },
-      { ...group.status(), counts: group.counts, group },
-    ]),
-  );
+function seriesOf(group: MetricsSource, isReady = group.isReady): [Labels, Sample] {
+  const labels = { member: group.options.id, ...(group.name !== null && { group: group.name }) };
+  return [labels, { ...group.status(), counts: group.counts, isReady, group }];
+}
+
+export function metricsOf(group: MetricsSource): string {
+  const text = exposition(METRICS, [seriesOf(group)]);
   // Start the check for the next scrape. Its reads would wake a host's idle groups, so they have it only if the program asks.
-  for (const group of groups) if (group.name === null) void group.readiness;
+  if (group.name === null) void group.readiness;
   return text;
 }
 
 type Sized = { readonly size: number };
 /** host/group-census.ts implements and describes it. */
-type Census = Sized & Readonly<Record<"replicas" | "leaders" | "leaderless" | "awake", Sized>>;
+interface Census extends Sized, Readonly<Record<"replicas" | "leaders" | "leaderless" | "awake", Sized>> {
+  readonly withEvents: ReadonlySet<Pick<MetricsSource, "executor">>;
+  readonly commands: CommandCounts;
+}
 
 const HOST_METRICS: readonly Metric<Census>[] = [
   // Even without any groups, this metric tells a host from a node.
@@ -137,9 +141,27 @@ const HOST_METRICS: readonly Metric<Census>[] = [
   ["host_leaders", "The groups that the host leads.", ({ leaders }) => leaders.size],
   ["host_leaderless_groups", "The host's replicas that know no leader, or have stopped.", ({ leaderless }) => leaderless.size],
   ["host_awake_groups", "The host's running replicas that are not quiescent.", ({ awake }) => awake.size],
+  ["host_commands_total", "Commands that were proposed on this host, by outcome.", ({ commands }) => byOutcome(commands)],
+  ["host_commands_shed_total", "Commands that this host did not start because of overload.", ({ commands }) => commands.shed],
+  [
+    "host_machine_events",
+    "Events that have not been handled, in the groups that the host leads.",
+    ({ withEvents }) => [...withEvents].reduce((sum, { executor }) => sum + (executor?.status().events ?? 0), 0),
+  ],
+  [
+    "host_machine_oldest_event_age_seconds",
+    "How long the oldest of those events has waited.",
+    ({ withEvents }) => [...withEvents].reduce((max, { executor }) => Math.max(max, executor?.oldestEventMs?.() ?? 0), 0) / 1000,
+  ],
 ];
 
-/** Only the `selected` groups get series of their own. */
-export function hostMetricsOf(root: MetricsSource, census: Census, selected: readonly MetricsSource[]): string {
-  return metricsOf([root, ...selected]) + exposition(HOST_METRICS, [[{ member: root.options.id }, census]]);
+/** Only the `selected` groups get series of their own. `isReady` is the verdict on the whole host, or null if it has none yet. */
+export function hostMetricsOf(
+  root: MetricsSource,
+  isReady: boolean | null,
+  census: Census,
+  selected: readonly MetricsSource[],
+): string {
+  const series = [seriesOf(root, isReady), ...selected.map((group) => seriesOf(group))];
+  return exposition(METRICS, series) + exposition(HOST_METRICS, [[{ member: root.options.id }, census]]);
 }

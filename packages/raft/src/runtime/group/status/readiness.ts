@@ -138,7 +138,7 @@ function canServe(group: Context): boolean {
 
 function blockerOf(group: Context): string {
   const { state, failure, running, health } = group;
-  if (state === "closed" || failure !== null) return failure ?? "the member is closed";
+  if (state === "closed" || failure !== null) return group.removal?.message ?? failure ?? "the member is closed";
   const guess =
     running?.raft.role === "leader"
       ? "the member leads, but its reads do not complete: it is overloaded, is applying its log, or has no quorum"

@@ -1,0 +1,89 @@
+/** A new group serves promptly, and a host's calls report their own outcomes while it starts. */
+import { describe, expect, test } from "vitest";
+import { firstCandidateOf } from "../../../src/runtime/group/leadership/first-candidate.js";
+import { rankOf } from "../../../src/runtime/group/leadership/rank.js";
+import { Fleet } from "./fleet.js";
+import { RecoveryWorld, upTo } from "./recovery-world.js";
+
+describe("the first leader", () => {
+  test.each([
+    ["all hosts are up", "", {}],
+    ["a host is down", "c", {}],
+    ["a host has a higher priority", "", { b: 5 }],
+  ])(
+    "is the preferred voter, without a timeout or a second election, if %s",
+    (_title, down, priorities: Record<string, number>) => {
+      const fleet = new Fleet("abc", 0, {
+        options: { balanceLeaders: true },
+        each: (name) => ({ priority: priorities[name] ?? 1 }),
+      });
+      if (down !== "") fleet.kill(down);
+      fleet.run(3000);
+      const groups = upTo(12).map((number) => `new${number}`);
+      for (const group of groups) {
+        const before = fleet.now;
+        fleet.create("a", group);
+        fleet.write("a", group, 1);
+        expect(fleet.now - before, group).toBeLessThan(0.2);
+      }
+      fleet.run(40_000);
+      const statuses = groups.map((group) => fleet.node("a", group).status());
+      expect(new Set(statuses.map(({ currentTerm }) => currentTerm))).toEqual(new Set([1]));
+      expect(new Set(statuses.map(({ leader }) => leader?.name)).size).toBe("b" in priorities ? 1 : 3 - down.length);
+    },
+  );
+
+  test("is chosen as in earlier releases while one of them votes", () => {
+    const { founding, number, options, running } = new Fleet("abc", 1).node("a", "g0");
+    const voters = founding?.voters ?? [];
+    const choose = (group: number, version: number) => {
+      const hostProcess = { isDown: () => false, priorityOf: () => 1, peers: { helloOf: () => ({ version }) } } as never;
+      return running && firstCandidateOf({ founding, number: group, options, hostProcess }, running.raft);
+    };
+    for (const group of upTo(6).map((offset) => number + offset)) {
+      expect(choose(group, 12)).toBe(voters[group % 3]);
+      expect(choose(group, 13)).toBe(voters.toSorted((a, b) => rankOf(group, b) - rankOf(group, a))[0]);
+    }
+  });
+});
+
+describe("while a host cannot start a new group", () => {
+  function start() {
+    const fleet = new Fleet("abc", 0);
+    fleet.at("b").virtualDisk.before = (kind, path) => (kind === "open" && path.endsWith(".group.tmp") ? "ENOSPC" : null);
+    return { fleet, host: fleet.api("b") };
+  }
+
+  test.each(["timeout", "aborted", "closed"])("a call that ends as %s has its own outcome", async (code) => {
+    const { fleet, host } = start();
+    const abort = new AbortController();
+    const options = { timeoutMs: 1000, signal: abort.signal };
+    const created = host.createGroup("g", options).catch((error: unknown) => error);
+    await fleet.pass(200);
+    const located = host.locate("g", options).catch((error: unknown) => error);
+    await fleet.pass(200);
+    if (code === "aborted") abort.abort();
+    if (code === "closed") await fleet.settled(host.close());
+    expect(await fleet.settled(Promise.all([created, located]))).toMatchObject([
+      { code, outcome: "executed" },
+      { code, outcome: "not-executed" },
+    ]);
+  });
+
+  test("a lookup finds the group absent once it is removed", async () => {
+    const { fleet, host } = start();
+    fleet.create("a", "g");
+    await fleet.pass(200);
+    const located = host.locate("g");
+    await fleet.settled(fleet.api("a").removeGroup("g"));
+    expect(await fleet.settled(located)).toBeNull();
+  });
+
+  test("a restore does not claim to have been executed", () => {
+    const world = new RecoveryWorld("a");
+    world.fill("a", "g", 3);
+    const backup = world.finish(world.localBackup("a", "g"));
+    world.at("a").virtualDisk.before = (kind, path) => (kind === "open" && path.endsWith(".group.tmp") ? "ENOSPC" : null);
+    expect(() => world.restore("a", "copy", backup)).toThrow(expect.objectContaining({ code: "timeout", outcome: "unknown" }));
+  });
+});
