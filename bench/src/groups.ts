@@ -1,13 +1,14 @@
-/** `npm run bench -- groups`: many Raft groups on three hosts, when they are idle, when they are busy, and when a host is lost. */
+/** `npm run bench -- groups`: many Raft groups, when they are idle, when they are busy, when a host is lost, and on 15 hosts. */
 import { busyTable } from "./groups/busy.js";
 import { hostLossTable } from "./groups/host-loss.js";
 import { idleTable } from "./groups/idle.js";
+import { scaleOutTable } from "./groups/scale-out.js";
 import { runBench } from "./one-table.js";
 
 await runBench({
   name: "groups",
   about:
-    "Many Raft groups on three hosts: their cost when idle, their throughput compared with Dragonboat, and the loss of a host.",
+    "Many Raft groups: their cost when idle, their throughput compared with Dragonboat, the loss of a host, and scaling out.",
   numbers: {
     groups: { meaning: "the number of idle groups", standard: 1000, low: 1, high: 2000 },
     seconds: { meaning: "how long idle groups are measured", standard: 20, low: 1, high: 600 },
@@ -18,10 +19,17 @@ await runBench({
       low: 0,
       high: 10_000,
     },
+    "spread-groups": {
+      meaning: "the number of groups on 15 hosts, or 0 to skip them. The default needs about 12 GiB of memory",
+      standard: 30_000,
+      low: 0,
+      high: 50_000,
+    },
   },
-  async measure({ groups, seconds, rounds, "loss-groups": lossGroups }, { directory }) {
+  async measure({ groups, seconds, rounds, "loss-groups": lossGroups, "spread-groups": spreadGroups }, { directory }) {
     const busy = rounds === 0 ? [] : [...(await busyTable(directory, rounds)), ""];
     const hostLoss = lossGroups === 0 ? [] : [...(await hostLossTable(directory, lossGroups)), ""];
-    return [...busy, ...hostLoss, ...(await idleTable(directory, groups, seconds))];
+    const scaleOut = spreadGroups === 0 ? [] : [...(await scaleOutTable(directory, spreadGroups)), ""];
+    return [...busy, ...hostLoss, ...scaleOut, ...(await idleTable(directory, groups, seconds))];
   },
 });

@@ -1,4 +1,4 @@
-/** Three hosts, each in a process of member.ts. */
+/** Hosts, each in a process of member.ts. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts, until } from "@quorate/test-support";
@@ -11,7 +11,7 @@ const MEMBER = new URL("./member.js", import.meta.url);
 
 type Name = (typeof HOSTS)[number];
 
-class Member extends ForkedNode<readonly unknown[], { readonly result?: unknown; readonly error?: string }> {
+export class Member extends ForkedNode<readonly unknown[], { readonly result?: unknown; readonly error?: string }> {
   async call<Method extends keyof Methods>(
     method: Method,
     ...args: Parameters<Methods[Method]>
@@ -26,22 +26,40 @@ interface Settings {
   readonly idleHeartbeatMs?: number;
 }
 
-/** Calls `body` once every host has all groups, and they are quiescent if they can be. `start` replaces a member that has exited. */
-export async function withHosts<Result>(
+type Body<Id extends string, Result> = (
+  members: Readonly<Record<Id, Member>>,
+  start: (name: Id) => Promise<void>,
+) => Promise<Result>;
+
+/** Calls `body` once the hosts are open. `start` replaces a member that has exited. */
+export async function withCluster<Id extends string, Result>(
   parent: string,
-  { groups, machine, idleHeartbeatMs = 60_000 }: Settings,
-  body: (members: Readonly<Record<Name, Member>>, start: (name: Name) => Promise<void>) => Promise<Result>,
+  names: readonly Id[],
+  { machine, idleHeartbeatMs = 60_000 }: Omit<Settings, "groups">,
+  body: Body<Id, Result>,
 ): Promise<Result> {
   const directory = mkdtempSync(join(parent, "groups-"));
-  const ports = await freePorts(HOSTS.length);
-  const cluster = HOSTS.map((name, index) => ({ name, address: `127.0.0.1:${ports[index] ?? 0}` }));
-  const members = {} as Record<Name, Member>;
-  const start = (id: Name): Promise<void> => {
+  const ports = await freePorts(names.length);
+  const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${ports[index] ?? 0}` }));
+  const members = {} as Record<Id, Member>;
+  const maxGroups = names.length > HOSTS.length ? 100_000 : 10_000;
+  const start = (id: Id): Promise<void> => {
     members[id] = new Member(id, MEMBER, ["--expose-gc"], ({ error }) => error);
-    return members[id].call("open", { id, cluster, directory: join(directory, id), idleHeartbeatMs, maxGroups: 10_000 }, machine);
+    return members[id].call("open", { id, cluster, directory: join(directory, id), idleHeartbeatMs, maxGroups }, machine);
   };
   try {
-    await Promise.all(HOSTS.map(start));
+    await Promise.all(names.map(start));
+    return await body(members, start);
+  } finally {
+    await Promise.all(Object.values<Member>(members).map((member) => member.kill()));
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+/** Calls `body` once each of three hosts has all groups, and they are quiescent if they can be. */
+export function withHosts<Result>(parent: string, settings: Settings, body: Body<Name, Result>): Promise<Result> {
+  const { groups, idleHeartbeatMs } = settings;
+  return withCluster(parent, HOSTS, settings, async (members, start) => {
     await members.a.call("create", groups);
     for (const member of Object.values(members)) {
       // Each group also wakes briefly for its idle heartbeat.
@@ -54,9 +72,6 @@ export async function withHosts<Result>(
         200,
       );
     }
-    return await body(members, start);
-  } finally {
-    await Promise.all(Object.values(members).map((member) => member.kill()));
-    rmSync(directory, { recursive: true, force: true });
-  }
+    return body(members, start);
+  });
 }

@@ -1,4 +1,4 @@
-/** One of the three processes of `npm run bench -- groups`. It runs a host, and serves the parent's calls of `METHODS`. */
+/** One of the processes of `npm run bench -- groups`. It runs a host, and serves the parent's calls of `METHODS`. */
 import { setTimeout as pause } from "node:timers/promises";
 import { defineMachine, openRaftHost, type RaftHost, type RaftHostOptions, type RaftNode } from "@quorate/raft";
 import { TallyMachine } from "../embedded/tally-machine.js";
@@ -10,6 +10,7 @@ const counter = defineMachine({ version: 1, strict: true, initial: { count: 0 },
 let host: RaftHost;
 
 const nodeOf = (name: string) => host.group(name) as RaftNode<ReturnType<typeof counter>>;
+const namesOf = (wanted: string) => host.status().groups.flatMap(({ name, state }) => (state === wanted ? name : []));
 const anyOf = (names: readonly string[]) => nodeOf(names[Math.floor(Math.random() * names.length)] ?? "");
 
 const METHODS = {
@@ -21,8 +22,30 @@ const METHODS = {
     for (let first = 0; first < count; first += CREATED_TOGETHER)
       await Promise.all(Array.from({ length: Math.min(CREATED_TOGETHER, count - first) }, (_, index) => create(first + index)));
   },
+  /** Creates groups one after another in each of a few lanes, and writes to each. This host must be a member. */
+  async place(groups: readonly (readonly [name: string, members: readonly string[]])[], lanes: number) {
+    const left = groups.values();
+    const work = async (): Promise<void> => {
+      for (const [name, members] of left) {
+        await host.createGroup(name, { members, ...PATIENT });
+        await counter.client(nodeOf(name), PATIENT).add();
+      }
+    };
+    await Promise.all(Array.from({ length: lanes }, work));
+  },
+  /** The times of lookups that no cache can answer, one at a time. */
+  async locate(count: number) {
+    const times: number[] = [];
+    for (const name of namesOf("joining").slice(0, count)) {
+      await pause(20);
+      const start = performance.now();
+      await host.locate(name, { refresh: true });
+      times.push(performance.now() - start);
+    }
+    return times;
+  },
   attachHandlers() {
-    for (const { name } of host.status().groups) counter.handle(nodeOf(name), {});
+    for (const name of namesOf("running")) counter.handle(nodeOf(name), {});
   },
   count() {
     const { groups } = host.status();
@@ -52,9 +75,9 @@ const METHODS = {
     await Promise.all(Array.from({ length: Math.floor((inFlight * led.length) / groups.length) }, call));
     return { commits, leaders: led.length };
   },
-  /** Calls random groups at a fixed rate, and times each call from when it was due. */
+  /** Calls random local groups at a fixed rate, and times each call from when it was due. */
   async pace(perSecond: number, seconds: number) {
-    const names = host.status().groups.map(({ name }) => name);
+    const names = namesOf("running");
     const calls: Promise<number>[] = [];
     let failed = 0;
     for (let due = performance.now(); calls.length < perSecond * seconds; due += 1000 / perSecond) {
