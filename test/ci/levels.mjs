@@ -2,6 +2,7 @@
 
 /** The releases that must stay compatible, newest first. */
 const RELEASES = [
+  "e11a3cb6",
   "319daf6a",
   "b3ab8898",
   "d19bacb9",

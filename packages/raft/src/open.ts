@@ -93,7 +93,11 @@ export async function openRaftHost<Machine extends StateMachine>(
   const { options: own, rethrow } = resolveAliases<RaftHostOptions<Machine>>(options, MEMBER_ALIASES, warnOfAlias);
   return await new Promise<RaftHost<Machine>>((opened, refused) => {
     const socket = new ControlSocket();
-    const host = createGroupHost(own, () => portsOf(own, extras, socket));
+    const host = createGroupHost(
+      own,
+      () => portsOf(own, extras, socket),
+      (node) => new WeakRef(node),
+    );
     host.open((error) => {
       if (error !== null) return refused(error);
       const write = writerOf(options.logger);

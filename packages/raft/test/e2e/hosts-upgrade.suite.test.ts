@@ -37,28 +37,33 @@ async function retrying<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
+async function setUp() {
+  const old = (await import(new URL("../../../raft/dist/index.js", pathToFileURL(OLD_PROGRAM ?? "")).href)) as typeof current;
+  const cluster = (await freePorts(NAMES.length)).map((port, at) => ({
+    name: NAMES[at] as string,
+    address: `127.0.0.1:${port}`,
+  }));
+  const folder = processes.folder();
+  const hosts = new Map<string, current.RaftHost<ReturnType<typeof byteSet>>>();
+  onTestFinished(async () => void (await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })))));
+  const builds = new Map<string, typeof current>();
+  async function open(id: string, build: typeof current): Promise<void> {
+    builds.set(id, build);
+    hosts.set(id, await build.openRaftHost({ id, cluster, directory: `${folder}/${id}`, stateMachine: byteSet }));
+  }
+  async function close(id: string, handOver: boolean): Promise<void> {
+    await hosts.get(id)?.close({ handOver });
+    hosts.delete(id);
+  }
+  return { old, cluster, hosts, builds, open, close };
+}
+
 test.skipIf(OLD_PROGRAM === undefined)(
   "hosts of two releases quiesce, fail over and keep every write",
   async () => {
-    const old = (await import(new URL("../../../raft/dist/index.js", pathToFileURL(OLD_PROGRAM ?? "")).href)) as typeof current;
-    const cluster = (await freePorts(NAMES.length)).map((port, at) => ({
-      name: NAMES[at] as string,
-      address: `127.0.0.1:${port}`,
-    }));
-    const folder = processes.folder();
-    const hosts = new Map<string, current.RaftHost<ReturnType<typeof byteSet>>>();
-    onTestFinished(async () => void (await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })))));
-    const builds = new Map<string, typeof current>();
+    const { old, hosts, builds, open, close } = await setUp();
     const written: number[] = [];
 
-    async function open(id: string, build: typeof current): Promise<void> {
-      builds.set(id, build);
-      hosts.set(id, await build.openRaftHost({ id, cluster, directory: `${folder}/${id}`, stateMachine: byteSet }));
-    }
-    async function close(id: string, handOver: boolean): Promise<void> {
-      await hosts.get(id)?.close({ handOver });
-      hosts.delete(id);
-    }
     const replicasOf = ({ name, members }: (typeof GROUPS)[number]) =>
       members.filter((id) => hosts.has(id)).map((id) => present(hosts.get(id)?.group(name) ?? undefined, `${name} on ${id}`));
     async function writeAndReadEverywhere(): Promise<void> {
@@ -100,6 +105,48 @@ test.skipIf(OLD_PROGRAM === undefined)(
         await writeAndReadEverywhere();
       }
     }
+  },
+  300_000,
+);
+
+test.skipIf(OLD_PROGRAM === undefined)(
+  "a group moves to a host that has never opened it, under a leader of either release, and that host can be rolled back",
+  async () => {
+    const { old, cluster, hosts, open, close } = await setUp();
+    await Promise.all(NAMES.map((id) => open(id, id === "a" || id === "b" ? old : current)));
+    const hostOf = (id: string) => present(hosts.get(id), id);
+    async function nodeOf(id: string, name: string) {
+      await until(
+        () => hostOf(id).group(name) !== null,
+        () => `${id} to know ${name}`,
+      );
+      return present(hostOf(id).group(name) ?? undefined, name);
+    }
+    const valuesOn = (id: string, name: string) =>
+      retrying(async () => (await nodeOf(id, name)).read((machine) => machine.values()));
+    const [moved, foreign] = [["a", "c"], "elsewhere"];
+    for (const name of [foreign, "removed"]) await hostOf("a").createGroup(name, { members: ["a", "b", "c"], ...LONG_TIMEOUT });
+    // Each of these groups has the name of its only voter, and so of its leader.
+    for (const leader of moved) {
+      const node = await hostOf(leader).createGroup(leader, { members: [leader], ...LONG_TIMEOUT });
+      await retrying(() => node.propose(Uint8Array.of(1)));
+      const waiting = await nodeOf("d", leader);
+      expect(hostOf("d").metrics()).not.toContain(`group="${leader}"`);
+      await node.membership.add(cluster.slice(3));
+      await retrying(() => waiting.propose(Uint8Array.of(2)));
+    }
+    expect(await hostOf("d").locate(foreign)).toEqual({ voters: ["a", "b", "c"], local: false });
+    await hostOf("d").removeGroup("removed", LONG_TIMEOUT);
+
+    for (const build of [old, current]) {
+      await close("d", true);
+      await open("d", build);
+      for (const name of moved) expect(await valuesOn("d", name)).toEqual([1, 2]);
+      expect((await nodeOf("d", foreign)).status().state).not.toBe("running");
+      expect(hostOf("d").group("removed")).toBeNull();
+    }
+    // The older release has opened every group.
+    expect(hostOf("d").metrics()).toContain(`group="${foreign}"`);
   },
   300_000,
 );

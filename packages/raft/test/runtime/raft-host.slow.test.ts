@@ -61,7 +61,7 @@ describe("many groups in one process", () => {
     };
     world.create("a", "first");
     expect(refusal("", null)).toMatch(/^invalidArgument: group is ""/);
-    expect(refusal("second", ["a", "x"])).toMatch(/^overloaded: there are already 1 groups/);
+    expect(refusal("second", null)).toMatch(/^overloaded: there are already 1 groups/);
     const roomy = new VirtualHosts(three);
     roomy.create("a", "first");
     let reported: RaftError | null = null;
@@ -454,7 +454,7 @@ describe("many groups in one process", () => {
     expect(() => world.create("a", "two", ["a", "d"])).toThrow(/^d has not connected yet/);
   });
 
-  it("a joining process gets a node for every group, and votes in a group only when that group promotes it", () => {
+  it("a joining process knows every group, and votes in a group only when that group promotes it", () => {
     const world = new VirtualHosts(three, { standby: ["d"] });
     world.create("a", "one");
     world.write("a", "one", 1);

@@ -44,8 +44,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR10",
       title: "a stale group list removes a newer group, along with its votes and its log",
-      find: "group <= list.knownThrough",
-      replace: "group >= 0",
+      find: "group > list.knownThrough",
+      replace: "group < 0",
       caughtBy: { file: "runtime/host/shared-log" },
     },
     {
@@ -53,6 +53,20 @@ export const GROUPS: readonly Mutant[] = [
       title: "a restart recreates a removed group while it replays a stale group list",
       find: "marker > list.knownThrough",
       replace: "marker < 0",
+    },
+    {
+      id: "FG01",
+      title: "a former member whose file is lost does not open the group, and its log pins the shared one",
+      find: 'presence === "none" && !isNeeded',
+      replace: 'presence !== "hosted" && !isNeeded && list.has(group)',
+      caughtBy: { file: "runtime/host/foreign-groups" },
+    },
+    {
+      id: "FG02",
+      title: "a stale message revives a removed group whose vote is forgotten",
+      find: 'marker > list.knownThrough ? "wait"',
+      replace: 'marker > list.knownThrough && !isNeeded ? "wait"',
+      caughtBy: { file: "runtime/host/foreign-groups" },
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", "runtime/host/removal", [
@@ -66,8 +80,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "RM01",
       title: "a host that installs a snapshot of the group list keeps serving the groups that it lacks",
-      find: "if (list !== reviewed?.list) for",
-      replace: "if (reviewed === null) for",
+      find: "list === reviewed?.list ? [] :",
+      replace: "reviewed !== null ? [] :",
     },
     {
       id: "RM02",
@@ -112,6 +126,14 @@ export const GROUPS: readonly Mutant[] = [
       title: "a removal counts as confirmed by a host that has announced nothing",
       find: "(this.#through.get(id) ?? 0) >= index",
       replace: "(this.#through.get(id) ?? index) >= index",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/offline/scan-directory.ts", "runtime/host/restore-group", [
+    {
+      id: "FG03",
+      title: "the offline tools take a host that runs no group for a single node",
+      find: 'otherGroups.length > 0 || (yield* listFolder(disk, "")).includes(GROUPS_FOLDER)',
+      replace: "otherGroups.length + groups.length > 0",
     },
   ]),
   ...bugsIn("packages/raft/src/core/election/resign.ts", "runtime/host/health", [
@@ -184,7 +206,7 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR30",
       title: "recovery reads too few bytes for the segment header of a log with many groups",
-      find: "MAX_HEADER_BYTES = 8 * 1024 * 1024",
+      find: "MAX_HEADER_BYTES = 32 * 1024 * 1024",
       replace: "MAX_HEADER_BYTES = 1024 * 1024",
     },
   ]),

@@ -229,8 +229,8 @@ export const RECOVERY: readonly Mutant[] = [
       {
         id: "BK30",
         title: "a host's directory is recovered without the groups that have no entries yet",
-        find: "otherGroups.length + groups.length > 0",
-        replace: "otherGroups.length > 0",
+        find: "group === GROUP && isHost",
+        replace: "group === GROUP && isHost && found.otherGroups.length > 0",
       },
       {
         id: "BK31",
@@ -302,7 +302,7 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK43",
       title: "a host's removal checks only the local groups",
-      find: 'else if (peers.send(connection, encodeNote(0, { kind: "groupsRequest", requestId }))) awaited.set(id, []);',
+      find: "else if (peers.send(connection, encodeNote(0, note))) awaited.set(id, []);",
       replace: "else survey.set(id, []);",
     },
     {

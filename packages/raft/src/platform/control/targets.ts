@@ -1,7 +1,11 @@
 /** Finds the node that a call on the local socket is meant for. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { NodeReadiness } from "../../runtime/api/node.js";
 import { checkReadinessOnce, hostWarningsOf } from "../../runtime/facade/node-api.js";
+import type { GroupRecord } from "../../runtime/host/group-files.js";
+import type { GroupLocation } from "../../runtime/host/group-locator.js";
+import { SLICE_MICROS } from "../../runtime/host/host-view.js";
 import {
   type GroupHost,
   RaftError,
@@ -42,12 +46,7 @@ export function replicaTarget(node: RaftNode | null, { ready, reason, alarms }: 
 }
 
 /** `root` is the host's node in the registry of groups. */
-export function hostTarget(
-  host: RaftHost,
-  root: RaftNode,
-  inner: Pick<GroupHost<StateMachine>, "readiness">,
-  group?: string,
-): Target {
+export function hostTarget(host: RaftHost, root: RaftNode, inner: GroupHost<StateMachine>, group?: string): Target {
   if (group !== undefined) {
     const node = host.group(group);
     if (node === null)
@@ -57,9 +56,7 @@ export function hostTarget(
   const backup = (): never => {
     throw invalid("a host is backed up one group at a time: add --group with a name that quorate status lists");
   };
-  const details = async (locateMs: number): Promise<Details> => ({
-    groups: await Promise.all(host.status().groups.map((each) => describeGroup(host, each, locateMs))),
-  });
+  const details = async (locateMs: number): Promise<Details> => ({ groups: await describeGroups(host, inner, locateMs) });
   const readiness = async (timeoutMs: number): Promise<NodeReadiness> => {
     await new Promise<void>((decided) => inner.readiness.whenDecided(timeoutMs, decided));
     return host.readiness();
@@ -67,24 +64,39 @@ export function hostTarget(
   return { node: { ...root, membership: host.membership, backup }, readiness, details };
 }
 
-/** What a former member remembers of a group is out of date, so it is never shown. */
-async function describeGroup(
-  host: RaftHost,
-  group: RaftHostStatus["groups"][number],
-  locateMs: number,
-): Promise<GroupDescription> {
-  if (group.state !== "joining") {
-    const node = host.group(group.name);
-    const { leader, voters = [], learners = [], warnings = [] } = node?.status() ?? {};
-    const shared = node === null ? [] : hostWarningsOf(node);
-    return {
-      ...group,
-      leader: leader?.name ?? null,
-      voters,
-      learners,
-      warnings: warnings.filter((each) => !shared.includes(each)),
-    };
+async function describeGroups(host: RaftHost, inner: GroupHost<StateMachine>, locateMs: number): Promise<GroupDescription[]> {
+  const { groups } = host.status();
+  const needsSurvey = locateMs > 0 && groups.some(({ state }) => state === "joining");
+  const locationOf = needsSurvey
+    ? await new Promise<(record: GroupRecord) => GroupLocation | null>((done) => inner.locator.locateAll(locateMs, done))
+    : () => null;
+  const descriptions: GroupDescription[] = [];
+  let sliceEnd = 0;
+  for (const group of groups) {
+    if (inner.root.clock.now() >= sliceEnd) {
+      await nextTurn();
+      sliceEnd = inner.root.clock.now() + SLICE_MICROS;
+    }
+    if (group.state !== "joining") descriptions.push(describeReplica(host, group));
+    else {
+      // What a former member remembers of a group is out of date, so it is never shown.
+      const record = inner.root.running?.runner.machine.find(group.name) ?? null;
+      const voters = record === null ? undefined : locationOf(record)?.voters;
+      descriptions.push({ ...group, leader: null, voters: voters ?? [], warnings: voters?.length === 0 ? [NO_HOSTS] : [] });
+    }
   }
-  const location = locateMs > 0 ? await host.locate(group.name, { refresh: true, timeoutMs: locateMs }).catch(() => null) : null;
-  return { ...group, leader: null, voters: location?.voters ?? [], warnings: location?.voters.length === 0 ? [NO_HOSTS] : [] };
+  return descriptions;
+}
+
+function describeReplica(host: RaftHost, group: RaftHostStatus["groups"][number]): GroupDescription {
+  const node = host.group(group.name);
+  const { leader, voters = [], learners = [], warnings = [] } = node?.status() ?? {};
+  const shared = node === null ? [] : hostWarningsOf(node);
+  return {
+    ...group,
+    leader: leader?.name ?? null,
+    voters,
+    learners,
+    warnings: warnings.filter((each) => !shared.includes(each)),
+  };
 }

@@ -53,6 +53,7 @@ const LOG_WARNING = Symbol("logWarning");
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
   let closing: Promise<void> | null = null;
+  const failed = failureOf(node);
 
   function readiness(): NodeReadiness {
     const check = node.readiness;
@@ -129,8 +130,14 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     status: () => node.status(),
     metrics: () => metricsOf(node),
     readiness,
-    failed: failureOf(node),
-    events: (options) => node.events.listen(options),
+    get failed() {
+      node.keep();
+      return failed;
+    },
+    events(options) {
+      node.keep();
+      return node.events.listen(options);
+    },
     close,
     [Symbol.asyncDispose]: () => close(),
   };

@@ -13,6 +13,8 @@ import type { Group } from "../group/group.js";
 import { unexplained } from "../group/outcomes.js";
 import { hostMetricsOf } from "../group/status/metrics.js";
 import { roleOf } from "../group/status/status.js";
+import { MAX_GROUPS } from "../host/capacity.js";
+import type { HoldWeakly } from "../host/foreign-nodes.js";
 import { GroupHost } from "../host/group-host.js";
 import type { GroupLocation } from "../host/group-locator.js";
 import type { HostedGroup } from "../host/local-groups.js";
@@ -40,7 +42,10 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
    * between ten times `electionTimeoutMs` and one hour, or 0 to disable quiescence. Default 60,000.
    */
   readonly idleHeartbeatMs?: number;
-  /** The maximum number of groups. Beyond it, `createGroup` fails with `overloaded`. 1 to 10,000, default 2,000. */
+  /**
+   * The maximum number of groups in the cluster: 1 to 100,000, default 2,000. Beyond it, `createGroup` fails with `overloaded`, as it
+   * does if one of the new group's members already has 10,000 replicas. More than 10,000 groups need release 0.12.0 on every host.
+   */
   readonly maxGroups?: number;
   /**
    * Returns each group to its preferred leader, so that a host that has restarted or joined leads its share of the groups. This
@@ -106,7 +111,10 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * with the reason `groupNotFound` if there is no such group.
    */
   removeGroup(name: string, options?: Omit<CreateGroupOptions, "members">): Promise<void>;
-  /** Returns a group's node on this host, or null if this host does not know the group. */
+  /**
+   * Returns a group's node on this host, or null if this host does not know the group. On a host without a replica, the node is
+   * `joining`, costs nothing once you drop it, and becomes the replica if the host is added to the group.
+   */
   group(name: string): RaftNode<Machine> | null;
   /**
    * Finds the hosts that vote in a group. Resolves with null only if a majority of the hosts confirms that the group does not
@@ -146,7 +154,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   readiness(): NodeReadiness;
   /**
-   * Changes the set of hosts. A new host gets a node for every group, but votes in an existing group only after it is added
+   * Changes the set of hosts. A new host knows every group, but runs an existing group only after it is added
    * through that group's own `membership`. Unless it has `force`, a removal that would cost a group its quorum, now or after
    * the hosts that are down have returned, fails with `votersNotReady` and the reason `groupsStranded`. If the departing host
    * does not respond, it is removed with a warning. The check adds up to one election timeout to `timeoutMs`.
@@ -156,8 +164,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   readonly failed: Promise<RaftError>;
   status(): RaftHostStatus;
   /**
-   * The metrics of the host and its groups, in Prometheus's text format. The call blocks the process for about 0.2 ms per group, so
-   * with thousands of groups, list those that you need in `groups`. Unknown names are skipped.
+   * The metrics of the host and of the groups that have run on it, in Prometheus's text format. The call blocks the process for about
+   * 0.2 ms per group, so with thousands of groups, list those that you need in `groups`. Unknown names are skipped.
    *
    * ```ts
    * host.metrics({ groups: [] }); // only the host's own series, which include counts of its groups
@@ -177,6 +185,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
 export function createGroupHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine>,
   makePorts: () => Ports,
+  holdWeakly?: HoldWeakly,
 ): GroupHost<Machine> {
   checkOptionNames("openRaftHost", options, [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders"], NEEDED);
   checkFactory(options.stateMachine);
@@ -188,8 +197,8 @@ export function createGroupHost<Machine extends StateMachine>(
     throw invalid(
       `idleHeartbeatMs is ${idleHeartbeatMs}: it must be 0, or a whole number from ${min} (ten election timeouts) to 3600000`,
     );
-  if (!Number.isSafeInteger(maxGroups) || maxGroups < 1 || maxGroups > 10_000)
-    throw invalid(`maxGroups is ${maxGroups}: it must be a whole number from 1 to 10000 (default 2000)`);
+  if (!Number.isSafeInteger(maxGroups) || maxGroups < 1 || maxGroups > MAX_GROUPS)
+    throw invalid(`maxGroups is ${maxGroups}: it must be a whole number from 1 to ${MAX_GROUPS} (default 2000)`);
   // The suffix changes the cluster ID, so that a host and a standalone node never join the same cluster.
   const token = `${node.clusterToken}\u0000groups`;
   return new GroupHost<Machine>(
@@ -198,6 +207,7 @@ export function createGroupHost<Machine extends StateMachine>(
       newMachine: stateMachine,
       idleHeartbeatMicros: idleHeartbeatMs * 1000,
       maxGroups,
+      holdWeakly,
       balanceLeaders: readOption("balanceLeaders", BOOLEAN, balanceLeaders) === true,
     },
     makePorts(),
@@ -254,9 +264,8 @@ export function createHostApi<Machine extends StateMachine>(
     // The first scrape starts the check, and has no verdict to report.
     const [isChecked, { ready }] = [host.isChecked, readiness()];
     return hostMetricsOf(
-      host.root,
+      host,
       isChecked ? ready : null,
-      host.census,
       selected.map(({ node }) => node),
     );
   }
@@ -301,7 +310,7 @@ export function createHostApi<Machine extends StateMachine>(
     onReplica,
     readiness,
     membership: membershipApi(host.root, host.removal.submit),
-    status: () => ({ host: root.status(), groups: [...host.groups].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1)) }),
+    status: () => ({ host: root.status(), groups: describeGroups(host, closing !== null) }),
     metrics,
     failed: root.failed,
     events: () => root.events(),
@@ -337,6 +346,16 @@ async function closeHost<Machine extends StateMachine>(
   if (handOver && hooks.length > 0) await cleanedUp;
   await new Promise<void>((resolve) => host.close(resolve, handOver));
   await cleanedUp;
+}
+
+function describeGroups<Machine extends StateMachine>(host: GroupHost<Machine>, isClosed: boolean): RaftHostStatus["groups"] {
+  const { failure } = host.root;
+  const state = isClosed ? "closed" : failure === null ? "joining" : "failed";
+  const foreign = Array.from(
+    host.foreignGroups,
+    ({ name }) => ({ name, state, role: "follower", quiescent: false, failure }) as const,
+  );
+  return [...Array.from(host.groups, describe), ...foreign].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 function describe<Machine extends StateMachine>({

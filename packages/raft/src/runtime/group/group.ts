@@ -64,6 +64,7 @@ export interface GroupProcess extends ProcessServices {
   /** @deprecated Use `seeds`. */
   places: readonly PeerAddress[];
   readonly diskShortage: string | null;
+  readonly firstStorage: NodeStorage | null;
   /** @internal True if the `onEvent` listeners of its groups write to the application's logger. */
   hasLogger?: boolean;
   storageOf(group: StoredGroup): Task<NodeStorage>;
@@ -77,6 +78,7 @@ export interface Placement {
   warningsOf(group: Group): readonly string[];
   membersChanged(): void;
   update(group: Group): void;
+  keep(group: Group): void;
   readonly reasonToKeepData: string | null;
 }
 
@@ -93,6 +95,8 @@ export interface GroupParts<Machine extends StateMachine> {
   readonly newMachine: () => Machine;
   /** Lets tools substitute an instrumented core, which must behave like `Raft`. */
   readonly newRaft?: ((start: RaftStart) => Raft) | undefined;
+  /** True if its host is not an initial member, and may never open it. Until it starts, it answers like any other non-member. */
+  readonly isForeign?: boolean;
   /** Only for the groups of a host. */
   readonly placement?: Placement;
 }
@@ -151,6 +155,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   #release: (() => void) | null = null;
   #loaded: LoadedState<Machine> | null = null;
   #readiness: Readiness | null = null;
+  readonly #isForeign: boolean;
   readonly #placement: Placement | null;
   /** @internal Tells the host, if there is one, that this group may have changed. */
   readonly onTurn: (() => void) | null;
@@ -164,12 +169,13 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   constructor(
     hostProcess: GroupProcess,
-    { number = GROUP, name, founding = null, newMachine, newRaft, placement }: GroupParts<Machine>,
+    { number = GROUP, name, founding = null, newMachine, newRaft, isForeign = false, placement }: GroupParts<Machine>,
   ) {
     this.hostProcess = hostProcess;
     this.number = number;
     this.name = name ?? null;
     this.founding = founding;
+    this.#isForeign = isForeign;
     this.#placement = placement ?? null;
     this.onTurn = placement === undefined ? null : () => placement.update(this);
     this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
@@ -208,14 +214,15 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   get state(): NodeStatus["state"] {
     const raft = this.#started?.raft;
     if (this.#lifecycle.stopCode !== null) return this.#lifecycle.stopCode;
-    if (raft === undefined) return "founding";
+    if (raft === undefined) return this.#isForeign ? "joining" : "founding";
     return isListed(raft) && !this.isOutsider ? "running" : "joining";
   }
 
   /** @internal True for a host's node in a group that runs on other hosts. If it missed the move, its log still lists it. */
   get isOutsider(): boolean {
     const raft = this.#started?.raft;
-    return this.number !== GROUP && raft !== undefined && (raft.isDismissed || !isListed(raft));
+    if (raft === undefined) return this.#isForeign && !this.hasStopped;
+    return this.number !== GROUP && (raft.isDismissed || !isListed(raft));
   }
 
   /** True while running or joining. This is checked for every command, so unlike `state` it does not scan the members. */
@@ -380,6 +387,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   }
 
   // ---- Events ----
+
+  /** @internal A program is waiting for this node without a pending call, so its host must keep it even if nobody else does. */
+  keep(): void {
+    this.#placement?.keep(this);
+  }
 
   warning(message: string): void {
     this.publish({ type: "warning", message });

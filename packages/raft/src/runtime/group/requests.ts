@@ -18,7 +18,7 @@ import type { Stopwatch } from "../api/time-limit.js";
 import { memberName } from "../member-id.js";
 import type { GroupContext } from "./context.js";
 import { type PendingTransfer, type Transfers, transferRefused } from "./leadership/transfers.js";
-import type { WantedChange } from "./membership/membership.js";
+import { refusalWithoutCore, type WantedChange } from "./membership/membership.js";
 import {
   type GiveUp,
   NO_REPLICA,
@@ -168,7 +168,7 @@ export function submitRead<Machine extends StateMachine>(
   const refusal =
     refuseIfStopped(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
   if (refusal !== null) return settleNow(settle, refusal);
-  if (isStale && running === null) return settleNow(settle, notBootstrapped(node));
+  if (isStale && running === null && !node.isOutsider) return settleNow(settle, notBootstrapped(node));
   const standing = (consistency as { readonly [WHILE_STANDING]?: Standing })[WHILE_STANDING];
   const needsNoEntry = wanted !== null && standing === undefined && wanted <= (running?.raft.lastApplied ?? 0);
   // This state is empty or frozen. Other reads wait, because the host may be about to be added.
@@ -334,7 +334,9 @@ export function submitChange(
     checkTimeout(timeoutMs) ??
     (expectedIndex === null ? null : checkIndex("expectedIndex", expectedIndex)) ??
     checkChange(wanted);
-  if (refusal !== null || membership === null) return settleNow(settle, refusal ?? notBootstrapped(node));
+  if (refusal !== null) return settleNow(settle, refusal);
+  if (membership === null)
+    return settleNow(settle, redirected(node, node.isOutsider ? refusalWithoutCore(wanted) : notBootstrapped(node)));
   const finish: typeof settle = (error, result) => settle(error && redirected(node, error), result);
   return membership.submit(wanted, expectedIndex, timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS, onProgress, finish, untilCommitted);
 }

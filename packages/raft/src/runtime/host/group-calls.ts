@@ -1,5 +1,5 @@
 /** The calls that go through the group list: creating, removing and locating a group. */
-import { isPlaceholder, NO_CONFIGURATION } from "../../core/membership/configuration.js";
+import { type Configuration, isPlaceholder, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
 import { invalid } from "../api/given-options.js";
@@ -10,6 +10,7 @@ import { type GiveUp, notExecuted, type Settle, settleNow, WHO_IS_UP } from "../
 import { checkTimeout, deadline, submitProposal, submitRead } from "../group/requests.js";
 import type { TimerHandle } from "../ports.js";
 import { call, runTask, type Task } from "../task.js";
+import type { Capacity } from "./capacity.js";
 import type { GroupRecord } from "./group-files.js";
 import { decodeOutcome, encodeCreate, encodeRemove, type GroupList, type ListOutcome } from "./group-list.js";
 import type { GroupLocation, GroupLocator } from "./group-locator.js";
@@ -21,7 +22,12 @@ interface Parts<Machine extends StateMachine> {
   readonly local: LocalGroups<Machine>;
   readonly locator: GroupLocator;
   readonly confirmations: RemovalConfirmations;
-  readonly maxGroups: number;
+  readonly capacity: Capacity;
+}
+
+export interface Listed {
+  readonly group: number;
+  readonly isNew: boolean;
 }
 
 type SettleRemoval = (
@@ -73,13 +79,16 @@ export class GroupCalls<Machine extends StateMachine> {
     if (listed() === null) yield* call((done) => submitRead(this.#root, "linearizable", timeoutMs, done));
     for (let record = listed(); record !== null; record = listed()) {
       const { group } = record;
+      const { local, locator } = this.#parts;
       // A group that cannot be opened here may well run elsewhere.
-      const error = yield* call<RaftError | null>((done) =>
-        this.#parts.local.whenOpen(group, expiresAt, "not-executed", (failure) => done(null, failure)),
-      );
-      const hosted = this.#parts.local.get(group);
-      if (hosted !== undefined) return yield* call((done) => this.#parts.locator.locate(hosted.node, refresh, done));
-      if (listed() === record && error !== null) throw error;
+      const error = local.isForeign(record)
+        ? null
+        : yield* call<RaftError | null>((done) =>
+            local.whenOpen(group, expiresAt, "not-executed", (failure) => done(null, failure)),
+          );
+      const found = record;
+      if (error === null || local.get(group) !== undefined) return yield* call((done) => locator.locate(found, refresh, done));
+      if (listed() === record) throw error;
     }
     return "absent";
   }
@@ -103,11 +112,11 @@ export class GroupCalls<Machine extends StateMachine> {
     const expiresAt = deadline(this.#root, timeoutMs);
     const steps = new Steps();
     const propose = (leftMs: number | undefined): GiveUp | null => {
-      const command = this.#createCommand(name, members);
-      if (command instanceof RaftError) return settleNow(settle, command);
-      return this.submit(command, leftMs, (error, outcome, group) => {
-        if (outcome !== "made" && outcome !== "exists") return settle(error ?? numbersUsedUp(name), null);
-        steps.start(() => this.#parts.local.whenOpen(group, expiresAt, "executed", settle));
+      const founding = this.#foundingOf(members);
+      if (founding instanceof RaftError) return settleNow(settle, founding);
+      return this.list(name, founding, founding.voters, leftMs, (error, listed) => {
+        if (listed === null) settle(error, null);
+        else steps.start(() => this.#parts.local.whenOpen(listed.group, expiresAt, "executed", settle));
       });
     };
     if ((this.#root.running?.raft.configuration.voters.length ?? 0) > 0) return steps.start(() => propose(timeoutMs));
@@ -121,11 +130,28 @@ export class GroupCalls<Machine extends StateMachine> {
     );
   }
 
-  #createCommand(name: string, members: readonly string[] | null): Uint8Array | RaftError {
+  /** Adds a group to the list, unless its name is there. It will need a replica on each of `hosts`. */
+  list(
+    name: string,
+    founding: Configuration,
+    hosts: readonly MemberId[],
+    timeoutMs: number | undefined,
+    settle: Settle<Listed>,
+  ): GiveUp | null {
+    const { capacity } = this.#parts;
+    const refusal = capacity.refusalOf(name, hosts);
+    if (refusal !== null) return settleNow(settle, refusal);
+    const release = capacity.reserve(this.#root.running?.runner.machine.find(name) === null ? hosts : []);
+    return this.#submit(encodeCreate(name, founding), timeoutMs, (error, outcome, group) => {
+      release();
+      if (outcome === "made" || outcome === "exists") settle(null, { group, isNew: outcome === "made" });
+      else settle(error ?? numbersUsedUp(name), null);
+    });
+  }
+
+  #foundingOf(members: readonly string[] | null): Configuration | RaftError {
     const { running } = this.#root;
     if (running === null) return notExecuted("closed", "the process is closing");
-    const refusal = this.checkGroupLimit(name);
-    if (refusal !== null) return refusal;
     const { members: known, voters } = running.raft.configuration;
     const chosen = known.filter((each) => (members === null ? voters.includes(each.id) : members.includes(each.name)));
     const missing = members?.find((member) => !known.some((each) => each.name === member));
@@ -139,19 +165,7 @@ export class GroupCalls<Machine extends StateMachine> {
     if (placeholder !== undefined)
       return refused("unknownMember", `${placeholder.name} has not connected yet: start it, and try again`);
     const sorted = chosen.toSorted((a, b) => (a.id < b.id ? -1 : 1));
-    const voting = {
-      ...NO_CONFIGURATION,
-      voters: sorted.map(({ id }) => id),
-      members: sorted,
-      leases: this.#root.options.leases,
-    };
-    return encodeCreate(name, voting);
-  }
-
-  checkGroupLimit(name: string): RaftError | null {
-    const list = this.#root.running?.runner.machine;
-    if (list === undefined || list.size < this.#parts.maxGroups || list.find(name) !== null) return null;
-    return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
+    return { ...NO_CONFIGURATION, voters: sorted.map(({ id }) => id), members: sorted, leases: this.#root.options.leases };
   }
 
   /** Removes a group and its data on all hosts. Settles once they have confirmed it (removal-confirmations.ts). */
@@ -159,7 +173,7 @@ export class GroupCalls<Machine extends StateMachine> {
     const [calledAt, expiresAt] = [this.#root.clock.now(), deadline(this.#root, timeoutMs)];
     const steps = new Steps();
     return steps.start(() =>
-      this.submit(encodeRemove(name), timeoutMs, (error, outcome, group, index) => {
+      this.#submit(encodeRemove(name), timeoutMs, (error, outcome, group, index) => {
         if (outcome !== "removed")
           return settle(error ?? invalid(`there is no group "${name}"`, { reason: "groupNotFound", value: name }), null);
         const removal = { name, group, index, calledAt, expiresAt };
@@ -168,7 +182,7 @@ export class GroupCalls<Machine extends StateMachine> {
     );
   }
 
-  submit(
+  #submit(
     command: Uint8Array,
     timeoutMs: number | undefined,
     settle: (error: RaftError | null, outcome: ListOutcome | null, group: number, index: Index) => void,
@@ -197,6 +211,6 @@ export function refused(code: "invalidArgument" | "unknownMember", message: stri
   return new RaftError(code, message, { outcome: "not-executed", retry: "never" });
 }
 
-export function numbersUsedUp(name: string): RaftError {
+function numbersUsedUp(name: string): RaftError {
   return notExecuted("overloaded", `the group "${name}" cannot be created: all group numbers are used up`);
 }

@@ -38,7 +38,7 @@ export class GroupCensus {
 
   add(group: Group): void {
     this.#entries.set(group, null);
-    group.proposals.meters.totals = this.commands;
+    this.update(group);
   }
 
   update(group: Group): void {

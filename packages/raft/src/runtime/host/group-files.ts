@@ -1,5 +1,5 @@
 /**
- * Records which groups a data directory holds. Each group has a small checksummed file, such as `groups/0000002a.group`, with its
+ * Records which groups a data directory holds. Each group that the host has opened has a small checksummed file, such as `groups/0000002a.group`, with its
  * name and initial members. The file is durable before the group sends its first message, and is the first thing to go when the
  * group is removed. Startup therefore knows every group whose votes are in the log, without asking any peer. Snapshots are in
  * `groups/0000002a/snapshots`.
@@ -40,9 +40,9 @@ export function writeGroup(writer: ByteWriter, { name, founding }: Omit<GroupRec
   writer.blob(encodeConfiguration(founding));
 }
 
-export function readGroup(reader: ByteReader, group: number): GroupRecord {
+export function readGroup(reader: ByteReader, group: number, decode = decodeConfiguration): GroupRecord {
   const name = reader.text(64);
-  const founding = decodeConfiguration(reader.blob());
+  const founding = decode(reader.blob());
   if (founding === null) throw new DecodeError(`lists no members for group ${name}`);
   return { group, name, founding };
 }

@@ -4,8 +4,8 @@
  * writes from a hundred groups therefore need one sync, and an idle group costs almost nothing (core/replication/quiescence.ts).
  *
  * Group 0 always exists, and every host is a member of it. Its state machine is the registry of the other groups (group-list.ts),
- * so creating or removing a group takes effect on all hosts. A host also keeps a node for each group that it is not a member of,
- * so that it can be added later.
+ * so creating or removing a group takes effect on all hosts. A host opens only the groups that it has a part in
+ * (reconcile.ts), so adding hosts adds capacity.
  */
 
 import type { Index, Micros } from "../../core/types.js";
@@ -13,9 +13,12 @@ import type { NodeEvent } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { Group } from "../group/group.js";
+import { submitRead } from "../group/requests.js";
 import type { Ports } from "../ports.js";
 import { ProcessResources } from "../process/process-resources.js";
 import { perform, runTask, together } from "../task.js";
+import { Capacity } from "./capacity.js";
+import { type HoldWeakly, holdStrongly } from "./foreign-nodes.js";
 import { GroupCalls } from "./group-calls.js";
 import { GroupCensus } from "./group-census.js";
 import type { GroupRecord } from "./group-files.js";
@@ -45,6 +48,7 @@ export interface GroupHostOptions<Machine extends StateMachine> {
   readonly idleHeartbeatMicros: Micros;
   readonly maxGroups: number;
   readonly balanceLeaders?: boolean;
+  readonly holdWeakly?: HoldWeakly | undefined;
 }
 
 /** @internal A process that hosts multiple groups, with a callback interface. */
@@ -59,10 +63,14 @@ export class GroupHost<Machine extends StateMachine> {
   readonly #calls: GroupCalls<Machine>;
   readonly #restorer: GroupRestorer<Machine>;
   readonly census = new GroupCensus();
-  readonly #placement: GroupPlacement = new GroupPlacement(this, () => this.#reconciler.review());
+  readonly #placement: GroupPlacement = new GroupPlacement(this, {
+    reviewList: () => this.#reconciler.review(),
+    keep: (node) => this.#local.foreign.keep(node),
+  });
   readonly #confirmations: RemovalConfirmations = new RemovalConfirmations(this);
   readonly surveys: GroupSurveys = new GroupSurveys(this);
   readonly removal: HostRemoval = new HostRemoval(this, this.surveys);
+  readonly locator: GroupLocator = new GroupLocator(this);
   #readiness: HostReadiness | null = null;
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
   onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
@@ -78,11 +86,13 @@ export class GroupHost<Machine extends StateMachine> {
       onNote: (from, note) =>
         note.kind === "removedThrough" ? this.#confirmations.received(from, note.index) : this.surveys.received(from, note),
       onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
+      onStrayMessage: (group) => this.#reconciler.summon(group),
       onConnected: (name) => this.#confirmations.announceTo(name),
       onTick: () => {
         if (this.#local.isClosed) return;
         balancer?.tick();
         this.#confirmations.tick();
+        this.locator.tick();
         this.#readiness?.tick();
       },
       onPinned: (group, bytes, why) =>
@@ -98,23 +108,27 @@ export class GroupHost<Machine extends StateMachine> {
     // The first group owns the log and the transport, so the other groups cannot outlive it.
     this.root.onFailure = (reason) => {
       for (const { node } of this.groups) node.fail(reason);
+      for (const node of this.#local.foreign.all) node.fail(reason);
     };
-    const { root } = this;
-    const [local, confirmations] = [new LocalGroups(this, (record) => this.#newNode(record)), this.#confirmations];
+    const { root, locator } = this;
+    const local = new LocalGroups(this, (...group) => this.#newNode(...group), options.holdWeakly ?? holdStrongly);
+    const [confirmations, capacity] = [this.#confirmations, new Capacity(this, options.maxGroups)];
     const onRemoved = (through: Index): void => confirmations.confirm(through);
-    const locator = new GroupLocator(this, this.surveys);
     this.#local = local;
     this.#reconciler = new Reconciler({ root, local, hostProcess: this.#process, ports, onRemoved });
-    this.#calls = new GroupCalls({ root, local, locator, confirmations, maxGroups: options.maxGroups });
+    this.#calls = new GroupCalls({ root, local, locator, confirmations, capacity });
     this.#restorer = new GroupRestorer(root, local, this.#calls, this.#reconciler);
   }
 
-  #newNode(record: GroupRecord): Group<Machine> {
+  #newNode(record: GroupRecord, isForeign: boolean): Group<Machine> {
     const { group: number, name, founding } = record;
     const newMachine = (): Machine => this.#options.newMachine(name, number);
-    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine, placement: this.#placement });
+    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine, isForeign, placement: this.#placement });
+    node.proposals.meters.totals = this.census.commands;
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
-    node.onFailure = (reason) => this.root.warning(`group "${name}" has stopped on this node: ${reason}`);
+    node.onFailure = (reason) => {
+      if (this.nodeOf(number) === node) this.root.warning(`group "${name}" has stopped on this node: ${reason}`);
+    };
     return node;
   }
 
@@ -126,12 +140,33 @@ export class GroupHost<Machine extends StateMachine> {
         return done(error);
       }
       const openings = known.map((hosted) => () => this.#local.open(hosted));
-      runTask(() => together(openings, MAX_CONCURRENT), done);
+      // Only the list knows the groups that run elsewhere. A stale read waits until it has been replayed.
+      const replay = () => perform((replayed) => submitRead(this.root, "stale", undefined, () => replayed(null)));
+      runTask(() => together([replay, ...openings], MAX_CONCURRENT), done);
     });
   }
 
+  /** The groups that this host has opened. */
   get groups(): Iterable<HostedGroup<Machine>> {
     return this.#local.all;
+  }
+
+  /** The other groups of the cluster. */
+  get foreignGroups(): Iterable<GroupRecord> {
+    return this.#local.foreignRecords();
+  }
+
+  /** The number of groups that this host knows. After a restart, the list can lag behind the open groups. */
+  get size(): number {
+    return Math.max(this.census.size, this.root.running?.runner.machine.size ?? 0);
+  }
+
+  get replicaCount(): number {
+    return this.census.replicas.size + this.#reconciler.backlog;
+  }
+
+  nodeOf(group: number): Group<Machine> | undefined {
+    return this.#local.get(group)?.node;
   }
 
   find(name: string): HostedGroup<Machine> | null {

@@ -8,6 +8,7 @@
  */
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import type { Configuration } from "../../core/membership/configuration.js";
+import { decodeConfiguration } from "../../core/membership/configuration-codec.js";
 import type { Index } from "../../core/types.js";
 import type { CommittedEntry, StateMachine } from "../api/state-machine.js";
 import { type GroupRecord, readGroup, writeGroup } from "./group-files.js";
@@ -15,6 +16,8 @@ import { type GroupRecord, readGroup, writeGroup } from "./group-files.js";
 const CREATE = 1;
 const REMOVE = 2;
 const GROUPS_PER_CHUNK = 500;
+/** More than the ways to choose three of 30 hosts. */
+const MAX_SHARED_CONFIGURATIONS = 4096;
 const MAX_GROUP = 2 ** 32 - 1;
 
 const OUTCOMES = ["made", "exists", "removed", "unknown", "tooMany", "malformed"] as const;
@@ -46,6 +49,8 @@ export class GroupList implements StateMachine {
   readonly #byNumber = new Map<number, GroupRecord>();
   /** The groups that were added or removed since `takeChanges`. */
   readonly #changes: number[] = [];
+  /** Thousands of groups have the same initial members, and share one object for them. */
+  readonly #configurations = new Map<string, Configuration | null>();
   /** Groups up to this number are in the list, or were removed. */
   knownThrough: Index = 0;
   /** No group was removed after this index. A snapshot does not record the exact one. */
@@ -70,6 +75,14 @@ export class GroupList implements StateMachine {
   takeChanges(): readonly number[] {
     return this.#changes.splice(0);
   }
+
+  readonly #decode = (bytes: Uint8Array): Configuration | null => {
+    const key = bytes.join();
+    const configuration = this.#configurations.get(key) ?? decodeConfiguration(bytes);
+    if (this.#configurations.size === MAX_SHARED_CONFIGURATIONS) this.#configurations.clear();
+    this.#configurations.set(key, configuration);
+    return configuration;
+  };
 
   #add(record: GroupRecord): void {
     this.#byName.set(record.name, record);
@@ -109,7 +122,7 @@ export class GroupList implements StateMachine {
       return encodeOutcome("removed", removed.group);
     }
     if (kind !== CREATE) throw new DecodeError("has an unknown type");
-    const created = readGroup(reader, index);
+    const created = readGroup(reader, index, this.#decode);
     reader.end();
     const known = this.#byName.get(created.name);
     if (known !== undefined) return encodeOutcome("exists", known.group);
@@ -127,7 +140,7 @@ export class GroupList implements StateMachine {
     const reader = new ByteReader(chunk);
     this.knownThrough = reader.u64();
     this.lastRemoval = this.knownThrough;
-    for (let left = reader.u32(); left > 0; left -= 1) this.#add(readGroup(reader, reader.u32()));
+    for (let left = reader.u32(); left > 0; left -= 1) this.#add(readGroup(reader, reader.u32(), this.#decode));
     reader.end();
   }
 }

@@ -1,18 +1,27 @@
 /** Compares the members of a host's groups with the hosts of the cluster, and warns where they no longer match. */
 import type { Group, Placement } from "../group/group.js";
 import { memberName } from "../member-id.js";
+import { warningOfOlderHosts } from "./capacity.js";
 import { groupsText, type HostView } from "./host-view.js";
+
+interface Hooks {
+  /** Called whenever the group list may have changed. */
+  readonly reviewList: () => void;
+  /** See `Group.keep`. */
+  readonly keep: (group: Group) => void;
+}
 
 export class GroupPlacement implements Placement {
   readonly #host: HostView;
   readonly #reviewList: () => void;
+  readonly keep: (group: Group) => void;
   #isDue = false;
   #warned: string | null = null;
 
-  /** `reviewList` is called whenever the group list may have changed. */
-  constructor(host: HostView, reviewList: () => void) {
+  constructor(host: HostView, { reviewList, keep }: Hooks) {
     this.#host = host;
     this.#reviewList = reviewList;
+    this.keep = keep;
   }
 
   get #groups(): readonly Group[] {
@@ -32,7 +41,8 @@ export class GroupPlacement implements Placement {
       restoring.length === 0
         ? null
         : `the restore of ${groupsText(restoring)} has not finished: if it was interrupted, repeat host.restoreGroup on this host`;
-    return [this.#warningOfFormerHosts(group), unfinished].filter((warning) => warning !== null);
+    const outdated = group === this.#host.root ? warningOfOlderHosts(this.#host) : null;
+    return [this.#warningOfFormerHosts(group), unfinished, outdated].filter((warning) => warning !== null);
   }
 
   /** Warns after an election timeout, so that the changes of many groups cause one warning. */

@@ -1,5 +1,5 @@
 /** Takes `restoreGroup` through its steps: creating an empty group, filling it (restore-group.ts), and opening it again. */
-import type { Configuration } from "../../core/membership/configuration.js";
+import type { MemberRecord } from "../../core/membership/configuration.js";
 import { RaftError } from "../api/errors.js";
 import { checkName } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -7,8 +7,8 @@ import type { Group } from "../group/group.js";
 import { deadline, submitRead } from "../group/requests.js";
 import type { SavedState } from "../group/snapshots/backup-file.js";
 import { call, type Task } from "../task.js";
-import { type GroupCalls, numbersUsedUp, refused } from "./group-calls.js";
-import { encodeCreate, type GroupList, type ListOutcome } from "./group-list.js";
+import { type GroupCalls, type Listed, refused } from "./group-calls.js";
+import type { GroupList } from "./group-list.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import type { Reconciler } from "./reconciler.js";
 import { awaitsRestore, fillGroup, restoreFailure, standInFor } from "./restore-group.js";
@@ -45,7 +45,7 @@ export class GroupRestorer<Machine extends StateMachine> {
       const own = raft?.configuration.members.find(({ id }) => id === raft.id);
       const { directory } = this.#reconciler;
       if (own === undefined || directory === null) throw refused("unknownMember", "this host is not a member: add it first");
-      const group = yield* this.#createEmpty(name, standInFor(own));
+      const group = yield* this.#createEmpty(name, own);
       created = group;
       const empty = yield* this.#opened(group);
       directory.setRecovered(group, yield* fillGroup(empty.node, own, state));
@@ -62,14 +62,9 @@ export class GroupRestorer<Machine extends StateMachine> {
   }
 
   /** Replaces the group of an interrupted restore, which may hold a part of another backup. */
-  *#createEmpty(name: string, founding: Configuration): Task<number> {
-    const refusal = this.#calls.checkGroupLimit(name);
-    if (refusal !== null) throw refusal;
-    const [outcome, group] = yield* call<[ListOutcome | null, number]>((done) =>
-      this.#calls.submit(encodeCreate(name, founding), undefined, (error, listed, number) => done(error, [listed, number])),
-    );
-    if (outcome !== "made" && outcome !== "exists") throw numbersUsedUp(name);
-    if (outcome === "made") return group;
+  *#createEmpty(name: string, own: MemberRecord): Task<number> {
+    const { group, isNew } = yield* call<Listed>((done) => this.#calls.list(name, standInFor(own), [own.id], undefined, done));
+    if (isNew) return group;
     const hosted = yield* this.#opened(group);
     if (!awaitsRestore(hosted.node))
       throw new RaftError(
@@ -78,7 +73,7 @@ export class GroupRestorer<Machine extends StateMachine> {
         { outcome: "not-executed", retry: "never", reason: "groupExists", value: name },
       );
     yield* call((done) => this.#calls.remove(name, undefined, (error) => done(error, null)));
-    return yield* this.#createEmpty(name, founding);
+    return yield* this.#createEmpty(name, own);
   }
 
   #opened(group: number, timeoutMs?: number): Task<HostedGroup<Machine>> {

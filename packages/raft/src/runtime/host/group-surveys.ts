@@ -5,7 +5,7 @@ import type { MemberId } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import type { TimerHandle } from "../ports.js";
 import type { GroupReport, SurveyNote } from "../wire/notes.js";
-import { encodeNote, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
+import { encodeNote, LIFECYCLE_SINCE, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
 import { type HostView, hostsOf } from "./host-view.js";
 
 /** The reports of each host that is known to be running. Null for a host whose release cannot report. */
@@ -13,22 +13,33 @@ export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
 
 type OnReports = (host: MemberId, reports: readonly GroupReport[]) => void;
 
+interface Subject extends HostView {
+  nodeOf(group: number): Group | undefined;
+  /** The replicas that this host runs, or is about to open. */
+  readonly replicaCount: number;
+}
+
 export class GroupSurveys {
-  readonly #host: HostView;
+  readonly #host: Subject;
+  /** The number of replicas that each other host last reported. */
+  readonly replicaCounts = new Map<MemberId, number>();
   /** The surveys in progress, by request ID. */
   readonly #onResponse = new Map<number, (from: MemberId, note: Extract<SurveyNote, { kind: "groupsResponse" }>) => void>();
 
-  constructor(host: HostView) {
+  constructor(host: Subject) {
     this.#host = host;
   }
 
-  /** Waits at most an election timeout, after which a host counts as down for its groups too. */
-  run(done: (survey: Survey) => void, onReports?: OnReports): void {
+  /**
+   * Asks for these `groups`, or by default for all. An older host always reports all. Waits at most an election timeout, after which a
+   * host counts as down for its groups too.
+   */
+  run(done: (survey: Survey) => void, onReports?: OnReports, groups: readonly number[] | null = null): void {
     const hosts = hostsOf(this.#host);
     const { running, clock, options, hostProcess, whenStopped } = this.#host.root;
     const { peers } = hostProcess;
     const requestId = running?.driver.newRequestId() ?? 0;
-    const survey = new Map<MemberId, readonly GroupReport[] | null>([[running?.raft.id ?? "", this.#reports()]]);
+    const survey = new Map<MemberId, readonly GroupReport[] | null>([[running?.raft.id ?? "", this.#reports(groups)]]);
     const awaited = new Map<MemberId, GroupReport[]>();
     const deadline = clock.now() + options.electionTimeoutMs * 1000;
     const isComplete = (): boolean => hosts.every((id) => survey.has(id));
@@ -44,13 +55,18 @@ export class GroupSurveys {
       for (const id of hosts) {
         const connection = peers.connectionTo(id, "main");
         if (connection === null || survey.has(id) || (awaited.get(id)?.length ?? 0) > 0) continue;
+        const note: SurveyNote =
+          groups !== null && peers.speaks(connection, LIFECYCLE_SINCE)
+            ? { kind: "groupsQuery", requestId, groups }
+            : { kind: "groupsRequest", requestId };
         if (!peers.speaks(connection, SURVEY_SINCE)) survey.set(id, null);
-        else if (peers.send(connection, encodeNote(0, { kind: "groupsRequest", requestId }))) awaited.set(id, []);
+        else if (peers.send(connection, encodeNote(0, note))) awaited.set(id, []);
       }
       if (isComplete() || clock.now() >= deadline) return finish();
       timer = clock.setTimer(Math.min(deadline, clock.now() + options.heartbeatIntervalMs * 1000), ask);
       hostProcess.flush();
     };
+    for (const id of this.replicaCounts.keys()) if (!hosts.includes(id)) this.replicaCounts.delete(id);
     whenStopped.add(finish);
     this.#onResponse.set(requestId, (from, response) => {
       const reports = awaited.get(from);
@@ -67,10 +83,13 @@ export class GroupSurveys {
 
   received(from: MemberId, note: SurveyNote): void {
     if (note.kind === "groupsResponse") return this.#onResponse.get(note.requestId)?.(from, note);
+    if (note.kind === "replicaCount") return void this.replicaCounts.set(from, note.count);
     const { hostProcess } = this.#host.root;
     const connection = hostProcess.peers.connectionTo(from, "main");
     if (connection === null) return;
-    const left = this.#reports();
+    if (hostProcess.peers.speaks(connection, LIFECYCLE_SINCE))
+      hostProcess.peers.send(connection, encodeNote(0, { kind: "replicaCount", count: this.#host.replicaCount }));
+    const left = this.#reports(note.kind === "groupsQuery" ? note.groups : null);
     do {
       const reports = left.splice(0, MAX_REPORTS);
       const response = { kind: "groupsResponse", requestId: note.requestId, remaining: left.length, reports } as const;
@@ -79,8 +98,9 @@ export class GroupSurveys {
     hostProcess.flush();
   }
 
-  #reports(): GroupReport[] {
-    return Array.from(this.#host.groups, ({ node }) => reportOf(node)).filter(({ voters }) => voters.length > 0);
+  #reports(groups: readonly number[] | null): GroupReport[] {
+    const nodes = groups?.flatMap((group) => this.#host.nodeOf(group) ?? []) ?? Array.from(this.#host.groups, ({ node }) => node);
+    return nodes.map(reportOf).filter(({ voters }) => voters.length > 0);
   }
 }
 

@@ -99,8 +99,8 @@ export class HostRemoval {
     const currentHosts = hostsOf(this.#host);
     const remaining = new Map([...survey].filter(([id]) => currentHosts.includes(id)));
     const { stranded, writtenOff, abandoned } = judgeRemoval(remaining, currentHosts, leaving);
-    const known = new Map([...this.#host.groups].map(({ node }) => [node.number, node.name]));
-    const namesOf = (groups: readonly number[]): string[] => groups.map((group) => known.get(group) ?? `#${group}`);
+    const list = root.running?.runner.machine;
+    const namesOf = (groups: readonly number[]): string[] => groups.map((group) => list?.get(group)?.name ?? `#${group}`);
     const removing = `removing ${leaving.map(memberName).join(", ")}`;
     if (stranded.length > 0)
       throw new RaftError(

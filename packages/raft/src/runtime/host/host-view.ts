@@ -1,12 +1,14 @@
 /** What the parts of a host share: their view of it, their pace, and how they name its groups in messages. */
 import type { MemberId } from "../../core/types.js";
 import type { Group } from "../group/group.js";
+import { LIFECYCLE_SINCE } from "../wire/payload.js";
 import type { GroupCensus } from "./group-census.js";
 import type { GroupList } from "./group-list.js";
 
 /** group-host.ts implements and describes it. */
 export interface HostView {
   readonly root: Group<GroupList>;
+  /** The groups that this host has opened. */
   readonly groups: Iterable<{ readonly node: Group }>;
   readonly census: GroupCensus;
 }
@@ -14,6 +16,12 @@ export interface HostView {
 /** The current hosts of the cluster. */
 export function hostsOf({ root }: Pick<HostView, "root">): readonly MemberId[] {
   return root.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+}
+
+/** The connected hosts whose release opens every group, and can only report all of them together. */
+export function olderHostsOf(host: Pick<HostView, "root">): readonly MemberId[] {
+  const { peers } = host.root.hostProcess;
+  return hostsOf(host).filter((id) => (peers.helloOf(id)?.version ?? LIFECYCLE_SINCE) < LIFECYCLE_SINCE);
 }
 
 /** Work for thousands of groups yields to the event loop after this time, or the host would miss its heartbeats. */

@@ -1,10 +1,12 @@
-/** The groups that a host has a node for, and the callers that wait for one to open. */
+/** The groups that a host has opened, the nodes of the others, and the callers that wait for a group to open. */
 import type { Micros } from "../../core/types.js";
 import { type Outcome, RaftError } from "../api/errors.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { type GiveUp, groupRemoved, type Settle, settleNow } from "../group/outcomes.js";
+import { memberId } from "../member-id.js";
 import { perform, type Task } from "../task.js";
+import { ForeignNodes, type HoldWeakly } from "./foreign-nodes.js";
 import type { GroupRecord } from "./group-files.js";
 import type { HostView } from "./host-view.js";
 
@@ -19,6 +21,8 @@ export interface HostedGroup<Machine extends StateMachine> {
 }
 
 export type SettleGroup<Machine extends StateMachine> = Settle<HostedGroup<Machine>>;
+
+type NewNode<Machine extends StateMachine> = (record: GroupRecord, isForeign: boolean) => Group<Machine>;
 
 /** Why a caller's group did not open. Only the caller knows whether its own call has taken effect. */
 type Failure = (outcome: Outcome) => RaftError;
@@ -40,16 +44,19 @@ const REMOVED = failure("failed", "the group was created, but has since been rem
 
 export class LocalGroups<Machine extends StateMachine> {
   readonly #host: Pick<HostView, "census" | "root">;
-  readonly #newNode: (record: GroupRecord) => Group<Machine>;
+  readonly #newNode: NewNode<Machine>;
+  readonly foreign: ForeignNodes<Machine>;
   readonly #byNumber = new Map<number, HostedGroup<Machine>>();
   /** After a restart, a removed group and its successor can both be open until the list has caught up. The newer one has the name. */
   readonly #byName = new Map<string, HostedGroup<Machine>>();
   readonly #waiting = new Map<number, Set<Waiter<Machine>>>();
+  #standIn: string | undefined;
   isClosed = false;
 
-  constructor(host: Pick<HostView, "census" | "root">, newNode: (record: GroupRecord) => Group<Machine>) {
+  constructor(host: Pick<HostView, "census" | "root">, newNode: NewNode<Machine>, holdWeakly: HoldWeakly) {
     this.#host = host;
     this.#newNode = newNode;
+    this.foreign = new ForeignNodes((record) => newNode(record, true), holdWeakly);
   }
 
   get all(): Iterable<HostedGroup<Machine>> {
@@ -60,8 +67,37 @@ export class LocalGroups<Machine extends StateMachine> {
     return this.#byNumber.get(group);
   }
 
+  /** Looking at a group never opens it. A group that this host must open is unknown until it has begun to. */
   find(name: string): HostedGroup<Machine> | null {
-    return this.#byName.get(name) ?? null;
+    const hosted = this.#byName.get(name);
+    if (hosted !== undefined) return hosted;
+    const record = this.#host.root.running?.runner.machine.find(name) ?? null;
+    return record !== null && this.isForeign(record) ? this.#foreignGroup(record) : null;
+  }
+
+  /** The listed groups of which this host has only the record. */
+  *foreignRecords(): Iterable<GroupRecord> {
+    for (const record of this.#host.root.running?.runner.machine.groups ?? [])
+      if (this.isForeign(record) && !this.#byName.has(record.name)) yield record;
+  }
+
+  isForeign(record: GroupRecord): boolean {
+    return !this.#byNumber.has(record.group) && !this.isInitialMember(record);
+  }
+
+  /** The host that restores a group counts too. Its stand-in has its incarnation (restore-group.ts). */
+  isInitialMember({ founding }: GroupRecord): boolean {
+    const { running, storage } = this.#host.root;
+    this.#standIn ??= memberId("", storage?.incarnation ?? 0n);
+    return founding.members.some(({ id }) => id === running?.raft.id || id === this.#standIn);
+  }
+
+  #foreignGroup(record: GroupRecord): HostedGroup<Machine> {
+    const node = this.foreign.get(record);
+    const { failure: hostFailure } = this.#host.root;
+    if (this.isClosed) node.close(() => undefined);
+    else if (hostFailure !== null) node.fail(hostFailure);
+    return { record, node, state: "open", refusal: null };
   }
 
   isRemoved(group: number): boolean {
@@ -69,9 +105,10 @@ export class LocalGroups<Machine extends StateMachine> {
   }
 
   /** Adds a node that is not open yet. */
-  add(record: GroupRecord): HostedGroup<Machine> {
+  add(record: GroupRecord, isForeign = false): HostedGroup<Machine> {
     const { group, name } = record;
-    const hosted: HostedGroup<Machine> = { record, node: this.#newNode(record), state: "opening", refusal: null };
+    const node = this.foreign.take(group) ?? this.#newNode(record, isForeign);
+    const hosted: HostedGroup<Machine> = { record, node, state: "opening", refusal: null };
     // A restored group is opened a second time.
     const previous = this.#byNumber.get(group);
     if (previous !== undefined) this.forget(previous);
@@ -120,7 +157,9 @@ export class LocalGroups<Machine extends StateMachine> {
     const finish: Waiter<Machine> = (result) =>
       typeof result === "function" ? settleNow(settle, result(outcome)) : settle(null, result);
     const hosted = this.#byNumber.get(group);
-    const opened = hosted?.state === "open" ? resultOf(hosted) : null;
+    const record = this.#host.root.running?.runner.machine.get(group);
+    const foreign = record !== undefined && this.isForeign(record) ? this.#foreignGroup(record) : null;
+    const opened = hosted?.state === "open" ? resultOf(hosted) : foreign;
     const known = this.isClosed ? CLOSED : this.isRemoved(group) ? REMOVED : opened;
     if (known !== null) {
       finish(known);
@@ -150,6 +189,7 @@ export class LocalGroups<Machine extends StateMachine> {
 
   close(): void {
     this.isClosed = true;
+    for (const node of this.foreign.all) node.close(() => undefined);
     for (const group of this.#waiting.keys()) this.#settle(group, CLOSED);
   }
 

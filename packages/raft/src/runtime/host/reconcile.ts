@@ -5,6 +5,8 @@
  *    says nothing about any one group, so none of them decides.
  * 2. No group is opened while a removal marker is ahead of the list. After a restart, the list is replayed from an older state,
  *    which may include groups whose votes this host has already forgotten.
+ * 3. A listed group is opened if the disk has anything of it, because a former member must not forget its log, term or vote. So is
+ *    one that needs this host. Of any other group, the host keeps only the list's record.
  */
 import type { Index } from "../../core/types.js";
 
@@ -18,6 +20,8 @@ export interface ListView {
 export interface LocalView {
   /** Whether the host has a node for the group, only data on its disk, or nothing. */
   readonly presence: "hosted" | "stored" | "none";
+  /** True if the host is an initial member, or has received a Raft message for the group, as when a leader adds it. */
+  readonly isNeeded: boolean;
   /** The index of the highest removal marker, or 0. */
   readonly marker: Index;
 }
@@ -25,10 +29,11 @@ export interface LocalView {
 /** After `wait`, ask again when the list has advanced. */
 export type Step = "open" | "remove" | "wait" | "none";
 
-export function stepFor(group: number, list: ListView, { presence, marker }: LocalView): Step {
+export function stepFor(group: number, list: ListView, { presence, isNeeded, marker }: LocalView): Step {
+  if (presence === "none" && !isNeeded) return "none";
   if (!list.has(group)) {
-    if (presence === "none") return "none";
-    return group <= list.knownThrough ? "remove" : "wait";
+    if (group > list.knownThrough) return "wait";
+    return presence === "none" ? "none" : "remove";
   }
   if (presence === "hosted") return "none";
   return marker > list.knownThrough ? "wait" : "open";

@@ -8,6 +8,7 @@ import type { Group } from "../group/group.js";
 import type { StoredGroup } from "../group/storage.js";
 import type { Ports, TimerHandle } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
+import { GROUPS_FOLDER } from "../process/group-folders.js";
 import type { ProcessResources } from "../process/process-resources.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import { type GroupRecord, readGroupFiles, writeGroupFiles } from "./group-files.js";
@@ -20,6 +21,8 @@ import { hasStandIn } from "./restore-group.js";
 
 /** The number of groups that are created together, sharing their syncs. */
 const MAX_CREATE_BATCH = 64;
+/** A message for a further group that the list has not reached is forgotten, until it is repeated. */
+const MAX_SUMMONED = 10_000;
 const STORAGE_IN_USE =
   "a restored group needs empty storage, but its state machine opened the data of another group: move that storage aside, or include the group's id in its path";
 
@@ -36,8 +39,9 @@ export class Reconciler<Machine extends StateMachine> {
   readonly #remover: GroupRemover;
   /** The groups that have anything on the disk: their file, or only a folder or entries in the log. */
   readonly #stored = new Map<number, "file" | "other">();
-  /** The groups whose step is `wait`, or has not been decided. */
+  /** The groups whose step is `wait`, and those of them for which a message has arrived. */
   readonly #undecided = new Set<number>();
+  readonly #summoned = new Set<number>();
   /** The groups to open, oldest first. */
   readonly #toOpen = new Map<number, GroupRecord>();
   /** Groups that could not be created locally since the retry timer was set. The others proceed meanwhile. */
@@ -87,18 +91,13 @@ export class Reconciler<Machine extends StateMachine> {
     const reviewed = this.#reviewed;
     if (list === undefined || root.hasStopped || (list === reviewed?.list && list.knownThrough === reviewed.through)) return;
     this.#reviewed = { list, through: list.knownThrough };
-    if (reviewed === null)
-      for (const group of this.directory?.unclaimed() ?? []) if (!this.#stored.has(group)) this.#stored.set(group, "other");
+    if (reviewed === null) this.#start();
     // A list that was restored from a snapshot does not know which groups it has lost.
-    if (list !== reviewed?.list) for (const group of [...this.#stored.keys(), ...this.#toOpen.keys()]) this.#undecided.add(group);
-    for (const group of list.takeChanges()) this.#undecided.add(group);
+    const known = list === reviewed?.list ? [] : [...this.#stored.keys(), ...this.#toOpen.keys(), ...local.foreign.numbers];
     const removed = new Map<number, Remains>();
-    for (const group of this.#undecided) {
-      const step = this.#stepFor(group, list);
-      const record = list.get(group);
-      if (step !== "wait") this.#undecided.delete(group);
-      if (step === "open" && record !== undefined) this.#toOpen.set(group, record);
-      else this.#toOpen.delete(group);
+    for (const group of new Set([...this.#undecided, ...known, ...list.takeChanges()])) {
+      const step = this.#decide(group, list);
+      if (list.hasRemoved(group)) local.foreign.end(group);
       if (step !== "remove") continue;
       removed.set(group, { node: local.end(group), mayHaveFile: this.#stored.get(group) === "file" });
       this.#stored.delete(group);
@@ -108,9 +107,49 @@ export class Reconciler<Machine extends StateMachine> {
     this.#schedule();
   }
 
-  #stepFor(group: number, list: GroupList): Step {
-    const presence = this.#parts.local.get(group) !== undefined ? "hosted" : this.#stored.has(group) ? "stored" : "none";
-    return stepFor(group, list, { presence, marker: this.#remover.marker });
+  #start(): void {
+    for (const group of this.directory?.unclaimed() ?? []) if (!this.#stored.has(group)) this.#stored.set(group, "other");
+    // The folder tells the offline tools that this is a host, even if it runs no group. After a failure, the next start tries again.
+    const { disk } = this.#parts.ports;
+    if (!this.#isStopped)
+      this.#create(
+        [],
+        () => perform((done) => disk.makeDirectory(GROUPS_FOLDER, done)),
+        () => undefined,
+      );
+  }
+
+  /**
+   * A Raft message has arrived for a group that does not run here. Raft repeats it, and the group greets its peers when it opens.
+   * Only this host's own list can say that the group exists, because the sender may not have heard of its removal.
+   */
+  summon(group: number): void {
+    const list = this.#parts.root.running?.runner.machine;
+    // Whatever has to be done for a stored group is already in progress.
+    if (list === undefined || this.#stored.has(group) || this.#summoned.size >= MAX_SUMMONED) return;
+    this.#summoned.add(group);
+    this.#decide(group, list);
+    this.#schedule();
+  }
+
+  #decide(group: number, list: GroupList): Step {
+    const { local } = this.#parts;
+    const record = list.get(group);
+    const step = stepFor(group, list, {
+      presence: local.get(group) !== undefined ? "hosted" : this.#stored.has(group) ? "stored" : "none",
+      isNeeded: this.#summoned.has(group) || this.#toOpen.has(group) || (record !== undefined && local.isInitialMember(record)),
+      marker: this.#remover.marker,
+    });
+    if (step === "wait") this.#undecided.add(group);
+    else for (const groups of [this.#undecided, this.#summoned]) groups.delete(group);
+    if (step === "open" && record !== undefined) this.#toOpen.set(group, record);
+    else this.#toOpen.delete(group);
+    return step;
+  }
+
+  /** The number of groups that this host is about to open. */
+  get backlog(): number {
+    return this.#toOpen.size;
   }
 
   #schedule(): void {
@@ -181,7 +220,7 @@ export class Reconciler<Machine extends StateMachine> {
     const { group, name, founding } = record;
     if (directory === null || this.#isStopped || local.isRemoved(group)) return;
     this.#remover.release(name);
-    const hosted = local.add(record);
+    const hosted = local.add(record, !local.isInitialMember(record));
     this.#toOpen.delete(group);
     const isRestored = hasStandIn(founding);
     const hasLog = isRestored && directory.unclaimed().includes(group);

@@ -8,6 +8,8 @@ import { decodeSegmentHeader, MAX_HEADER_BYTES } from "./segment.js";
 
 /** How much of a header is read before its length is known. */
 const HEADER_READ_BYTES = 64 * 1024;
+/** A longer header is read again, with this many times as many bytes. */
+const GROWTH = 8;
 
 /**
  * The start of the newest run of consecutive IDs. Earlier files were left behind by a removal, or by the rewrite of a corrupt
@@ -27,8 +29,8 @@ export function* readHead(disk: Disk, { id, path }: SegmentFile): Task<SegmentHe
   return yield* withFile(disk, path, function* (file): Task<SegmentHead> {
     const size = yield* sizeOf(file);
     let decoded = decodeSegmentHeader(yield* readExactly(file, 0, Math.min(size, HEADER_READ_BYTES)));
-    if (!decoded.ok && size > HEADER_READ_BYTES)
-      decoded = decodeSegmentHeader(yield* readExactly(file, 0, Math.min(size, MAX_HEADER_BYTES)));
+    for (let read = HEADER_READ_BYTES; !decoded.ok && read < Math.min(size, MAX_HEADER_BYTES); read *= GROWTH)
+      decoded = decodeSegmentHeader(yield* readExactly(file, 0, Math.min(size, GROWTH * read)));
     if (!decoded.ok) return { size, segment: null, wrong: decoded.reason };
     const { header, length } = decoded.value;
     if (header.id !== id) return { size, segment: null, wrong: `has the header of segment ${header.id}` };

@@ -18,8 +18,8 @@ import { aligned, BLOCK_BYTES } from "./record.js";
 
 export const LOG_FOLDER = "log";
 export const SEGMENT_MAGIC = 0x47455351;
-/** Each group takes up to 135 bytes. There can be 10,000 groups, plus some that were just removed. */
-export const MAX_HEADER_BYTES = 8 * 1024 * 1024;
+/** Each group takes up to 135 bytes. A host keeps every group that it has run: up to 100,000, plus some that were just removed. */
+export const MAX_HEADER_BYTES = 32 * 1024 * 1024;
 
 /** A group's hard state and log bounds at the start of the segment. */
 export interface GroupBounds {

@@ -15,7 +15,7 @@ import { ifThere, listFolder, readWhole, sizeOf, withFile } from "../log/read.js
 import { BLOCK_BYTES } from "../log/record.js";
 import { type Disk, DiskError } from "../ports.js";
 import { readBlock } from "../process/block.js";
-import { folderOf, listGroups, snapshotFolderOf } from "../process/group-folders.js";
+import { folderOf, GROUPS_FOLDER, listGroups, snapshotFolderOf } from "../process/group-folders.js";
 import { DamagedIdentity, type Identity, readIdentity } from "../process/identity.js";
 import { call, perform, type Task } from "../task.js";
 import type { FounderRecord } from "../wire/notes.js";
@@ -76,7 +76,9 @@ export interface ScannedDirectory {
   readonly group: number;
   /** Whether the node has recorded that its state machine is on disk, which releases before 0.8.0 did not. */
   readonly onDisk: boolean;
-  /** A host's groups, unless one was selected. Their problems are in `findings`. */
+  /** @internal True even for a host that has never run a group. */
+  readonly isHost: boolean;
+  /** The groups that have run on a host, unless one was selected. Their problems are in `findings`. */
   readonly groups: readonly FoundGroup[];
   /** The IDs of the other groups in the log, including those that were recently removed. */
   readonly otherGroups: readonly number[];
@@ -107,7 +109,7 @@ export function* scanDirectory(
     throw refusalOf(
       "group",
       name,
-      `is ${JSON.stringify(name)}, but ${disk.location} has no such group: list its groups with quorate log verify`,
+      `is ${JSON.stringify(name)}, but ${disk.location} has no such group: list its groups with quorate log verify, or use the directory of one of the group's members`,
     );
   const scanned = yield* scanLog(disk, identity, keeps, group);
   const { log, logOf, segments, owner, otherGroups } = scanned;
@@ -139,6 +141,7 @@ export function* scanDirectory(
     segments,
     findings,
     group,
+    isHost: otherGroups.length > 0 || (yield* listFolder(disk, "")).includes(GROUPS_FOLDER),
     groups,
     otherGroups,
     blocked,

@@ -62,8 +62,8 @@ const LOCAL_BACKUP =
 
 /** Throws a Refusal unless the scan is of one group, whose whole state is in the directory. */
 export function checkSource(found: ScannedDirectory): void {
-  const { location, group, groups, otherGroups, start, configurations } = found;
-  if (group === GROUP && otherGroups.length + groups.length > 0)
+  const { location, group, isHost, start, configurations } = found;
+  if (group === GROUP && isHost)
     throw new Refusal(
       `${location} belongs to a host, whose groups are recovered one by one: list them with quorate log verify, save each with quorate backup --group NAME --uncommitted, or with node.backup({ local: true }) while the host runs, and pass the files to host.restoreGroup (docs/guides/disaster.md)`,
     );

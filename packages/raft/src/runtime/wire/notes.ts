@@ -54,9 +54,12 @@ export interface GroupReport {
   readonly votersOutgoing: readonly MemberId[];
 }
 
-/** A host asks the others for their groups before it removes one of them. `remaining` counts the reports in later notes. */
+/** A host asks the others for all their groups, or for the listed ones. `remaining` counts the reports in later notes. */
 export type SurveyNote =
   | { readonly kind: "groupsRequest"; readonly requestId: number }
+  | { readonly kind: "groupsQuery"; readonly requestId: number; readonly groups: readonly number[] }
+  /** Precedes a response. */
+  | { readonly kind: "replicaCount"; readonly count: number }
   | {
       readonly kind: "groupsResponse";
       readonly requestId: number;

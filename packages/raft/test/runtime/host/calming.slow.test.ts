@@ -137,7 +137,8 @@ test("a host's metrics count its groups, and have the series of the selected gro
   const fleet = new Fleet("abcd", 4);
   const host = fleet.api("a");
   const groupsIn = (text: string) => [...new Set(Array.from(text.matchAll(/group="(\w+)"/g), ([, name]) => name))];
-  expect(groupsIn(host.metrics())).toEqual(["g0", "g1", "g2", "g3"]);
+  expect(groupsIn(host.metrics())).toEqual(["g0", "g2", "g3"]);
+  expect(host.metrics({ groups: [] })).toContain('quorate_raft_groups{member="a"} 4');
   expect(groupsIn(host.metrics({ groups: [] }))).toEqual([]);
   expect(host.metrics({ groups: ["g2", "absent", "g2"] }).match(/_up\{.*group=.*/g)).toEqual(['_up{member="a",group="g2"} 1']);
   fleet.node("a", "g0").fail("its machine threw");

@@ -6,6 +6,7 @@ import { NO_CONFIGURATION } from "../../../src/core/membership/configuration.js"
 import { encodeConfiguration } from "../../../src/core/membership/configuration-codec.js";
 import { RaftError } from "../../../src/runtime/api/errors.js";
 import type { Group } from "../../../src/runtime/group/group.js";
+import { submitChange } from "../../../src/runtime/group/requests.js";
 import { type ClientSession, openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import { relayCommand } from "../../../src/runtime/group/sessions/relay.js";
 import type { SavedState } from "../../../src/runtime/group/snapshots/backup-file.js";
@@ -15,7 +16,7 @@ import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import { scanDirectory } from "../../../src/runtime/offline/scan-directory.js";
 import { snapshotFolderOf } from "../../../src/runtime/process/group-folders.js";
 import { call, perform, runTask, type Task } from "../../../src/runtime/task.js";
-import { RecoveryWorld, upTo } from "./recovery-world.js";
+import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
 import { commandOf, type Ledger } from "./virtual-hosts.js";
 
 /** Kills a host, and returns what an offline backup of its directory would contain. */
@@ -195,13 +196,14 @@ test.each([0, 2])("another host does not bring the database of a removed group i
   world.write("b", "g", 99);
   world.result((done) => world.at("a").host.remove("g", undefined, done));
   world.restore("a", "g", backup);
+  submitChange(world.node("a", "g"), { kind: "members", add: [{ name: "b", address: "b:7000" }] }, CHANGE, () => undefined);
   world.run(1000);
   expect(world.warnings("b")).toContain("move that storage aside");
   for (const _ of upTo(restarts)) world.restart("b");
   expect(world.at("b").host.find("g")?.node.isUp).not.toBe(true);
   path = "empty";
   if (restarts > 0) world.restart("b");
-  world.changeGroup("a", "g", { add: "b" });
+  world.until("b votes", () => world.node("a", "g").status().voters.includes("b"));
   world.write("a", "g", 3);
   expect(world.values("b", "g")).toEqual(upTo(3));
 });
@@ -294,7 +296,7 @@ describe("a restore", () => {
 
 describe("an offline backup", () => {
   test.each([
-    ["g", "does not have the data of this group"],
+    ["g", "use the directory of one of the group's members"],
     [undefined, "belongs to a host"],
   ])("of the group %s is refused on a host whose log has no entry of any group", (group, refusal) => {
     const world = new RecoveryWorld("abc");

@@ -15,7 +15,7 @@ function start(names = "abcde", groups = 1, options = {}) {
   const fleet = new Fleet(names, groups, {
     options,
     each: () => release,
-    sent: (_from, payload) => void (payload.ok && payload.kind === "groupsRequest" && seen.surveys++),
+    sent: (_from, payload) => void (payload.ok && payload.kind === "groupsQuery" && seen.surveys++),
     happened(_host, _group, event) {
       if (event.type === "awake") seen.wakes += 1;
       if (event.type === "warning") seen.warnings.push(event.message);
@@ -148,6 +148,7 @@ describe("locate", () => {
     fleet.run(1000);
     fleet.move("c", "moved", { add: "d", remove: "c" });
     await fleet.settled(fleet.api("a").membership.remove("c"));
+    fleet.run(1000);
     fleet.kill("d");
     await expect(fleet.settled(fleet.api("e").locate("moved"))).rejects.toThrow("d did not respond");
     release.stateMachine = (() => expect.unreachable()) as never;

@@ -7,10 +7,12 @@ import {
   type GroupHost,
   type NodeEvent,
   type NodeHost,
+  PROTOCOL_VERSION,
   type RaftError,
   type RaftHostOptions,
   type StateMachine,
 } from "../../../src/runtime/index.js";
+import type { ProcessResources } from "../../../src/runtime/process/process-resources.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import type { WatchedTransport } from "../../../src/sim/ports/virtual-network.js";
@@ -129,6 +131,14 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       }
       return wasSent;
     };
+  }
+
+  /** Hands a payload to a running host, as if it had just arrived from another. Returns false if either has no identity yet. */
+  deliver(from: string, to: string, payload: Uint8Array): boolean {
+    const [sender, receiver] = [from, to].map((name) => this.at(name).host.root.hostProcess as ProcessResources);
+    if (sender?.firstStorage == null || receiver?.firstStorage == null) return false;
+    this.at(to).clock.asNode(() => receiver.received({ ...sender.hello(), version: PROTOCOL_VERSION }, "main", payload));
+    return true;
   }
 
   protected override halt(name: string, clock: VirtualClock): void {

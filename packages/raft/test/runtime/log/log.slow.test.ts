@@ -546,7 +546,7 @@ describe("log ownership and format", () => {
     const hardState = state(3, `${"n".repeat(64)}#0123456789abcdef`);
     const handler = { onDurable: () => undefined, onError: () => undefined };
     const batch = { ticket: 1, hardState, hardStateChanged: true, logStart: null, entries: [] };
-    for (let group = 0; group < 10_000; group += 1) log.log.forGroup(group, handler).append(batch);
+    for (let group = 0; group < 100_000; group += 1) log.log.forGroup(group, handler).append(batch);
     // The first start writes a header that lists all groups, and the second reads it.
     open(disk);
     expect(open(disk).found.hardState).toEqual(hardState);

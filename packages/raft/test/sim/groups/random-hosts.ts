@@ -6,12 +6,13 @@
 
 import type { Configuration } from "../../../src/core/index.js";
 import { submitChange, submitProposal, submitTransfer } from "../../../src/runtime/group/requests.js";
-import { memberName, type NodeHost } from "../../../src/runtime/index.js";
+import { encodeMessage, memberName, type NodeHost } from "../../../src/runtime/index.js";
 import { folderOf } from "../../../src/runtime/process/group-folders.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
-import { commandOf, type Ledger, VirtualHosts } from "../../runtime/host/virtual-hosts.js";
+import { CHANGE } from "../../runtime/host/recovery-world.js";
+import { commandOf, type Ledger, type VirtualHost, VirtualHosts } from "../../runtime/host/virtual-hosts.js";
 
 const NAMES = ["a", "b", "c", "d", "e"];
 const GROUPS = ["red", "green", "blue", "grey", "gold", "pink"];
@@ -22,6 +23,10 @@ export interface HostCounters {
   removed: number;
   confirmed: number;
   reused: number;
+  /** Groups that a host opened for a message, crashes while one did, and late messages for removed groups. */
+  arrivals: number;
+  arrivalCrashes: number;
+  staleMessages: number;
   kills: number;
   powerLosses: number;
   cuts: number;
@@ -45,6 +50,9 @@ export class RandomHosts {
     removed: 0,
     confirmed: 0,
     reused: 0,
+    arrivals: 0,
+    arrivalCrashes: 0,
+    staleMessages: 0,
     kills: 0,
     powerLosses: 0,
     cuts: 0,
@@ -216,6 +224,7 @@ export class RandomHosts {
     if (roll < 51) return this.#transfer(this.#pick(GROUPS));
     if (roll < 53) return this.#changeMembers(name, this.#pick(GROUPS));
     if (roll < 55) return this.#fillDisk(name);
+    if (roll < 59) return this.#addStranger();
     if (roll < 67) return this.#make(name, this.#pick(GROUPS));
     if (roll < 74) return this.#remove(name, this.#pick(GROUPS));
     if (roll < 82 && at.clock.isAlive) {
@@ -338,7 +347,7 @@ export class RandomHosts {
   #write(name: string, group: string): void {
     const { host, clock } = this.world.at(name);
     const hosted = host.find(group);
-    if (hosted !== null) this.#checkNotGone(name, hosted.record.group, "still lists it");
+    if (hosted?.node.running != null) this.#checkNotGone(name, hosted.record.group, "still lists it");
     if (hosted === null || hosted.state !== "open") return;
     if (!this.#handles.some(({ node }) => node === hosted.node)) this.#handles.push({ clock, node: hosted.node });
     this.#propose(hosted.node);
@@ -380,6 +389,41 @@ export class RandomHosts {
     });
   }
 
+  /** Adds a host that has never opened the group, and often crashes it at a random step of opening it. */
+  #addStranger(): void {
+    const { world } = this;
+    const running = world.hosts.filter(({ clock, opened }) => clock.isAlive && opened);
+    const pairs = running.flatMap((at) => Array.from(at.host.foreignGroups, (record) => ({ at, record })));
+    if (pairs.length === 0) return;
+    const { at, record } = this.#pick(pairs);
+    const leader = running.map(({ host }) => host.nodeOf(record.group)).find((node) => node?.running?.raft.role === "leader");
+    if (leader === undefined) return;
+    const add = [{ name: at.name, address: at.address }];
+    submitChange(leader, { kind: "members", add }, CHANGE, () => undefined);
+    const { virtualDisk, clock } = at;
+    if (!world.runUntil(() => virtualDisk.folders.includes(folderOf(record.group)), 1000)) return;
+    this.counters.arrivals += 1;
+    const limit = virtualDisk.operations + this.#below(25);
+    if (this.#below(3) === 0 || !world.runUntil(() => virtualDisk.operations >= limit, 1000) || !clock.isAlive) return;
+    this.counters.arrivalCrashes += 1;
+    if (this.#below(2) === 0) world.kill(at.name);
+    else world.losePower(at.name, this.#chance);
+    world.start(at.name);
+  }
+
+  /** While a host replays its group list, members that have not heard of a removal still ask it for its vote. */
+  #sendStaleMessages(name: string): void {
+    const { world } = this;
+    const at = world.at(name);
+    const groups = [...(this.#gone.get(name) ?? [])];
+    const from = this.#pick(this.#names.filter((each) => each !== name));
+    const message = { type: "RequestVote", term: 1, lastLogIndex: 0, lastLogTerm: 0, leadershipTransfer: false } as const;
+    for (let round = 0; round < 20 && at.clock.isAlive; round += 1) {
+      world.run(1 + this.#below(10));
+      for (const group of groups) if (world.deliver(from, name, encodeMessage(group, message))) this.counters.staleMessages += 1;
+    }
+  }
+
   /** The disk is full for a while. */
   #fillDisk(name: string): void {
     const { virtualDisk } = this.world.at(name);
@@ -392,7 +436,7 @@ export class RandomHosts {
 
   #make(name: string, group: string): void {
     if (!this.world.at(name).clock.isAlive) return;
-    const members = this.#below(3) === 0 ? this.#names.slice(0, 1 + this.#below(this.#names.length)) : null;
+    const members = this.#below(2) === 0 ? this.#names.slice(0, 1 + this.#below(this.#names.length)) : null;
     this.world.at(name).host.create(group, members, 5000, (error) => {
       if (error === null) this.counters.made += 1;
     });
@@ -419,7 +463,9 @@ export class RandomHosts {
     if (roll === 0) return this.#make(this.#pick(this.#names), group);
     if (roll === 1) return;
     for (const { name, clock } of this.world.hosts) if (clock.isAlive) this.world.losePower(name, this.#chance);
-    this.world.start(this.#pick(this.#names));
+    const first = this.#pick(this.#names);
+    this.world.start(first);
+    this.#sendStaleMessages(first);
   }
 
   /** The members, as one of them knows them. */
@@ -463,16 +509,17 @@ export class RandomHosts {
     for (const { name, refusal } of world.hosts) if (refusal !== null) throw new Error(`${name}: ${refusal.message}`);
     // Earlier requests are settled by then, and every list is final.
     world.run(10_000);
+    const recordsOn = ({ host }: VirtualHost) => [...Array.from(host.groups, ({ record }) => record), ...host.foreignGroups];
     const lists = (): string[] =>
-      this.#names.map((name) =>
-        [...world.at(name).host.groups]
-          .map(({ record }) => record.group)
+      world.hosts.map((each) =>
+        recordsOn(each)
+          .map(({ group }) => group)
           .sort((one, other) => one - other)
           .join(),
       );
     world.until("all have the same groups", () => new Set(lists()).size === 1, 60_000);
     this.#checkSwept();
-    for (const { record } of [...world.at("a").host.groups]) {
+    for (const record of recordsOn(world.at("a"))) {
       const members = this.#membersOf(record.name);
       if (members.length === 0) continue;
       this.#command += 1;

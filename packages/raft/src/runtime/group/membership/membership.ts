@@ -3,7 +3,13 @@
  * core performs the steps (core/membership/membership.ts). This file tracks the waiting callers, and supplies two facts that the
  * core cannot know: the identity of a member that was added only by address, and whether this node was removed while it was down.
  */
-import { type Configuration, isPlaceholder, type MemberRecord, UNHEARD } from "../../../core/membership/configuration.js";
+import {
+  type Configuration,
+  isPlaceholder,
+  type MemberRecord,
+  NO_CONFIGURATION,
+  UNHEARD,
+} from "../../../core/membership/configuration.js";
 import type { MembershipOutcome } from "../../../core/membership/membership.js";
 import type { MembershipChange, MembershipRefusal } from "../../../core/membership/membership-change.js";
 import { isJoint } from "../../../core/membership/quorum.js";
@@ -72,6 +78,12 @@ const MAX_PEERS = 64;
 /** The placeholder ID of a member that has not connected yet. */
 export function placeholderId(name: string): MemberId {
   return `${name}${UNHEARD}`;
+}
+
+/** How a node that knows no members refuses a change. */
+export function refusalWithoutCore(wanted: WantedChange): RaftError {
+  const change = wanted.kind === "wait" ? null : resolve(NO_CONFIGURATION, wanted);
+  return refusalError(typeof change === "string" ? change : "notLeader", null);
 }
 
 export class MembershipWork {

@@ -129,14 +129,15 @@ export function metricsOf(group: MetricsSource): string {
 
 type Sized = { readonly size: number };
 /** host/group-census.ts implements and describes it. */
-interface Census extends Sized, Readonly<Record<"replicas" | "leaders" | "leaderless" | "awake", Sized>> {
+interface Census extends Readonly<Record<"replicas" | "leaders" | "leaderless" | "awake", Sized>> {
   readonly withEvents: ReadonlySet<Pick<MetricsSource, "executor">>;
   readonly commands: CommandCounts;
 }
 
+// Even without any groups, this metric tells a host from a node.
+const GROUPS_METRIC: Metric<number> = ["groups", "The groups that the host knows.", (count) => count];
+
 const HOST_METRICS: readonly Metric<Census>[] = [
-  // Even without any groups, this metric tells a host from a node.
-  ["groups", "The groups that the host knows.", ({ size }) => size],
   ["host_replicas", "The groups of which the host is a member.", ({ replicas }) => replicas.size],
   ["host_leaders", "The groups that the host leads.", ({ leaders }) => leaders.size],
   ["host_leaderless_groups", "The host's replicas that know no leader, or have stopped.", ({ leaderless }) => leaderless.size],
@@ -157,11 +158,13 @@ const HOST_METRICS: readonly Metric<Census>[] = [
 
 /** Only the `selected` groups get series of their own. `isReady` is the verdict on the whole host, or null if it has none yet. */
 export function hostMetricsOf(
-  root: MetricsSource,
+  { root, census, size }: { readonly root: MetricsSource; readonly census: Census; readonly size: number },
   isReady: boolean | null,
-  census: Census,
   selected: readonly MetricsSource[],
 ): string {
   const series = [seriesOf(root, isReady), ...selected.map((group) => seriesOf(group))];
-  return exposition(METRICS, series) + exposition(HOST_METRICS, [[{ member: root.options.id }, census]]);
+  const labels = { member: root.options.id };
+  return (
+    exposition(METRICS, series) + exposition([GROUPS_METRIC], [[labels, size]]) + exposition(HOST_METRICS, [[labels, census]])
+  );
 }

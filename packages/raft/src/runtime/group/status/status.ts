@@ -16,7 +16,8 @@ import type { RequestTarget } from "../requests.js";
 import { SessionTable } from "../session-table/table.js";
 import type { NodeStorage } from "../storage.js";
 
-export interface StatusSource extends RequestTarget, Pick<GroupContext, "hostProcess" | "number"> {
+export interface StatusSource extends RequestTarget, Pick<GroupContext, "number"> {
+  readonly hostProcess: GroupContext["hostProcess"] & { readonly firstStorage: NodeStorage | null };
   readonly storage: NodeStorage | null;
   readonly health: { readonly obstacles: readonly string[] };
   readonly hostWarnings: readonly string[];
@@ -28,6 +29,8 @@ export const LOG_LOST = "part of the log is lost: this member cannot vote or lea
 
 export function statusOf(group: StatusSource): NodeStatus {
   const { options, storage, state, failure } = group;
+  // All groups share the directory's identity and log, even those that were never opened.
+  const shared = storage ?? group.hostProcess.firstStorage;
   const { obstacles } = group.health;
   const raft = group.running?.raft ?? null;
   const now = group.clock.now();
@@ -43,9 +46,9 @@ export function statusOf(group: StatusSource): NodeStatus {
   const divergences = group.running?.notes.divergence.divergences ?? [];
   return {
     id: options.id,
-    incarnation: incarnationText(storage?.incarnation ?? 0n),
+    incarnation: incarnationText(shared?.incarnation ?? 0n),
     clusterId: hexadecimal(group.hostProcess.clusterId),
-    boot: storage?.boot ?? 0,
+    boot: shared?.boot ?? 0,
     state,
     failure,
     role: roleOf(group),
@@ -85,7 +88,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     obstacles,
     divergences,
     logBytesInMemory: raft?.logBytes ?? 0,
-    log: storage?.counters() ?? { syncs: 0, batches: 0, entries: 0, bytes: 0 },
+    log: shared?.counters() ?? { syncs: 0, batches: 0, entries: 0, bytes: 0 },
     ...(executor !== null && { machine: machineStatusOf(group, executor) }),
   };
 }

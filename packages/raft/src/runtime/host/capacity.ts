@@ -1,0 +1,89 @@
+/**
+ * Refuses a new group if the cluster or one of its members is full. Only `createGroup` and `restoreGroup` are refused, and only for a
+ * new name: a replica that exists is always opened, because its group may need it for a quorum.
+ */
+import type { MemberId, Micros } from "../../core/types.js";
+import type { RaftError } from "../api/errors.js";
+import { notExecuted } from "../group/outcomes.js";
+import { memberName } from "../member-id.js";
+import type { GroupSurveys } from "./group-surveys.js";
+import { type HostView, olderHostsOf } from "./host-view.js";
+
+export const MAX_GROUPS = 100_000;
+/** Beyond this, a host that loses a peer can no longer hold its elections in time. Older releases have a replica of every group. */
+export const MAX_REPLICAS = 10_000;
+
+interface Subject extends Pick<HostView, "root"> {
+  readonly surveys: GroupSurveys;
+  readonly replicaCount: number;
+}
+
+export class Capacity {
+  readonly #host: Subject;
+  readonly #maxGroups: number;
+  /** The creations that this host has proposed, and that are not applied yet, by initial member. */
+  readonly #proposed = new Map<MemberId, number>();
+  #surveyedAt: Micros = Number.NEGATIVE_INFINITY;
+
+  constructor(host: Subject, maxGroups: number) {
+    this.#host = host;
+    this.#maxGroups = maxGroups;
+  }
+
+  refusalOf(name: string, members: readonly MemberId[]): RaftError | null {
+    const { root, surveys, replicaCount } = this.#host;
+    const list = root.running?.runner.machine;
+    if (list === undefined || list.find(name) !== null) return null;
+    if (list.size >= this.#maxGroups)
+      return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
+    const older = list.size >= MAX_REPLICAS ? olderHostsOf(this.#host) : [];
+    if (older.length > 0)
+      return notExecuted(
+        "overloaded",
+        `more than ${MAX_REPLICAS} groups need release 0.12.0 on every host: upgrade ${namesOf(older)}`,
+      );
+    if (this.#maxGroups <= MAX_REPLICAS) return null;
+    this.#refreshCounts();
+    const countOf = (id: MemberId): number =>
+      (id === root.running?.raft.id ? replicaCount : (surveys.replicaCounts.get(id) ?? 0)) + (this.#proposed.get(id) ?? 0);
+    const full = members.filter((id) => countOf(id) >= MAX_REPLICAS);
+    if (full.length === 0) return null;
+    return notExecuted(
+      "overloaded",
+      `${namesOf(full)} already ${full.length === 1 ? "has" : "have"} ${MAX_REPLICAS} replicas, the limit of a host: pass other hosts in members, add hosts, or move or remove groups`,
+    );
+  }
+
+  /** Counts a creation until the returned function is called. */
+  reserve(members: readonly MemberId[]): () => void {
+    const add = (count: number): void => {
+      for (const id of members) {
+        const total = (this.#proposed.get(id) ?? 0) + count;
+        if (total > 0) this.#proposed.set(id, total);
+        else this.#proposed.delete(id);
+      }
+    };
+    add(1);
+    return () => add(-1);
+  }
+
+  /** A program that never locates a group causes no survey. Nobody waits for this one, which asks for no group. */
+  #refreshCounts(): void {
+    const { root, surveys } = this.#host;
+    const now = root.clock.now();
+    if (!root.isUp || now - this.#surveyedAt < root.options.electionTimeoutMs * 1000) return;
+    this.#surveyedAt = now;
+    surveys.run(() => undefined, undefined, []);
+  }
+}
+
+/** A host that was down when the limit was passed, or has been downgraded, is found only afterwards. */
+export function warningOfOlderHosts(host: Pick<HostView, "root">): string | null {
+  const older = (host.root.running?.runner.machine.size ?? 0) > MAX_REPLICAS ? olderHostsOf(host) : [];
+  if (older.length === 0) return null;
+  return `there are more than ${MAX_REPLICAS} groups, and a release before 0.12.0 opens all of them, which overloads its host: upgrade ${namesOf(older)}`;
+}
+
+function namesOf(hosts: readonly MemberId[]): string {
+  return hosts.map(memberName).sort().join(", ");
+}

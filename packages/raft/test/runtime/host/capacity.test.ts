@@ -1,0 +1,58 @@
+/** When a new group is refused because the cluster or a host is full. */
+import { expect, test } from "vitest";
+import { Capacity, warningOfOlderHosts } from "../../../src/runtime/host/capacity.js";
+import { memberId } from "../../../src/runtime/index.js";
+import { Fleet } from "./fleet.js";
+
+const [A = "", B = "", C = ""] = ["a", "b", "c"].map((name) => memberId(name, 1n));
+
+function hostWith({ groups = 20_000, own = 0, surveyed = 0, versionOfC = 13 }) {
+  const machine = { size: groups, find: (name: string) => (name === "known" ? {} : null) };
+  const root = {
+    running: { runner: { machine }, raft: { id: A, configuration: { members: [A, B, C].map((id) => ({ id })) } } },
+    hostProcess: { peers: { helloOf: (id: string) => ({ version: id === C ? versionOfC : 13 }) } },
+    clock: { now: () => 0 },
+  };
+  return { root, replicaCount: own, surveys: { replicaCounts: new Map([[B, surveyed]]) } } as never;
+}
+
+test.each([
+  [{ own: 9999, surveyed: 9999 }, undefined],
+  [{ groups: 100_000 }, "there are already 100000 groups (maxGroups)"],
+  [{ own: 10_000 }, "a already has 10000 replicas, the limit of a host: pass other hosts in members"],
+  [{ own: 10_000, surveyed: 10_400 }, "a, b already have 10000 replicas"],
+  [{ groups: 9999, versionOfC: 12 }, undefined],
+  [{ groups: 10_000, versionOfC: 12 }, "more than 10000 groups need release 0.12.0 on every host: upgrade c"],
+])("%o", (state, message) => {
+  const capacity = new Capacity(hostWith(state), 100_000);
+  const refusal = message && { code: "overloaded", outcome: "not-executed", message: expect.stringContaining(message) };
+  expect({ refusal: capacity.refusalOf("new", [A, B]) }).toMatchObject({ refusal: refusal ?? null });
+  expect(capacity.refusalOf("known", [A, B])).toBeNull();
+});
+
+test("a full host does not matter to a group without it, and pending creations count", () => {
+  const capacity = new Capacity(hostWith({ own: 10_000, surveyed: 9999 }), 100_000);
+  const release = capacity.reserve([B, C]);
+  expect(capacity.refusalOf("new", [B, C])?.message).toMatch(/^b already has/);
+  release();
+  expect(capacity.refusalOf("new", [B, C])).toBeNull();
+});
+
+test("an older host is reported once there are more groups than it can open", () => {
+  expect(warningOfOlderHosts(hostWith({ groups: 10_000, versionOfC: 12 }))).toBeNull();
+  expect(warningOfOlderHosts(hostWith({ groups: 10_001, versionOfC: 12 }))).toMatch(/upgrade c$/);
+});
+
+test("a host that only creates groups learns that another is full, and that it no longer is", () => {
+  const fleet = new Fleet("abc", 0, { options: { maxGroups: 100_000 } });
+  let count = 10_000;
+  Object.defineProperty(fleet.at("b").host, "replicaCount", { get: () => count });
+  fleet.create("a", "first", ["c"]);
+  fleet.run(1000);
+  count = 0;
+  expect(() => fleet.create("a", "second", ["b"])).toThrow("b already has 10000 replicas");
+  fleet.run(100);
+  fleet.create("a", "second", ["b"]);
+  fleet.write("b", "second", 1);
+  expect([fleet.at("c").host.replicaCount, fleet.at("a").host.replicaCount]).toEqual([1, 0]);
+});
