@@ -3,9 +3,9 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import type { NodeReadiness } from "../../runtime/api/node.js";
 import { checkReadinessOnce, hostWarningsOf } from "../../runtime/facade/node-api.js";
+import { SLICE_MICROS } from "../../runtime/group/shared/time-slices.js";
 import type { GroupRecord } from "../../runtime/host/group-files.js";
 import type { GroupLocation } from "../../runtime/host/group-locator.js";
-import { SLICE_MICROS } from "../../runtime/host/host-view.js";
 import {
   type GroupHost,
   RaftError,

@@ -2,8 +2,8 @@
 import type { RaftNode } from "../api/node.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
+import { SLICE_MICROS } from "../group/shared/time-slices.js";
 import type { GroupHost } from "../host/group-host.js";
-import { SLICE_MICROS } from "../host/host-view.js";
 import { asError } from "../task.js";
 
 export interface HookParts<Machine extends StateMachine> {

@@ -8,9 +8,14 @@ import type { Group } from "../group/group.js";
 import { CommandCounts } from "../group/proposals/command-meters.js";
 import { awaitsRestore, hasStandIn } from "./restore-group.js";
 
-const CONDITIONS = ["replicas", "present", "broken", "leaders", "leaderless", "awake", "restoring", "withEvents"] as const;
+/** The conditions are compared after every turn of every group, so they are bits of one number. */
+const BIT = { replicas: 1, present: 2, broken: 4, leaders: 8, leaderless: 16, awake: 32, restoring: 64, withEvents: 128 };
+const BITS = Object.entries(BIT) as [keyof typeof BIT, number][];
 
-type Entry = Readonly<Record<(typeof CONDITIONS)[number], boolean>> & { readonly configuration: Configuration };
+interface Entry {
+  readonly conditions: number;
+  readonly configuration: Configuration;
+}
 
 export class GroupCensus {
   /** The groups of which this host is a member, including those that have stopped here. */
@@ -52,13 +57,16 @@ export class GroupCensus {
 
   #record(group: Group, entry: Entry | null): void {
     const before = this.#entries.get(group);
-    const changed = CONDITIONS.filter((condition) => (entry?.[condition] ?? false) !== (before?.[condition] ?? false));
-    if (changed.length === 0 && entry?.configuration === before?.configuration) return;
+    const conditions = entry?.conditions ?? 0;
+    const changed = conditions ^ (before?.conditions ?? 0);
+    if (changed === 0 && entry?.configuration === before?.configuration) return;
     this.#entries.set(group, entry);
-    for (const condition of changed)
-      if (entry?.[condition] === true) this[condition].add(group);
+    for (const [condition, bit] of BITS) {
+      if ((changed & bit) === 0) continue;
+      if ((conditions & bit) !== 0) this[condition].add(group);
       else this[condition].delete(group);
-    if (changed.includes("present")) for (const listener of this.onPresence) listener(group, this.present.has(group));
+    }
+    if ((changed & BIT.present) !== 0) for (const listener of this.onPresence) listener(group, this.present.has(group));
     if (entry?.configuration === before?.configuration) return;
     for (const [id, groups] of this.byVoter) if (groups.delete(group) && groups.size === 0) this.byVoter.delete(id);
     const { voters, votersOutgoing } = entry?.configuration ?? NO_CONFIGURATION;
@@ -69,15 +77,15 @@ export class GroupCensus {
 function entryOf(group: Group): Entry {
   const { isOutsider, isUp, running, founding } = group;
   const raft = isUp && !isOutsider ? running?.raft : undefined;
-  return {
-    replicas: !isOutsider,
-    present: raft !== undefined,
-    broken: !isOutsider && (group.hasStopped || group.executor?.refusal != null),
-    leaders: raft?.role === "leader",
-    leaderless: !isOutsider && raft?.leaderId == null,
-    awake: raft?.quiescent === false,
-    restoring: isOutsider && founding !== null && hasStandIn(founding) && awaitsRestore(group),
-    withEvents: raft?.role === "leader" && running?.execution?.hasEvents === true,
-    configuration: raft?.configuration ?? NO_CONFIGURATION,
-  };
+  const leads = raft?.role === "leader";
+  const conditions =
+    (isOutsider ? 0 : BIT.replicas) |
+    (raft !== undefined ? BIT.present : 0) |
+    (!isOutsider && (group.hasStopped || group.executor?.refusal != null) ? BIT.broken : 0) |
+    (leads ? BIT.leaders : 0) |
+    (!isOutsider && raft?.leaderId == null ? BIT.leaderless : 0) |
+    (raft?.quiescent === false ? BIT.awake : 0) |
+    (isOutsider && founding !== null && hasStandIn(founding) && awaitsRestore(group) ? BIT.restoring : 0) |
+    (leads && running?.execution?.hasEvents === true ? BIT.withEvents : 0);
+  return { conditions, configuration: raft?.configuration ?? NO_CONFIGURATION };
 }

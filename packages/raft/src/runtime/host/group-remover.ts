@@ -7,11 +7,12 @@
  */
 import type { Index } from "../../core/types.js";
 import type { Group } from "../group/group.js";
+import { SLICE_MICROS } from "../group/shared/time-slices.js";
 import type { Ports, TimerHandle } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
 import { OneByOne, perform, type Task } from "../task.js";
 import { markRemoved } from "./group-files.js";
-import { groupsText, RETRY_MICROS, SLICE_MICROS } from "./host-view.js";
+import { groupsText, RETRY_MICROS } from "./host-view.js";
 import { Sweeper } from "./sweeper.js";
 
 /** What is left of a removed group. */

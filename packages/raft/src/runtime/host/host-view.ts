@@ -24,8 +24,6 @@ export function olderHostsOf(host: Pick<HostView, "root">): readonly MemberId[] 
   return hostsOf(host).filter((id) => (peers.helloOf(id)?.version ?? LIFECYCLE_SINCE) < LIFECYCLE_SINCE);
 }
 
-/** Work for thousands of groups yields to the event loop after this time, or the host would miss its heartbeats. */
-export const SLICE_MICROS = 10_000;
 /** The delay before retrying a change to the directory that failed, for example for lack of space. */
 export const RETRY_MICROS = 1_000_000;
 

@@ -103,6 +103,8 @@ export interface LogOptions {
   readonly segmentBytes: number;
   /** True if the log may hold groups that the caller does not know in advance. Default false. */
   readonly manyGroups?: boolean;
+  /** Lets the groups that run in one pass share a write. Without it, the first batch is written at once. */
+  readonly passes?: { atEnd(callback: () => void): void } | null | undefined;
   /** A stopped group keeps `bytes` of the log from being removed, because its entries cannot be read. */
   readonly onPinned?: ((group: number, bytes: number, why: string) => void) | undefined;
 }
@@ -200,7 +202,9 @@ export class WriteAheadLog {
     return {
       append: (batch) => {
         this.#queue.push({ group, batch, since: this.#options.clock.now() });
-        this.#pump();
+        const { passes } = this.#options;
+        if (passes == null) this.#pump();
+        else passes.atEnd(this.#pump);
       },
       release: (position) => {
         if (position.index > state.start.index) state.start = position;
@@ -279,11 +283,11 @@ export class WriteAheadLog {
     return true;
   }
 
-  #pump(): void {
+  readonly #pump = (): void => {
     if (this.#state !== "idle" || this.#isClosing) return;
     if (this.#mustShrink) return this.#shrink();
     if (this.#queue.length > 0) this.#write(this.#takeBatch());
-  }
+  };
 
   #write(taken: readonly QueuedWrite[]): void {
     if (!this.#beginWrite()) return;

@@ -25,7 +25,7 @@ import { adviceOnForeign } from "./foreign-directory.js";
 import { folderOf, snapshotFolderOf } from "./group-folders.js";
 import { type Identity, readIdentity, writeIdentity } from "./identity.js";
 
-export interface DirectoryOptions extends Omit<Ports, "transport">, Pick<LogOptions, "onPinned"> {
+export interface DirectoryOptions extends Omit<Ports, "transport">, Pick<LogOptions, "onPinned" | "passes"> {
   /** The incarnation that the directory must have. By default, a new directory gets a random one. */
   readonly incarnation?: bigint;
   readonly clusterId: Uint8Array;
@@ -177,6 +177,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () =>
     segmentBytes,
     manyGroups: others !== undefined,
     onPinned: options.onPinned,
+    passes: options.passes,
     snapshotOf: (group) => {
       const found = groups.get(group);
       if (found === undefined) return undefined;

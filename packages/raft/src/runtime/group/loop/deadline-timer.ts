@@ -7,6 +7,7 @@ import type { Raft } from "../../../core/raft.js";
 import type { Micros } from "../../../core/types.js";
 import type { Clock, TimerHandle } from "../../ports.js";
 import type { GroupContext } from "../context.js";
+import type { TurnScheduler } from "../shared/passes.js";
 
 export const NEVER = Number.MAX_SAFE_INTEGER;
 /** The maximum number of poll phases spent reading the network, so that a stream of messages cannot postpone the deadlines. */
@@ -16,6 +17,7 @@ export interface TimerParts {
   readonly group: Pick<GroupContext, "publish">;
   readonly raft: Raft;
   readonly clock: Clock;
+  readonly scheduler: TurnScheduler;
   readonly heartbeatMicros: Micros;
   /** Returns true if data has been read from the network since the last call. */
   readonly takeReadActivity: () => boolean;
@@ -35,19 +37,19 @@ export class DeadlineTimer {
   }
 
   set(at: Micros): void {
-    const { clock } = this.#parts;
+    const { scheduler } = this.#parts;
     if (this.#handle !== null) {
       // Letting an earlier timer fire needlessly is cheaper than resetting it on every turn.
       if (this.#at <= at) return;
-      clock.clearTimer(this.#handle);
+      scheduler.clearTimer(this.#handle);
     }
     this.#at = at;
-    this.#handle = at === NEVER ? null : clock.setTimer(at, () => this.#fired(at));
+    this.#handle = at === NEVER ? null : scheduler.setTimer(at, () => this.#fired(at));
   }
 
   stop(): void {
     this.#isStopped = true;
-    if (this.#handle !== null) this.#parts.clock.clearTimer(this.#handle);
+    if (this.#handle !== null) this.#parts.scheduler.clearTimer(this.#handle);
     this.#handle = null;
   }
 
@@ -71,9 +73,9 @@ export class DeadlineTimer {
   }
 
   #pollFirst(phases: number): void {
-    const { clock, takeReadActivity } = this.#parts;
+    const { scheduler, takeReadActivity } = this.#parts;
     takeReadActivity();
-    clock.setImmediate(() => {
+    scheduler.setImmediate(() => {
       if (this.#isStopped) return;
       if (phases > 1 && takeReadActivity()) this.#pollFirst(phases - 1);
       else this.#onDeadline();

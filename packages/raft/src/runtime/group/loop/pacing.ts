@@ -1,4 +1,14 @@
-/** Decides when one group's turns and timers wait for the host's pacer (../shared/pacer.ts). */
+/**
+ * Decides when one group's turns and timers wait for the host's pacer (../shared/pacer.ts). A group is *unattended* if no caller, event
+ * handler or follower waits for it. Any other group runs at once.
+ *
+ * 1. News of a peer reaches the core of an unattended group at once, but its turn is queued.
+ * 2. A timer that is due is queued too, and is disarmed until that turn. If it fired again, the wait would look like a pause of the
+ *    process.
+ * 3. A pre-candidate that cannot reach a quorum waits for news of a peer instead, or its campaigns would crowd out other groups.
+ * 4. After it has refused its vote to an outdated log, a replica counts as attended until it has campaigned or quiesced. It may be the
+ *    only one that can win, and the peer may have callers.
+ */
 import type { RaftEvent } from "../../../core/event.js";
 import { quorumValue } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
@@ -24,13 +34,30 @@ interface PacingParts {
   readonly electionMicros: Micros;
 }
 
+/** What caused a turn. */
+type Occasion = "news" | "timer";
+
+interface Facts {
+  readonly isUnattended: boolean;
+  readonly role: Raft["role"];
+  readonly reachesQuorum: () => boolean;
+}
+
+function decidePacing(occasion: Occasion, { isUnattended, role, reachesQuorum }: Facts): "run" | "queue" | "awaitNews" {
+  if (!isUnattended) return "run";
+  // Rule 3.
+  if (occasion === "timer" && role === "preCandidate" && !reachesQuorum()) return "awaitNews";
+  // Rules 1 and 2.
+  return "queue";
+}
+
 export class Pacing implements Paced {
   readonly #parts: PacingParts;
   readonly #pacer: Pacer;
   readonly #runTurn: () => void;
   #isQueued = false;
   #areTimersDue = false;
-  /** True if a peer, which may have callers, cannot win the election because this replica's log is longer. */
+  /** Rule 4. */
   #isNeededAsLeader = false;
   #isStopped = false;
 
@@ -40,8 +67,7 @@ export class Pacing implements Paced {
     this.#runTurn = runTurn;
   }
 
-  /** Whether nobody is waiting for this group: no caller, no event handler, and no follower that expects heartbeats. */
-  get applies(): boolean {
+  get #isUnattended(): boolean {
     const { raft, proposals, reads, transfers, execution } = this.#parts;
     if (this.#isNeededAsLeader || (raft.role === "leader" && !raft.quiescent)) return false;
     return proposals.count + transfers.count === 0 && !reads.hasAsked && !reads.hasUnasked && execution?.hasEvents !== true;
@@ -51,21 +77,33 @@ export class Pacing implements Paced {
     return this.#parts.raft.quiescent;
   }
 
-  deferTurn(): void {
-    if (!this.#isQueued) this.#pacer.add(this);
-    this.#isQueued = true;
+  /** Returns false if the caller must run the turn. */
+  defersNews(): boolean {
+    return this.#defers("news");
   }
 
-  /** A campaign that cannot reach a quorum is not repeated until there is news of a peer, or it would crowd out other groups. */
-  deferTimers(): void {
-    this.#areTimersDue = true;
-    if (this.#parts.raft.role !== "preCandidate" || this.#reachesQuorum) this.deferTurn();
+  /** Returns false if the caller must fire the core's timers. `deadline` is the earliest of them. */
+  defersTimers(deadline: Micros, now: Micros): boolean {
+    if (deadline > now) return this.#isUnattended;
+    const isDeferred = this.#defers("timer");
+    this.#areTimersDue ||= isDeferred;
+    return isDeferred;
   }
 
-  /** When the timer must fire for this deadline of the core. One that passed in the queue must not look like a process pause. */
+  #defers(occasion: Occasion): boolean {
+    const facts = { isUnattended: this.#isUnattended, role: this.#parts.raft.role, reachesQuorum: () => this.#reachesQuorum };
+    const decision = decidePacing(occasion, facts);
+    if (decision === "queue" && !this.#isQueued) {
+      this.#isQueued = true;
+      this.#pacer.add(this);
+    }
+    return decision !== "run";
+  }
+
+  /** When the timer must fire for this deadline of the core (rule 2). */
   timerFor(deadline: Micros, now: Micros): Micros {
     if (deadline > now) this.#areTimersDue = false;
-    return this.#areTimersDue && this.applies ? NEVER : Math.max(deadline, now);
+    return this.#areTimersDue && this.#isUnattended ? NEVER : Math.max(deadline, now);
   }
 
   /** The core's time is that of its last input, which is too old for the deadlines that a delayed turn sets. */
@@ -73,7 +111,7 @@ export class Pacing implements Paced {
     if (this.#isQueued) this.#parts.raft.reportPause(this.#parts.clock.now(), 0);
   }
 
-  happened(event: RaftEvent): void {
+  onEvent(event: RaftEvent): void {
     if (event.type === "voteRefused" && event.reason === "logNotUpToDate") this.#isNeededAsLeader = true;
     else if (event.type === "electionTimeout" || event.type === "quiescent") this.#isNeededAsLeader = false;
   }

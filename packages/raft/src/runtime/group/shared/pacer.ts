@@ -4,10 +4,13 @@
  * take this host for dead, and start the same work, so that the cluster would never recover.
  *
  * Only turns and timers wait here, and only in groups without callers. The core learns of every event immediately. To Raft, a paced
- * group is merely slow, so safety is not affected.
+ * group is merely slow, so safety is not affected. ../loop/pacing.ts has the rules for one group.
+ *
+ * This is admission control, and not a part of passes.ts: it limits the elections in progress, however little time their turns take.
  */
 import type { Micros } from "../../../core/types.js";
 import type { Clock, Random } from "../../ports.js";
+import type { TurnScheduler } from "./passes.js";
 
 /** Each campaign or wake-up causes about twenty more turns, so a busy event loop slows them down by itself. */
 const STARTS_PER_TURN = 8;
@@ -25,12 +28,14 @@ export interface Paced {
 export class Pacer {
   readonly #clock: Clock;
   readonly #random: Random;
+  readonly #scheduler: TurnScheduler;
   readonly #waiting: Paced[] = [];
   /** When each active group stops counting, because it may be busy or have no quorum. */
   readonly #active = new Map<Paced, Micros>();
   #isScheduled = false;
 
-  constructor(clock: Clock, random: Random) {
+  constructor({ clock, random }: { readonly clock: Clock; readonly random: Random }, scheduler: TurnScheduler) {
+    this.#scheduler = scheduler;
     this.#clock = clock;
     this.#random = random;
   }
@@ -45,7 +50,7 @@ export class Pacer {
   review(): void {
     if (this.#isScheduled || this.#waiting.length + this.#active.size === 0) return;
     this.#isScheduled = true;
-    this.#clock.setImmediate(() => {
+    this.#scheduler.setImmediate(() => {
       this.#isScheduled = false;
       this.#resumeSome();
     });

@@ -15,6 +15,7 @@ import { NO_LIMIT, type Overrun, type Stopwatch, type TimeLimit } from "../../ap
 import type { Clock } from "../../ports.js";
 import { SliceStopwatch } from "./stopwatch.js";
 
+/** Any work that holds the thread yields after this time, so that timers, sockets and the application still run. */
 export const SLICE_MICROS = 10_000;
 
 /** A time limit whose default has been filled in. */

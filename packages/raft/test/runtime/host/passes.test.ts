@@ -1,0 +1,122 @@
+/** A host runs its groups' turns in bounded passes, which share their timers, one flush and one write. */
+import { expect, test } from "vitest";
+import { submitProposal } from "../../../src/runtime/group/requests.js";
+import { Passes } from "../../../src/runtime/group/shared/passes.js";
+import { SLICE_MICROS } from "../../../src/runtime/group/shared/time-slices.js";
+import type { Clock } from "../../../src/runtime/ports.js";
+import { SeededRandom } from "../../../src/sim/ports/random.js";
+import { Fleet } from "./fleet.js";
+import { commandOf } from "./virtual-hosts.js";
+
+const HEARTBEAT_MICROS = 100_000;
+
+/** A clock whose time passes only when the test or a turn says so. */
+function setUp() {
+  const state = {
+    now: 0,
+    immediates: [] as (() => void)[],
+    timers: new Set<{ timer: null; at: number; callback: () => void }>(),
+  };
+  const clock: Clock = {
+    now: () => state.now,
+    setImmediate: (callback) => void state.immediates.push(callback),
+    setTimer(at, callback) {
+      const timer = { timer: null, at, callback };
+      state.timers.add(timer);
+      return timer;
+    },
+    clearTimer: (timer) => void state.timers.delete(timer as never),
+  };
+  function fireTimers(): void {
+    for (const timer of [...state.timers].sort((a, b) => a.at - b.at)) {
+      state.timers.delete(timer);
+      state.now = Math.max(state.now, timer.at);
+      timer.callback();
+    }
+  }
+  return {
+    state,
+    fireTimers,
+    passes: new Passes(clock, HEARTBEAT_MICROS),
+    seen: [] as string[],
+    pass: () => state.immediates.shift()?.(),
+  };
+}
+
+test("a pass ends with one flush, and leaves the turns that it causes to the next", () => {
+  const { passes, seen, pass } = setUp();
+  const flush = () => seen.push("flush");
+  for (const name of "ab")
+    passes.setImmediate(() => {
+      seen.push(name);
+      passes.atEnd(flush);
+      passes.setImmediate(() => seen.push(`${name} again`));
+    });
+  pass();
+  expect(seen.splice(0)).toEqual(["a", "b", "flush"]);
+  pass();
+  expect(seen).toEqual(["a again", "b again"]);
+});
+
+test("a pass ends when its slice is used up, and flushes what it has done", () => {
+  const { state, passes, seen, pass } = setUp();
+  const flush = () => seen.push("flush");
+  for (const name of "abc")
+    passes.setImmediate(() => {
+      state.now += SLICE_MICROS / 2;
+      seen.push(name);
+      passes.atEnd(flush);
+    });
+  pass();
+  pass();
+  expect([seen, state.immediates]).toEqual([["a", "b", "flush", "c", "flush"], []]);
+});
+
+test("an exception costs no other group its turn, its timer or the flush", () => {
+  const { passes, seen, pass, fireTimers } = setUp();
+  const fail = () => expect.unreachable("a bug");
+  passes.atEnd(() => seen.push("flush"));
+  for (const callback of [fail, () => seen.push("turn")]) passes.setImmediate(callback);
+  for (const callback of [fail, () => seen.push("timer")]) passes.setTimer(1000, callback);
+  expect(fireTimers).toThrow("a bug");
+  expect(pass).toThrow("a bug");
+  pass();
+  expect(seen).toEqual(["timer", "turn", "flush"]);
+});
+
+test("timers share buckets, are never early, and are late by at most an eighth of a heartbeat interval", () => {
+  const { state, passes, fireTimers } = setUp();
+  const random = new SeededRandom(1);
+  const delays: number[] = [];
+  for (let count = 0; count < 10_000; count += 1) {
+    const at = random.below(2_000_000);
+    passes.setTimer(at, () => delays.push(state.now - at));
+  }
+  expect(state.timers.size).toBeLessThan(400);
+  fireTimers();
+  expect([delays.length, Math.min(...delays) >= 0, Math.max(...delays) <= HEARTBEAT_MICROS / 8]).toEqual([10_000, true, true]);
+});
+
+test("a timer that is cleared never fires, even if its bucket is due, and leaves nothing that keeps the process alive", () => {
+  const { state, passes, seen, fireTimers } = setUp();
+  passes.clearTimer(passes.setTimer(5000, () => seen.push("cleared")));
+  expect(state.timers.size).toBe(0);
+  passes.setTimer(1000, () => passes.clearTimer(second));
+  const second = passes.setTimer(1000, () => seen.push("second"));
+  fireTimers();
+  expect(seen).toEqual([]);
+});
+
+test("commands to many groups share one write", () => {
+  const fleet = new Fleet("a", 0);
+  const nodes = ["x", "y", "z"].map((name) => {
+    fleet.create("a", name);
+    return fleet.node("a", name);
+  });
+  fleet.run(1000);
+  const syncs = () => fleet.at("a").host.root.status().log.syncs;
+  const before = syncs();
+  for (const node of nodes) submitProposal(node, commandOf(1), undefined, () => undefined);
+  fleet.run(1000);
+  expect([syncs() - before, fleet.read("a", "z")]).toEqual([1, [1]]);
+});
