@@ -8,11 +8,15 @@ import { httpOf } from "./config.js";
 /** The host has no replica, and did nothing. */
 const MISDIRECTED = 421;
 
+export function noSuchTenant(response: ServerResponse): ServerResponse {
+  return response.writeHead(404, { "content-type": "text/plain" }).end("there is no such tenant\n");
+}
+
 export async function route(host: RaftHost, tenant: string, response: ServerResponse, serve: () => Promise<unknown>) {
   // A location is a hint. If none of its hosts takes the request, ask for a fresh one.
   for (const refresh of [false, true]) {
     const location = await host.locate(tenant, { refresh });
-    if (location === null) return response.writeHead(404).end("there is no such tenant\n");
+    if (location === null) return noSuchTenant(response);
     if (location.local) return serve();
     if (response.req.headers["x-forwarded-by-host"] !== undefined) return response.writeHead(MISDIRECTED).end();
     for (const name of location.voters) if (await forward(name, response)) return response;

@@ -6,16 +6,17 @@
  *   curl -X POST 'localhost:7501/shops/acme/orders?item=anvil'
  *   curl localhost:7502/shops/acme/orders
  *   curl localhost:7503/shops/acme/live             streams the number of orders
+ *   curl -X DELETE localhost:7504/shops/acme
  *
  * Point a readiness probe at /ready, and Prometheus at /metrics. See docs/guides/many-groups.md.
  */
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
-import { openRaftHost } from "@quorate/raft";
+import { openRaftHost, RaftError } from "@quorate/raft";
 import { sendError } from "../seats/errors.js";
 import { hostOptions, httpOf, id } from "./config.js";
-import { route } from "./routing.js";
+import { noSuchTenant, route } from "./routing.js";
 import { shop } from "./shop.js";
 
 const logger = { info() {}, warn: console.warn, error: console.error };
@@ -31,15 +32,17 @@ async function create(tenant: string): Promise<unknown> {
   const members = [...host.status().host.voters];
   while (members.length > 3) members.splice(randomInt(members.length), 1);
   await host.createGroup(tenant, { members });
-  return (await host.locate(tenant))?.voters;
+  // The shop has been created, so a failed lookup must not become "nothing was changed". The shop may also be deleted by now.
+  return (await host.locate(tenant).catch(() => null))?.voters ?? [];
 }
 
 async function serve(tenant: string, action: string, item: string, response: ServerResponse): Promise<unknown> {
   const node = host.group(tenant);
-  if (node !== null && action === "POST /orders") return json(response, await shop.client(node).order(item));
-  if (node !== null && action === "GET /orders") return json(response, await shop.client(node).read((state) => state.orders));
-  if (node === null || action !== "GET /live") return response.writeHead(404).end();
-  // The watch fails if the tenant moves away. That ends the stream, and a browser then reconnects.
+  if (node === null) return noSuchTenant(response);
+  if (action === "POST /orders") return json(response, await shop.client(node).order(item));
+  if (action === "GET /orders") return json(response, await shop.client(node).read((state) => state.orders));
+  if (action !== "GET /live") return response.writeHead(404).end();
+  // The watch fails if the tenant moves away, and ends if it is deleted. Both end the stream, and a browser then reconnects.
   const gone = new AbortController();
   response.on("close", () => gone.abort()).setHeader("content-type", "text/event-stream");
   for await (const count of shop.watch(node, (state) => state.orders.length, { signal: gone.signal }))
@@ -63,14 +66,22 @@ async function respond(response: ServerResponse): Promise<unknown> {
   const [, tenant, rest] = /^\/shops\/([\w-]{1,64})(\/\w+)?$/.exec(path) ?? [];
   if (tenant === undefined) return response.writeHead(404).end();
   if (method === "PUT" && rest === undefined) return json(response, await create(tenant));
+  if (method === "DELETE" && rest === undefined) return host.removeGroup(tenant).then(() => response.writeHead(204).end());
   const item = new URLSearchParams(query).get("item") ?? "";
   return route(host, tenant, response, () => serve(tenant, `${method} ${rest}`, item, response));
+}
+
+/** A request that was in flight when its shop was deleted may have been executed. Its status is then 504, not 404. */
+function fail(response: ServerResponse, error: unknown): void {
+  const isMissing = error instanceof RaftError && error.reason === "groupNotFound" && error.outcome === "not-executed";
+  if (isMissing && !response.headersSent) noSuchTenant(response);
+  else sendError(response, error);
 }
 
 const server = createServer((request, response) => {
   // During a shutdown, a kept-alive connection must not bring further requests.
   response.on("close", () => server.listening || request.socket.end());
-  respond(response).catch((error: unknown) => sendError(response, error));
+  respond(response).catch((error: unknown) => fail(response, error));
 });
 await once(server.listen(httpOf(id)), "listening");
 console.log(`${id} listens at http://127.0.0.1:${httpOf(id).port}`);
