@@ -98,8 +98,12 @@ groups:
           summary: Cluster {{ $labels.job }} keeps changing its leader.
           description: An event loop is blocked, or a disk or link is too slow. See docs/guides/slow-networks.md.
 
+      # This rule, the next one and QuorateRaftEventsStuck fall back to a host's totals, which cover the groups that
+      # `metrics({ groups })` omits. The totals alert only while no group does, so that one problem causes one alert.
       - alert: QuorateRaftShedding
-        expr: sum by (job, group) (rate(quorate_raft_commands_shed_total[5m])) > 0
+        expr: |
+          sum by (job, group) (rate(quorate_raft_commands_shed_total[5m])) > 0
+          or on (job) sum by (job) (rate(quorate_raft_host_commands_shed_total[5m])) > 0
         labels:
           severity: warning
         annotations:
@@ -107,7 +111,9 @@ groups:
           description: Commands arrive faster than the cluster completes them. See docs/guides/overload.md.
 
       - alert: QuorateRaftCommandsFailing
-        expr: sum by (job, group) (rate(quorate_raft_commands_total{outcome!="executed"}[5m])) > 0
+        expr: |
+          sum by (job, group) (rate(quorate_raft_commands_total{outcome!="executed"}[5m])) > 0
+          or on (job) sum by (job) (rate(quorate_raft_host_commands_total{outcome!="executed"}[5m])) > 0
         for: 10m
         labels:
           severity: warning
@@ -125,8 +131,11 @@ groups:
           description: Run `quorate status --data` with its directory to read them.
 
       # A member that lags behind still holds events that have been handled, so the lowest age counts.
+      # A host reports only the groups that it leads, so among hosts, the highest age counts.
       - alert: QuorateRaftEventsStuck
-        expr: min by (job, group) (quorate_raft_machine_oldest_event_age_seconds and quorate_raft_has_leader == 1) > 60
+        expr: |
+          min by (job, group) (quorate_raft_machine_oldest_event_age_seconds and quorate_raft_has_leader == 1) > 60
+          or on (job) max by (job) (quorate_raft_host_machine_oldest_event_age_seconds) > 60
         for: 1m
         labels:
           severity: warning

@@ -19,6 +19,7 @@ const HEALTHY = { up: "1x900", ready: "1x900", has_leader: "1x900", warnings: "0
 const a = (changes: Record<string, string> = {}, labels = "") => member("a", { ...HEALTHY, ...changes }, labels);
 const scrapes = (job: string, values: string): Series => ({ series: `up{job="${job}",instance="b"}`, values });
 const commands = (outcome: string, values: string) => member("a", { commands_total: values }, `,outcome="${outcome}"`);
+const hostCommands = (outcome: string) => member("a", { host_commands_total: "0+9x60" }, `,outcome="${outcome}"`);
 
 function evaluate(interval: string, series: Series[], expected: Case[2]) {
   return testRules(processes.folder(), 'last_over_time(ALERTS{alertstate="firing"}[7d])', interval, series, expected);
@@ -63,11 +64,36 @@ test.skipIf(missing).each<Case>([
     [...a({ [AGE]: "0x60" }), ...member("b", { ...HEALTHY, [AGE]: "0+60x60" })],
     { "1h": [] },
   ],
+  [
+    "a host without series of its groups is healthy",
+    [...a({ host_commands_shed_total: "7x60", [`host_${AGE}`]: "2x60" }), ...hostCommands("executed")],
+    { "1h": [] },
+  ],
+  ["such a host sheds commands", a({ host_commands_shed_total: "0x9 50x50" }), { "9m": [], "11m": ["Shedding"] }],
+  ["such a host keeps failing commands", [...a(), ...hostCommands("unknown")], { "9m": [], "15m": ["CommandsFailing"] }],
+  [
+    "only one such host has an event that is not handled",
+    [...a({ [`host_${AGE}`]: "0x60" }), ...member("b", { ...HEALTHY, [`host_${AGE}`]: "0+60x60" })],
+    { "1m": [], "4m": ["EventsStuck"] },
+  ],
   ["a directory was copied", member("a", { replica_alarms: "1x60" }, ',type="copiedDirectory"'), { "2m": ["ReplicaConflict"] }],
   ["the states differ", a({ diverged: "1x60" }), { "1m": ["Diverged"] }],
 ])("the right alerts fire if %s", (_, series, expected) => {
   const { status, stdout, stderr } = evaluate("1m", series, expected);
   expect(status, stdout + stderr).toBe(0);
+});
+
+test.skipIf(missing)("a host's totals do not repeat the alerts of a group", () => {
+  const series = [
+    ...a({ host_commands_shed_total: "0+9x60", [`host_${AGE}`]: "0+60x60" }),
+    ...hostCommands("unknown"),
+    ...a({ commands_shed_total: "0+9x60", [AGE]: "0+60x60" }, ',group="g"'),
+    ...member("a", { commands_total: "0+9x60" }, ',group="g",outcome="unknown"'),
+  ];
+  for (const [group, alerts] of Object.entries({ g: ["Shedding", "CommandsFailing", "EventsStuck"], "": [] })) {
+    const { status, stdout, stderr } = testRules(processes.folder(), `ALERTS{group="${group}"}`, "1m", series, { "15m": alerts });
+    expect(status, stdout + stderr).toBe(0);
+  }
 });
 
 /** With a sample every ten minutes, a day has 144. */
