@@ -24,6 +24,8 @@ export interface RemovalVerdict {
   readonly writtenOff: number[];
   /** Groups that have no voter that remains, so nobody is left waiting for them. */
   readonly abandoned: number[];
+  /** The other groups in which a departing host votes. They tolerate fewer failures until that voter is replaced. */
+  readonly weakened: number[];
 }
 
 export function judgeRemoval(survey: Survey, hosts: readonly MemberId[], leaving: readonly MemberId[]): RemovalVerdict {
@@ -34,7 +36,7 @@ export function judgeRemoval(survey: Survey, hosts: readonly MemberId[], leaving
       latest.set(report.group, laterOf(latest.get(report.group), report));
       if (!report.isRunning) stopped.add(`${report.group} ${host}`);
     }
-  const verdict: RemovalVerdict = { stranded: [], writtenOff: [], abandoned: [] };
+  const verdict: RemovalVerdict = { stranded: [], writtenOff: [], abandoned: [], weakened: [] };
   const silentLeaving = leaving.filter((id) => !survey.has(id));
   for (const report of latest.values()) {
     const { group, voters, votersOutgoing } = report;
@@ -43,9 +45,11 @@ export function judgeRemoval(survey: Survey, hosts: readonly MemberId[], leaving
       isQuorum(ids) && !isQuorum(ids.filter((id) => !leaving.includes(id)));
     const running = hosts.filter((id) => survey.has(id) && !stopped.has(`${group} ${id}`));
     const expected = hosts.filter((id) => !silentLeaving.includes(id));
-    if ([...voters, ...votersOutgoing].every((id) => leaving.includes(id))) verdict.abandoned.push(group);
+    const voting = [...voters, ...votersOutgoing];
+    if (voting.every((id) => leaving.includes(id))) verdict.abandoned.push(group);
     else if (losesQuorum(running) || losesQuorum(expected)) verdict.stranded.push(group);
     else if (losesQuorum(hosts)) verdict.writtenOff.push(group);
+    else if (voting.some((id) => leaving.includes(id))) verdict.weakened.push(group);
   }
   return verdict;
 }
@@ -98,7 +102,7 @@ export class HostRemoval {
     // Another change may have removed a host after it responded.
     const currentHosts = hostsOf(this.#host);
     const remaining = new Map([...survey].filter(([id]) => currentHosts.includes(id)));
-    const { stranded, writtenOff, abandoned } = judgeRemoval(remaining, currentHosts, leaving);
+    const { stranded, writtenOff, abandoned, weakened } = judgeRemoval(remaining, currentHosts, leaving);
     const list = root.running?.runner.machine;
     const namesOf = (groups: readonly number[]): string[] => groups.map((group) => list?.get(group)?.name ?? `#${group}`);
     const removing = `removing ${leaving.map(memberName).join(", ")}`;
@@ -116,6 +120,10 @@ export class HostRemoval {
     if (abandoned.length > 0)
       warnings.push(
         `${removing} stops all voters of ${groupsText(namesOf(abandoned))}: keep their data (docs/guides/disaster.md)`,
+      );
+    if (weakened.length > 0)
+      warnings.push(
+        `${removing} leaves ${groupsText(namesOf(weakened))} with a voter that will never return: on another voter of each group, run ${leaving.map((id) => `quorate member replace --all-groups --remove ${memberName(id)}`).join(" and ")}, or use host.group(name).membership`,
       );
     const unknown = hosts.filter((id) => survey.get(id) == null).map(memberName);
     if (unknown.length > 0)

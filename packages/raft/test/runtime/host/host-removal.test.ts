@@ -11,15 +11,17 @@ const report = (voters: string, rest = {}) => [
 ];
 
 test.each([
-  ["all voters run", { a: report("abc"), b: [], c: [] }, null],
+  ["all voters run", { a: report("abc"), b: [], c: [] }, "weakened"],
+  ["it is no voter", { a: report("ac"), b: [], c: [] }, null],
+  ["only the old half lists it", { a: report("ac", { votersOutgoing: ["a", "b", "c"] }), b: [], c: [] }, "weakened"],
   ["a voter is gone", { a: report("abc"), b: [] }, "stranded"],
   ["a voter has failed", { a: report("abc"), b: [], c: report("abc", { isRunning: false }) }, "stranded"],
-  ["a voter runs an older release", { a: report("abc"), b: [], c: null }, null],
-  ["the quorum is lost, but can return without it", { a: report("abc") }, null],
+  ["a voter runs an older release", { a: report("abc"), b: [], c: null }, "weakened"],
+  ["the quorum is lost, but can return without it", { a: report("abc") }, "weakened"],
   ["the quorum is lost, and cannot return without it", { b: report("bcx") }, "stranded"],
   ["it has failed in a group that needs it", { b: report("bc", { isRunning: false }), c: [] }, "stranded"],
   ["it is silent, and the quorum cannot return without it", { a: report("abx") }, "writtenOff"],
-  ["the quorum is lost for good", { b: report("bxy") }, null],
+  ["the quorum is lost for good", { b: report("bxy") }, "weakened"],
   ["it is no voter of a group that has lost its quorum", { a: report("acx"), b: [] }, null],
   ["the old half needs it", { a: report("ac", { votersOutgoing: ["a", "b"] }), b: [], c: [] }, "stranded"],
   ["a later term has replaced it", { a: report("a", { lastTerm: 2, lastIndex: 4 }), b: report("ab") }, null],
@@ -27,7 +29,7 @@ test.each([
   ["a later entry of the same term has added it", { a: report("a"), b: report("ab", { lastIndex: 6 }) }, "stranded"],
   ["it is the only voter", { a: [], b: report("b") }, "abandoned"],
 ])("removing b from the hosts a, b and c when %s", (_title, survey, verdict) => {
-  const expected = { stranded: [], writtenOff: [], abandoned: [], ...(verdict !== null && { [verdict]: [1] }) };
+  const expected = { stranded: [], writtenOff: [], abandoned: [], weakened: [], ...(verdict !== null && { [verdict]: [1] }) };
   expect(judgeRemoval(new Map(Object.entries(survey)), ["a", "b", "c"], ["b"])).toEqual(expected);
 });
 
@@ -71,6 +73,16 @@ test("a dead host can be retired although a group needs it, with a warning", () 
   world.run(3000);
   world.removeHost("d");
   expect(world.warnings("a")).toContain('leaves group "g" permanently without a quorum');
+});
+
+test("the removal of a host names the groups in which it still votes, even through a host outside them", () => {
+  const world = new RecoveryWorld("abcde");
+  world.fill("b", "g", 1, ["b", "c", "d"]);
+  world.fill("b", "other", 1, ["b", "c", "e"]);
+  world.removeHost("d");
+  expect(world.warnings("a")).toMatch(
+    /removing d leaves group "g" with a voter that will never return: .*--all-groups --remove d,/,
+  );
 });
 
 test("force overrides the refusal", () => {
