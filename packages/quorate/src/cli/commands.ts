@@ -142,8 +142,11 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
     .action((names: string[], args: MemberArgs) => act(args, namesChange("remove", names)));
   sub("replace", "Replace members in a single change. The old members are removed when the new ones become voters.")
     .requiredOption("--remove <names>", "the members to remove: a,b,…")
-    .requiredOption("--add <members>", "the members to add: host:port,host:port,… or name=host:port,…")
-    .option("--all-groups", "on a host: replace one host with another in every local group; the timeout applies to each group")
+    .option("--add <members>", "the members to add: host:port,host:port,… or name=host:port,… (required without --all-groups)")
+    .option(
+      "--all-groups",
+      "on a host: replace one host in every local group, with --add or else the host with the fewest replicas; the timeout applies to each group",
+    )
     .option("--force", FORCE_OPTION)
     .action((args: ReplaceArgs) => act(args, replaceChange(args)));
   sub("promote <name...>", "Promote learners to voters, waiting until they have caught up.").action(

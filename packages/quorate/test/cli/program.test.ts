@@ -512,6 +512,10 @@ describe("invalid input gives a one-line error and exit code 2, and runs nothing
       "required option '--remove <names>' not specified; see quorate member replace --help",
     ],
     [
+      ["member", "replace", "--remove", "a"],
+      "required option '--add <members>' not specified, unless you pass --all-groups; see quorate member replace --help",
+    ],
+    [
       ["member", "replace", "--remove", "a", "--add", "d=h"],
       '--add is "h": write it as host:port, with a port from 1 to 65535, like 127.0.0.1:2379',
     ],

@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { defineMachine, loadBackup, openRaftHost, openRaftNode, openReplica, type RaftNode } from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
+import { memberCommand } from "../../src/cli/member/member.js";
+import { memberSettings, replaceChange } from "../../src/cli/member/settings.js";
 import { openStore } from "../../src/index.js";
 import { quorate } from "../embedded/commands.js";
 
@@ -179,7 +181,96 @@ test("a host is replaced in all groups, even after an interruption, and the grou
   const status = await run(`status --data a ${PATIENT}`);
   expect(status).toContain("group lone says: none of its voters is still in the cluster");
   expect(status.match(/include hosts that were removed/g)).toHaveLength(1);
+  expect(await run(`member list --group lone --data a ${PATIENT}`)).toMatch(/^0 a is not a member .*none of its voters.*restore/);
   expect(await run("member remove b --group lone --data a")).toMatch(/^1 .*this host is not a member of the group/);
+});
+
+/** Opens a host for each letter, and the groups, each of which is given by the letters of its hosts. */
+async function setUpHosts(letters: string, groups: Record<string, string>) {
+  const names = letters.split("");
+  const setup = await setUp(...names, "absent");
+  const hosts = await Promise.all(names.map((name) => closedAtEnd(openRaftHost(setup.optionsOf(name, names)))));
+  const host = (name = "") => present(hosts[names.indexOf(name)], name);
+  async function create(group: string, members: string) {
+    for (const each of hosts) await each.createGroup(group, { members: members.split(""), timeoutMs: GENEROUS_MS });
+    for (const name of members) await add(present(host(name).group(group) ?? undefined, group));
+    return present(host(members[0]).group(group) ?? undefined, group);
+  }
+  for (const [group, members] of Object.entries(groups)) await create(group, members);
+  return { ...setup, host, create };
+}
+
+test("without --add, each group moves to the host with the fewest replicas that is up and not yet a member", async () => {
+  const { host, run } = await setUpHosts("abcde", { one: "ab", two: "ab", three: "ab", full: "abcd", c1: "c", c2: "c", c3: "c" });
+  await host("e").close();
+  await until(
+    () =>
+      host("b")
+        .status()
+        .host.peers.some(({ name, connected }) => name === "e" && !connected),
+    () => "b to notice that e is down",
+  );
+  const replace = (words = "") => run(`member replace --all-groups --remove b --data b${words}`);
+  expect(await replace()).toMatch(
+    /^1 .*replaced b in 3 of 4 local groups \(moved 3 to d\)\ncould not change group full: every host that is up is already a member: .*quorate member remove b --group NAME$/s,
+  );
+  expect(JSON.parse((await replace(" --json")).slice(2))).toEqual({
+    changed: [],
+    failed: [{ name: "full", problem: expect.stringContaining("already a member") }],
+    elsewhere: [],
+  });
+  // b is a former member, and c has never been one.
+  for (const name of "bc")
+    expect(await run(`member list --group one --data ${name} ${PATIENT}`)).toBe(
+      `0 ${name} is not a member of group one, which runs on a, d: run the command there`,
+    );
+  expect(await run("member list --group one --data a")).toMatch(/^0 NAME /);
+  expect(await run("member remove b --group full --data a")).toMatch(/^0 .*voters a, c, d$/s);
+  expect(await replace()).toMatch(/^0 /);
+});
+
+test("the advice of a removal's warning repairs the groups, and spreads them over the hosts", async () => {
+  const { run } = await setUpHosts("abcde", { one: "abc", two: "abc", three: "abc", [ODD]: "abc" });
+  const removal = await run("member remove c --data a");
+  expect(removal).toMatch(/^0 .*warning: removing c leaves groups "one", "two", "three", /s);
+  const advice = present(/run quorate (.*?),/.exec(removal)?.[1], "the advice");
+  const output = await run(`${advice} --data a`);
+  expect(output).toMatch(/^0 .*replaced c in 4 of 4 local groups \(moved 2 to d, 2 to e\)$/s);
+  expect(output + removal).not.toMatch(/[^\P{Cc}\n]/u);
+  expect(await run(`status --data a ${PATIENT}`)).not.toContain("hosts that were removed");
+});
+
+test("a second pass changes the groups that were created meanwhile, and later ones are named", async () => {
+  const { cwd, addressOf, host, create } = await setUpHosts("abc", { first: "ab" });
+  /** Creates a group whose pending change holds up a pass until the group is removed. */
+  async function createBlocker(name: string): Promise<void> {
+    const group = await create(name, "ab");
+    await group.membership.add({ name: "absent", address: addressOf("absent") }, { waitFor: "committed" });
+  }
+  const lines: string[] = [];
+  const printed = (text: string) =>
+    until(
+      () => lines.some((line) => line.endsWith(text)),
+      () => `${text} in ${lines.join("\n")}`,
+    );
+  await createBlocker("blocker");
+  const args = { endpoints: "127.0.0.1:1", data: join(cwd, "a"), remove: "b", allGroups: true } as const;
+  const output = { print: (line: string) => void lines.push(line), redraw: null, nowMs: () => performance.now() };
+  const ended = memberCommand(memberSettings(args, replaceChange(args)), output);
+
+  await printed("first: changed");
+  await create("second", "ab");
+  await createBlocker("another");
+  await host("a").removeGroup("blocker");
+  await printed("second: changed");
+  await create("third", "ab");
+  await host("a").removeGroup("another");
+  expect(await ended).toBe(1);
+  expect(lines.slice(-3)).toEqual([
+    "[4/4] another: skipped",
+    "replaced b in 2 of 3 local groups (moved 2 to c)",
+    "could not change group third: created or changed while this command ran, with b as a member: repeat the command",
+  ]);
 });
 
 test("a replica says what it waits for, and is not recovered while it has a leader", async () => {

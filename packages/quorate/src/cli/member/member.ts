@@ -12,11 +12,11 @@ import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode } from "../failure.js";
 import { printable, printableJson } from "../output/table.js";
 import { MemberAccess } from "./access.js";
-import { replaceInAllGroups } from "./all-groups.js";
+import { replaceInAllGroups, surveyHost } from "./all-groups.js";
 import { nodeRequests } from "./node-requests.js";
 import { addressesIn, type ChangeEnd, type Found, type MemberRequests, storeRequests } from "./requests.js";
 import type { MemberSettings } from "./settings.js";
-import { isDone, obstaclesIn, renderDone, renderMembers, renderProgress, stageOf } from "./view.js";
+import { isDone, obstaclesIn, renderDone, renderLocation, renderMembers, renderProgress, stageOf } from "./view.js";
 
 export interface MemberHost {
   readonly print: (line: string) => void;
@@ -48,8 +48,15 @@ export async function memberCommand(settings: MemberSettings, { print, redraw, n
   if (change !== null) return new ChangeRun(settings, change, host, requests).run();
   const found = await requests.find(settings.endpoints, settings.timeoutMs);
   if ("why" in found) throw noEndpoint(settings, found.why);
-  for (const line of json ? [printableJson(found.view)] : renderMembers(found.view)) host.print(line);
+  for (const line of json ? [printableJson(found.view)] : await listMembers(settings, found.view)) host.print(line);
   return 0;
+}
+
+/** A host without a replica knows no members of the group, or outdated ones, so it says where the group runs instead. */
+async function listMembers(settings: MemberSettings, view: MembersView): Promise<string[]> {
+  if (settings.group === undefined || view.state !== "joining") return renderMembers(view);
+  const group = (await surveyHost(settings)).groups.find(({ name }) => name === settings.group);
+  return group?.state === "joining" ? [renderLocation(view.answeredBy, group)] : renderMembers(view);
 }
 
 async function requestsFor(settings: MemberSettings): Promise<MemberRequests> {

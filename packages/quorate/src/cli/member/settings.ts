@@ -19,7 +19,7 @@ export interface AddArgs extends MemberArgs {
 
 export interface ReplaceArgs extends MemberArgs {
   readonly remove: string;
-  readonly add: string;
+  readonly add?: string;
 }
 
 export interface MemberSettings extends Connection {
@@ -65,7 +65,11 @@ export function namesChange(kind: "remove" | "promote" | "demote", names: readon
 
 export function replaceChange(args: ReplaceArgs): WantedMemberChange {
   const remove = args.remove.split(",").map((name) => checkName("--remove", name.trim()));
-  const add = args.add.split(",").map((part) => newMember(part.trim()));
+  if (args.add === undefined && args.allGroups !== true)
+    throw usage(
+      "required option '--add <members>' not specified, unless you pass --all-groups; see quorate member replace --help",
+    );
+  const add = args.add?.split(",").map((part) => newMember(part.trim())) ?? [];
   return { kind: "replace", remove, add };
 }
 
