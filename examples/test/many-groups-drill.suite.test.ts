@@ -1,4 +1,4 @@
-/** The many-groups example under load, through a deploy, a rollback, a new host, a retired host and a kill. */
+/** The many-groups example under load, through a deploy, a rollback, a new host, a retired host, a kill and deletions. */
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Child, CLI, present, until } from "@quorate/test-support";
@@ -48,7 +48,8 @@ class Customer {
   }
 }
 
-test("no acknowledged order is lost or doubled, and no watch goes silent", { timeout: 600_000 }, async () => {
+/** Starts the five initial hosts. */
+async function setUpDrill() {
   const shops = await setUpShops();
   const { run, ready, call, processes, addressOf, data } = shops;
   const hosts = new Map<string, Child>();
@@ -97,9 +98,37 @@ test("no acknowledged order is lost or doubled, and no watch goes silent", { tim
     expect((await command.ended).code, command.lines.join("\n") + command.errors).toBe(0);
     return command.lines.join("\n");
   }
+  async function addSixthHost(): Promise<void> {
+    start("f", "1");
+    await quorate("a", `member add ${addressOf("f")}`);
+    await ready("f");
+  }
+  /** Ends the load. */
+  async function expectAllOrders(): Promise<void> {
+    load.abort();
+    for (const { tenant, done, acknowledged, refused } of customers) {
+      await done;
+      const orders = JSON.parse((await call("a", "GET", `/shops/${tenant}/orders`)).slice(4)) as string[];
+      expect(new Set(orders).size).toBe(orders.length);
+      expect(orders.filter((item) => acknowledged.includes(item))).toEqual(acknowledged);
+      expect(orders.filter((item) => refused.includes(item))).toEqual([]);
+      await until(
+        () => orders.every((item) => receipts.has(item)),
+        () => `the receipts of ${tenant}`,
+      );
+    }
+  }
 
   for (const name of "abcde") start(name, "1");
   await Promise.all([...hosts.keys()].map(ready));
+  return { ...shops, start, stop, addTenants, addSixthHost, expectProgress, deploy, quorate, expectAllOrders };
+}
+
+const LONG = { timeout: 600_000 };
+
+test("no acknowledged order is lost or doubled, and no watch goes silent", LONG, async () => {
+  const { ready, call, addressOf, start, stop, addTenants, addSixthHost, expectProgress, deploy, quorate, expectAllOrders } =
+    await setUpDrill();
   await addTenants(6);
   await deploy("held", ["a", "b"]);
   await addTenants(2);
@@ -108,9 +137,7 @@ test("no acknowledged order is lost or doubled, and no watch goes silent", { tim
   await expectProgress("new tenants");
   await deploy("1");
 
-  start("f", "1");
-  await quorate("a", `member add ${addressOf("f")}`);
-  await ready("f");
+  await addSixthHost();
   expect(await quorate("c", `member replace --all-groups --remove c --add ${addressOf("f")}`)).toContain("replaced c with f");
   await expectProgress("the move");
   expect(await quorate("a", "member remove c")).not.toContain("warning");
@@ -123,17 +150,72 @@ test("no acknowledged order is lost or doubled, and no watch goes silent", { tim
   await deploy("2");
   const [voter = ""] = JSON.parse((await call("a", "PUT", "/shops/t9")).slice(4)) as string[];
   expect(await quorate(voter, "status --group t9")).toContain("state version 2");
+  await expectAllOrders();
+});
 
-  load.abort();
-  for (const { tenant, done, acknowledged, refused } of customers) {
-    await done;
-    const orders = JSON.parse((await call("a", "GET", `/shops/${tenant}/orders`)).slice(4)) as string[];
-    expect(new Set(orders).size).toBe(orders.length);
-    expect(orders.filter((item) => acknowledged.includes(item))).toEqual(acknowledged);
-    expect(orders.filter((item) => refused.includes(item))).toEqual([]);
+test("six hosts shrink to five without a spare, and no acknowledged order is lost", LONG, async () => {
+  const { call, stop, addTenants, addSixthHost, expectProgress, quorate, expectAllOrders } = await setUpDrill();
+  await addSixthHost();
+  await addTenants(12);
+  await expectProgress("the start");
+  // Placement is random, so choose among the hosts of a tenant. The drill itself needs host a.
+  const [, old = "", other = ""] = JSON.parse((await call("a", "PUT", "/shops/t0")).slice(4)) as string[];
+  expect(await quorate(old, `member replace --all-groups --remove ${old}`)).toMatch(
+    /replaced \w in ([1-9]\d*) of \1 local groups/,
+  );
+  expect(await quorate("a", `member remove ${old}`)).not.toContain("warning");
+  expect(await stop(old, null)).toBe(0);
+  await expectProgress("the removal");
+
+  // Every tenant has three live voters again, so it survives the loss of another host.
+  await stop(other, "SIGKILL");
+  await expectProgress("the kill");
+  await expectAllOrders();
+});
+
+/** Deletes and re-creates a shop again and again, while a writer on each host orders from it. */
+async function reuseName({ call }: Shops, tenant: string, rounds: number): Promise<void> {
+  const hosts = Array.from("abcde");
+  const path = `/shops/${tenant}`;
+  /** `round` is the number of deletions that had completed when the order began. */
+  const sent: { host: string; item: string; round: number; response: string }[] = [];
+  const deleted = new Set<string>();
+  let round = 0;
+  onTestFinished(() => {
+    round = rounds;
+  });
+  const writers = hosts.map(async (host) => {
+    for (let index = 0; round < rounds; index += 1, await pause(5)) {
+      const order = { host, item: `${host}-${index}`, round };
+      sent.push({ ...order, response: await call(host, "POST", `${path}/orders?item=${order.item}`) });
+    }
+  });
+  const acknowledged = () => sent.filter((order) => order.round === round && order.response.startsWith("200 "));
+
+  for (; round < rounds; round += 1) {
+    expect(await call(hosts[round % 5] ?? "", "PUT", path)).toMatch(/^200 /);
+    // A writer sends one order at a time, so its orders that raced with the deletion and the creation have ended by then.
     await until(
-      () => orders.every((item) => receipts.has(item)),
-      () => `the receipts of ${tenant}`,
+      () => hosts.every((host) => acknowledged().some((order) => order.host === host)),
+      () => `an order for ${tenant} through every host, after ${JSON.stringify(sent.slice(-5))}`,
     );
+    const expected = acknowledged();
+    const orders = JSON.parse((await call("a", "GET", `${path}/orders`)).slice(4)) as string[];
+    // The response is the order's position, which any deleted order before it would shift.
+    expect(expected.map(({ response }) => orders[Number(response.slice(4)) - 1])).toEqual(expected.map(({ item }) => item));
+    const refused = sent.filter(({ response }) => /^(404|503) /.test(response)).map(({ item }) => item);
+    expect(orders.filter((item) => deleted.has(item) || refused.includes(item))).toEqual([]);
+    for (const item of orders) deleted.add(item);
+    expect(await call(hosts[(round + 2) % 5] ?? "", "DELETE", path)).toBe("204 ");
   }
+  await Promise.all(writers);
+  expect(sent.filter(({ response }) => !/^(200|404|503|504) /.test(response))).toEqual([]);
+}
+
+test("an order that begins after a deletion never sees the deleted shop, and is never lost with it", LONG, async () => {
+  const drill = await setUpDrill();
+  await drill.addTenants(3);
+  await Promise.all(["x", "y", "z"].map((tenant) => reuseName(drill, tenant, 15)));
+  await drill.expectProgress("the deletions");
+  await drill.expectAllOrders();
 });
