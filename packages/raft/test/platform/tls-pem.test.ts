@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { type Certificate, CertificateFolder } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { TlsCredentials } from "../../src/platform/tls/index.js";
+import { normalizedPem } from "../../src/platform/tls/pem.js";
 
 const folder = new CertificateFolder();
 let good: Certificate;
@@ -36,7 +37,40 @@ const SPELLINGS: readonly (readonly [string, (text: string) => string | Uint8Arr
   ["no final newline", (text) => text.trimEnd()],
   ["blocks without a line between them", (text) => text.replaceAll("-----\n-----", "----------")],
   ["newlines escaped for an environment variable", (text) => text.replaceAll("\n", "\\n")],
+  ["escaped newlines and a comment", (text) => `# ours\n${text}`.replaceAll("\n", "\\r\\n")],
+  ["escaped newlines in a line of its own", (text) => `# ours\n${text.replaceAll("\n", "\\n")}\n`],
+  ["escaped newlines in quotes", (text) => JSON.stringify(text)],
+  ["escaped newlines in an assignment", (text) => `export TLS_PEM=${JSON.stringify(text)}\n`],
+  ["escaped newlines in JSON", (text) => JSON.stringify({ id: 1, "tls-pem": text }, null, 2)],
+  ["spaces in place of newlines", (text) => text.replaceAll("\n", " ")],
+  ["a comment in Windows-1252", (text) => Buffer.from(`# clé\n${text}`, "latin1")],
+  ["a comment that mentions a boundary", (text) => `Start at "-----BEGIN CERTIFICATE-----".\n${text}`],
 ];
+
+const COMMENTED_OUT: readonly (readonly [string, (block: string) => string])[] = [
+  ...["#", "# ", "  # ", "// ", "; ", "-- ", "REM ", "x", '"'].flatMap((mark) => [
+    [`${mark} before its first line`, (block: string) => mark + block] as const,
+    [`${mark} before every line`, (block: string) => block.replaceAll(/^(?=.)/gm, mark)] as const,
+  ]),
+  ["# before a line with two escaped blocks", (block) => `# ${(block + block).replaceAll("\n", "\\n")}\n`],
+  ["# before an assignment", (block) => `# CA=${JSON.stringify(block)}\n`],
+];
+
+describe.each(COMMENTED_OUT)("a CA with %s", (_, commentOut) => {
+  test("is not trusted, wherever it is in the file", () => {
+    const [kept, old] = [readFileSync(between, "utf8"), commentOut(readFileSync(good.certFile, "utf8"))];
+    for (const text of [kept + old, old + kept, (old + kept + old).replaceAll("\n", "\r\n")]) {
+      expect(new TlsCredentials({ trustedCaFile: written(text) }).options.ca).toEqual([kept]);
+      expect(normalizedPem(Buffer.from(text))).toBe(kept);
+    }
+  });
+});
+
+test("a CA is not trusted if it was commented out before the file's newlines were escaped", () => {
+  const kept = readFileSync(between, "utf8");
+  const text = `#${readFileSync(good.certFile, "utf8")}${kept}`.replaceAll("\n", "\\n");
+  expect(normalizedPem(Buffer.from(text))).toBe(kept);
+});
 
 describe("a PEM file", () => {
   test.each(SPELLINGS)("with %s is read correctly", (_, spell) => {
@@ -85,6 +119,12 @@ describe("a PEM file", () => {
       "with a key alone",
       (): string | Uint8Array => readFileSync(good.keyFile),
       /contains no certificate in PEM format, only PRIVATE KEY: choose another/,
+    ],
+    [
+      "trustedCaFile",
+      "with its only CA commented out",
+      (): string => `#${readFileSync(between, "utf8")}`,
+      /is ignored if it is commented out/,
     ],
     ["trustedCaFile", "that is empty", (): string => "\n", /is empty: it must contain a certificate/],
     [

@@ -1,6 +1,9 @@
 /**
- * Parses PEM leniently: it accepts a byte order mark, UTF-16, any line endings or none, and text around the blocks. OpenSSL
+ * Parses PEM leniently: it accepts a byte order mark, UTF-16, indentation, and any line endings, escaped ones or none. OpenSSL
  * silently skips a block whose first line is not exact and uses the next one instead, so it is given only normalized blocks.
+ *
+ * As in OpenSSL and Go, a block starts at the start of a line (RFC 7468, section 2), and all other text is ignored. That is how
+ * operators comment out a CA that must no longer be trusted.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 
@@ -9,7 +12,11 @@ interface Block {
   readonly body: string;
 }
 
-const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----/gs;
+const BEGIN = "-----BEGIN ";
+const BLOCK = /^-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----/s;
+const INDENTATION = /^(?:\s|\\[nr])*$/;
+/** What precedes a block with escaped line breaks that is still a string of JSON or of an environment file, such as `CA="`. */
+const STRING_START = /^(?:\w-?|[\s.,:={["'\\])*["'=]$/;
 const CERTIFICATE_LABELS = new Set(["CERTIFICATE", "X509 CERTIFICATE"]);
 /** Matches binary (DER) data, which starts with an ASN.1 SEQUENCE tag. */
 const BINARY = /^0.*[\0\uFFFD]/s;
@@ -23,7 +30,9 @@ export function textOf(bytes: Uint8Array): string {
 
 /** @internal The complete blocks of any PEM file, in the form that OpenSSL requires. */
 export function normalizedPem(bytes: Uint8Array): string {
-  return Array.from(textOf(bytes).matchAll(BLOCK), ([, label = "", body = ""]) => clean(label, body)).join("");
+  return scan(textOf(bytes))
+    .blocks.map(({ label, body }) => clean(label, body))
+    .join("");
 }
 
 /** Parses the certificates in a PEM file. An error's message completes the sentence "the file …, which ". */
@@ -57,10 +66,29 @@ export function privateKeyIn(text: string): KeyObject {
 }
 
 function blocksIn(text: string): readonly Block[] {
-  const blocks = [...text.matchAll(BLOCK)].map(([, label = "", body = ""]) => ({ label, body }));
-  if (text.replaceAll(BLOCK, "").includes("-----BEGIN "))
-    throw new Error('is truncated: the "-----END" line is missing, so copy the file again');
+  const { blocks, isTruncated } = scan(text);
+  if (isTruncated) throw new Error('is truncated: the "-----END" line is missing, so copy the file again');
   return blocks;
+}
+
+function scan(text: string): { readonly blocks: readonly Block[]; readonly isTruncated: boolean } {
+  // If a file has real lines, a comment extends to the end of its line, past any escaped line breaks.
+  const lineBreak = /[\n\r]/.test(text.trim()) ? /[\n\r]/ : /\\[nr]/;
+  const blocks: Block[] = [];
+  let isTruncated = false;
+  /** The text on the current line, after any block that ends there. */
+  let prefix = "";
+  for (let from = 0, at = text.indexOf(BEGIN); at !== -1; at = text.indexOf(BEGIN, from)) {
+    prefix = (prefix + text.slice(from, at)).split(lineBreak).at(-1) ?? "";
+    const [block, label = "", body = ""] = BLOCK.exec(text.slice(at)) ?? [];
+    const isStart = INDENTATION.test(prefix) || (STRING_START.test(prefix) && /^\\[nr]/.test(body));
+    const isBlock = isStart && block !== undefined;
+    if (isBlock) blocks.push({ label, body });
+    else if (isStart) isTruncated = true;
+    prefix = isBlock ? "" : BEGIN;
+    from = at + (isBlock ? block : BEGIN).length;
+  }
+  return { blocks, isTruncated };
 }
 
 /** Normalizes a PEM block. Passing it through an environment variable may have turned its line breaks into a literal `\n`. */
@@ -72,6 +100,8 @@ function clean(label: string, body: string): string {
 function missing(what: string, text: string, blocks: readonly Block[], converter: string): string {
   if (text.trim() === "") return `is empty: it must contain a ${what}`;
   if (BINARY.test(text)) return `contains binary data: convert it to PEM with ${converter}`;
+  if (text.split(BEGIN).length - 1 > blocks.length)
+    return `contains no ${what}, because a "-----BEGIN" line is ignored if it is commented out or follows other text: add a block that starts on a line of its own`;
   const others = [...new Set(blocks.map(({ label }) => label))].join(", ");
   return `contains no ${what} in PEM format${others === "" ? "" : `, only ${others}`}: choose another file, or convert this one with openssl`;
 }
