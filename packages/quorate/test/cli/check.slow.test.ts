@@ -305,6 +305,15 @@ describe("invalid input gives a one-line error, exit code 2 and no verdict", () 
     expect(binary).toMatchObject({ code: 2, error: expect.stringContaining("is not valid UTF-8") });
   });
 
+  it("a value in another encoding, but not a comment", async () => {
+    const check = (comment: string, value: string) => {
+      const events = [":invoke", ":ok"].map((type) => `{:process 0, :type ${type}, :f :write, :value "${value}"} ; ${comment}\n`);
+      return say([file("latin1.edn", Buffer.from(events.join(""), "latin1")), "--model", "register"]);
+    };
+    expect(await check("été", "summer")).toMatchObject({ code: 0, error: "" });
+    expect(await check("summer", "été")).toMatchObject({ code: 2, error: expect.stringContaining("is not valid UTF-8") });
+  });
+
   it("a memory budget above the Node.js heap limit", () => {
     const words = { model: "register", maxSeconds: "1", maxMemoryMb: "3000" };
     expect(() => checkSettings("-", words, 4000)).toThrow(

@@ -226,6 +226,11 @@ describe("the secret", () => {
     expect(overridden.settings).toMatchObject({ secret: SECRET });
   });
 
+  it("may follow a comment in another encoding", async () => {
+    const path = file(Buffer.from(`# clé de mai\n${SECRET}`, "latin1"));
+    expect((await quorate(["serve", "--secret-file", path], BASE)).settings).toMatchObject({ secret: `\n${SECRET}` });
+  });
+
   it.each([
     [["--secret", SECRET], {}, "use --secret-file or QUORATE_SECRET"],
     [[`--secret=${SECRET}`], {}, "use --secret-file or QUORATE_SECRET"],
@@ -234,6 +239,7 @@ describe("the secret", () => {
     [[], { QUORATE_SECRET_FILE: "" }, "does not exist"],
     [[], { QUORATE_SECRET: SECRET, QUORATE_SECRET_FILE: "x" }, "QUORATE_SECRET and QUORATE_SECRET_FILE are both set"],
     [["--secret-file", file(Buffer.alloc(64, 0x80))], {}, "is not a text file"],
+    [["--secret-file", file(Buffer.from(`${SECRET}é`, "latin1"))], {}, "save the cluster's secret as UTF-8"],
     [["--peer-cert-file", "a.crt"], { QUORATE_SECRET: SECRET }, "secret and --peer-cert-file are both set"],
   ])("is rejected without being shown: %#", async (words, variables, message) => {
     const { code, text } = await quorate(["serve", ...words], { ...BASE, ...variables });

@@ -17,7 +17,7 @@ import {
 } from "@quorate/raft/check";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
 import { printableJson } from "../output/table.js";
-import { nameOf, readHistoryText, type StandardInput, writePage } from "./input.js";
+import { nameOf, readHistory, type StandardInput, writePage } from "./input.js";
 import type { CheckSettings } from "./settings.js";
 
 export interface CheckTerminal {
@@ -42,7 +42,7 @@ export async function checkCommand(settings: CheckSettings, terminal: CheckTermi
 
 async function check(settings: CheckSettings, terminal: CheckTerminal): Promise<ExitCode> {
   const { history, html, json } = settings;
-  const operations = read(await readHistoryText(history, terminal.standardInput), settings);
+  const operations = await readHistory(history, terminal.standardInput, (text) => read(text, settings));
   const begin = terminal.nowMs();
   const result = judge(operations, settings, () => terminal.nowMs() - begin > settings.maxSeconds * 1000);
   const seconds = (terminal.nowMs() - begin) / 1000;

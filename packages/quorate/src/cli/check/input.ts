@@ -1,5 +1,6 @@
 /** Reads a history from a file or standard input, and writes the HTML page. */
 import { readFileSync, writeFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { CommandFailure, usage } from "../failure.js";
 
 /** The stream to read if the history's path is `-`. */
@@ -8,16 +9,30 @@ export type StandardInput = AsyncIterable<Uint8Array>;
 /** Node.js can't hold a longer text in one string. */
 const MAX_BYTES = 500 * 2 ** 20;
 
-export async function readHistoryText(history: string, standardInput: StandardInput): Promise<string> {
+/** Reads and parses a history. Bytes in another encoding are an error, unless the parser ignores them, as it does in comments. */
+export async function readHistory<Operation>(
+  history: string,
+  standardInput: StandardInput,
+  parse: (text: string) => readonly Operation[],
+): Promise<readonly Operation[]> {
   const name = nameOf(history);
   const bytes = history === "-" ? await readAll(standardInput) : readFile(history);
   if (bytes.length > MAX_BYTES) throw tooLong(name);
+  const decode = (fatal: boolean): string => new TextDecoder(encodingOf(bytes), { fatal }).decode(bytes);
+  const exact = attempt(() => decode(true));
+  if (exact !== null) return parse(exact);
+  // The invalid bytes were ignored if it makes no difference which character replaces them.
+  const text = decode(false);
+  const [one, other] = [text, text.replaceAll("\uFFFD", "\uFFFC")].map((each) => attempt(() => parse(each)));
+  if (one?.length && isDeepStrictEqual(one, other)) return one;
+  throw usage(`${name} is not valid UTF-8, or UTF-16 with a byte order mark: see docs/guides/checker.md for the history formats`);
+}
+
+function attempt<Result>(run: () => Result): Result | null {
   try {
-    return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
+    return run();
   } catch {
-    throw usage(
-      `${name} is not valid UTF-8, or UTF-16 with a byte order mark: see docs/guides/checker.md for the history formats`,
-    );
+    return null;
   }
 }
 

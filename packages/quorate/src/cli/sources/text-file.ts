@@ -41,13 +41,13 @@ export async function decodeTextFile(flag: string, path: string): Promise<Decode
 
 /** Returns the secrets in a file, one per line. Comments are dropped, because a long one would otherwise be a valid secret. */
 export async function readSecretFile(path: string): Promise<string> {
-  const text = await readTextFile("--secret-file", path);
+  const text = (await readTextFile("--secret-file", path)).replaceAll(/^\s*#.*$/gm, "");
   // Decoding replaces invalid bytes, which would discard much of a binary key.
   if (/[\0\uFFFD]/.test(text))
     throw invalidOption(
       "--secret-file",
       path,
-      `is ${shownPath(path)}, which is not a text file: write it with openssl rand -hex 32`,
+      `is ${shownPath(path)}, which is not a text file: save the cluster's secret as UTF-8, or generate one for a new cluster with openssl rand -hex 32`,
     );
-  return text.replaceAll(/^\s*#.*$/gm, "");
+  return text;
 }
