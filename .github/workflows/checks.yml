@@ -26,6 +26,7 @@ jobs:
           - { name: Compatibility, steps: --only contract --only upgrade }
           - { name: Faults, steps: --only simulate --only partitions }
           - { name: Packages, steps: --only package --only tarballs --only portability --only heap --only guest }
+          - { name: Certificates, steps: --only certificates }
     runs-on: ubuntu-latest
     timeout-minutes: 30
     # .ci/run installs Debian packages as root, and the partition tests create network namespaces.

@@ -61,6 +61,7 @@ export const CI_STAGES = [
       ...STATIC_CHECKS,
       "npm run simulate --silent -- --first-seed 1 --seeds 3 --jobs 1",
       suite("portability --only esm,windows --scenarios embedded"),
+      suite("certificates --only node,bun,deno"),
       suite("heap --only node --scenarios install,install-classic,migrate,grow"),
       PURE_TESTS,
     ],
@@ -95,7 +96,7 @@ export const RELEASE = [
   ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
 
   onNode(OLDEST_NODE, suite("install --from git --npm 10")),
-  ...["install --from git --npm 12.2.3", "frameworks", "loaders", "portability", "heap", "guest"].map(suite),
+  ...["install --from git --npm 12.2.3", "frameworks", "loaders", "portability", "certificates", "heap", "guest"].map(suite),
   ...[OLDEST_NODE, "26"].map((version) => onNode(version, suite("guest --sample"))),
   "npm test --silent",
   ...OTHER_NODES.slice(1).map((version) => onNode(version, "npm test --silent")),

@@ -257,7 +257,7 @@ export const SUITES = {
   heap: {
     about: "snapshot installs, migrations and a growing state in a small heap, on several runtimes",
     program: "test/heap/run.mjs",
-    synopsis: "[--only node,node20,node24,node26,bun,deno] [--scenarios install,migrate,grow,…]",
+    synopsis: "[--only node,node20,node22,node24,node26,bun,deno] [--scenarios install,migrate,grow,…]",
   },
   guest: {
     about: "an application's memory, descriptors, timers, CPU time and event loop stay flat beside a member, for ten minutes",
@@ -268,6 +268,11 @@ export const SUITES = {
     about: "an application runs with pnpm, as esbuild bundles, on Bun and Deno, and on an emulation of Windows",
     program: "test/portability/run.mjs",
     synopsis: "[--only pnpm,pnpm10,esm,cjs,windows,bun,deno] [--scenarios embedded,connect,…]",
+  },
+  certificates: {
+    about: "certificates get the same verdicts, and TLS failures the same explanations, on Node.js, Bun and Deno",
+    program: "test/certificates/run.mjs",
+    synopsis: "[--only node,node20,node22,node24,node26,bun,deno]",
   },
   platform: {
     about: "the tests that depend most on Node.js, for use with test/tools/with-node.sh",

@@ -21,8 +21,9 @@ export function hasOpenssl(): boolean {
 }
 
 /** Generates a key, and saves it as `<name>.key`. */
-function newSubject(folder: string, name: string): Subject {
-  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+function newSubject(folder: string, name: string, { key = "P-256" }: CertificateOptions): Subject {
+  const { privateKey } =
+    key === "RSA" ? generateKeyPairSync("rsa", { modulusLength: 2048 }) : generateKeyPairSync("ec", { namedCurve: key });
   writeFileSync(join(folder, `${name}.key`), privateKey.export({ type: "pkcs8", format: "pem" }), { mode: 0o600 });
   return { name, privateKey };
 }
@@ -31,8 +32,8 @@ function newSubject(folder: string, name: string): Subject {
 export class CertificateFolder {
   readonly path = mkdtempSync(join(tmpdir(), "quorate-certificates-"));
 
-  authority(name: string): Authority {
-    return new Authority(this.path, name);
+  authority(name: string, options: CertificateOptions = {}): Authority {
+    return new Authority(this.path, name, undefined, options);
   }
 
   /** Concatenates the files into a new one, and returns its path. */
@@ -53,24 +54,25 @@ export class Authority {
   readonly #subject: Subject;
 
   /** `above` is the CA that signs this one. Without it, this is a root CA. */
-  constructor(folder: string, name: string, above?: Authority) {
+  constructor(folder: string, name: string, above?: Authority, options: CertificateOptions = {}) {
     this.#folder = folder;
-    this.#subject = newSubject(folder, name);
+    this.#subject = newSubject(folder, name, options);
     this.certFile = join(folder, `${name}.crt`);
     writeFileSync(
       this.certFile,
-      certify(this.#subject, (above ?? this).#subject, { isCa: true, names: null, extendedKeyUsage: null }),
+      certify(this.#subject, (above ?? this).#subject, { isCa: true, names: null, extendedKeyUsage: null, ...options }),
     );
   }
 
   /** Creates an intermediate CA. */
-  below(name: string): Authority {
-    return new Authority(this.#folder, name, this);
+  below(name: string, options: CertificateOptions = {}): Authority {
+    return new Authority(this.#folder, name, this, options);
   }
 
-  issue(name: string, options: CertificateOptions = {}): Certificate {
+  issue(name: string, options: CertificateOptions & { readonly commonName?: string } = {}): Certificate {
     const file = (ending: string): string => join(this.#folder, `${name}.${ending}`);
-    writeFileSync(file("crt"), certify(newSubject(this.#folder, name), this.#subject, options));
+    const subject = { ...newSubject(this.#folder, name, options), name: options.commonName ?? name };
+    writeFileSync(file("crt"), certify(subject, this.#subject, options));
     return { certFile: file("crt"), keyFile: file("key"), trustedCaFile: this.certFile };
   }
 }

@@ -1,6 +1,7 @@
 /** Helpers shared by the tests and benchmarks of all workspaces. This package imports none of them, so each of them can import it. */
 
 export * from "./bundles.js";
+export * from "./certificate-cases.js";
 export * from "./certificates.js";
 export * from "./dns.js";
 export * from "./etcd.js";

@@ -4,11 +4,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { Tag } from "@quorate/raft/internal";
 import { CertificateFolder } from "@quorate/test-support";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { authSettingsOf } from "../../src/server/auth-settings.js";
 import { ReportClient } from "../../src/server/console/report-client.js";
-import { encode, Tag } from "../../src/server/tls/der.js";
+import { encode } from "../../src/server/tls/der.js";
 import { RevocationList } from "../../src/server/tls/revocation.js";
 
 const folder = new CertificateFolder();

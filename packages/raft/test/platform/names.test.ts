@@ -6,8 +6,8 @@ import { Worker } from "node:worker_threads";
 import { CertificateFolder } from "@quorate/test-support";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createLookup } from "../../src/platform/discovery/discover.js";
-import { serverNameOf } from "../../src/platform/tcp/address.js";
 import { NameResolver } from "../../src/platform/tcp/names.js";
+import { serverNameOf } from "../../src/platform/tls/server-identity.js";
 import { Endpoint, helloOf } from "./tcp-world.js";
 
 /** A name without addresses fails. */

@@ -40,6 +40,7 @@ import { SECRET } from "./raft-secret.js";
 import { SESSIONS } from "./raft-sessions.js";
 import { SHARED_LOG } from "./raft-shared-log.js";
 import { SNAPSHOT } from "./raft-snapshot.js";
+import { TLS } from "./raft-tls.js";
 import { VERSIONED } from "./raft-versioned.js";
 import { SERVER_AUTH } from "./server-auth.js";
 import { SERVER_LEASES } from "./server-leases.js";
@@ -88,6 +89,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SESSIONS,
   ...SHARED_LOG,
   ...SNAPSHOT,
+  ...TLS,
   ...VERSIONED,
   ...SERVER_AUTH,
   ...SERVER_LEASES,

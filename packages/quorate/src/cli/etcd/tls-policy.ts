@@ -1,8 +1,8 @@
 /** The flags that restrict TLS connections: protocol versions, cipher suites, allowed names and revocation lists. */
 import { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
 import { getCiphers } from "node:tls";
 import type { TlsPolicy } from "@quorate/raft";
+import { otherNames } from "@quorate/raft/internal";
 import { RevocationList } from "../../server/tls/revocation.js";
 import { shown } from "../parsing/values.js";
 import { type GivenFlags, misconfigured } from "./given.js";
@@ -61,7 +61,8 @@ export function certificatePolicy(given: GivenFlags, side: "client" | "peer"): T
       const [own] = certificates;
       if (own === undefined) return "it presented no certificate";
       if (names.length > 0 && !names.includes(commonNameOf(own))) return "its certificate's common name is not allowed";
-      if (hosts.length > 0 && !hosts.some((host) => covers(own, host))) return "its certificate is not for an allowed host";
+      if (hosts.length > 0 && !hosts.some((host) => otherNames(host, own) === null))
+        return "its certificate is not for an allowed host";
       return revoked?.objectionTo(certificates.map(({ serialNumber }) => serialNumber)) ?? null;
     },
   };
@@ -80,10 +81,4 @@ function revocationList(given: GivenFlags, flag: string): RevocationList | null 
 function commonNameOf(certificate: X509Certificate): string {
   const names: string | readonly string[] | undefined = certificate.toLegacyObject().subject?.CN;
   return (typeof names === "string" ? names : names?.at(-1)) ?? "";
-}
-
-function covers(certificate: X509Certificate, host: string): boolean {
-  const match =
-    isIP(host) === 0 ? certificate.checkHost(host, { subject: "never", partialWildcards: false }) : certificate.checkIP(host);
-  return match !== undefined;
 }

@@ -1,7 +1,6 @@
 /** Client-side TLS: the trusted CAs and the client certificate. */
-import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { checkOptionNames, checkServerName, TlsCredentials } from "@quorate/raft/internal";
+import { checkOptionNames, serverIdentity, TlsCredentials } from "@quorate/raft/internal";
 import type { Log } from "../basics/log.js";
 import { parseAddress } from "./address.js";
 
@@ -32,9 +31,7 @@ export function secureOptions(host: string, credentials: TlsCredentials | null):
   return {
     minVersion: "TLSv1.2",
     ...credentials?.options,
-    // An IP address must not be sent as a server name (RFC 6066, section 3). Deno rejects an empty name.
-    ...(isIP(host) === 0 && { servername: host }),
-    checkServerIdentity: (_name, certificate) => checkServerName(host, certificate),
+    ...serverIdentity(host, credentials?.authorities),
   };
 }
 

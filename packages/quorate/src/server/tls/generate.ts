@@ -3,15 +3,15 @@ import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign, X50
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isIPv4, isIPv6 } from "node:net";
 import { dirname } from "node:path";
-import { normalizedPem } from "@quorate/raft/internal";
-import { encode, Tag } from "./der.js";
+import { normalizedPem, Tag } from "@quorate/raft/internal";
+import { encode } from "./der.js";
 
 const objectId = (hex: string): Buffer => encode(Tag.objectId, Buffer.from(hex, "hex"));
 const extension = (id: string, value: Buffer, ...flags: Buffer[]): Buffer =>
   encode(Tag.sequence, objectId(id), ...flags, encode(Tag.octetString, value));
 
 const ECDSA_WITH_SHA256 = encode(Tag.sequence, objectId("2a8648ce3d040302"));
-const VERSION_3 = encode(0xa0, encode(Tag.integer, Uint8Array.of(2)));
+const VERSION_3 = encode(Tag.version, encode(Tag.integer, Uint8Array.of(2)));
 const TRUE = encode(Tag.boolean, Uint8Array.of(0xff));
 const Id = {
   commonName: "550403",
@@ -23,10 +23,7 @@ const Id = {
   authorityKey: "551d23",
 } as const;
 const KEY_CERT_SIGN = encode(Tag.bitString, Uint8Array.of(2, 0x04));
-const EXTENSIONS = 0xa3;
 const KEY_IDENTIFIER = 0x80;
-const DNS_NAME = 0x82;
-const IP_ADDRESS = 0x87;
 const YEAR_MS = 365 * 86_400_000;
 
 export interface CertificateFiles {
@@ -77,7 +74,7 @@ function certify(subject: Subject, issuer: Subject, years: number, ...extensions
     encode(Tag.sequence, time(now), time(now + years * YEAR_MS)),
     subject.name,
     subject.publicKey,
-    encode(EXTENSIONS, encode(Tag.sequence, ...extensions, subjectKey, issuerKey)),
+    encode(Tag.extensions, encode(Tag.sequence, ...extensions, subjectKey, issuerKey)),
   );
   const signature = encode(Tag.bitString, Uint8Array.of(0), sign("sha256", body, issuer.privateKey));
   return new X509Certificate(encode(Tag.sequence, body, ECDSA_WITH_SHA256, signature)).toString();
@@ -104,12 +101,12 @@ function isValid(certFile: string): boolean {
 }
 
 function alternativeName(host: string): Buffer {
-  if (isIPv4(host)) return encode(IP_ADDRESS, Uint8Array.from(host.split("."), Number));
-  if (!isIPv6(host)) return encode(DNS_NAME, Buffer.from(host));
+  if (isIPv4(host)) return encode(Tag.ipAddress, Uint8Array.from(host.split("."), Number));
+  if (!isIPv6(host)) return encode(Tag.dnsName, Buffer.from(host));
   // The URL parser writes an embedded IPv4 address in hexadecimal.
   const halves = new URL(`http://[${host}]`).hostname.slice(1, -1).split("::");
   const [start = "", end = ""] = halves.map((half) => half.replaceAll(/(\w+):?/g, (_, group: string) => group.padStart(4, "0")));
-  return encode(IP_ADDRESS, Buffer.from(start + end.padStart(32 - start.length, "0"), "hex"));
+  return encode(Tag.ipAddress, Buffer.from(start + end.padStart(32 - start.length, "0"), "hex"));
 }
 
 /** RFC 5280 requires two-digit years until 2049. */

@@ -3,8 +3,7 @@
  * own check would instead reject every certificate once the list is past its next update.
  */
 import { readFileSync, statSync } from "node:fs";
-import { normalizedPem } from "@quorate/raft/internal";
-import { decodeAll, type Element, Tag } from "./der.js";
+import { decodeAll, fieldsOf, normalizedPem, Tag } from "@quorate/raft/internal";
 
 export class RevocationList {
   readonly #path: string;
@@ -41,11 +40,6 @@ export class RevocationList {
 
 function normalized(hex: string): string {
   return hex.toLowerCase().replace(/^0+/, "");
-}
-
-function fieldsOf(sequence: Element | undefined): readonly Element[] {
-  if (sequence?.tag !== Tag.sequence) throw new RangeError("a sequence is missing");
-  return decodeAll(sequence.content);
 }
 
 /** In a TBSCertList (RFC 5280, section 5.1), the revoked certificates are the only sequence after the time of the update. */

@@ -1,5 +1,5 @@
 /** Classifies addresses, and turns socket errors into readable messages. */
-import { isIP, type ListenOptions } from "node:net";
+import type { ListenOptions } from "node:net";
 import { formatAddress, type HostAndPort } from "../../runtime/api/address.js";
 
 export { formatAddress, type HostAndPort, isLocalhost, isLoopback, parseAddress } from "../../runtime/api/address.js";
@@ -10,12 +10,6 @@ export { formatAddress, type HostAndPort, isLocalhost, isLoopback, parseAddress 
  */
 export function listenOptions({ host, port }: HostAndPort): ListenOptions {
   return host === "::" ? { port } : { host, port };
-}
-
-/** The TLS option that lets a proxy route by server name (SNI). RFC 6066 allows neither an IP address nor a trailing dot. */
-export function serverNameOf(host: string): { readonly servername?: string } {
-  const servername = host.replace(/\.$/, "");
-  return isIP(servername) === 0 ? { servername } : {};
 }
 
 /** The codes of a system error: one per attempt if the connection was tried at several addresses. */

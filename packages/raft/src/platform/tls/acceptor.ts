@@ -5,6 +5,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createSecureContext, createServer, type Server, type TLSSocket } from "node:tls";
+import { overlookedFault } from "./chain.js";
 import type { TlsCredentials } from "./credentials.js";
 import { HANDSHAKE_CUT, tlsErrorText } from "./error-texts.js";
 import { Handshakes } from "./handshakes.js";
@@ -82,9 +83,10 @@ export class TlsAcceptor {
     if (!this.#asksForCertificate) return null;
     const certificate = inner.getPeerX509Certificate();
     if (certificate === undefined) return NO_CERTIFICATE;
-    if (inner.authorized) return this.#judge(certificate) ?? this.#credentials.objectionTo(certificate);
-    // A string, although the types say Error.
-    const code = String(inner.authorizationError);
+    const fault = overlookedFault(() => inner.getPeerCertificate(true), "clientAuth", this.#credentials.authorities);
+    if (inner.authorized && fault === null) return this.#judge(certificate) ?? this.#credentials.objectionTo(certificate);
+    // `authorizationError` is a string, although the types say Error.
+    const code = fault ?? String(inner.authorizationError);
     return tlsErrorText(Object.assign(new Error(code), { code })) ?? `its certificate was rejected (${code})`;
   }
 }

@@ -75,6 +75,11 @@ export class TlsCredentials {
     return this.#material.options;
   }
 
+  /** The CAs in `options`. Empty if the runtime's default CAs apply. */
+  get authorities(): readonly X509Certificate[] {
+    return this.#material.authorities;
+  }
+
   /** The policy's reason to reject the other side's verified certificate, or null. */
   objectionTo(certificate: X509Certificate): string | null {
     const judge = this.#files.policy?.judge;

@@ -7,6 +7,8 @@ import { createSecureContext, type SecureContextOptions } from "node:tls";
 import type { RaftError } from "../../runtime/api/errors.js";
 import { invalid, invalidOption, shown, shownPath } from "../../runtime/api/given-options.js";
 import type { TlsPolicy } from "../../runtime/api/node-options.js";
+import { isIssuedBy } from "./chain.js";
+import { extensionsOf, MALFORMED, Usage } from "./extensions.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
 
 /** @internal The paths of the PEM files for TLS. */
@@ -38,9 +40,6 @@ export interface TlsMaterial {
   /** Why peers would refuse the certificate, to complete "its certificate …". Null if they would not, or if it is not a member's. */
   readonly unfit: string | null;
 }
-
-const SERVER_USE = "1.3.6.1.5.5.7.3.1";
-const CLIENT_USE = "1.3.6.1.5.5.7.3.2";
 
 /** Validates the options without reading the files. Throws a RaftError if they are invalid. */
 export function checkTlsFiles(field: string, files: TlsFiles, needed: readonly FileOption[]): void {
@@ -148,21 +147,19 @@ function chainsTo(chain: readonly X509Certificate[], authorities: readonly X509C
   );
 }
 
-function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
-  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
-}
-
 /**
  * Returns null if a member can use the certificate, and otherwise a description that completes "its certificate …". Members act
  * as both servers and clients. This check keeps out client certificates from the same CA, which typically allow only client
  * authentication or list no host.
  */
-export function objectionToMember({ keyUsage, subjectAltName }: X509Certificate): string | null {
+export function objectionToMember({ raw }: X509Certificate): string | null {
+  const extensions = extensionsOf(raw);
+  if (extensions === null) return MALFORMED;
   // A certificate without the extended key usage extension is valid for every purpose.
-  const uses = (keyUsage ?? []) as readonly string[];
-  if (uses.length > 0 && !(uses.includes(SERVER_USE) && uses.includes(CLIENT_USE)))
+  const uses = extensions.extendedKeyUsage ?? [];
+  if (uses.length > 0 && !(uses.includes(Usage.serverAuth) && uses.includes(Usage.clientAuth)))
     return "is not valid for both server and client authentication, which peers need: issue one with extendedKeyUsage = serverAuth, clientAuth";
-  if (!/(^|, )(DNS|IP Address):/.test(subjectAltName ?? ""))
+  if (extensions.dnsNames.length === 0 && !extensions.hasIpAddress)
     return "names no host, so peers cannot verify it: issue one whose subjectAltName includes the member's address";
   return null;
 }

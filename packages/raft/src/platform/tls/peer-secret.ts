@@ -13,10 +13,10 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { invalid } from "../../runtime/api/given-options.js";
-import { serverNameOf } from "../tcp/address.js";
 import { HANDSHAKE_CUT, tlsErrorText } from "./error-texts.js";
 import { Handshakes } from "./handshakes.js";
 import type { PeerSecurity } from "./peer-security.js";
+import { serverNameOf } from "./server-identity.js";
 
 const CONTEXT: SecureContextOptions = {
   minVersion: "TLSv1.3",

@@ -3,12 +3,12 @@ import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { PeerTlsOptions } from "../../runtime/api/node-options.js";
-import { serverNameOf } from "../tcp/address.js";
 import { TlsAcceptor } from "./acceptor.js";
 import { TlsCredentials } from "./credentials.js";
-import { checkServerName, tlsErrorText } from "./error-texts.js";
+import { tlsErrorText } from "./error-texts.js";
 import { objectionToMember } from "./files.js";
 import type { PeerSecurity } from "./peer-security.js";
+import { serverIdentity } from "./server-identity.js";
 
 export class PeerTls implements PeerSecurity {
   readonly plaintextObjection =
@@ -39,12 +39,13 @@ export class PeerTls implements PeerSecurity {
    * Starts TLS on a socket that is connected to `host`. The result emits `secureConnect` once the peer's certificate is verified.
    */
   dial(socket: Socket, host: string): TLSSocket {
+    const identity = serverIdentity(host, this.credentials.authorities);
     return connect({
       ...this.credentials.options,
       socket,
       host,
-      ...serverNameOf(host),
-      checkServerIdentity: (_name, peer) => checkServerName(host, peer) ?? this.#policyError(peer.raw),
+      ...identity,
+      checkServerIdentity: (name, peer) => identity.checkServerIdentity(name, peer) ?? this.#policyError(peer.raw),
     });
   }
 

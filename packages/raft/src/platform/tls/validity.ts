@@ -1,7 +1,7 @@
 /** Checks a certificate's dates and names, to predict whether peers will accept it and to warn before it expires. */
 import type { X509Certificate } from "node:crypto";
-import { otherNames } from "./error-texts.js";
 import type { FileOption, TlsMaterial } from "./files.js";
+import { otherNames } from "./server-identity.js";
 
 /** A warning about a file. `clause` completes the sentence "the file …, ". */
 export interface Remark {

@@ -1,0 +1,134 @@
+/**
+ * Repeats the parts of OpenSSL's verification that other runtimes omit, so that they admit no certificate that Node.js refuses.
+ * Deno ignores key usage and the dates and constraints of whatever is in the CA file, and Bun ignores the Netscape certificate
+ * type. This only adds refusals: the runtime must accept the certificate too.
+ */
+import { constants, type KeyObject, verify, X509Certificate } from "node:crypto";
+import type { DetailedPeerCertificate } from "node:tls";
+import { contentOf, decodeAll, fieldsOf, Tag } from "./der.js";
+import { type Extensions, extensionsOf, Usage } from "./extensions.js";
+
+/** What the other side uses its certificate for. */
+export type Purpose = keyof typeof Usage;
+
+/** The codes of OpenSSL, apart from the last three. error-texts.ts explains them. */
+export type ChainFault =
+  | "CERT_HAS_EXPIRED"
+  | "CERT_NOT_YET_VALID"
+  | "INVALID_PURPOSE"
+  | "UNABLE_TO_VERIFY_LEAF_SIGNATURE"
+  | "CERT_MALFORMED"
+  | "CERT_ALGORITHM_UNSUPPORTED"
+  | "CERT_VERSION_UNSUPPORTED";
+
+const Key = { digitalSignature: 0x80, keyEncipherment: 0x20, keyAgreement: 0x08, keyCertSign: 0x04 } as const;
+/** The bits of which a certificate needs one, if it has the extension. */
+const NEEDED = {
+  serverAuth: { keyUsage: Key.digitalSignature | Key.keyEncipherment | Key.keyAgreement, netscapeType: 0x40 },
+  clientAuth: { keyUsage: Key.digitalSignature | Key.keyAgreement, netscapeType: 0x80 },
+} as const;
+/** Further certificates from the other side are ignored, which bounds the number of signature checks. */
+const MAX_PRESENTED = 10;
+const IS_DENO = "deno" in process.versions;
+
+/** Returns null on Node.js, whose own verdict stands. `peer` returns the other side's certificate, linked to its issuers. */
+export function overlookedFault(
+  peer: () => DetailedPeerCertificate,
+  purpose: Purpose,
+  authorities: readonly X509Certificate[],
+): ChainFault | null {
+  if (!IS_DENO && !("bun" in process.versions)) return null;
+  try {
+    const presented = new Set<DetailedPeerCertificate>();
+    for (let next = peer(); next && !presented.has(next) && presented.size < MAX_PRESENTED; next = next.issuerCertificate)
+      presented.add(next);
+    const chain = Array.from(presented, ({ raw }) => new X509Certificate(raw));
+    const [own] = chain;
+    // Deno's TLS library cannot parse older versions, and Deno then skips its checks of their signatures.
+    if (IS_DENO && own && extensionsOf(own.raw)?.isVersion3 === false) return "CERT_VERSION_UNSUPPORTED";
+    return chainFault(chain, purpose, authorities, Date.now());
+  } catch {
+    return "CERT_ALGORITHM_UNSUPPORTED";
+  }
+}
+
+/**
+ * Judges a certificate, which is followed by the intermediate certificates. Without `authorities`, the runtime's default CAs apply,
+ * which it does not reveal, so only the certificate itself is judged.
+ */
+export function chainFault(
+  [own, ...intermediates]: readonly X509Certificate[],
+  purpose: Purpose,
+  authorities: readonly X509Certificate[],
+  now: number,
+): ChainFault | null {
+  const extensions = own === undefined ? null : extensionsOf(own.raw);
+  if (own === undefined || extensions === null) return "CERT_MALFORMED";
+  if (authorities.length > 0 && !isAnchored(own, intermediates, purpose, authorities, now))
+    return "UNABLE_TO_VERIFY_LEAF_SIGNATURE";
+  const { keyUsage, netscapeType } = NEEDED[purpose];
+  const isFit =
+    allows(extensions, purpose) && hasBit(extensions.keyUsage, keyUsage) && hasBit(extensions.netscapeType, netscapeType);
+  return dateFault(own, now) ?? (isFit ? null : "INVALID_PURPOSE");
+}
+
+/** Searches breadth first for a path to a trusted certificate. A CA file may hold several versions of one CA, some of them expired. */
+function isAnchored(
+  own: X509Certificate,
+  intermediates: readonly X509Certificate[],
+  purpose: Purpose,
+  authorities: readonly X509Certificate[],
+  now: number,
+): boolean {
+  const below = new Map([[own, 0]]);
+  for (const [certificate, count] of below) {
+    if (authorities.some(({ raw }) => raw.equals(certificate.raw))) return true;
+    for (const issuer of [...authorities, ...intermediates]) {
+      if (below.has(issuer) || !isIssuedBy(certificate, issuer)) continue;
+      if (dateFault(issuer, now) === null && mayIssue(issuer, purpose, count)) below.set(issuer, count + 1);
+    }
+  }
+  return false;
+}
+
+/** Throws if the runtime does not support the signature's algorithm. */
+export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
+  if (!certificate.checkIssued(issuer)) return false;
+  return (IS_DENO && hasRareSignature(certificate.raw, issuer.publicKey)) || certificate.verify(issuer.publicKey);
+}
+
+/** On Deno, `X509Certificate.verify` supports neither RSA-PSS nor P-521, but `crypto.verify` does, apart from P-521 with SHA-256. */
+function hasRareSignature(der: Buffer, key: KeyObject): boolean {
+  const isRsa = key.asymmetricKeyType === "rsa";
+  if (!isRsa && key.asymmetricKeyDetails?.namedCurve !== "secp521r1") return false;
+  const [certificate] = decodeAll(der);
+  const [body, , signature] = fieldsOf(certificate);
+  const padding = isRsa && { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
+  const bits = contentOf(signature, Tag.bitString).subarray(1);
+  return (
+    body !== undefined && ["sha256", "sha384", "sha512"].some((hash) => verify(hash, body.encoded, { key, ...padding }, bits))
+  );
+}
+
+/** `pathLength` is the number of CAs between the issuer and the other side's certificate. */
+function mayIssue(issuer: X509Certificate, purpose: Purpose, pathLength: number): boolean {
+  const extensions = extensionsOf(issuer.raw);
+  if (extensions === null || !allows(extensions, purpose) || !hasBit(extensions.keyUsage, Key.keyCertSign)) return false;
+  const { maxPathLength, isVersion3, keyUsage } = extensions;
+  if (maxPathLength !== null) return pathLength <= maxPathLength;
+  // Old root CAs have no basic constraints.
+  return keyUsage !== null || (!isVersion3 && issuer.subject === issuer.issuer);
+}
+
+function allows({ extendedKeyUsage }: Extensions, purpose: Purpose): boolean {
+  return extendedKeyUsage?.includes(Usage[purpose]) ?? true;
+}
+
+function hasBit(bits: number | null, wanted: number): boolean {
+  return bits === null || (bits & wanted) !== 0;
+}
+
+function dateFault({ validFrom, validTo }: X509Certificate, now: number): ChainFault | null {
+  if (now < Date.parse(validFrom)) return "CERT_NOT_YET_VALID";
+  return now < Date.parse(validTo) ? null : "CERT_HAS_EXPIRED";
+}

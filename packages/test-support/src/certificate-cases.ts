@@ -1,0 +1,111 @@
+/** CA-issued certificates, and where Node.js admits each of them. */
+import { basename } from "node:path";
+import type { Authority, Certificate, CertificateFolder } from "./certificates.js";
+import type { CertificateOptions } from "./x509.js";
+
+/** As a caller of the client port or the peer port, or as the server that was dialed. */
+export type CertificateRole = "client" | "peer" | "server";
+
+export interface CertificateCase extends Certificate {
+  readonly title: string;
+  /** The host that is dialed. */
+  readonly host: string;
+  readonly admitted: readonly CertificateRole[];
+  /** The runtimes that refuse the certificate in every role. */
+  readonly refusedOn?: readonly string[];
+}
+
+const ALL = ["client", "peer", "server"] as const;
+const CALLER = ["client", "peer"] as const;
+/** cfssl's usages "signing" and "key encipherment", and the default of cert-manager. */
+const USUAL = { keyUsage: ["digitalSignature", "keyEncipherment"] } as const;
+const CA = { keyUsage: ["keyCertSign", "cRLSign"] } as const;
+
+/** Subject alternative names, the dialed host, and whether they match. */
+const NAMES = [
+  ["DNS:a.peers.test", "a.peers.test", true],
+  ["DNS:A.Peers.test", "a.peers.TEST", true],
+  ["DNS:a.peers.test", "a.peers.test.", true],
+  ["DNS:a.peers.test.", "a.peers.test.", true],
+  ["DNS:a.peers.test", "b.peers.test", false],
+  ["DNS:*.Peers.test", "A.peers.test", true],
+  ["DNS:*.peers.test", "a.peers.test.", true],
+  ["DNS:*.peers.test", "peers.test", false],
+  ["DNS:*.peers.test", "a.b.peers.test", false],
+  ["DNS:a*.peers.test", "ab.peers.test", false],
+  ["DNS:*.test", "a.test", false],
+  ["DNS:b.peers.test, DNS:a.peers.test", "a.peers.test", false],
+  ["IP:127.0.0.1", "a.peers.test", false],
+  ["IP:127.0.0.2", "127.0.0.1", false],
+  ["DNS:127.0.0.1", "127.0.0.1", false],
+  ["IP:::1", "127.0.0.1", false],
+] as const;
+
+/** Generates the certificates in `folder`. */
+export function certificateCases(folder: CertificateFolder): readonly CertificateCase[] {
+  const cases: CertificateCase[] = [];
+  const root = folder.authority("root", CA);
+  const id = (): string => `case-${cases.length}`;
+  const add = (title: string, admitted: readonly CertificateRole[], files: Certificate, more: Partial<CertificateCase> = {}) =>
+    cases.push({ title, admitted, host: "127.0.0.1", ...files, ...more });
+  const issue = (options: Parameters<Authority["issue"]>[1] = {}, by = root) => by.issue(id(), { ...USUAL, ...options });
+  const trusted = (options: CertificateOptions) => issue({}, folder.authority(`${id()}-ca`, { ...CA, ...options }));
+  const through = (options: CertificateOptions, above = root): Certificate => {
+    const between = above.below(`${id()}-between`, { ...CA, ...options });
+    const { certFile, keyFile } = issue({}, between);
+    return {
+      certFile: folder.join(`chain-${basename(certFile)}`, certFile, between.certFile),
+      keyFile,
+      trustedCaFile: above.certFile,
+    };
+  };
+  const pinned = (files: Certificate): Certificate => ({ ...files, trustedCaFile: files.certFile });
+
+  add("from cfssl", ALL, issue());
+  add("from cert-manager", ALL, issue({ key: "RSA", commonName: "", extendedKeyUsage: null }));
+  for (const [names, host, isMatch] of NAMES)
+    add(`${names} for ${host}`, isMatch ? ALL : CALLER, issue({ names, commonName: host }), { host });
+  add("only a common name", ["client"], issue({ names: null, commonName: "a.test" }), { host: "a.test" });
+  add("a URI that imitates a host", ["client"], issue({ names: "URI:x:y, DNS:a.test" }), { host: "a.test" });
+
+  const USAGES = [
+    [null, ALL],
+    [["serverAuth", "clientAuth"], ALL],
+    [["clientAuth", "codeSigning", "serverAuth"], ALL],
+    [["serverAuth"], ["server"]],
+    [["clientAuth"], ["client"]],
+    [["clientAuth", "any"], ["client"]],
+    [["codeSigning"], []],
+    [["any"], []],
+  ] as const;
+  for (const [extendedKeyUsage, admitted] of USAGES) {
+    const title = `extendedKeyUsage ${extendedKeyUsage?.join() ?? "absent"}`;
+    add(`${title} without keyUsage`, admitted, root.issue(id(), { extendedKeyUsage }));
+    add(`${title} with keyUsage`, admitted, issue({ extendedKeyUsage }));
+    add(`${title} with keyUsage nonRepudiation`, [], issue({ extendedKeyUsage, keyUsage: ["nonRepudiation"] }));
+  }
+  add("keyUsage digitalSignature", ALL, issue({ keyUsage: ["digitalSignature"] }));
+  add("keyUsage keyEncipherment", ["server"], issue({ keyUsage: ["keyEncipherment"] }), { refusedOn: ["bun"] });
+  add("keyUsage keyAgreement", ALL, issue({ keyUsage: ["keyAgreement"] }), { refusedOn: ["bun"] });
+  add("Netscape type server", ["server"], issue({ extensions: [["2.16.840.1.113730.1.1", "03020640"]] }));
+
+  add("expired", [], issue({ isExpired: true }));
+  add("a CA's own certificate", ALL, issue({ isCa: true }), { refusedOn: ["deno"] });
+  add("version 1", ALL, issue({ version: 1 }), { refusedOn: ["bun", "deno"] });
+  add("another CA", [], { ...issue({}, folder.authority("other")), trustedCaFile: root.certFile });
+  add("a wrong signature", [], issue({ hasWrongSignature: true }));
+  add("a wrong signature in version 1", [], issue({ hasWrongSignature: true, version: 1 }));
+  add("a CA with RSA-PSS", ALL, trusted({ key: "RSA" }));
+  add("a CA with P-521", ALL, trusted({ key: "P-521" }));
+  add("an expired CA", [], trusted({ isExpired: true }));
+  add("a trusted certificate that is not a CA", [], trusted({ isCa: false }));
+  add("a CA for clients only", CALLER, trusted({ extendedKeyUsage: "clientAuth" }));
+  add("an intermediate CA", ALL, through({ pathLength: 0 }, folder.authority("short", { pathLength: 1 })));
+  add("an intermediate CA that its root forbids", [], through({}, folder.authority("shorter", { pathLength: 0 })));
+  add("an intermediate CA that may not sign", [], through({ keyUsage: ["digitalSignature"] }));
+  add("an expired intermediate CA", [], through({ isExpired: true }));
+  add("a trusted intermediate CA", ALL, issue({}, root.below("trusted")));
+  add("expired, and itself in the CA file", [], pinned(issue({ isExpired: true })));
+  add("for code signing, and itself in the CA file", [], pinned(issue({ extendedKeyUsage: "codeSigning" })));
+  return cases;
+}

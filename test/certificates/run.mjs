@@ -1,0 +1,128 @@
+// Checks that every runtime reaches the same verdicts on certificates, and explains the same TLS failures, in real handshakes with
+// this process: `npm run suite -- certificates [--only bun,deno]`.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { connect, createServer as createSecureServer } from "node:tls";
+import { parseArgs } from "node:util";
+import { CertificateFolder, certificateCases } from "@quorate/test-support";
+import { chosen, LIMIT_MS, ROOT, RUNTIMES } from "../tools/user-project.mjs";
+
+/** The numbers of RFC 8446, section 6. @type {readonly [number, RegExp][]} */
+const ALERTS = [
+  [40, /aborted the TLS handshake/],
+  [42, /rejected this side's certificate/],
+  [43, /rejected this side's certificate/],
+  [45, /this side's certificate has expired/],
+  [46, /rejected this side's certificate/],
+  [48, /rejected this side's certificate/],
+  [70, /does not support TLS 1.2/],
+  [116, /requires a client certificate/],
+];
+/** Any other error would only show that the test is broken. */
+const REFUSAL = /certificate|constraint|TLS failed/;
+const LOOPBACK = "127.0.0.1";
+
+const { values } = parseArgs({ options: { only: { type: "string" } } });
+const runtimes = chosen("--only", values.only ?? "node20,node22,node24,node26,bun,deno", Object.keys(RUNTIMES));
+if (process.platform !== "linux" || process.arch !== "x64") {
+  console.log("skipped: this suite installs programs for Linux on x64");
+  process.exit(0);
+}
+
+const folder = new CertificateFolder();
+process.on("exit", () => folder.remove());
+const cases = certificateCases(folder);
+const own = folder.authority("judges").issue("judge");
+const counts = { passed: 0, failed: 0 };
+
+/** @param {string} label @param {string | null} verdict @param {RegExp | null} expected */
+function check(label, verdict, expected) {
+  const passed = expected === null ? verdict === null : expected.test(verdict ?? "");
+  counts[passed ? "passed" : "failed"] += 1;
+  if (!passed) console.log(`FAILED  ${label}: expected ${expected ?? "admission"}, but got ${verdict ?? "admission"}`);
+}
+
+/** @param {readonly string[]} words */
+function startJudge([command = "", ...args]) {
+  // An untrusted CA of the cases is among the runtime's defaults, which a CA file must replace.
+  const extra = join(folder.path, "other.crt");
+  const env = {
+    ...process.env,
+    NO_COLOR: "1",
+    DENO_NO_UPDATE_CHECK: "1",
+    DO_NOT_TRACK: "1",
+    DENO_CERT: extra,
+    NODE_EXTRA_CA_CERTS: extra,
+  };
+  const child = spawn(command, [...args, join(ROOT, "test/certificates/judge.mjs")], {
+    env,
+    stdio: ["pipe", "pipe", "inherit"],
+    timeout: LIMIT_MS,
+  });
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const next = async () => /** @type {string | null} */ (JSON.parse(String((await lines.next()).value)));
+  /** @param {string} action @param {object} target */
+  const ask = (action, target) => {
+    child.stdin.write(`${JSON.stringify({ action, ...target })}\n`);
+    return next();
+  };
+  return { ask, next, stop: () => child.stdin.end() };
+}
+
+/** @param {import("node:net").Server} server */
+async function listen(server) {
+  await once(server.listen(0, LOOPBACK), "listening");
+  return /** @type {import("node:net").AddressInfo} */ (server.address()).port;
+}
+
+/**
+ * @param {string} runtime @param {ReturnType<typeof startJudge>} judge @param {import("@quorate/test-support").CertificateCase} each
+ * @param {import("node:tls").SecureVersion} maxVersion
+ */
+async function checkCertificate(runtime, judge, each, maxVersion) {
+  const label = `${runtime}, ${maxVersion}: ${each.title}`;
+  const files = { ...own, trustedCaFile: each.trustedCaFile };
+  const options = { cert: readFileSync(each.certFile), key: readFileSync(each.keyFile), maxVersion };
+  const admitted = each.refusedOn?.includes(runtime) === true ? [] : each.admitted;
+  for (const role of /** @type {const} */ (["client", "peer"])) {
+    const port = Number(await judge.ask(role, { files }));
+    const socket = connect({ ...options, host: LOOPBACK, port, rejectUnauthorized: false }).on("error", () => undefined);
+    check(`${label}, as a ${role}`, await judge.next(), admitted.includes(role) ? null : REFUSAL);
+    socket.destroy();
+  }
+  const server = createSecureServer(options, (socket) => socket.on("error", () => undefined).end("hello"));
+  const target = { files, host: each.host, port: await listen(server) };
+  // The second connection would also reveal a resumed session that skips the checks.
+  for (const action of ["clientDials", "memberDials"])
+    check(`${label}, when ${action}`, await judge.ask(action, target), admitted.includes("server") ? null : REFUSAL);
+  server.close();
+  if (admitted.includes("peer")) check(`${label}, as a member's own`, await judge.ask("start", { files: each }), null);
+}
+
+/** @param {string} runtime @param {ReturnType<typeof startJudge>} judge @param {number} alert @param {RegExp} expected */
+async function checkAlert(runtime, judge, alert, expected) {
+  const record = Uint8Array.of(21, 3, 3, 0, 2, 2, alert);
+  const server = createServer((socket) => socket.on("error", () => undefined).once("data", () => socket.end(record)));
+  const target = { files: own, host: LOOPBACK, port: await listen(server) };
+  check(`${runtime}: alert ${alert}`, await judge.ask("clientDials", target), expected);
+  server.close();
+}
+
+for (const [runtime, command] of Object.entries(RUNTIMES).filter(([name]) => runtimes.includes(name))) {
+  const judge = startJudge(command());
+  const { failed } = counts;
+  for (const each of cases) {
+    await checkCertificate(runtime, judge, each, "TLSv1.3");
+    // In TLS 1.2, this process cannot serve with some key usages.
+    if (!each.title.includes("keyUsage")) await checkCertificate(runtime, judge, each, "TLSv1.2");
+  }
+  for (const [alert, expected] of ALERTS) await checkAlert(runtime, judge, alert, expected);
+  judge.stop();
+  if (counts.failed === failed) console.log(`ok      ${runtime}: ${cases.length} certificates and ${ALERTS.length} alerts`);
+}
+console.log(`${counts.passed} passed, ${counts.failed} failed`);
+process.exitCode = counts.failed === 0 ? 0 : 1;
