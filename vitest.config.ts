@@ -28,6 +28,7 @@ const ISOLATED = [
   "packages/quorate/test/cli/overlapping-writers.test.ts",
   "packages/quorate/test/cli/status.test.ts",
   "packages/quorate/test/server/client-port.test.ts",
+  "packages/quorate/test/server/console/report-client.test.ts",
   "packages/quorate/test/server/fault-log.test.ts",
   "packages/quorate/test/server/leader-watch.test.ts",
   "packages/quorate/test/server/feature-gate.test.ts",

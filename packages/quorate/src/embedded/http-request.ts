@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import { request as secureRequest } from "node:https";
 import type { Socket } from "node:net";
-import type { TlsCredentials } from "@quorate/raft/internal";
+import { rotatingLookup, type TlsCredentials } from "@quorate/raft/internal";
 import { PROCESS_LOG } from "../client/basics/log.js";
 import { parseAddress, urlOf } from "../client/transport/address.js";
 import { CallCode, CallError } from "../client/transport/channel.js";
@@ -45,6 +45,7 @@ export async function httpRequest(
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const sent = (secure === null ? request : secureRequest)(`${urlOf(socket === undefined ? address : "localhost")}${path}`, {
       ...secure,
+      lookup: rotatingLookup(0, timeoutMs),
       method: json === null ? "GET" : "POST",
       headers: {
         "content-type": "application/json",

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { createSecureContext, rootCertificates } from "node:tls";
-import { normalizedPem, TlsCredentials } from "@quorate/raft/internal";
+import { normalizedPem, rotatingLookup, serverIdentity, TlsCredentials } from "@quorate/raft/internal";
 import { z } from "zod";
 import { Agent, request } from "../../transport/http/node-http.js";
 import type { ServerOptions } from "../options/table.js";
@@ -74,12 +74,22 @@ export class ReportClient {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     try {
       const url = new URL("/console/api/member", clientUrl);
-      const [send, agent] = url.protocol === "https:" ? [secureRequest, this.#secureAgent()] : [request, this.#plain];
-      if (token !== null && url.protocol !== "https:" && this.#tls.clientTls !== undefined)
+      const isSecure = url.protocol === "https:";
+      const transport = isSecure
+        ? { agent: this.#secureAgent(), ...serverIdentity(url.hostname.replace(/^\[|\]$/g, "")) }
+        : { agent: this.#plain };
+      if (token !== null && !isSecure && this.#tls.clientTls !== undefined)
         return `your token is not sent to ${clientUrl}, because that URL does not use TLS`;
       const headers = { "content-type": "application/json", ...(token !== null && { authorization: token }) };
       const response = await new Promise<IncomingMessage>((resolve, reject) => {
-        send(url, { method: "POST", headers, agent, signal }, resolve).on("error", reject).end(JSON.stringify({ seconds }));
+        const sent = (isSecure ? secureRequest : request)(url, {
+          ...transport,
+          lookup: rotatingLookup(0, TIMEOUT_MS),
+          method: "POST",
+          headers,
+          signal,
+        });
+        sent.once("response", resolve).on("error", reject).end(JSON.stringify({ seconds }));
       });
       const body = await readBody(response);
       if (response.statusCode === 404) return "its console is not enabled";

@@ -12,8 +12,9 @@ export function dial(
   attempt: number,
   lookupTimeoutMs: number,
 ): Socket {
-  const options = { host, port, autoSelectFamily: true, lookup: rotatingLookup(attempt, lookupTimeoutMs) };
+  const options = { host, port, autoSelectFamily: true };
+  const lookup = rotatingLookup(attempt, lookupTimeoutMs);
   return isSecure
-    ? connectSecure({ ...options, ...secureOptions(host, credentials), ALPNProtocols: ["h2"] })
-    : connectPlain(options);
+    ? connectSecure({ ...options, ...secureOptions(host, credentials), ALPNProtocols: ["h2"], lookup })
+    : connectPlain({ ...options, lookup });
 }
