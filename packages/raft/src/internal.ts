@@ -38,7 +38,7 @@ export { decodeAll, fieldsOf, Tag } from "./platform/tls/der.js";
 export { NO_TLS, tlsErrorText, UNTRUSTED } from "./platform/tls/error-texts.js";
 export { TLS_FIRST_BYTE } from "./platform/tls/handshakes.js";
 export { normalizedPem, textOf } from "./platform/tls/pem.js";
-export { otherNames, serverIdentity } from "./platform/tls/server-identity.js";
+export { checkServerName, otherNames, serverIdentity } from "./platform/tls/server-identity.js";
 export { openReplica, validateReplicaOptions } from "./replica.js";
 export { formatAddress, type HostAndPort, parseAddress } from "./runtime/api/address.js";
 export { WITHOUT_COMMITS } from "./runtime/api/event-stream.js";
