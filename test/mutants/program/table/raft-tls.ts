@@ -30,7 +30,7 @@ export const TLS: readonly Mutant[] = [
     },
   ]),
   ...bugsIn(`${FOLDER}/server-identity.ts`, CERTIFICATES, [
-    { id: "TL04", title: "a wildcard matches several labels", find: "/^(?:[a-z\\d-]+|", replace: "/^(?:[a-z\\d.-]+?|" },
+    { id: "TL04", title: "a wildcard matches several labels", find: "/^(?:[a-z\\d-]+|", replace: "/^(?:[a-z\\d.-]+|" },
   ]),
   ...bugsIn(`${FOLDER}/chain.ts`, CERTIFICATES, [
     {
