@@ -43,12 +43,20 @@ const SPELLINGS: readonly (readonly [string, (text: string) => string | Uint8Arr
   ["escaped newlines in an assignment", (text) => `export TLS_PEM=${JSON.stringify(text)}\n`],
   ["escaped newlines in JSON", (text) => JSON.stringify({ id: 1, "tls-pem": text }, null, 2)],
   ["spaces in place of newlines", (text) => text.replaceAll("\n", " ")],
+  ["spaces in place of newlines, and text", (text) => text.replaceAll("-----BEGIN", "subject=a\n$&").replaceAll("\n", " ")],
+  ["quotes around its lines", (text) => `"${text}"`],
+  ["an assignment around its lines", (text) => `PEM='${text.trim()}'\n`],
+  ["escaped newlines in YAML", (text) => `pem: ${text.replaceAll("\n", "\\n")}\n`],
+  ["escaped newlines in JSON, after a URL", (text) => JSON.stringify({ url: "https://a.test/#b", text })],
+  ["escaped newlines in JSON, after text", (text) => JSON.stringify({ text: `subject=a\n${text}` }, null, 2)],
+  ["escaped newlines and indentation in quotes", (text) => JSON.stringify(text.replaceAll(/^/gm, "  "))],
+  ["control characters between blocks", (text) => text.replaceAll("-----BEGIN", "\x1a\0$&")],
   ["a comment in Windows-1252", (text) => Buffer.from(`# clé\n${text}`, "latin1")],
   ["a comment that mentions a boundary", (text) => `Start at "-----BEGIN CERTIFICATE-----".\n${text}`],
 ];
 
 const COMMENTED_OUT: readonly (readonly [string, (block: string) => string])[] = [
-  ...["#", "# ", "  # ", "// ", "; ", "-- ", "REM ", "x", '"'].flatMap((mark) => [
+  ...["#", "# ", "  # ", "// ", "; ", "-- ", "REM "].flatMap((mark) => [
     [`${mark} before its first line`, (block: string) => mark + block] as const,
     [`${mark} before every line`, (block: string) => block.replaceAll(/^(?=.)/gm, mark)] as const,
   ]),
@@ -64,6 +72,24 @@ describe.each(COMMENTED_OUT)("a CA with %s", (_, commentOut) => {
       expect(normalizedPem(Buffer.from(text))).toBe(kept);
     }
   });
+});
+
+test.each<readonly [string, (block: string) => string]>([
+  ...["x", "OLD ", "old: ", '"'].flatMap((mark) => [
+    [`${mark} before its first line`, (block: string) => mark + block] as const,
+    [`${mark} before every line`, (block: string) => block.replaceAll(/^(?=.)/gm, mark)] as const,
+  ]),
+  ["a word and escaped newlines", (block) => `OLD ${block.replaceAll("\n", "\\n")}\n`],
+  ["a comment that ends with an escaped newline", (block) => `# ours\\n${block.replaceAll("\n", "\\n")}\n`],
+  ["a comment and spaces in place of newlines", (block) => `# ours ${block.replaceAll("\n", " ")}\n`],
+])("a block with %s is neither used nor skipped, but an error", (_, spell) => {
+  const [kept, unclear] = [readFileSync(between, "utf8"), spell(readFileSync(good.certFile, "utf8"))];
+  for (const text of [kept + unclear, unclear + kept, unclear + kept + unclear]) {
+    expect(() => new TlsCredentials({ trustedCaFile: written(text) })).toThrow(
+      /which has other text before "-----BEGIN" on line/,
+    );
+    expect(() => normalizedPem(Buffer.from(text))).toThrow("the file has other text before");
+  }
 });
 
 test("a CA is not trusted if it was commented out before the file's newlines were escaped", () => {
@@ -125,6 +151,12 @@ describe("a PEM file", () => {
       "with its only CA commented out",
       (): string => `#${readFileSync(between, "utf8")}`,
       /is ignored if it is commented out/,
+    ],
+    [
+      "trustedCaFile",
+      "with a truncated block in quotes",
+      (): string => JSON.stringify(readFileSync(between, "utf8").slice(0, 99)),
+      /is truncated/,
     ],
     ["trustedCaFile", "that is empty", (): string => "\n", /is empty: it must contain a certificate/],
     [

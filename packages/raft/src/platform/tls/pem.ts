@@ -2,8 +2,8 @@
  * Parses PEM leniently: it accepts a byte order mark, UTF-16, indentation, and any line endings, escaped ones or none. OpenSSL
  * silently skips a block whose first line is not exact and uses the next one instead, so it is given only normalized blocks.
  *
- * As in OpenSSL and Go, a block starts at the start of a line (RFC 7468, section 2), and all other text is ignored. That is how
- * operators comment out a CA that must no longer be trusted.
+ * A block that is commented out is ignored, as by OpenSSL and Go. If it is unclear whether the text before a block is meant to
+ * disable it, the file is an error: using the block might trust a retired CA, and skipping it might drop a revocation list.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 
@@ -14,9 +14,13 @@ interface Block {
 
 const BEGIN = "-----BEGIN ";
 const BLOCK = /^-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----/s;
-const INDENTATION = /^(?:\s|\\[nr])*$/;
-/** What precedes a block with escaped line breaks that is still a string of JSON or of an environment file, such as `CA="`. */
-const STRING_START = /^(?:\w-?|[\s.,:={["'\\])*["'=]$/;
+const HAS_DATA = /^-----BEGIN [A-Z0-9 ]+-----(?:\s|\\[nr])*[A-Za-z\d+/]{16}/;
+const LINE_BREAK = /[\n\r]/;
+const ESCAPED_BREAK = /\\[nr]/;
+const BLANK = /^[\s\p{Cc}]*$/u;
+const STARTS_COMMENT = /^\s*(?:#|;|\/\/|--\s|REM\s)/i;
+const ENDS_WITH_COMMENT_MARK = /(?:#|;|\/\/|\s--|\sREM)\s*$/;
+const CLOSING_QUOTE = /(?:^|-----END [A-Z0-9 ]+-----)\s*(["'])(?!-)/;
 const CERTIFICATE_LABELS = new Set(["CERTIFICATE", "X509 CERTIFICATE"]);
 /** Matches binary (DER) data, which starts with an ASN.1 SEQUENCE tag. */
 const BINARY = /^0.*[\0\uFFFD]/s;
@@ -28,11 +32,11 @@ export function textOf(bytes: Uint8Array): string {
   return new TextDecoder(encoding).decode(bytes);
 }
 
-/** @internal The complete blocks of any PEM file, in the form that OpenSSL requires. */
+/** @internal The complete blocks of any PEM file, in the form that OpenSSL requires. Throws if a block may be commented out. */
 export function normalizedPem(bytes: Uint8Array): string {
-  return scan(textOf(bytes))
-    .blocks.map(({ label, body }) => clean(label, body))
-    .join("");
+  const { blocks, unclear } = scan(textOf(bytes));
+  if (unclear !== null) throw new Error(`the file ${unclear}`);
+  return blocks.map(({ label, body }) => clean(label, body)).join("");
 }
 
 /** Parses the certificates in a PEM file. An error's message completes the sentence "the file …, which ". */
@@ -66,29 +70,59 @@ export function privateKeyIn(text: string): KeyObject {
 }
 
 function blocksIn(text: string): readonly Block[] {
-  const { blocks, isTruncated } = scan(text);
+  const { blocks, isTruncated, unclear } = scan(text);
+  if (unclear !== null) throw new Error(unclear);
   if (isTruncated) throw new Error('is truncated: the "-----END" line is missing, so copy the file again');
   return blocks;
 }
 
-function scan(text: string): { readonly blocks: readonly Block[]; readonly isTruncated: boolean } {
-  // If a file has real lines, a comment extends to the end of its line, past any escaped line breaks.
-  const lineBreak = /[\n\r]/.test(text.trim()) ? /[\n\r]/ : /\\[nr]/;
+/** `unclear` describes the first block that may or may not be commented out. */
+function scan(text: string): { readonly blocks: Block[]; readonly isTruncated: boolean; readonly unclear: string | null } {
+  const hasLines = LINE_BREAK.test(text.trim());
   const blocks: Block[] = [];
   let isTruncated = false;
-  /** The text on the current line, after any block that ends there. */
-  let prefix = "";
-  for (let from = 0, at = text.indexOf(BEGIN); at !== -1; at = text.indexOf(BEGIN, from)) {
-    prefix = (prefix + text.slice(from, at)).split(lineBreak).at(-1) ?? "";
+  let line = "";
+  for (let from = 0, last = 0, at = text.indexOf(BEGIN); at !== -1; last = at, at = text.indexOf(BEGIN, from)) {
+    if (hasLines) line = lastPart(line + text.slice(last, at), LINE_BREAK);
+    const prefix = lastPart(lastPart(text.slice(from, at), LINE_BREAK), ESCAPED_BREAK);
     const [block, label = "", body = ""] = BLOCK.exec(text.slice(at)) ?? [];
-    const isStart = INDENTATION.test(prefix) || (STRING_START.test(prefix) && /^\\[nr]/.test(body));
-    const isBlock = isStart && block !== undefined;
-    if (isBlock) blocks.push({ label, body });
-    else if (isStart) isTruncated = true;
-    prefix = isBlock ? "" : BEGIN;
-    from = at + (isBlock ? block : BEGIN).length;
+    const isWhole = block !== undefined && !body.includes(BEGIN);
+    from = at + (isWhole ? block : BEGIN).length;
+    // This is text that only mentions a boundary.
+    if (!isWhole && !BLANK.test(prefix) && !HAS_DATA.test(text.slice(at))) continue;
+    const state = stateOf(line, prefix, body, text.slice(from));
+    if (state === "commented") continue;
+    if (state === "unclear") {
+      const number = text.slice(0, at).split(/\r\n?|\n/).length;
+      const unclear = `has other text before "-----BEGIN" on line ${number}: start the block on a line of its own, or put "#" directly before it to disable it`;
+      return { blocks, isTruncated, unclear };
+    }
+    if (block === undefined) isTruncated = true;
+    else blocks.push({ label, body });
+    from = at + (block ?? BEGIN).length;
   }
-  return { blocks, isTruncated };
+  return { blocks, isTruncated, unclear: null };
+}
+
+/**
+ * `line` is the text before a block on its line, if the file has several lines. `prefix` is the text since the last block or line
+ * break, escaped or not. `rest` follows the block.
+ */
+function stateOf(line: string, prefix: string, body: string, rest: string): "active" | "commented" | "unclear" {
+  if (ENDS_WITH_COMMENT_MARK.test(prefix)) return "commented";
+  // Once line breaks are escaped or removed, a heading above a block looks like a comment that extends over it.
+  const isFlat = !LINE_BREAK.test(body) && !ESCAPED_BREAK.test(body);
+  if (STARTS_COMMENT.test(prefix)) return isFlat && !/["'=:]\s*$/.test(prefix) ? "unclear" : "commented";
+  if (STARTS_COMMENT.test(line)) return line.split(ESCAPED_BREAK)[0]?.includes("-----") ? "commented" : "unclear";
+  if (BLANK.test(prefix) || isFlat) return "active";
+  // The block may be a value in JSON, YAML or an environment file. A quote that is never closed is not the start of a value.
+  const mark = prefix.trimEnd().at(-1) ?? "";
+  if (!LINE_BREAK.test(body)) return `"'=:`.includes(mark) ? "active" : "unclear";
+  return mark === "=" || CLOSING_QUOTE.exec(rest)?.[1] === mark ? "active" : "unclear";
+}
+
+function lastPart(text: string, separator: RegExp): string {
+  return text.split(separator).at(-1) ?? "";
 }
 
 /** Normalizes a PEM block. Passing it through an environment variable may have turned its line breaks into a literal `\n`. */
@@ -101,7 +135,7 @@ function missing(what: string, text: string, blocks: readonly Block[], converter
   if (text.trim() === "") return `is empty: it must contain a ${what}`;
   if (BINARY.test(text)) return `contains binary data: convert it to PEM with ${converter}`;
   if (text.split(BEGIN).length - 1 > blocks.length)
-    return `contains no ${what}, because a "-----BEGIN" line is ignored if it is commented out or follows other text: add a block that starts on a line of its own`;
+    return `contains no ${what}, because a "-----BEGIN" line is ignored if it is commented out: add a block that starts on a line of its own`;
   const others = [...new Set(blocks.map(({ label }) => label))].join(", ");
   return `contains no ${what} in PEM format${others === "" ? "" : `, only ${others}`}: choose another file, or convert this one with openssl`;
 }
