@@ -1,15 +1,18 @@
 /** Our own reading of certificates must agree with Node's. The `certificates` suite runs real handshakes on every runtime. */
 import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import type { AddressInfo } from "node:net";
+import { connect, createServer } from "node:tls";
 import { CertificateFolder, certificateCases } from "@quorate/test-support";
 import fc from "fast-check";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { chainFault } from "../../src/platform/tls/chain.js";
 import { decodeAll, fieldsOf } from "../../src/platform/tls/der.js";
 import { extensionsOf, Usage } from "../../src/platform/tls/extensions.js";
 import { objectionToMember } from "../../src/platform/tls/files.js";
 import { certificatesIn } from "../../src/platform/tls/pem.js";
-import { otherNames } from "../../src/platform/tls/server-identity.js";
+import { otherNames, serverIdentity } from "../../src/platform/tls/server-identity.js";
 
 const folder = new CertificateFolder();
 afterAll(() => folder.remove());
@@ -32,6 +35,20 @@ test.each(certificateCases(folder))(
     expect(Object.entries(verdicts).flatMap(([role, isAdmitted]) => (isAdmitted ? role : []))).toEqual(admitted);
   },
 );
+
+test("NODE_TLS_REJECT_UNAUTHORIZED=0 does not make an untrusted server acceptable", async () => {
+  vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0");
+  const { certFile, keyFile } = authority.issue("untrusted");
+  const server = createServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const socket = connect({ host: "127.0.0.1", port: (server.address() as AddressInfo).port, ...serverIdentity("127.0.0.1") });
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    socket.destroy();
+    server.close();
+  });
+  await expect(once(socket, "secureConnect")).rejects.toMatchObject({ code: "UNABLE_TO_VERIFY_LEAF_SIGNATURE" });
+});
 
 describe("host names", () => {
   const label = fc.constantFrom("a", "A", "b", "k", "a-b", "-a", "a_b", "*", "a*", "xn--a", "1");

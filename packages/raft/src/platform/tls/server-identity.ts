@@ -24,9 +24,15 @@ export function serverNameOf(host: string): { readonly servername?: string } {
 export function serverIdentity(
   host: string,
   authorities: readonly X509Certificate[] = [],
-): { readonly servername?: string; readonly checkServerIdentity: (name: string, peer: PeerCertificate) => Error | undefined } {
+): {
+  readonly servername?: string;
+  readonly rejectUnauthorized: true;
+  readonly checkServerIdentity: (name: string, peer: PeerCertificate) => Error | undefined;
+} {
   return {
     ...serverNameOf(host),
+    // The default follows NODE_TLS_REJECT_UNAUTHORIZED, which an application may have set for its other connections.
+    rejectUnauthorized: true,
     checkServerIdentity(_name, peer) {
       const code = overlookedFault(() => peer as DetailedPeerCertificate, "serverAuth", authorities);
       return code === null ? checkServerName(host, peer) : Object.assign(new Error(code), { code });
