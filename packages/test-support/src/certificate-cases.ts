@@ -13,6 +13,10 @@ export interface CertificateCase extends Certificate {
   readonly admitted: readonly CertificateRole[];
   /** The runtimes that refuse the certificate in every role. */
   readonly refusedOn?: readonly string[];
+  /** Why Bun and Deno must say that they refuse a caller with the certificate. */
+  readonly reason?: RegExp;
+  /** Whether the CA file lacks a root CA, without which the console may refuse the certificate. */
+  readonly hasNoRoot?: boolean;
 }
 
 const ALL = ["client", "peer", "server"] as const;
@@ -90,21 +94,33 @@ export function certificateCases(folder: CertificateFolder): readonly Certificat
   add("Netscape type server", ["server"], issue({ extensions: [["2.16.840.1.113730.1.1", "03020640"]] }));
 
   add("expired", [], issue({ isExpired: true }));
-  add("a CA's own certificate", ALL, issue({ isCa: true }), { refusedOn: ["deno"] });
+  add("a CA's own certificate", ALL, issue({ isCa: true }), { refusedOn: ["deno"], reason: /CA:TRUE/ });
   add("version 1", ALL, issue({ version: 1 }), { refusedOn: ["bun", "deno"] });
   add("another CA", [], { ...issue({}, folder.authority("other")), trustedCaFile: root.certFile });
   add("a wrong signature", [], issue({ hasWrongSignature: true }));
   add("a wrong signature in version 1", [], issue({ hasWrongSignature: true, version: 1 }));
   add("a CA with RSA-PSS", ALL, trusted({ key: "RSA" }));
   add("a CA with P-521", ALL, trusted({ key: "P-521" }));
-  add("an expired CA", [], trusted({ isExpired: true }));
+  add("an expired CA", [], trusted({ isExpired: true }), { reason: /has expired/ });
   add("a trusted certificate that is not a CA", [], trusted({ isCa: false }));
   add("a CA for clients only", CALLER, trusted({ extendedKeyUsage: "clientAuth" }));
   add("an intermediate CA", ALL, through({ pathLength: 0 }, folder.authority("short", { pathLength: 1 })));
   add("an intermediate CA that its root forbids", [], through({}, folder.authority("shorter", { pathLength: 0 })));
   add("an intermediate CA that may not sign", [], through({ keyUsage: ["digitalSignature"] }));
   add("an expired intermediate CA", [], through({ isExpired: true }));
-  add("a trusted intermediate CA", ALL, issue({}, root.below("trusted")));
+  add("a trusted intermediate CA", ALL, issue({}, root.below("trusted")), { hasNoRoot: true });
+  add("a CA's key rollover", ALL, through({ commonName: "rolled" }, folder.authority("rolled", { pathLength: 0 })));
+  const OLD = { version: 1, hasExtensions: false } as const;
+  add("a version 1 root CA", ALL, trusted(OLD));
+  add("a version 1 intermediate CA", [], through(OLD));
+  const impostor = folder.authority("impostor", { commonName: "root" });
+  add("a forged version 1 intermediate CA", [], { ...through(OLD, impostor), trustedCaFile: root.certFile });
+  add("a signature with SHA-1", [], issue({ hasWeakSignature: true }), { reason: /SHA-1/ });
+  add("a root CA that signed itself with SHA-1", ALL, trusted({ hasWeakSignature: true }));
+  add("a CA with an unknown critical extension", [], trusted({ extensions: [["1.2.3.4", "0500", true]] }), {
+    reason: /critical/,
+  });
+  add("a CA with a critical policy", ALL, trusted({ extensions: [["2.5.29.32", "300830060604551d2000", true]] }));
   add("expired, and itself in the CA file", [], pinned(issue({ isExpired: true })));
   add("for code signing, and itself in the CA file", [], pinned(issue({ extendedKeyUsage: "codeSigning" })));
   return cases;

@@ -21,11 +21,11 @@ export function hasOpenssl(): boolean {
 }
 
 /** Generates a key, and saves it as `<name>.key`. */
-function newSubject(folder: string, name: string, { key = "P-256" }: CertificateOptions): Subject {
+function newSubject(folder: string, name: string, { key = "P-256", commonName }: CertificateOptions): Subject {
   const { privateKey } =
     key === "RSA" ? generateKeyPairSync("rsa", { modulusLength: 2048 }) : generateKeyPairSync("ec", { namedCurve: key });
   writeFileSync(join(folder, `${name}.key`), privateKey.export({ type: "pkcs8", format: "pem" }), { mode: 0o600 });
-  return { name, privateKey };
+  return { name: commonName ?? name, privateKey };
 }
 
 /** A temporary folder for certificates. Call `remove` when the tests have finished. */
@@ -69,9 +69,9 @@ export class Authority {
     return new Authority(this.#folder, name, this, options);
   }
 
-  issue(name: string, options: CertificateOptions & { readonly commonName?: string } = {}): Certificate {
+  issue(name: string, options: CertificateOptions = {}): Certificate {
     const file = (ending: string): string => join(this.#folder, `${name}.${ending}`);
-    const subject = { ...newSubject(this.#folder, name, options), name: options.commonName ?? name };
+    const subject = newSubject(this.#folder, name, options);
     writeFileSync(file("crt"), certify(subject, this.#subject, options));
     return { certFile: file("crt"), keyFile: file("key"), trustedCaFile: this.certFile };
   }

@@ -30,11 +30,17 @@ export interface CertificateOptions {
   /** For a CA, the number of CAs that may follow it. Default: any. */
   readonly pathLength?: number;
   /** Further extensions, with the object identifier and the value in hexadecimal. */
-  readonly extensions?: readonly (readonly [string, string])[];
+  readonly extensions?: readonly (readonly [id: string, value: string, isCritical?: boolean])[];
+  /** Signs with SHA-1, which needs an issuer with an elliptic curve key. */
+  readonly hasWeakSignature?: boolean;
   /** Signs other bytes than those of the certificate. */
   readonly hasWrongSignature?: boolean;
   /** Default 3. A certificate keeps its extensions even if its version does not allow them. */
   readonly version?: 1 | 3;
+  /** False omits all extensions, as a real version 1 certificate does. */
+  readonly hasExtensions?: boolean;
+  /** Default: the name of the certificate's file. */
+  readonly commonName?: string;
   /** The subject's key. It signs with RSA-PSS, or with SHA-512 if it is P-521. Default "P-256". */
   readonly key?: "P-256" | "P-521" | "RSA";
 }
@@ -57,6 +63,7 @@ const SIGNATURES: Readonly<Record<string, Signature>> = {
     saltLength: 32,
   },
 };
+const WEAK: Signature = { hash: "sha1", identifier: "300906072a8648ce3d0401" };
 const DAY_MS = 86_400_000;
 
 const require = createRequire(import.meta.url);
@@ -98,15 +105,16 @@ export function certify(subject: Subject, issuer: Subject, options: CertificateO
   }
   if (keyUsage !== undefined)
     extend(x509.id_ce_keyUsage, new x509.KeyUsage(keyUsage.reduce((bits, usage) => bits | x509.KeyUsageFlags[usage], 0)), true);
-  for (const [extnID, hex] of options.extensions ?? [])
-    extensions.push(new x509.Extension({ extnID, extnValue: new OctetString(Buffer.from(hex, "hex")) }));
+  for (const [extnID, hex, critical = false] of options.extensions ?? [])
+    extensions.push(new x509.Extension({ extnID, critical, extnValue: new OctetString(Buffer.from(hex, "hex")) }));
 
   const nameOf = ({ name }: Subject) => {
     const attribute = new x509.AttributeTypeAndValue({ type: COMMON_NAME, value: new x509.AttributeValue({ utf8String: name }) });
     return new x509.Name(name === "" ? [] : [new x509.RelativeDistinguishedName([attribute])]);
   };
   const start = Date.now() - (isExpired ? 2 * DAY_MS : 0);
-  const { hash, identifier, ...padding } = SIGNATURES[issuer.privateKey.asymmetricKeyDetails?.namedCurve ?? "rsa"] as Signature;
+  const usual = SIGNATURES[issuer.privateKey.asymmetricKeyDetails?.namedCurve ?? "rsa"] as Signature;
+  const { hash, identifier, ...padding } = options.hasWeakSignature === true ? WEAK : usual;
   const signatureAlgorithm = AsnConvert.parse(Buffer.from(identifier, "hex"), x509.AlgorithmIdentifier);
   const tbsCertificate = new x509.TBSCertificate({
     version: version - 1,
@@ -117,7 +125,7 @@ export function certify(subject: Subject, issuer: Subject, options: CertificateO
     validity: new x509.Validity({ notBefore: new Date(start), notAfter: new Date(start + DAY_MS) }),
     subject: nameOf(subject),
     subjectPublicKeyInfo: AsnConvert.parse(publicKeyOf(subject), x509.SubjectPublicKeyInfo),
-    extensions,
+    ...(options.hasExtensions !== false && { extensions }),
   });
   const signed = options.hasWrongSignature === true ? Buffer.alloc(1) : Buffer.from(AsnConvert.serialize(tbsCertificate));
   const signature = sign(hash, signed, { key: issuer.privateKey, ...padding });

@@ -9,8 +9,14 @@ export const TLS: readonly Mutant[] = [
     {
       id: "TL01",
       title: "a CA that is commented out is trusted",
-      find: "const isBlock = isStart && block !== undefined;",
-      replace: "const isBlock = block !== undefined;",
+      find: 'if (state === "commented") continue;',
+      replace: "",
+    },
+    {
+      id: "TL08",
+      title: "a block that follows other text is dropped silently",
+      find: 'if (state === "commented") continue;',
+      replace: 'if (state === "commented" || prefix === "x") continue;',
     },
   ]),
   ...bugsIn(`${FOLDER}/files.ts`, CERTIFICATES, [
@@ -32,6 +38,9 @@ export const TLS: readonly Mutant[] = [
   ...bugsIn(`${FOLDER}/server-identity.ts`, CERTIFICATES, [
     { id: "TL04", title: "a wildcard matches several labels", find: "/^(?:[a-z\\d-]+|", replace: "/^(?:[a-z\\d.-]+|" },
   ]),
+  ...bugsIn(`${FOLDER}/server-identity.ts`, CERTIFICATES, [
+    { id: "TL12", title: "NODE_TLS_REJECT_UNAUTHORIZED disables the checks", find: "rejectUnauthorized: true,", replace: "" },
+  ]),
   ...bugsIn(`${FOLDER}/chain.ts`, CERTIFICATES, [
     {
       id: "TL05",
@@ -39,7 +48,20 @@ export const TLS: readonly Mutant[] = [
       find: "|| certificate.verify(issuer.publicKey)",
       replace: "|| true",
     },
-    { id: "TL06", title: "an expired CA is trusted", find: "dateFault(issuer, now) === null &&", replace: "" },
+    { id: "TL06", title: "an expired CA is trusted", find: ": validityFault(issuer, now);", replace: ": null;" },
+    { id: "TL09", title: "a signature with SHA-1 is accepted", find: '? "CA_MD_TOO_WEAK" :', replace: "? null :" },
+    {
+      id: "TL10",
+      title: "an unknown critical extension is ignored",
+      find: 'return "UNHANDLED_CRITICAL_EXTENSION";',
+      replace: "return null;",
+    },
+    {
+      id: "TL11",
+      title: "a key rollover counts towards the path length",
+      find: "Number(issuer.subject !== issuer.issuer)",
+      replace: "1",
+    },
     {
       id: "TL07",
       title: "a certificate that is not a CA may issue others",

@@ -85,8 +85,9 @@ export class TlsAcceptor {
     if (certificate === undefined) return NO_CERTIFICATE;
     const fault = overlookedFault(() => inner.getPeerCertificate(true), "clientAuth", this.#credentials.authorities);
     if (inner.authorized && fault === null) return this.#judge(certificate) ?? this.#credentials.objectionTo(certificate);
-    // `authorizationError` is a string, although the types say Error.
-    const code = fault ?? String(inner.authorizationError);
+    // The runtime may know better why there is no path to a CA. `authorizationError` is a string, although the types say Error.
+    const isVague = fault === "UNABLE_TO_VERIFY_LEAF_SIGNATURE" && !inner.authorized;
+    const code = fault === null || isVague ? String(inner.authorizationError) : fault;
     return tlsErrorText(Object.assign(new Error(code), { code })) ?? `its certificate was rejected (${code})`;
   }
 }

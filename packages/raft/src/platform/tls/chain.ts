@@ -1,7 +1,7 @@
 /**
- * Repeats the parts of OpenSSL's verification that other runtimes omit, so that they admit no certificate that Node.js refuses.
- * Deno ignores key usage and the dates and constraints of whatever is in the CA file, and Bun ignores the Netscape certificate
- * type. This only adds refusals: the runtime must accept the certificate too.
+ * Repeats the parts of OpenSSL's verification that other runtimes omit. Deno ignores key usage, the dates and constraints of whatever
+ * is in the CA file, and the signatures in a chain that has a version 1 certificate. Bun ignores the Netscape certificate type, and
+ * accepts SHA-1. This only adds refusals: the runtime must accept the certificate too.
  */
 import { constants, type KeyObject, verify, X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
@@ -11,13 +11,16 @@ import { type Extensions, extensionsOf, Usage } from "./extensions.js";
 /** What the other side uses its certificate for. */
 export type Purpose = keyof typeof Usage;
 
-/** The codes of OpenSSL, apart from the last three. error-texts.ts explains them. */
+/** The codes of OpenSSL, apart from the last four. error-texts.ts explains them. */
 export type ChainFault =
   | "CERT_HAS_EXPIRED"
   | "CERT_NOT_YET_VALID"
   | "INVALID_PURPOSE"
   | "UNABLE_TO_VERIFY_LEAF_SIGNATURE"
+  | "CA_MD_TOO_WEAK"
+  | "UNHANDLED_CRITICAL_EXTENSION"
   | "CERT_MALFORMED"
+  | "CERT_IS_CA"
   | "CERT_ALGORITHM_UNSUPPORTED"
   | "CERT_VERSION_UNSUPPORTED";
 
@@ -30,6 +33,8 @@ const NEEDED = {
 /** Further certificates from the other side are ignored, which bounds the number of signature checks. */
 const MAX_PRESENTED = 10;
 const IS_DENO = "deno" in process.versions;
+/** @internal Whether this runtime's verification is repeated. Otherwise, nothing reads the `authorities` of a connection. */
+export const REPEATS_VERIFICATION = IS_DENO || "bun" in process.versions;
 
 /** Returns null on Node.js, whose own verdict stands. `peer` returns the other side's certificate, linked to its issuers. */
 export function overlookedFault(
@@ -37,16 +42,19 @@ export function overlookedFault(
   purpose: Purpose,
   authorities: readonly X509Certificate[],
 ): ChainFault | null {
-  if (!IS_DENO && !("bun" in process.versions)) return null;
+  if (!REPEATS_VERIFICATION) return null;
   try {
     const presented = new Set<DetailedPeerCertificate>();
     for (let next = peer(); next && !presented.has(next) && presented.size < MAX_PRESENTED; next = next.issuerCertificate)
       presented.add(next);
     const chain = Array.from(presented, ({ raw }) => new X509Certificate(raw));
     const [own] = chain;
+    const extensions = IS_DENO && own ? extensionsOf(own.raw) : null;
     // Deno's TLS library cannot parse older versions, and Deno then skips its checks of their signatures.
-    if (IS_DENO && own && extensionsOf(own.raw)?.isVersion3 === false) return "CERT_VERSION_UNSUPPORTED";
-    return chainFault(chain, purpose, authorities, Date.now());
+    if (extensions?.isVersion3 === false) return "CERT_VERSION_UNSUPPORTED";
+    // Deno refuses a CA's certificate unless it is itself trusted, but reports an unknown issuer.
+    const isCa = (extensions?.maxPathLength ?? -1) >= 0 && own && authorities.length > 0 && !isAmong(own, authorities);
+    return chainFault(chain, purpose, authorities, Date.now()) ?? (isCa ? "CERT_IS_CA" : null);
   } catch {
     return "CERT_ALGORITHM_UNSUPPORTED";
   }
@@ -64,36 +72,46 @@ export function chainFault(
 ): ChainFault | null {
   const extensions = own === undefined ? null : extensionsOf(own.raw);
   if (own === undefined || extensions === null) return "CERT_MALFORMED";
-  if (authorities.length > 0 && !isAnchored(own, intermediates, purpose, authorities, now))
-    return "UNABLE_TO_VERIFY_LEAF_SIGNATURE";
+  const fault = authorities.length > 0 ? pathFault(own, intermediates, purpose, authorities, now) : null;
+  if (fault !== null) return fault;
   const { keyUsage, netscapeType } = NEEDED[purpose];
   const isFit =
     allows(extensions, purpose) && hasBit(extensions.keyUsage, keyUsage) && hasBit(extensions.netscapeType, netscapeType);
-  return dateFault(own, now) ?? (isFit ? null : "INVALID_PURPOSE");
+  return validityFault(own, now) ?? (isFit ? null : "INVALID_PURPOSE");
 }
 
 /** Searches breadth first for a path to a trusted certificate. A CA file may hold several versions of one CA, some of them expired. */
-function isAnchored(
+function pathFault(
   own: X509Certificate,
   intermediates: readonly X509Certificate[],
   purpose: Purpose,
   authorities: readonly X509Certificate[],
   now: number,
-): boolean {
+): ChainFault | null {
   const below = new Map([[own, 0]]);
+  let reason: ChainFault = "UNABLE_TO_VERIFY_LEAF_SIGNATURE";
   for (const [certificate, count] of below) {
-    if (authorities.some(({ raw }) => raw.equals(certificate.raw))) return true;
+    if (isAmong(certificate, authorities)) return null;
     for (const issuer of [...authorities, ...intermediates]) {
       if (below.has(issuer) || !isIssuedBy(certificate, issuer)) continue;
-      if (dateFault(issuer, now) === null && mayIssue(issuer, purpose, count)) below.set(issuer, count + 1);
+      const fault = extensionsOf(certificate.raw)?.hasWeakSignature ? "CA_MD_TOO_WEAK" : validityFault(issuer, now);
+      // A self-issued certificate, as in a key rollover, does not count towards the path length (RFC 5280, section 6.1.4).
+      if (fault === null && mayIssue(issuer, purpose, count)) below.set(issuer, count + Number(issuer.subject !== issuer.issuer));
+      reason = fault ?? reason;
     }
   }
-  return false;
+  return reason;
+}
+
+function isAmong(certificate: X509Certificate, others: readonly X509Certificate[]): boolean {
+  return others.some(({ raw }) => raw.equals(certificate.raw));
 }
 
 /** Throws if the runtime does not support the signature's algorithm. */
 export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
-  if (!certificate.checkIssued(issuer)) return false;
+  // Deno's `checkIssued` fails if the certificate names a key identifier, which a version 1 issuer cannot have.
+  const isOldIssuer = IS_DENO && certificate.issuer === issuer.subject && extensionsOf(issuer.raw)?.isVersion3 === false;
+  if (!isOldIssuer && !certificate.checkIssued(issuer)) return false;
   return (IS_DENO && hasRareSignature(certificate.raw, issuer.publicKey)) || certificate.verify(issuer.publicKey);
 }
 
@@ -128,7 +146,9 @@ function hasBit(bits: number | null, wanted: number): boolean {
   return bits === null || (bits & wanted) !== 0;
 }
 
-function dateFault({ validFrom, validTo }: X509Certificate, now: number): ChainFault | null {
+/** What disqualifies a certificate at any position in a chain. */
+function validityFault({ raw, validFrom, validTo }: X509Certificate, now: number): ChainFault | null {
+  if (extensionsOf(raw)?.hasUnknownCritical) return "UNHANDLED_CRITICAL_EXTENSION";
   if (now < Date.parse(validFrom)) return "CERT_NOT_YET_VALID";
   return now < Date.parse(validTo) ? null : "CERT_HAS_EXPIRED";
 }

@@ -5,6 +5,9 @@ import { MALFORMED } from "./extensions.js";
 export const UNTRUSTED = "its certificate is not signed by a trusted CA";
 const REFUSED = "it rejected this side's certificate, or received none: provide one signed by a CA that it trusts";
 const OLD_PROTOCOL = "it does not support TLS 1.2 or newer";
+/** Completes "its certificate …". */
+export const UNSUPPORTED_ALGORITHM =
+  "chain uses an algorithm that this runtime cannot verify: use RSA, P-256, P-384, or P-521 with SHA-512, or run on Node.js";
 
 const WORDS: Readonly<Record<string, string>> = {
   // Errors detected locally.
@@ -20,8 +23,10 @@ const WORDS: Readonly<Record<string, string>> = {
   INVALID_PURPOSE:
     "its certificate has the wrong key usage: its extendedKeyUsage must include serverAuth for servers and clientAuth for clients, and its keyUsage digitalSignature",
   CERT_MALFORMED: `its certificate ${MALFORMED}`,
-  CERT_ALGORITHM_UNSUPPORTED:
-    "its certificate chain uses an algorithm that this runtime cannot verify: use RSA, P-256 or P-384, or run on Node.js",
+  CA_MD_TOO_WEAK: "its certificate chain is signed with SHA-1 or MD5: issue new certificates with SHA-256",
+  UNHANDLED_CRITICAL_EXTENSION: "its certificate chain has an unknown critical extension: issue new certificates without it",
+  CERT_IS_CA: "its certificate has CA:TRUE, which Deno refuses: issue one with basicConstraints = CA:FALSE",
+  CERT_ALGORITHM_UNSUPPORTED: `its certificate ${UNSUPPORTED_ALGORITHM}`,
   CERT_VERSION_UNSUPPORTED:
     "its certificate is older than X.509 version 3, which Deno cannot verify: issue one with a subjectAltName",
   ERR_SSL_UNSUPPORTED_PROTOCOL: OLD_PROTOCOL,
@@ -35,6 +40,11 @@ const WORDS: Readonly<Record<string, string>> = {
   ALERT_HANDSHAKE_FAILURE: "it aborted the TLS handshake without giving a cause: check its log",
   ALERT_PROTOCOL_VERSION: OLD_PROTOCOL,
 };
+/** The runtimes report these errors of OpenSSL without a code of their own. */
+const CODES_BY_MESSAGE = new Map([
+  ["CA signature digest algorithm too weak", "CA_MD_TOO_WEAK"],
+  ["unhandled critical extension", "UNHANDLED_CRITICAL_EXTENSION"],
+]);
 /** What precedes an alert's name in an error code depends on the TLS library and its version: SSLV3, SSL/TLS, TLSV1 and others. */
 const ALERT_PREFIX = /^ERR_SSL_.*_(?=ALERT_)/;
 
@@ -55,7 +65,7 @@ export function tlsErrorText(error: Error): string | null {
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   // The message already names the host and the certificate.
   if (code === WRONG_NAME) return error.message;
-  const known = WORDS[code.replace(ALERT_PREFIX, "")];
+  const known = WORDS[CODES_BY_MESSAGE.get(error.message) ?? code.replace(ALERT_PREFIX, "")];
   if (known !== undefined) return known;
   if (NOT_TLS.test(code) || NOT_TLS.test(error.message)) return NO_TLS;
   return code.startsWith("ERR_SSL_") ? `TLS failed: ${code.slice("ERR_SSL_".length).toLowerCase().replaceAll("_", " ")}` : null;

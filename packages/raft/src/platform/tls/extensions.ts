@@ -17,6 +17,10 @@ export interface Extensions {
   readonly netscapeType: number | null;
   /** The number of CAs that may follow this one in a chain, or -1 if the basic constraints say that it is not a CA. */
   readonly maxPathLength: number | null;
+  /** Whether an extension is critical although OpenSSL does not know it, which makes the certificate unusable. */
+  readonly hasUnknownCritical: boolean;
+  /** Whether the issuer signed the certificate with SHA-1 or an older digest. */
+  readonly hasWeakSignature: boolean;
 }
 
 /** The values of `extendedKeyUsage`. */
@@ -30,14 +34,28 @@ const Id = {
   netscapeType: "6086480186f8420101",
 } as const;
 
+/** The extensions that OpenSSL allows to be critical. */
+const KNOWN = new Set<string>([
+  ...Object.values(Id),
+  // Name constraints, CRL distribution points, and the four extensions for policies.
+  ...["551d1e", "551d1f", "551d20", "551d21", "551d24", "551d36"],
+  // IP address blocks, AS numbers, and OCSP's "no check".
+  ...["2b06010505070107", "2b06010505070108", "2b0601050507300105"],
+]);
+/** RSA with MD2, MD4, MD5 or SHA-1, which has two identifiers, and ECDSA or DSA with SHA-1. */
+const WEAK_SIGNATURE = /^(?:2a864886f70d01010[2-5]|2b0e03021d|2a8648ce3d0401|2a8648ce380403)$/;
+
 /** Completes "its certificate …". */
 export const MALFORMED = "is not valid DER, or repeats an extension: issue a new one";
 
 /** Returns null for a malformed certificate, which must be refused. */
 export function extensionsOf(der: Buffer): Extensions | null {
   try {
-    const fields = fieldsOf(fieldsOf(only(der))[0]);
-    const values = valuesIn(fields.find(({ tag }) => tag === Tag.extensions));
+    const [body, algorithm] = fieldsOf(only(der));
+    const fields = fieldsOf(body);
+    const extensions = fields.find(({ tag }) => tag === Tag.extensions);
+    const list = extensions === undefined ? [] : fieldsOf(only(extensions.content)).map(fieldsOf);
+    const values = valuesIn(list);
     const read = <Value>(id: string, parse: (element: Element | undefined) => Value): Value | null => {
       const value = values.get(id);
       return value === undefined ? null : parse(only(value));
@@ -51,6 +69,8 @@ export function extensionsOf(der: Buffer): Extensions | null {
       keyUsage: read(Id.keyUsage, bitsOf),
       netscapeType: read(Id.netscapeType, bitsOf),
       maxPathLength: read(Id.basicConstraints, pathLengthOf),
+      hasUnknownCritical: list.some(([id, isCritical]) => isTrue(isCritical) && !KNOWN.has(objectIdOf(id))),
+      hasWeakSignature: WEAK_SIGNATURE.test(objectIdOf(fieldsOf(algorithm)[0])),
     };
   } catch {
     return null;
@@ -58,8 +78,7 @@ export function extensionsOf(der: Buffer): Extensions | null {
 }
 
 /** The encoded value of each extension, by its identifier. */
-function valuesIn(extensions: Element | undefined): ReadonlyMap<string, Buffer> {
-  const list = extensions === undefined ? [] : fieldsOf(only(extensions.content)).map(fieldsOf);
+function valuesIn(list: readonly (readonly Element[])[]): ReadonlyMap<string, Buffer> {
   const values = new Map(list.map((fields) => [objectIdOf(fields[0]), contentOf(fields.at(-1), Tag.octetString)]));
   // The runtime might have verified the other copy.
   if (values.size < list.length) throw new RangeError("an extension is repeated");
@@ -80,8 +99,12 @@ function bitsOf(element: Element | undefined): number {
   return contentOf(element, Tag.bitString)[1] ?? 0;
 }
 
+function isTrue(element: Element | undefined): boolean {
+  return element?.tag === Tag.boolean && Boolean(element.content[0]);
+}
+
 function pathLengthOf(constraints: Element | undefined): number {
   const [isCa, length] = fieldsOf(constraints);
-  if (isCa?.tag !== Tag.boolean || !isCa.content[0]) return -1;
+  if (!isTrue(isCa)) return -1;
   return length === undefined ? Number.POSITIVE_INFINITY : Number(`0x${contentOf(length, Tag.integer).toString("hex")}`);
 }

@@ -8,6 +8,7 @@ import type { RaftError } from "../../runtime/api/errors.js";
 import { invalid, invalidOption, shown, shownPath } from "../../runtime/api/given-options.js";
 import type { TlsPolicy } from "../../runtime/api/node-options.js";
 import { isIssuedBy } from "./chain.js";
+import { UNSUPPORTED_ALGORITHM } from "./error-texts.js";
 import { extensionsOf, MALFORMED, Usage } from "./extensions.js";
 import { certificatesIn, privateKeyIn } from "./pem.js";
 
@@ -85,14 +86,22 @@ export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsT
       throw wrong(option, `which ${(error as Error).message}`);
     }
   };
+  const isIssued: typeof isIssuedBy = (certificate, issuer) => {
+    try {
+      return isIssuedBy(certificate, issuer);
+    } catch {
+      throw wrong("certFile", `whose certificate ${UNSUPPORTED_ALGORITHM}`);
+    }
+  };
   const authorities = read("trustedCaFile", certificatesIn);
   const certificates = read("certFile", certificatesIn) ?? [];
   const key = read("keyFile", privateKeyIn);
-  const chain = key === null ? [] : chainOf(certificates, key);
+  const chain = key === null ? [] : chainOf(certificates, key, isIssued);
   const [own] = chain;
   if (key !== null && own === undefined)
     throw wrong("keyFile", `which is not the key of a certificate in ${shownPath(files.certFile)}`);
-  const unfit = isMember && own !== undefined ? whyUnfitForPeers(files, own, chain, authorities) : null;
+  const isTrusted = (): boolean => authorities === null || chainsTo(chain, authorities, isIssued);
+  const unfit = isMember && own !== undefined ? whyUnfitForPeers(files, own, isTrusted) : null;
   if (unfit !== null && files.policy?.allowsUnfitCertificate !== true) throw wrong("certFile", `whose certificate ${unfit}`);
   const { minVersion, maxVersion, ciphers } = files.policy ?? {};
   const options: SecureContextOptions = {
@@ -117,33 +126,36 @@ export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsT
   return { options, chain, authorities: authorities ?? [], unfit };
 }
 
-function whyUnfitForPeers(
-  files: TlsFiles,
-  own: X509Certificate,
-  chain: readonly X509Certificate[],
-  authorities: readonly X509Certificate[] | null,
-): string | null {
+function whyUnfitForPeers(files: TlsFiles, own: X509Certificate, isTrusted: () => boolean): string | null {
   const objection = objectionToMember(own);
-  if (objection !== null || authorities === null || chainsTo(chain, authorities)) return objection;
+  if (objection !== null || isTrusted()) return objection;
   return `is not signed by a CA in ${shownPath(files.trustedCaFile)}, so the other members would refuse it: put the issuing CA in that file, and add any intermediate certificates to ${shownPath(files.certFile)}`;
 }
 
 /** Moves the certificate that matches the key to the front. TLS requires that order, but files often use another. */
-function chainOf(certificates: readonly X509Certificate[], key: KeyObject): readonly X509Certificate[] {
+function chainOf(
+  certificates: readonly X509Certificate[],
+  key: KeyObject,
+  isIssued: typeof isIssuedBy,
+): readonly X509Certificate[] {
   const own = certificates.find((certificate) => certificate.checkPrivateKey(key));
   if (own === undefined) return [];
   const chain = [own];
   for (let last = own; ; ) {
-    const next = certificates.find((certificate) => !chain.includes(certificate) && isIssuedBy(last, certificate));
+    const next = certificates.find((certificate) => !chain.includes(certificate) && isIssued(last, certificate));
     if (next === undefined) return chain;
     chain.push(next);
     last = next;
   }
 }
 
-function chainsTo(chain: readonly X509Certificate[], authorities: readonly X509Certificate[]): boolean {
+function chainsTo(
+  chain: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+  isIssued: typeof isIssuedBy,
+): boolean {
   return chain.some((each) =>
-    authorities.some((authority) => authority.fingerprint256 === each.fingerprint256 || isIssuedBy(each, authority)),
+    authorities.some((authority) => authority.fingerprint256 === each.fingerprint256 || isIssued(each, authority)),
   );
 }
 
