@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { dial } from "../../packages/quorate/dist/client/transport/http2/dial.js";
+import { ReportClient } from "../../packages/quorate/dist/server/console/report-client.js";
 import { TlsAcceptor, TlsCredentials, tlsErrorText } from "../../packages/raft/dist/internal.js";
 import { PeerTls } from "../../packages/raft/dist/platform/tls/peer-tls.js";
 
@@ -64,6 +65,12 @@ const ACTIONS = {
     const socket = connect(port, LOOPBACK);
     await once(socket, "connect");
     return judgeServer(memberOf(files).dial(socket, host));
+  },
+  async consoleDials({ files, host, port }) {
+    const client = new ReportClient({ peerTls: files });
+    const outcome = await client.fetch(`https://${host}:${port}`, 1, "token");
+    client.close();
+    return outcome === "its console is not enabled" ? null : JSON.stringify(outcome);
   },
 };
 

@@ -24,6 +24,7 @@ const ALERTS = [
 ];
 /** Any other error would only show that the test is broken. */
 const REFUSAL = /certificate|constraint|TLS failed/;
+const NOT_FOUND = "HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n";
 const LOOPBACK = "127.0.0.1";
 
 const { values } = parseArgs({ options: { only: { type: "string" } } });
@@ -57,6 +58,9 @@ function startJudge([command = "", ...args]) {
     DO_NOT_TRACK: "1",
     DENO_CERT: extra,
     NODE_EXTRA_CA_CERTS: extra,
+    // This must not disable any check.
+    NODE_TLS_REJECT_UNAUTHORIZED: "0",
+    NODE_NO_WARNINGS: "1",
   };
   const child = spawn(command, [...args, join(ROOT, "test/certificates/judge.mjs")], {
     env,
@@ -86,18 +90,32 @@ async function listen(server) {
 async function checkCertificate(runtime, judge, each, maxVersion) {
   const label = `${runtime}, ${maxVersion}: ${each.title}`;
   const files = { ...own, trustedCaFile: each.trustedCaFile };
-  const options = { cert: readFileSync(each.certFile), key: readFileSync(each.keyFile), maxVersion };
+  const options = {
+    cert: readFileSync(each.certFile),
+    key: readFileSync(each.keyFile),
+    maxVersion,
+    ciphers: "DEFAULT@SECLEVEL=0",
+  };
+  const reason = (runtime.startsWith("node") ? undefined : each.reason) ?? REFUSAL;
   const admitted = each.refusedOn?.includes(runtime) === true ? [] : each.admitted;
   for (const role of /** @type {const} */ (["client", "peer"])) {
     const port = Number(await judge.ask(role, { files }));
     const socket = connect({ ...options, host: LOOPBACK, port, rejectUnauthorized: false }).on("error", () => undefined);
-    check(`${label}, as a ${role}`, await judge.next(), admitted.includes(role) ? null : REFUSAL);
+    check(`${label}, as a ${role}`, await judge.next(), admitted.includes(role) ? null : reason);
     socket.destroy();
   }
-  const server = createSecureServer(options, (socket) => socket.on("error", () => undefined).end("hello"));
+  const server = createSecureServer(options, (socket) =>
+    socket
+      .on("error", () => undefined)
+      .resume()
+      .end(NOT_FOUND),
+  );
   const target = { files, host: each.host, port: await listen(server) };
   // The second connection would also reveal a resumed session that skips the checks.
-  for (const action of ["clientDials", "memberDials"])
+  const actions = ["clientDials", "memberDials"];
+  // The console also trusts NODE_EXTRA_CA_CERTS. It loads all public CAs, which is too slow to repeat for each TLS version.
+  if (maxVersion === "TLSv1.3" && each.hasNoRoot !== true && each.title !== "another CA") actions.push("consoleDials");
+  for (const action of actions)
     check(`${label}, when ${action}`, await judge.ask(action, target), admitted.includes("server") ? null : REFUSAL);
   server.close();
   if (admitted.includes("peer")) check(`${label}, as a member's own`, await judge.ask("start", { files: each }), null);

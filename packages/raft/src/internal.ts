@@ -33,6 +33,7 @@ export { rotatingLookup } from "./platform/tcp/dial.js";
 export { isLoopbackByName } from "./platform/tcp/loopback-name.js";
 export { WarningLimiter } from "./platform/tcp/warnings.js";
 export { NO_CERTIFICATE, TlsAcceptor } from "./platform/tls/acceptor.js";
+export { REPEATS_VERIFICATION } from "./platform/tls/chain.js";
 export { TlsCredentials } from "./platform/tls/credentials.js";
 export { decodeAll, fieldsOf, Tag } from "./platform/tls/der.js";
 export { NO_TLS, tlsErrorText, UNTRUSTED } from "./platform/tls/error-texts.js";

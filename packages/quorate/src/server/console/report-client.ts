@@ -1,9 +1,17 @@
 /** Requests another member's report from its client port. */
+import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent as SecureAgent, request as secureRequest } from "node:https";
 import { createSecureContext, rootCertificates } from "node:tls";
-import { normalizedPem, rotatingLookup, serverIdentity, TlsCredentials } from "@quorate/raft/internal";
+import {
+  normalizedPem,
+  REPEATS_VERIFICATION,
+  rotatingLookup,
+  serverIdentity,
+  TlsCredentials,
+  tlsErrorText,
+} from "@quorate/raft/internal";
 import { z } from "zod";
 import { Agent, request } from "../../transport/http/node-http.js";
 import type { ServerOptions } from "../options/table.js";
@@ -60,10 +68,20 @@ const memberReport: z.ZodType<MemberReport> = z.object({
 
 type TlsOptions = Pick<ServerOptions, "clientTls" | "peerTls">;
 
+interface Secure {
+  readonly agent: SecureAgent;
+  /** The CAs that the agent trusts, on the runtimes that need them. */
+  readonly authorities: readonly X509Certificate[];
+  readonly at: number;
+}
+
+/** Parsed once, because there are more than a hundred. */
+let publicAuthorities: readonly X509Certificate[] | undefined;
+
 export class ReportClient {
   readonly #tls: TlsOptions;
   readonly #plain = new Agent({ keepAlive: true });
-  #secure: { readonly agent: SecureAgent; readonly at: number } | null = null;
+  #secure: Secure | null = null;
 
   constructor(tls: TlsOptions) {
     this.#tls = tls;
@@ -75,9 +93,11 @@ export class ReportClient {
     try {
       const url = new URL("/console/api/member", clientUrl);
       const isSecure = url.protocol === "https:";
-      const transport = isSecure
-        ? { agent: this.#secureAgent(), ...serverIdentity(url.hostname.replace(/^\[|\]$/g, "")) }
-        : { agent: this.#plain };
+      const secure = isSecure ? this.#currentSecure() : null;
+      const transport =
+        secure === null
+          ? { agent: this.#plain }
+          : { agent: secure.agent, ...serverIdentity(url.hostname.replace(/^\[|\]$/g, ""), secure.authorities) };
       if (token !== null && !isSecure && this.#tls.clientTls !== undefined)
         return `your token is not sent to ${clientUrl}, because that URL does not use TLS`;
       const headers = { "content-type": "application/json", ...(token !== null && { authorization: token }) };
@@ -99,7 +119,8 @@ export class ReportClient {
     } catch (error) {
       if (signal.aborted) return `${clientUrl} did not respond within ${TIMEOUT_MS / 1000} seconds`;
       const { code, message } = error as NodeJS.ErrnoException;
-      return code === "ECONNREFUSED" ? `${clientUrl} refused the connection` : `the request to ${clientUrl} failed: ${message}`;
+      if (code === "ECONNREFUSED") return `${clientUrl} refused the connection`;
+      return `the request to ${clientUrl} failed: ${tlsErrorText(error as Error) ?? message}`;
     }
   }
 
@@ -112,23 +133,32 @@ export class ReportClient {
    * The member presents its server certificate as a client certificate. No option names the CA of the other members' server
    * certificates, so it trusts the CAs that it is configured with, its own certificate chain, and the public CAs.
    */
-  #secureAgent(): SecureAgent {
-    if (this.#secure !== null && performance.now() - this.#secure.at < RELOAD_MS) return this.#secure.agent;
+  #currentSecure(): Secure {
+    if (this.#secure !== null && performance.now() - this.#secure.at < RELOAD_MS) return this.#secure;
     const { clientTls, peerTls } = this.#tls;
     // Node.js ignores NODE_EXTRA_CA_CERTS when it is given a list of CAs.
     const files = [clientTls?.trustedCaFile, peerTls?.trustedCaFile, clientTls?.certFile, process.env["NODE_EXTRA_CA_CERTS"]];
     const trusted = files.filter((file) => file !== undefined).filter((file) => existsSync(file));
     const own = clientTls === undefined ? null : new TlsCredentials(clientTls, { field: "clientTls" }).options;
+    const configured = trusted.map((file) => normalizedPem(readFileSync(file)));
+    const authorities = REPEATS_VERIFICATION ? authoritiesWith(configured) : [];
     const secureContext = createSecureContext({
-      ca: [...trusted.map((file) => normalizedPem(readFileSync(file))), ...rootCertificates],
+      ca: [...configured, ...rootCertificates],
       ...(own !== null && { cert: own.cert, key: own.key }),
     });
     // Requests that still use the old agent have ended by then.
     const old = this.#secure?.agent;
     setTimeout(() => old?.destroy(), TIMEOUT_MS).unref();
-    this.#secure = { agent: new SecureAgent({ keepAlive: true, secureContext }), at: performance.now() };
-    return this.#secure.agent;
+    this.#secure = { agent: new SecureAgent({ keepAlive: true, secureContext }), authorities, at: performance.now() };
+    return this.#secure;
   }
+}
+
+/** The certificates in these normalized PEM texts, followed by the public CAs. */
+function authoritiesWith(texts: readonly string[]): readonly X509Certificate[] {
+  publicAuthorities ??= rootCertificates.map((pem) => new X509Certificate(pem));
+  const blocks = texts.join("").match(/-----BEGIN ([A-Z0-9 ]*CERTIFICATE)-----[^-]*-----END \1-----\n/g) ?? [];
+  return [...blocks.map((pem) => new X509Certificate(pem)), ...publicAuthorities];
 }
 
 async function readBody(response: IncomingMessage): Promise<string> {
