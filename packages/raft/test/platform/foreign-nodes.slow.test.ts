@@ -23,7 +23,8 @@ test("a node is collected if it was only looked at, and otherwise becomes the re
   await using a = await present(first, "a");
   await using b = await present(second, "b");
   const uses: Record<string, (node: RaftNode<ReturnType<typeof counter>>) => unknown> = {
-    status: (node) => node.status().state,
+    status: (node) => [node.status().state, node.readiness().ready],
+    aborted: (node) => node.read(() => 1, { timeoutMs: 3_600_000, signal: AbortSignal.timeout(1) }).catch(() => null),
     call: (node) => counter.client(node, PATIENT).add(),
     events: (node) => node.events().next(),
     failed: (node) => node.failed,
@@ -43,7 +44,7 @@ test("a node is collected if it was only looked at, and otherwise becomes the re
     collect();
     return nodes.map((node) => node.deref() !== undefined);
   };
-  await expect.poll(alive, { timeout: GENEROUS_MS }).toEqual([false, true, true, true, true]);
+  await expect.poll(alive, { timeout: GENEROUS_MS }).toEqual([false, false, true, true, true, true]);
   for (const name of ["call", "events"]) {
     const node = await a.createGroup(name, PATIENT);
     await node.read(() => null, PATIENT);

@@ -68,8 +68,8 @@ export const DURABLE: readonly Mutant[] = [
     {
       id: "DM08",
       title: "a node starts although its state machine has applied entries beyond the end of the log",
-      find: "if (inMachine > Math.max(logEnd, inFile))",
-      replace: "if (inMachine > Math.max(logEnd, inFile, inMachine))",
+      find: "inMachine > Math.max(logEnd, inFile) ?",
+      replace: "inMachine > Math.max(logEnd, inFile, inMachine) ?",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/state-loader.ts", "runtime/durable", [

@@ -298,12 +298,12 @@ export const GROUPS: readonly Mutant[] = [
       replace: "length: last.index - start.index - 1",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", "runtime/host/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/process/data-directory.ts", "runtime/host/restore-group", [
     {
       id: "DR08",
-      title: "a restored group adopts the database of a removed one",
-      find: "isRestored && !hasLog &&",
-      replace: "isRestored && hasLog &&",
+      title: "a group that a host opens adopts a database that is ahead of its log",
+      find: "isAhead ? new Error",
+      replace: "isAhead && number < 0 ? new Error",
     },
   ]),
 ];

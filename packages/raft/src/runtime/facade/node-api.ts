@@ -28,7 +28,7 @@ import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
 import type { BackupSource } from "../group/online-backup.js";
-import { type GiveUp, notExecuted, type Settle, unexplained, unknownOutcome } from "../group/outcomes.js";
+import { type GiveUp, NO_REPLICA, notExecuted, type Settle, unexplained, unknownOutcome } from "../group/outcomes.js";
 import type { SettleProposal } from "../group/proposals/proposal.js";
 import {
   acceptProposal,
@@ -56,6 +56,8 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   const failed = failureOf(node);
 
   function readiness(): NodeReadiness {
+    // The check's timer would keep a node alive that the host has not opened.
+    if (node.running === null && node.isOutsider) return { ready: false, reason: NO_REPLICA };
     const check = node.readiness;
     return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.blocker };
   }

@@ -113,7 +113,8 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   removeGroup(name: string, options?: Omit<CreateGroupOptions, "members">): Promise<void>;
   /**
    * Returns a group's node on this host, or null if this host does not know the group. On a host without a replica, the node is
-   * `joining`, costs nothing once you drop it, and becomes the replica if the host is added to the group.
+   * `joining`, and becomes the replica if the host is added to the group. Until then, the host keeps it only while you do, while a
+   * call is pending, or once you have used its `events` or `failed`.
    */
   group(name: string): RaftNode<Machine> | null;
   /**

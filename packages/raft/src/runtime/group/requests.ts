@@ -149,8 +149,8 @@ export function recordRefusal({ proposals }: RequestTarget, refusal: RaftError |
 
 function add(node: RequestTarget, proposal: Proposal): Proposal {
   node.proposals.add(proposal);
-  if (node.running === null) expireWithoutDriver(node, expiryOf(proposal));
-  else node.running.driver.schedule();
+  if (node.running !== null) node.running.driver.schedule();
+  else expireWithoutDriver(node, node.isOutsider && proposal.onlyInTerm !== 0 ? node.clock.now() : expiryOf(proposal));
   return proposal;
 }
 
@@ -186,12 +186,14 @@ export function submitRead<Machine extends StateMachine>(
       settle,
       notExecuted("overloaded", `${reads.count} reads are already pending (maxPendingReads): try again shortly`),
     );
+  let cancelTimer: (() => void) | undefined;
   const read: Read = {
     expiresAt: deadline(node, timeoutMs),
     settled: false,
     query,
     isDue: standing === undefined ? undefined : () => read.settled || currentStanding(node) !== standing,
     settle(error) {
+      cancelTimer?.();
       const started = node.running;
       if (error?.code === "timeout" && node.isOutsider) settle(withoutReplica(error), null);
       else if (error !== null || started === null) settle(error ?? unexplained(), null);
@@ -199,7 +201,7 @@ export function submitRead<Machine extends StateMachine>(
     },
   };
   reads.add(read, atLeast);
-  if (running === null) expireWithoutDriver(node, read.expiresAt);
+  if (running === null) cancelTimer = expireWithoutDriver(node, read.expiresAt);
   else running.driver.schedule();
   return () => reads.settle(read, notExecuted("aborted", "the signal was aborted before the read was confirmed"));
 }
@@ -375,18 +377,20 @@ function checkChange(wanted: WantedChange): RaftError | null {
   }
 }
 
-/** Enforces deadlines until the cluster has bootstrapped, because there is no driver yet. */
-function expireWithoutDriver(node: RequestTarget, at: Micros): void {
+/** Enforces a deadline while there is no driver: during bootstrap, or in a group that a host has not opened. Returns its cancellation. */
+function expireWithoutDriver(node: RequestTarget, at: Micros): () => void {
   const { clock, proposals, reads, whenStopped } = node;
   const timer = clock.setTimer(at, () => {
     whenStopped.delete(stop);
     const now = clock.now();
+    if (node.running === null && node.isOutsider) proposals.refuseOtherTerms(0);
     proposals.expire(now);
     reads.expire(now, () => readTimedOut(node.blocker));
   });
   // A pending timer would keep the process alive after the node has closed.
-  const stop = (): void => clock.clearTimer(timer);
+  const stop = (): void => void (whenStopped.delete(stop) && clock.clearTimer(timer));
   whenStopped.add(stop);
+  return stop;
 }
 
 /** Why this node cannot accept requests, or null if it can. */

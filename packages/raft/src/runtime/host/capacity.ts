@@ -23,6 +23,7 @@ export class Capacity {
   readonly #maxGroups: number;
   /** The creations that this host has proposed, and that are not applied yet, by initial member. */
   readonly #proposed = new Map<MemberId, number>();
+  readonly #proposedNames = new Set<string>();
   #surveyedAt: Micros = Number.NEGATIVE_INFINITY;
 
   constructor(host: Subject, maxGroups: number) {
@@ -30,10 +31,10 @@ export class Capacity {
     this.#maxGroups = maxGroups;
   }
 
-  refusalOf(name: string, members: readonly MemberId[]): RaftError | null {
+  #refusalOf(members: readonly MemberId[]): RaftError | null {
     const { root, surveys, replicaCount } = this.#host;
     const list = root.running?.runner.machine;
-    if (list === undefined || list.find(name) !== null) return null;
+    if (list === undefined) return null;
     if (list.size >= this.#maxGroups)
       return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
     const older = list.size >= MAX_REPLICAS ? olderHostsOf(this.#host) : [];
@@ -54,8 +55,11 @@ export class Capacity {
     );
   }
 
-  /** Counts a creation until the returned function is called. */
-  reserve(members: readonly MemberId[]): () => void {
+  /** Refuses a new name, or counts its creation until the returned function is called. Concurrent calls for one name count once. */
+  reserve(name: string, members: readonly MemberId[]): RaftError | (() => void) {
+    if (this.#proposedNames.has(name)) return () => undefined;
+    const refusal = this.#refusalOf(members);
+    if (refusal !== null) return refusal;
     const add = (count: number): void => {
       for (const id of members) {
         const total = (this.#proposed.get(id) ?? 0) + count;
@@ -64,7 +68,11 @@ export class Capacity {
       }
     };
     add(1);
-    return () => add(-1);
+    this.#proposedNames.add(name);
+    return () => {
+      add(-1);
+      this.#proposedNames.delete(name);
+    };
   }
 
   /** A program that never locates a group causes no survey. Nobody waits for this one, which asks for no group. */

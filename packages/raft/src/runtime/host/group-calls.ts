@@ -76,10 +76,12 @@ export class GroupCalls<Machine extends StateMachine> {
 
   *#locate(name: string, refresh: boolean, timeoutMs: number | undefined, expiresAt: Micros): Task<GroupLocation | "absent"> {
     const listed = (): GroupRecord | null => this.#root.running?.runner.machine.find(name) ?? null;
-    if (listed() === null) yield* call((done) => submitRead(this.#root, "linearizable", timeoutMs, done));
+    const known = listed();
+    const { local, locator } = this.#parts;
+    if (known === null || (local.isListStale && local.get(known.group) === undefined))
+      yield* call((done) => submitRead(this.#root, "linearizable", timeoutMs, done));
     for (let record = listed(); record !== null; record = listed()) {
       const { group } = record;
-      const { local, locator } = this.#parts;
       // A group that cannot be opened here may well run elsewhere.
       const error = local.isForeign(record)
         ? null
@@ -138,10 +140,11 @@ export class GroupCalls<Machine extends StateMachine> {
     timeoutMs: number | undefined,
     settle: Settle<Listed>,
   ): GiveUp | null {
-    const { capacity } = this.#parts;
-    const refusal = capacity.refusalOf(name, hosts);
-    if (refusal !== null) return settleNow(settle, refusal);
-    const release = capacity.reserve(this.#root.running?.runner.machine.find(name) === null ? hosts : []);
+    const { capacity, local } = this.#parts;
+    // After a restart, a group can be open before the list has it.
+    const isKnown = this.#root.running?.runner.machine.find(name) != null || local.find(name) !== null;
+    const release = isKnown ? () => undefined : capacity.reserve(name, hosts);
+    if (release instanceof RaftError) return settleNow(settle, release);
     return this.#submit(encodeCreate(name, founding), timeoutMs, (error, outcome, group) => {
       release();
       if (outcome === "made" || outcome === "exists") settle(null, { group, isNew: outcome === "made" });

@@ -49,8 +49,10 @@ export function readGroup(reader: ByteReader, group: number, decode = decodeConf
 
 const MAGIC = 0x50555247;
 const FORMAT = 1;
+/** Renames in one folder wait for each other anyway. More of them would only occupy the threads that other groups need. */
+const MAX_RENAMES = 2;
 
-const markOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
+export const markOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
 
 export interface GroupFiles {
   readonly records: readonly GroupRecord[];
@@ -130,7 +132,10 @@ export function* markRemoved(
     }
   };
   for (const index of older) yield* rename(markOf(index));
-  yield* together(groups.map((group) => () => renameFileOf(group)));
+  yield* together(
+    groups.map((group) => () => renameFileOf(group)),
+    MAX_RENAMES,
+  );
   if (renamed === 0) yield* createMarker(disk, marker);
   yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
   return failures;

@@ -40,16 +40,19 @@ export function judgeRemoval(survey: Survey, hosts: readonly MemberId[], leaving
   const silentLeaving = leaving.filter((id) => !survey.has(id));
   for (const report of latest.values()) {
     const { group, voters, votersOutgoing } = report;
+    const voting = [...voters, ...votersOutgoing];
+    // This runs in one turn, and most of a large cluster's groups are not affected.
+    if (!voting.some((id) => leaving.includes(id))) continue;
+    const present = hosts.filter((id) => voting.includes(id));
     const isQuorum = (ids: readonly MemberId[]): boolean => isQuorumOf(report, (id) => ids.includes(id));
     const losesQuorum = (ids: readonly MemberId[]): boolean =>
       isQuorum(ids) && !isQuorum(ids.filter((id) => !leaving.includes(id)));
-    const running = hosts.filter((id) => survey.has(id) && !stopped.has(`${group} ${id}`));
-    const expected = hosts.filter((id) => !silentLeaving.includes(id));
-    const voting = [...voters, ...votersOutgoing];
+    const running = present.filter((id) => survey.has(id) && !stopped.has(`${group} ${id}`));
+    const expected = present.filter((id) => !silentLeaving.includes(id));
     if (voting.every((id) => leaving.includes(id))) verdict.abandoned.push(group);
     else if (losesQuorum(running) || losesQuorum(expected)) verdict.stranded.push(group);
     else if (losesQuorum(hosts)) verdict.writtenOff.push(group);
-    else if (voting.some((id) => leaving.includes(id))) verdict.weakened.push(group);
+    else verdict.weakened.push(group);
   }
   return verdict;
 }

@@ -1,5 +1,5 @@
 /** The groups that a host has opened, the nodes of the others, and the callers that wait for a group to open. */
-import type { Micros } from "../../core/types.js";
+import type { Index, Micros } from "../../core/types.js";
 import { type Outcome, RaftError } from "../api/errors.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
@@ -7,7 +7,7 @@ import { type GiveUp, groupRemoved, type Settle, settleNow } from "../group/outc
 import { memberId } from "../member-id.js";
 import { perform, type Task } from "../task.js";
 import { ForeignNodes, type HoldWeakly } from "./foreign-nodes.js";
-import type { GroupRecord } from "./group-files.js";
+import { type GroupRecord, markOf } from "./group-files.js";
 import type { HostView } from "./host-view.js";
 
 /** @internal The local replica of a group. */
@@ -34,11 +34,6 @@ const failure =
     new RaftError(code, message, { outcome, retry, ...subject });
 
 const CLOSED = failure("closed", "the host was closed before it had started the group", "elsewhere");
-const TIMED_OUT = failure(
-  "timeout",
-  "the group exists, but this host has not been able to start it yet; see its warnings",
-  "now",
-);
 const ABORTED = failure("aborted", "the group exists, but the signal was aborted before this host had started it", "now");
 const REMOVED = failure("failed", "the group was created, but has since been removed", "never", { reason: "groupNotFound" });
 
@@ -51,6 +46,10 @@ export class LocalGroups<Machine extends StateMachine> {
   readonly #byName = new Map<string, HostedGroup<Machine>>();
   readonly #waiting = new Map<number, Set<Waiter<Machine>>>();
   #standIn: string | undefined;
+  /** Why the last attempt to start a group failed, while a caller waits for it. */
+  readonly #obstacles = new Map<number, string>();
+  /** The removal marker that startup has found. */
+  startupMarker: Index = 0;
   isClosed = false;
 
   constructor(host: Pick<HostView, "census" | "root">, newNode: NewNode<Machine>, holdWeakly: HoldWeakly) {
@@ -98,6 +97,11 @@ export class LocalGroups<Machine extends StateMachine> {
     if (this.isClosed) node.close(() => undefined);
     else if (hostFailure !== null) node.fail(hostFailure);
     return { record, node, state: "open", refusal: null };
+  }
+
+  /** True after a restart, while the list may still have groups whose removal this host has confirmed. */
+  get isListStale(): boolean {
+    return this.startupMarker > (this.#host.root.running?.runner.machine.knownThrough ?? 0);
   }
 
   isRemoved(group: number): boolean {
@@ -169,13 +173,23 @@ export class LocalGroups<Machine extends StateMachine> {
     const waiters = this.#waiting.get(group) ?? new Set();
     const waiter: Waiter<Machine> = (result) => {
       if (!waiters.delete(waiter)) return;
-      if (waiters.size === 0) this.#waiting.delete(group);
+      if (waiters.size === 0) for (const byGroup of [this.#waiting, this.#obstacles]) byGroup.delete(group);
       clock.clearTimer(timer);
       finish(result);
     };
-    const timer = clock.setTimer(expiresAt, () => waiter(TIMED_OUT));
+    const timer = clock.setTimer(expiresAt, () => waiter(this.#timedOut(group)));
     this.#waiting.set(group, waiters.add(waiter));
     return () => waiter(ABORTED);
+  }
+
+  explain(records: readonly GroupRecord[], obstacle: string): void {
+    for (const { group } of records) if (this.#waiting.has(group)) this.#obstacles.set(group, obstacle);
+  }
+
+  #timedOut(group: number): Failure {
+    const stale = `its list of groups has not reached the removal marker ${markOf(this.startupMarker)}. If that marker was copied from another directory, stop the host and move it aside`;
+    const why = this.#obstacles.get(group) ?? (this.isListStale ? stale : "see its warnings");
+    return failure("timeout", `the group exists, but this host has not been able to start it yet: ${why}`, "now");
   }
 
   settleWaiting(hosted: HostedGroup<Machine>): void {

@@ -23,8 +23,6 @@ import { hasStandIn } from "./restore-group.js";
 const MAX_CREATE_BATCH = 64;
 /** A message for a further group that the list has not reached is forgotten, until it is repeated. */
 const MAX_SUMMONED = 10_000;
-const STORAGE_IN_USE =
-  "a restored group needs empty storage, but its state machine opened the data of another group: move that storage aside, or include the group's id in its path";
 
 interface Parts<Machine extends StateMachine> {
   readonly root: Group<GroupList>;
@@ -79,6 +77,7 @@ export class Reconciler<Machine extends StateMachine> {
   *readGroups(): Task<readonly StoredGroup[]> {
     const { records, markers, folders } = yield* readGroupFiles(this.#parts.ports.disk);
     this.#remover.begin(markers);
+    this.#parts.local.startupMarker = this.#remover.marker;
     for (const group of folders) this.#stored.set(group, "other");
     for (const { group } of records) this.#stored.set(group, "file");
     return records.map((record) => this.#parts.local.add(record).node.loader);
@@ -176,6 +175,7 @@ export class Reconciler<Machine extends StateMachine> {
         if (failed.length === 0) return;
         root.warning(`${groupsText(failed.map(({ name }) => name))} cannot be started on this node: ${error.message}; retrying`);
         for (const { group } of failed) this.#failed.add(group);
+        this.#parts.local.explain(failed, error.message);
         this.#retry ??= ports.clock.setTimer(ports.clock.now() + RETRY_MICROS, () => {
           this.#retry = null;
           this.#failed.clear();
@@ -222,13 +222,9 @@ export class Reconciler<Machine extends StateMachine> {
     this.#remover.release(name);
     const hosted = local.add(record, !local.isInitialMember(record));
     this.#toOpen.delete(group);
-    const isRestored = hasStandIn(founding);
-    const hasLog = isRestored && directory.unclaimed().includes(group);
     try {
       yield* perform((done) => directory.addGroup(hosted.node.loader, done));
       if (local.isClosed) throw new Error("the process was closed");
-      // The database of a removed group would pass for a prefix of the restored log, and this member would silently diverge.
-      if (isRestored && !hasLog && directory.storageOf(group).checkpoint !== null) throw new Error(STORAGE_IN_USE);
     } catch (error) {
       if (hosted.state === "ending") return;
       local.forget(hosted);
@@ -236,7 +232,7 @@ export class Reconciler<Machine extends StateMachine> {
       // Its state machine may be open.
       hosted.node.close(() => undefined);
       hosted.refusal = asError(error).message;
-      if (isRestored) local.settleWaiting(hosted);
+      if (hasStandIn(founding)) local.settleWaiting(hosted);
       throw error;
     }
     runTask(

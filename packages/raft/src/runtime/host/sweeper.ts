@@ -8,6 +8,8 @@ import type { Disk } from "../ports.js";
 import { folderOf, snapshotFolderOf } from "../process/group-folders.js";
 import { asError, OneByOne, perform, type Task } from "../task.js";
 
+const MAX_NAMED = 3;
+
 export class Sweeper {
   readonly #disk: Disk;
   readonly #isStopped: () => boolean;
@@ -37,20 +39,20 @@ export class Sweeper {
   }
 
   *#sweep(): Task<void> {
-    let hasWarned = false;
+    const failures: string[] = [];
     for (const group of this.#groups) {
       try {
         yield* this.#delete(group);
       } catch (error) {
-        const folder = `${this.#disk.location}/${folderOf(group)}`;
-        if (!hasWarned && !this.#isStopped())
-          this.#warn(
-            `${folder} belongs to a removed group, but cannot be deleted (${asError(error).message}): move it aside, or fix the cause and restart this host`,
-          );
-        hasWarned = true;
+        failures.push(`${folderOf(group)} (${asError(error).message})`);
       }
       this.#groups.delete(group);
     }
+    if (failures.length === 0 || this.#isStopped()) return;
+    const more = failures.length > MAX_NAMED ? ` and ${failures.length - MAX_NAMED} more` : "";
+    this.#warn(
+      `${this.#disk.location} has folders of removed groups that cannot be deleted: ${failures.slice(0, MAX_NAMED).join(", ")}${more}. Move them aside, or fix the cause, and restart this host`,
+    );
   }
 
   /** Only snapshots are deleted. Anything else in the folder is not ours, and keeps it. */
@@ -59,7 +61,15 @@ export class Sweeper {
     const [folder, snapshots] = [folderOf(group), snapshotFolderOf(group)];
     if (this.#isStopped()) return;
     const files = (yield* listFolder(disk, snapshots)).map((name) => `${snapshots}/${name}`);
-    for (const path of [...files, `${folder}.group.tmp`]) if (!this.#isStopped()) yield* remove(disk, path);
+    let failure: Error | null = null;
+    for (const path of [...files, `${folder}.group.tmp`]) {
+      try {
+        if (!this.#isStopped()) yield* remove(disk, path);
+      } catch (error) {
+        failure ??= asError(error);
+      }
+    }
+    if (failure !== null) throw failure;
     for (const path of [snapshots, folder])
       if (!this.#isStopped() && disk.removeDirectory !== undefined)
         yield* ifThere(perform((done) => disk.removeDirectory?.(path, done)));

@@ -5,6 +5,7 @@
  */
 
 import type { SnapshotMetadata } from "../../core/output.js";
+import type { Index } from "../../core/types.js";
 import { StructuredError } from "../api/structured-error.js";
 import { hexadecimal } from "../cluster-id.js";
 import type { Checkpoint } from "../group/machine/durable-machine.js";
@@ -55,6 +56,10 @@ export const STORAGE_WARNINGS = {
 /** The recovered state of a group that does not appear in the log. */
 const EMPTY_GROUP: RecoveredGroup = { ...EMPTY_BOUNDS, entries: [] };
 
+/** The member would serve another group's data, or vote without the entries and the vote that it once had. */
+const STORAGE_IN_USE =
+  "its state machine opened data that is not in this host's log. If that data belongs to a removed group, move that storage aside, and include the group's id in its path. If this host's directory was rolled back, replace the host (docs/guides/disaster.md)";
+
 /** Exceeds any plausible number of restarts between taking a disk image and restoring it. */
 const FORGOTTEN_BOOTS = 4096;
 
@@ -62,7 +67,7 @@ const FORGOTTEN_BOOTS = 4096;
 export interface Directory {
   /** Call once per group. Throws if the group cannot be recovered. */
   storageOf(group: number): NodeStorage;
-  /** Adds a group that is new to this directory. */
+  /** Adds a group that is new to this directory. Fails if its state machine has data that the directory lacks. */
   addGroup(group: StoredGroup, done: (error: Error | null) => void): void;
   /** Sets the log with which a group is opened next. The caller has written it. */
   setRecovered(group: number, log: RecoveredGroup): void;
@@ -287,9 +292,14 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
       };
     },
     addGroup(group, done) {
+      const { number } = group;
       runTask(
         () => findGroup(group),
-        (error) => done(error ?? refusals.get(group.number) ?? null),
+        (error) => {
+          const found = groups.get(number);
+          const isAhead = found !== undefined && aheadOfLog(found, recovered.get(number)) !== null;
+          done(error ?? refusals.get(number) ?? (isAhead ? new Error(STORAGE_IN_USE) : null));
+        },
       );
     },
     setRecovered: (group, written) => void recovered.set(group, written),
@@ -305,26 +315,35 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
 
 /** Detects unrecoverable state before anything is changed. `what` is phrased to follow the directory's name. */
 function checkGroup(
-  { group, newest, checkpoint, reached }: FoundGroup,
+  found: FoundGroup,
   recovered: RecoveredGroup | undefined,
   { founders, incarnation }: Identity,
   damage: readonly string[],
 ): { readonly what: string; readonly remedy: string } | null {
-  const inFile = newest?.lastIncludedIndex ?? 0;
-  const inMachine = checkpoint?.metadata.lastIncludedIndex ?? 0;
-  const logEnd = (recovered?.start.index ?? 0) + (recovered?.entries.length ?? 0);
-  // Only durable log entries are applied, but a received snapshot may be newer than the log and reach the state machine first.
-  if (inMachine > Math.max(logEnd, inFile))
+  const { group, reached } = found;
+  const ahead = aheadOfLog(found, recovered);
+  if (ahead !== null)
     return {
-      what: `: the state machine has applied entries up to ${inMachine}, but the log ends at ${logEnd}: the end of the log is lost`,
+      what: `: the state machine has applied entries up to ${ahead.inMachine}, but the log ends at ${ahead.logEnd}: the end of the log is lost`,
       remedy:
         "Remove this member from the cluster, move its data directory and the state machine's storage aside, and add the member again with both empty and the join option",
     };
   if (recovered?.recovering === undefined) return null;
   const beyond = group.beyondRepair?.({ recovered, snapshot: reached, founders, incarnation }) ?? null;
   if (beyond === null) return null;
-  const found = damage.length === 0 ? "part of its log was lost earlier" : damage.join("; ");
-  return { what: ` is damaged (${found}), and ${beyond.why}`, remedy: beyond.remedy };
+  const lost = damage.length === 0 ? "part of its log was lost earlier" : damage.join("; ");
+  return { what: ` is damaged (${lost}), and ${beyond.why}`, remedy: beyond.remedy };
+}
+
+/** Only durable log entries are applied, but a received snapshot may be newer than the log and reach the state machine first. */
+function aheadOfLog(
+  { newest, checkpoint }: FoundGroup,
+  recovered: RecoveredGroup | undefined,
+): { readonly inMachine: Index; readonly logEnd: Index } | null {
+  const inFile = newest?.lastIncludedIndex ?? 0;
+  const inMachine = checkpoint?.metadata.lastIncludedIndex ?? 0;
+  const logEnd = (recovered?.start.index ?? 0) + (recovered?.entries.length ?? 0);
+  return inMachine > Math.max(logEnd, inFile) ? { inMachine, logEnd } : null;
 }
 
 /** The first group uses the directory itself. */

@@ -7,7 +7,7 @@ import { Fleet } from "./fleet.js";
 const [A = "", B = "", C = ""] = ["a", "b", "c"].map((name) => memberId(name, 1n));
 
 function hostWith({ groups = 20_000, own = 0, surveyed = 0, versionOfC = 13 }) {
-  const machine = { size: groups, find: (name: string) => (name === "known" ? {} : null) };
+  const machine = { size: groups };
   const root = {
     running: { runner: { machine }, raft: { id: A, configuration: { members: [A, B, C].map((id) => ({ id })) } } },
     hostProcess: { peers: { helloOf: (id: string) => ({ version: id === C ? versionOfC : 13 }) } },
@@ -25,17 +25,17 @@ test.each([
   [{ groups: 10_000, versionOfC: 12 }, "more than 10000 groups need release 0.12.0 on every host: upgrade c"],
 ])("%o", (state, message) => {
   const capacity = new Capacity(hostWith(state), 100_000);
-  const refusal = message && { code: "overloaded", outcome: "not-executed", message: expect.stringContaining(message) };
-  expect({ refusal: capacity.refusalOf("new", [A, B]) }).toMatchObject({ refusal: refusal ?? null });
-  expect(capacity.refusalOf("known", [A, B])).toBeNull();
+  const refusal = { code: "overloaded", outcome: "not-executed", message: expect.stringContaining(message ?? "") };
+  expect([capacity.reserve("new", [A, B])]).toMatchObject([message === undefined ? expect.any(Function) : refusal]);
 });
 
-test("a full host does not matter to a group without it, and pending creations count", () => {
+test("a full host does not matter to a group without it, and each pending name counts once", () => {
   const capacity = new Capacity(hostWith({ own: 10_000, surveyed: 9999 }), 100_000);
-  const release = capacity.reserve([B, C]);
-  expect(capacity.refusalOf("new", [B, C])?.message).toMatch(/^b already has/);
+  const release = capacity.reserve("first", [B, C]) as () => void;
+  expect(capacity.reserve("first", [B, C])).toBeTypeOf("function");
+  expect(capacity.reserve("second", [B, C])).toMatchObject({ message: expect.stringMatching(/^b already has/) });
   release();
-  expect(capacity.refusalOf("new", [B, C])).toBeNull();
+  expect(capacity.reserve("second", [B, C])).toBeTypeOf("function");
 });
 
 test("an older host is reported once there are more groups than it can open", () => {
@@ -50,6 +50,7 @@ test("a host that only creates groups learns that another is full, and that it n
   fleet.create("a", "first", ["c"]);
   fleet.run(1000);
   count = 0;
+  expect(() => fleet.create("a", "first", ["b"]), "an existing name").not.toThrow();
   expect(() => fleet.create("a", "second", ["b"])).toThrow("b already has 10000 replicas");
   fleet.run(100);
   fleet.create("a", "second", ["b"]);

@@ -6,7 +6,7 @@ import { createNodeApi, encodeMessage } from "../../../src/runtime/index.js";
 import { encodeNote } from "../../../src/runtime/wire/payload.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { counter, Fleet } from "./fleet.js";
-import { upTo } from "./recovery-world.js";
+import { RecoveryWorld, upTo } from "./recovery-world.js";
 
 const VOTE = { type: "RequestVote", term: 9, lastLogIndex: 9, lastLogTerm: 9, leadershipTransfer: false } as const;
 
@@ -45,7 +45,16 @@ describe("a group that has never run on a host", () => {
     const host = fleet.api("e");
     const node = host.group("g0");
     const { incarnation, boot } = host.status().host;
-    expect(node?.status()).toMatchObject({ state: "joining", leader: null, voters: [], incarnation, boot });
+    expect(node?.status()).toMatchObject({
+      state: "joining",
+      leader: null,
+      voters: [],
+      incarnation,
+      boot,
+      configuration: { committed: true },
+    });
+    const restricted = node?.propose(new Uint8Array(4), { onlyInTerm: 1 });
+    await expect(fleet.settled(Promise.resolve(restricted))).rejects.toMatchObject({ code: "notLeader" });
     expect(node?.readiness().reason).toContain("not a member of the group");
     await expect(node?.membership.remove("a")).rejects.toMatchObject({ code: "unknownMember", reason: "noReplica" });
     await expect(node?.membership.add({ address: "e:7000" })).rejects.toMatchObject({ code: "notLeader", reason: "noReplica" });
@@ -114,7 +123,32 @@ test("a former member whose file is lost opens the group from its log, with its 
   expect(fleet.at("e").host.find("g0")?.node.running?.raft.currentTerm).toBe(currentTerm);
 });
 
-test("a stale message does not revive a removed group while the list is replayed", () => {
+test("a host that was rolled back to before it joined does not open the group with its newer database", () => {
+  const world = new RecoveryWorld("abe", (_group, id) => `${id}`);
+  world.fill("a", "g", 3, ["a", "b"]);
+  world.kill("e");
+  const image = world.emptyDisk("e");
+  image.copyFrom(world.at("e").virtualDisk);
+  world.restart("e");
+  world.changeGroup("a", "g", { add: "e" });
+  world.write("e", "g", 4);
+  world.run(3000);
+  world.kill("e");
+  world.at("e").virtualDisk = image;
+  world.restart("e");
+  world.run(5000);
+  expect(world.at("e").host.find("g")?.node.running).toBeNull();
+  expect(world.warnings("e")).toContain("opened data that is not in this host's log");
+});
+
+test("a new group does not adopt the database of a removed one, and its caller is told why", () => {
+  const world = new RecoveryWorld("a", (group) => group);
+  world.fill("a", "g", 3);
+  world.result((done) => world.at("a").host.remove("g", undefined, done));
+  expect(() => world.create("a", "g")).toThrow("include the group's id in its path");
+});
+
+test("neither a stale message nor a lookup revives a removed group while the list is replayed", async () => {
   const fleet = new Fleet("abcde", 1);
   fleet.move("a", "g0", { add: "e" });
   const { number } = fleet.node("e", "g0");
@@ -126,6 +160,7 @@ test("a stale message does not revive a removed group while the list is replayed
   fleet.deliver("a", "e", encodeMessage(number, VOTE));
   fleet.run(1000);
   expect(openOn(fleet, "e")).toEqual([]);
+  await expect(fleet.settled(fleet.api("e").locate("g0"))).rejects.toMatchObject({ code: "timeout" });
   for (const name of "abcd") fleet.start(name);
   fleet.run(5000);
   fleet.deliver("a", "e", encodeMessage(number, VOTE));

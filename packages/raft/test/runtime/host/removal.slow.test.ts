@@ -173,6 +173,7 @@ describe("removeGroup", () => {
     await expect(calls[0]).resolves.toBeUndefined();
     await fleet.settled(Promise.all([calls[1], host.close({ handOver: false })]));
     expect(fleet.now - before).toBeLessThan(0.5);
+    expect(warningsOn(fleet, "a")).toEqual([expect.stringMatching(/^c did not confirm the removal of group "g0"/)]);
   });
 
   test("is confirmed on a new connection if the note could not be sent", () => {
@@ -283,17 +284,18 @@ describe("the cleanup", () => {
     expect(leftOn(world, "a")).toContain(folderOf(1000));
   });
 
-  test("deletes only snapshots, and warns about a folder that has other files", () => {
+  test("deletes every snapshot that it can, and nothing else, and names the folders that remain", () => {
     const world = new RecoveryWorld("a");
-    world.fill("a", "g", 12);
+    for (const group of "gh") world.fill("a", group, 12);
     const { host, virtualDisk } = world.at("a");
-    const folder = folderOf(host.find("g")?.record.group ?? 0);
+    const [g, h] = ["g", "h"].map((group) => folderOf(host.find(group)?.record.group ?? 0));
     world.kill("a");
-    world.finish(writeSynced(virtualDisk.mount(), `${folder}/notes`, commandOf(1)));
+    for (const path of [`${g}/notes`, `${h}/snapshots/.keep`]) world.finish(writeSynced(virtualDisk.mount(), path, commandOf(1)));
+    virtualDisk.before = (kind, path) => (kind === "remove" && path.endsWith(".keep") ? "EACCES" : null);
     world.restart("a");
-    remove(world, "a", "g");
+    for (const group of "gh") remove(world, "a", group);
     world.run(100);
-    expect(leftOn(world, "a")).toEqual([`${folder}/notes`, folder]);
-    expect(world.warnings("a")).toContain(`${folder} belongs to a removed group, but cannot be deleted`);
+    expect(leftOn(world, "a")).toEqual([`${g}/notes`, `${h}/snapshots/.keep`, g, h, `${h}/snapshots`]);
+    for (const folder of [g, h]) expect(world.warnings("a")).toContain(`cannot be deleted: ${folder} (`);
   });
 });
