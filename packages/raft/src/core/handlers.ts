@@ -18,7 +18,7 @@ import { handleAppendEntries, handleAppendEntriesResponse, refuseEntries } from 
 import { handleHeartbeat, handleHeartbeatResponse } from "./replication/heartbeat.js";
 import { handleProposeRequest } from "./replication/log-append.js";
 import { isAbsent, type Progress } from "./replication/progress.js";
-import { handleQuiesce, resetIdle } from "./replication/quiescence.js";
+import { handleQuiesce, isRoutine, resetIdle } from "./replication/quiescence.js";
 import { handleInstallSnapshotResponse } from "./snapshot/sending.js";
 import { handleInstallSnapshot, respondToChunk } from "./snapshot/snapshot.js";
 import { ignore, type RaftState } from "./state.js";
@@ -103,8 +103,7 @@ export function receive(state: RaftState, from: MemberId, message: Message): voi
   if (message.term > state.currentTerm && !takeHigherTerm(state, from, message)) return;
   if (message.term < state.currentTerm && !HANDLED_IN_LATER_TERMS.includes(message.type))
     return refuseLowerTerm(state, from, message);
-  // Every message except a heartbeat response counts as activity, and postpones quiescence.
-  if (message.type !== "HeartbeatResponse") resetIdle(state);
+  if (!isRoutine(message)) resetIdle(state);
   (TABLE[state.role][message.type] as Cell<Message>)(state, from, message);
 }
 

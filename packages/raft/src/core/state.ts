@@ -41,6 +41,18 @@ export interface PendingRead {
   round: number | null;
 }
 
+/**
+ * Why a leader is awake, if it is (replication/quiescence.ts). *Work* is a command or a read.
+ *
+ * - `disturbed`: something other than work has happened since the last heartbeat round, such as the election. A round must follow.
+ * - `heartbeats`: it sends rounds until enough of them have been idle.
+ * - `work`: it quiesces as soon as the work is done.
+ * - `steadyWork`: work has followed work within a heartbeat interval, so it waits that long for more.
+ * - `quiescent`: it sends nothing until the idle round.
+ * - `roused`: it was disturbed while quiescent, and sends a round at the end of this turn.
+ */
+export type Phase = "disturbed" | "heartbeats" | "work" | "steadyWork" | "quiescent" | "roused";
+
 /** The state that only a leader has (Figure 2, "volatile state on leaders"). */
 export class Leadership {
   /** nextIndex, matchIndex and the rest, for every other member; sorted by id. */
@@ -58,13 +70,13 @@ export class Leadership {
   transfer: Transfer | null = null;
   /** True if the leader is no longer a voter, and is looking for a successor. */
   leaving = false;
-  /**
-   * Quiescence state (quiescence.ts): the heartbeat rounds since the last activity, the last index at that time, and whether the
-   * followers were told to quiesce.
-   */
+  phase: Phase = "disturbed";
+  /** The heartbeat rounds since the last activity, and the last index at that time (quiescence.ts). */
   idleRounds = 0;
   idleSince: Index = 0;
-  quiescent = false;
+  /** When the last heartbeat round was sent, and when the last command or read began. Kept only if the group can quiesce. */
+  roundAt: Micros = 0;
+  workedAt: Micros = Number.NEGATIVE_INFINITY;
   /** True once a read has asked for this leader's lease. */
   servesLeaseReads = false;
   /** When the group last woke up, or this server became leader. Followers are expected to respond from this time on. */
@@ -89,6 +101,11 @@ export class Leadership {
     this.quorumCheckAt = now + options.electionTimeoutMicros;
     this.awakeSince = now;
     this.excusedUntil = now;
+  }
+
+  /** Whether the followers were told to quiesce, and have been sent nothing since. */
+  get quiescent(): boolean {
+    return this.phase === "quiescent" || this.phase === "roused";
   }
 }
 
@@ -180,6 +197,8 @@ export class RaftState {
   leaderlessTerms = 0;
   /** True on a follower that expects no heartbeats, because the group is idle (quiescence.ts). */
   quiescent = false;
+  /** What the events have last said about heartbeats. */
+  announced: "quiescent" | "awake" = "awake";
   /**
    * True if a peer reported this member's removal, which its own log may never show. It does not campaign until it is added
    * again.

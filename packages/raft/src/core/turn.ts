@@ -11,8 +11,8 @@ import type { PersistBatch } from "./output.js";
 import { confirmReads, startReadRound } from "./reads/read-index.js";
 import { replicate } from "./replication/append-entries.js";
 import { hasCommitted, takeCommitted } from "./replication/commit.js";
-import { broadcastHeartbeat } from "./replication/heartbeat.js";
-import { mustResume } from "./replication/quiescence.js";
+import { broadcastHeartbeat, onHeartbeatDeadline } from "./replication/heartbeat.js";
+import { mustResume, noteWork, quiesceAfterWork } from "./replication/quiescence.js";
 import { nextChunkAt, scheduleChunks } from "./snapshot/sending.js";
 import { dropPartial } from "./snapshot/snapshot.js";
 import type { RaftState } from "./state.js";
@@ -26,7 +26,7 @@ export function fireTimers(state: RaftState, now: Micros): void {
   }
   if (state.leadership !== null && now >= state.leadership.quorumCheckAt) checkQuorum(state);
   if (state.now >= (state.leadership?.transfer?.endsAt ?? Number.POSITIVE_INFINITY)) endTransfer(state, "timedOut");
-  if (state.role === "leader" && now >= state.heartbeatDeadline) broadcastHeartbeat(state);
+  if (state.role === "leader" && now >= state.heartbeatDeadline) onHeartbeatDeadline(state);
   scheduleChunks(state);
 }
 
@@ -42,7 +42,9 @@ function deadlineOf(state: RaftState): Micros {
 export function finishTurn(state: RaftState): void {
   settleMembership(state);
   dropPartial(state);
-  if (startReadRound(state)) {
+  const hasReads = startReadRound(state);
+  if (hasReads || state.persistence.unsavedFrom <= state.log.lastIndex) noteWork(state);
+  if (hasReads) {
     broadcastHeartbeat(state);
     confirmReads(state);
   }
@@ -51,6 +53,7 @@ export function finishTurn(state: RaftState): void {
     state.mustReplicate = false;
     replicate(state);
   }
+  quiesceAfterWork(state);
   state.output.persist = takeBatch(state);
   state.output.committed = takeCommitted(state);
   announceCommitted(state);

@@ -1,7 +1,20 @@
 /** Quiescence: when a leader may quiesce its group, and how a quiescent follower behaves. */
 import { describe, expect, it } from "vitest";
-import type { Message, Raft } from "../../src/core/index.js";
-import { ABC, becomeLeader, command, hears, settle, snapshotAt, startCore, startFollower, startLeader } from "./one-core.js";
+import type { Heartbeat, Message, Output, Raft } from "../../src/core/index.js";
+import {
+  ABC,
+  acknowledged,
+  append,
+  becomeLeader,
+  command,
+  hears,
+  messagesOf,
+  settle,
+  snapshotAt,
+  startCore,
+  startFollower,
+  startLeader,
+} from "./one-core.js";
 
 const OPTIONS = { idleHeartbeatMicros: 10_000_000 };
 
@@ -123,7 +136,101 @@ describe("a leader quiesces its group", () => {
   });
 });
 
+describe("work in a quiescent group", () => {
+  const INTERVAL = 100_000;
+  const resting = (): Raft => {
+    const raft = leading();
+    rounds(raft, 3, ["b", "c"]);
+    clock += 10 * INTERVAL;
+    return raft;
+  };
+  const sentTo = (to: string, outputs: readonly Output[]): readonly string[] =>
+    outputs.flatMap(({ messages }) => messages.filter((each) => each.to === to).map(({ message }) => message.type));
+  const wait = (raft: Raft, micros: number): readonly Output[] => {
+    clock += micros;
+    raft.advance(clock);
+    return settle(raft);
+  };
+  const write = (raft: Raft, followers = ["b", "c"]): readonly Output[] => {
+    raft.propose(clock, [Uint8Array.of(1)]);
+    return [
+      ...settle(raft),
+      ...followers.flatMap((from) => hears(raft, from, acknowledged(raft.currentTerm, raft.lastLogIndex))),
+    ];
+  };
+
+  it("needs no heartbeat, and causes no event", () => {
+    const raft = resting();
+    const outputs = write(raft);
+    expect(sentTo("b", outputs)).toEqual(["AppendEntries", "AppendEntries", "Quiesce"]);
+    expect(outputs.flatMap(({ events }) => events).filter(({ type }) => type === "awake" || type === "quiescent")).toEqual([]);
+  });
+
+  it("needs one round for a read", () => {
+    const raft = resting();
+    raft.read(clock, 1);
+    const outputs = [...settle(raft)];
+    const { readRound } = messagesOf(outputs)[0] as Heartbeat;
+    for (const from of ["b", "c"])
+      outputs.push(...hears(raft, from, { type: "HeartbeatResponse", term: raft.currentTerm, readRound, grantsLease: false }));
+    expect(sentTo("b", outputs)).toEqual(["Heartbeat", "Quiesce"]);
+  });
+
+  it("keeps the group awake while it is steady, without heartbeats, and for one interval more", () => {
+    const raft = resting();
+    write(raft);
+    const outputs = Array.from({ length: 20 }, () => [...wait(raft, INTERVAL / 2), ...write(raft)]).flat();
+    expect(new Set(sentTo("b", outputs))).toEqual(new Set(["AppendEntries"]));
+    expect(sentTo("b", wait(raft, INTERVAL))).toEqual(["Quiesce"]);
+  });
+
+  it("is followed by heartbeats after one interval if an append is lost, and the append is repeated", () => {
+    const raft = resting();
+    write(raft, ["b"]);
+    expect(sentTo("c", wait(raft, INTERVAL))).toEqual(["Heartbeat"]);
+    const response = { type: "HeartbeatResponse", term: raft.currentTerm, readRound: 0, grantsLease: false } as const;
+    expect(sentTo("c", hears(raft, "c", response))).toEqual(["AppendEntries"]);
+  });
+
+  it.each([INTERVAL / 2, 3 * INTERVAL])("every %i µs does not postpone the idle round", (gap) => {
+    const raft = resting();
+    const outputs: Output[] = [];
+    for (let passed = 0; passed < OPTIONS.idleHeartbeatMicros; passed += gap) outputs.push(...wait(raft, gap), ...write(raft));
+    expect(sentTo("b", outputs)).toContain("Heartbeat");
+  });
+
+  it("resumes the heartbeats of a leader that serves lease reads", () => {
+    const raft = startLeader({ options: OPTIONS, snapshot: snapshotAt(0, 0, { ...ABC, leases: true }) });
+    clock = 1_000_000;
+    raft.readByLease(clock, 1);
+    rounds(raft, 11, ["b", "c"]);
+    expect(raft.quiescent).toBe(true);
+    expect(sentTo("b", write(raft))).toContain("Heartbeat");
+    expect(raft.quiescent).toBe(false);
+  });
+});
+
 describe("a follower", () => {
+  it("commits on Quiesce, and is woken only by an append that adds an entry", () => {
+    const raft = startCore({ options: OPTIONS, hardState: { currentTerm: 1, votedFor: null, commitIndex: 0 } });
+    hears(raft, "b", append(1, [0, 0], [command(1, 1)]));
+    hears(raft, "b", { type: "Quiesce", term: 1, lastLogIndex: 1, lastLogTerm: 1 });
+    expect([raft.commitIndex, raft.quiescent]).toEqual([1, true]);
+    // A late commit notice, and a duplicate.
+    hears(raft, "b", append(1, [1, 1], [], 1));
+    hears(raft, "b", append(1, [0, 0], [command(1, 1)]));
+    expect(raft.quiescent).toBe(true);
+    hears(raft, "b", append(1, [1, 1], [command(2, 1)]));
+    expect(raft.quiescent).toBe(false);
+  });
+
+  it("does not commit on Quiesce if its log differs", () => {
+    const hardState = { currentTerm: 2, votedFor: null, commitIndex: 0 };
+    const raft = startCore({ options: OPTIONS, hardState, entries: [command(1, 1)] });
+    hears(raft, "b", { type: "Quiesce", term: 2, lastLogIndex: 1, lastLogTerm: 2 });
+    expect(raft.commitIndex).toBe(0);
+  });
+
   it("quiesces only if its whole log matches the leader's", () => {
     const follower = (): Raft =>
       startCore({
@@ -294,7 +401,6 @@ it("a leadership transfer wakes the leader, whose next deadline is in the future
 it.each([
   ["quiescence is disabled", { options: {} }, 1],
   ["it is recovering", { recovering: { remaining: null, firstRequestId: 1 } }, 1],
-  ["its last entry is not known to be committed", { entries: [command(1, 1), command(2, 1)] }, 2],
   ["it lacks an entry", {}, 2],
 ])("a follower stays awake if %s", (_why, start, lastLogIndex) => {
   const hardState = { currentTerm: 1, votedFor: null, commitIndex: 1 };

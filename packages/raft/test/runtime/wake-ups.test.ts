@@ -153,16 +153,19 @@ test("a follower that has forwarded a command or a read does not wait for a dela
 
 test("a follower suppresses one immediate duplicate of an acknowledgement, and no other response", () => {
   const acks = new RepeatedAcks();
-  const isOmitted = (prevLogIndex: number, matchIndex: number, now: number, term = 1): boolean =>
+  const isOmitted = (prevLogIndex: number, matchIndex: number, now: number, term = 1, isQuiescent = false): boolean =>
     acks.isRepeated(
       { type: "AppendEntriesResponse", term, success: true, prevLogIndex, matchIndex, hintIndex: 0, hintTerm: 0 },
       now,
+      isQuiescent,
     );
   expect([isOmitted(0, 1, 0), isOmitted(1, 1, 1), isOmitted(1, 1, 2)]).toEqual([false, true, false]);
   // Entries that are sent again, a late repetition, and a repetition in another term.
   expect([isOmitted(1, 2, 3), isOmitted(1, 2, 4)]).toEqual([false, false]);
   expect([isOmitted(2, 3, 5), isOmitted(3, 3, 20_000)]).toEqual([false, false]);
   expect([isOmitted(3, 4, 20_001), isOmitted(4, 4, 20_002, 2)]).toEqual([false, false]);
+  // A leader that has quiesced waits for no response, however late its notice arrives.
+  expect([isOmitted(4, 5, 30_000), isOmitted(5, 5, 90_000, 1, true)]).toEqual([false, true]);
 });
 
 /** Both followers store an entry, so that it commits before it is durable on the leader. */

@@ -10,7 +10,65 @@ export const GROUPS: readonly Mutant[] = [
       replace: "if (needsNoEntry && !isStale && node.isOutsider)",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/driver.ts", "sim/groups/healthy-hosts", [
+    {
+      id: "QU06",
+      title: "Quiesce overtakes the commit notice",
+      find: 'envelope.message.type === "Quiesce" ? this.#notices.takeFor(envelope.to) : undefined',
+      replace: "undefined as Envelope | undefined",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/replication/quiescence.ts", "sim/groups/healthy-hosts", [
+    {
+      id: "QU07",
+      title: "entries replace heartbeats for ten intervals",
+      find: "Math.min(since + options.heartbeatIntervalMicros, idleRoundAt",
+      replace: "Math.min(since + 10 * options.heartbeatIntervalMicros, idleRoundAt",
+    },
+    {
+      id: "QU08",
+      title: "work postpones the idle round",
+      find: "  leadership.workedAt = now;\n",
+      replace: "  leadership.workedAt = now;\n  leadership.roundAt = now;\n",
+    },
+    {
+      id: "QU09",
+      title: "a leader quiesces before every follower has acknowledged its work",
+      find: "if (!isIdle(state, leadership) || !hasRecentContact(leadership)) return false;",
+      replace: "if (state.commitIndex !== state.log.lastIndex) return false;",
+    },
+  ]),
   ...bugsIn("packages/raft/src/core/replication/quiescence.ts", "core/quiescence", [
+    {
+      id: "QU10",
+      title: "work does not renew the lease",
+      find: "  if (leadership.servesLeaseReads) resetIdle(state);\n",
+      replace: "",
+    },
+    {
+      id: "QU11",
+      title: "a group with steady work quiesces after every command",
+      find: 'isSteady ? "steadyWork" : "work"',
+      replace: '"work"',
+    },
+    {
+      id: "QU12",
+      title: "a follower that missed the commit notice quiesces without its last entry applied",
+      find: "  followCommit(state, log.lastIndex, log.lastIndex);\n",
+      replace: "",
+    },
+    {
+      id: "QU13",
+      title: "a late commit notice wakes a follower under a quiescent leader",
+      find: "  if (!isQuiescentUnder(state, from)) return false;\n  const last",
+      replace: "  if (from !== null) return false;\n  const last",
+    },
+    {
+      id: "QU14",
+      title: "a follower commits on Quiesce although its last entry differs",
+      find: " || log.lastTerm !== message.lastLogTerm) return;",
+      replace: ") return;",
+    },
     {
       id: "QU01",
       title: "a leader without a quorum quiesces, and stays in office",

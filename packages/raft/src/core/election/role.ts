@@ -36,7 +36,13 @@ export function resetElectionTimer(state: RaftState): void {
 export function endQuiescence(state: RaftState): void {
   if (!state.quiescent) return;
   resetElectionTimer(state);
-  emit(state, { type: "awake", term: state.currentTerm });
+  announce(state, "awake");
+}
+
+/** Reports that heartbeats have stopped or resumed. A group that wakes only to replicate entries causes no events. */
+export function announce(state: RaftState, type: "quiescent" | "awake"): void {
+  if (state.announced !== type) emit(state, { type, term: state.currentTerm });
+  state.announced = type;
 }
 
 /** Sets the term and vote together. This is the only place where currentTerm changes. */

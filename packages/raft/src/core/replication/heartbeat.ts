@@ -14,7 +14,14 @@ import type { MemberId, Micros } from "../types.js";
 import { probeAgain } from "./append-entries.js";
 import { followCommit } from "./commit.js";
 import type { Progress } from "./progress.js";
-import { considerQuiescence } from "./quiescence.js";
+import { considerQuiescence, entriesSufficeUntil, quiesceAfterWork } from "./quiescence.js";
+
+/** Sends a round, unless entries have replaced it, or the group can quiesce without it. */
+export function onHeartbeatDeadline(state: RaftState): void {
+  const until = entriesSufficeUntil(state);
+  if (until > state.now) state.heartbeatDeadline = until;
+  else if (!quiesceAfterWork(state)) broadcastHeartbeat(state);
+}
 
 /** Sends a round and sets the time of the next. */
 export function broadcastHeartbeat(state: RaftState): void {
@@ -42,6 +49,8 @@ function nextHeartbeat({ now, options }: RaftState): Micros {
 /** Handles a heartbeat from the current leader. handlers.ts has checked the term. */
 export function handleHeartbeat(state: RaftState, from: MemberId, message: Heartbeat): void {
   noteLeaderContact(state, from);
+  // A follower reports only a wake-up that its leader has not caused.
+  state.announced = "awake";
   promiseLease(state, from, message.leases);
   if (message.leaderCommit > state.log.lastIndex) {
     ignore(state, from, message, "beyondLog");

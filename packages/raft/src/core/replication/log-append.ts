@@ -9,6 +9,7 @@ import { forgetPromises } from "../reads/lease.js";
 import { configurationIn, emit, latestConfiguration, type RaftState } from "../state.js";
 import type { Entry, EntryType, Index, MemberId, ProposedType, Term } from "../types.js";
 import { newTargets } from "./progress.js";
+import { resetIdle } from "./quiescence.js";
 
 /** Appends in the current term; they are persisted and sent with the next `take`. Returns the first one's index. */
 export function appendAsLeader(state: RaftState, type: EntryType, payloads: readonly Uint8Array[]): Index {
@@ -39,6 +40,7 @@ export function extendLog(
     if (entry.type !== "configuration") continue;
     state.configurations.push(configurationIn(entry));
     announceConfiguration(state);
+    resetIdle(state);
   }
 }
 

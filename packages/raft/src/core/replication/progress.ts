@@ -103,6 +103,8 @@ export class Progress {
   ackedRound = 0;
   /** Whether entries were acknowledged since the last heartbeat response. If not, an append may have been lost. */
   ackedSinceHeartbeat = false;
+  /** When entries were last sent. */
+  entriesSentAt: Micros = Number.NEGATIVE_INFINITY;
   snapshot: SnapshotTransfer | null = null;
   /** Null unless the member is awaiting promotion. */
   catchUp: CatchUp | null = null;
@@ -151,6 +153,7 @@ export function recordSent(progress: Progress, entries: readonly Entry[], now: M
   progress.nextIndex += entries.length;
   progress.inflight.push({ last: progress.nextIndex - 1, bytes, sentAt: now });
   progress.inflightBytes += bytes;
+  progress.entriesSentAt = now;
 }
 
 /** Removes the entries up to `matchIndex` from the in-flight window. */

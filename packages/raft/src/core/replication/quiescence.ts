@@ -3,17 +3,32 @@
  * timers.
  *
  * The driver monitors each peer process once for all groups, and calls `peerUnreachable` when one goes silent. In case that
- * signal is missed, both sides also wake after a long interval. Safety does not depend on heartbeats. The lease expires, so the
- * next read needs a heartbeat round.
+ * signal is missed, both sides also wake after a long interval, for an *idle round*. Safety does not depend on heartbeats. The
+ * lease expires, so the next read needs a heartbeat round.
+ *
+ * Most groups of a host get an occasional command or read, which is called *work* here. Heartbeats around each would cost several
+ * times as many messages as the work itself, so these rules avoid them:
+ *
+ * 1. Work wakes an otherwise undisturbed leader without a heartbeat round. Anything else resumes the heartbeats, which then stop
+ *    after a few idle rounds. So does work for a leader that serves lease reads, because only heartbeats renew its lease.
+ * 2. After work, the leader quiesces once its log is durable and committed, and every present member has acknowledged it. If work
+ *    followed work within a heartbeat interval, it first waits for one quiet interval.
+ * 3. The commit notice precedes Quiesce, because followers before 0.12.0 stay awake without it (runtime/group/loop/commit-notices.ts).
+ * 4. A follower whose log matches also commits on Quiesce, and an append that adds nothing does not wake it. Otherwise a lost or
+ *    late notice would leave it awake under a quiescent leader, and it would campaign.
+ * 5. Entries replace heartbeats for at most one interval. Signs of life, check-quorum and the driver's time slices all assume that
+ *    an awake leader is never silent for longer.
+ * 6. Work never postpones the idle round, whose responses carry the checksums that reveal a divergence.
  */
 
-import { noteLeaderContact, resetElectionTimer } from "../election/role.js";
+import { announce, noteLeaderContact, resetElectionTimer } from "../election/role.js";
 import { isJoint, quorumValue } from "../membership/quorum.js";
-import type { Quiesce } from "../message.js";
+import type { AppendEntries, Message, Quiesce } from "../message.js";
 import { send } from "../outbox.js";
 import { campaignsFrom } from "../reads/lease.js";
-import { emit, type Leadership, latestConfiguration, type RaftState } from "../state.js";
-import type { MemberId } from "../types.js";
+import { type Leadership, latestConfiguration, type RaftState } from "../state.js";
+import type { MemberId, Micros } from "../types.js";
+import { followCommit } from "./commit.js";
 import { isAbsent } from "./progress.js";
 
 /** The number of idle heartbeat rounds before a group quiesces. The first may be the round that has just woken the group. */
@@ -22,6 +37,8 @@ const IDLE_ROUNDS = 2;
 const LEASE_IDLE_ROUNDS = 10;
 /** The number of idle heartbeat intervals after which a quiescent follower campaigns. */
 const TIMEOUT_INTERVALS = 3;
+/** The ID of a ReadIndexRequest that only checks on the leader. */
+const PROBE_ID = 0;
 
 /** True if the members that are not absent form a quorum and have the whole log, and no work is pending. */
 function isIdle(state: RaftState, leadership: Leadership): boolean {
@@ -54,43 +71,103 @@ function hasRecentContact({ progress, quiescent }: Leadership): boolean {
 
 /** Decides after each heartbeat round whether to quiesce. */
 export function considerQuiescence(state: RaftState, leadership: Leadership): void {
-  const { idleHeartbeatMicros } = state.options;
-  if (idleHeartbeatMicros === 0) return;
+  if (state.options.idleHeartbeatMicros === 0) return;
   const continues = isIdle(state, leadership) && leadership.idleSince === state.log.lastIndex;
   leadership.idleRounds = continues ? leadership.idleRounds + 1 : 0;
   leadership.idleSince = state.log.lastIndex;
+  leadership.roundAt = state.now;
   const needed = leadership.servesLeaseReads ? LEASE_IDLE_ROUNDS : IDLE_ROUNDS;
   const mayQuiesce = leadership.idleRounds >= needed && hasRecentContact(leadership);
   for (const progress of leadership.progress.values()) progress.unansweredRounds += 1;
-  if (!mayQuiesce) return wake(state, leadership);
-  leadership.quiescent = true;
-  state.heartbeatDeadline = state.now + idleHeartbeatMicros;
+  announce(state, "awake");
+  if (mayQuiesce) quiesce(state, leadership);
+  else if (!isWorking(leadership)) enterPhase(state, leadership, "heartbeats");
+}
+
+function isWorking({ phase }: Leadership): boolean {
+  return phase === "work" || phase === "steadyWork";
+}
+
+/** Rule 1. Called in a turn that has appended entries or started a round for reads. */
+export function noteWork(state: RaftState): void {
+  const { leadership, options, now } = state;
+  if (leadership === null || options.idleHeartbeatMicros === 0) return;
+  const isSteady = now - leadership.workedAt < options.heartbeatIntervalMicros;
+  leadership.workedAt = now;
+  leadership.idleRounds = 0;
+  if (leadership.servesLeaseReads) resetIdle(state);
+  if (leadership.phase === "disturbed" || leadership.phase === "roused") return;
+  if (leadership.phase === "quiescent") {
+    state.heartbeatDeadline = now + options.heartbeatIntervalMicros;
+    // The entries take the place of a round, so the first heartbeat response after them can reveal their loss.
+    for (const progress of leadership.progress.values()) progress.ackedSinceHeartbeat = false;
+  }
+  enterPhase(state, leadership, isSteady ? "steadyWork" : "work");
+}
+
+/** Rule 6. */
+function idleRoundAt({ options }: RaftState, { roundAt }: Leadership): Micros {
+  return roundAt + options.idleHeartbeatMicros;
+}
+
+/** Rule 5. No round is needed until some member has been sent no entries, or has not responded, for a heartbeat interval. */
+export function entriesSufficeUntil(state: RaftState): Micros {
+  const { leadership, options } = state;
+  if (leadership === null || !isWorking(leadership)) return 0;
+  let since = leadership.workedAt;
+  for (const { entriesSentAt, lastContact } of leadership.progress.values())
+    since = Math.min(since, entriesSentAt, Math.max(lastContact, leadership.awakeSince));
+  return Math.min(since + options.heartbeatIntervalMicros, idleRoundAt(state, leadership));
+}
+
+/** Rule 2. Returns true if the leader has quiesced. */
+export function quiesceAfterWork(state: RaftState): boolean {
+  const { leadership, options, now } = state;
+  if (leadership === null || !isWorking(leadership) || now >= idleRoundAt(state, leadership)) return false;
+  if (leadership.phase === "steadyWork" && now - leadership.workedAt < options.heartbeatIntervalMicros) return false;
+  if (!isIdle(state, leadership) || !hasRecentContact(leadership)) return false;
+  quiesce(state, leadership);
+  return true;
+}
+
+function quiesce(state: RaftState, leadership: Leadership): void {
+  leadership.phase = "quiescent";
+  state.heartbeatDeadline = idleRoundAt(state, leadership);
   leadership.quorumCheckAt = Number.MAX_SAFE_INTEGER;
   const { currentTerm: term, log } = state;
   // An absent member may still receive messages, and would campaign if the heartbeats just stopped.
   for (const id of leadership.progress.keys())
     send(state, id, { type: "Quiesce", term, lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm });
-  emit(state, { type: "quiescent", term });
+  announce(state, "quiescent");
 }
 
-/** Ends quiescence. Followers must respond again from now on, or check-quorum deposes the leader. */
-function wake(state: RaftState, leadership: Leadership): void {
-  if (!leadership.quiescent) return;
-  leadership.quiescent = false;
-  leadership.awakeSince = state.now;
-  leadership.quorumCheckAt = state.now + state.options.electionTimeoutMicros;
-  emit(state, { type: "awake", term: state.currentTerm });
+/** If this ends quiescence, followers must respond again from now on, or check-quorum deposes the leader. */
+function enterPhase(state: RaftState, leadership: Leadership, phase: "heartbeats" | "work" | "steadyWork"): void {
+  if (leadership.quiescent) {
+    leadership.awakeSince = state.now;
+    leadership.quorumCheckAt = state.now + state.options.electionTimeoutMicros;
+  }
+  leadership.phase = phase;
 }
 
-/** Records activity in this group, which makes the leader resume heartbeats. */
+/** Records activity other than work, which makes the leader resume heartbeats. */
 export function resetIdle({ leadership }: RaftState): void {
-  if (leadership !== null) leadership.idleRounds = 0;
+  if (leadership === null) return;
+  leadership.idleRounds = 0;
+  leadership.phase = leadership.quiescent ? "roused" : "disturbed";
+}
+
+/** Whether a message to the leader is part of work or of a round. Any other suggests that its sender needs heartbeats. */
+export function isRoutine(message: Message): boolean {
+  if (message.type === "AppendEntriesResponse") return message.success;
+  if (message.type === "ReadIndexRequest") return message.requestId !== PROBE_ID;
+  return message.type === "HeartbeatResponse" || message.type === "ProposeRequest";
 }
 
 /** Whether a quiescent leader must wake up. Checked on every turn. */
 export function mustResume(state: RaftState): boolean {
   const { leadership } = state;
-  return leadership?.quiescent === true && (leadership.idleRounds === 0 || !isIdle(state, leadership));
+  return leadership?.phase === "roused" || (leadership?.phase === "quiescent" && !isIdle(state, leadership));
 }
 
 /**
@@ -99,12 +176,21 @@ export function mustResume(state: RaftState): boolean {
  */
 export function handleQuiesce(state: RaftState, from: MemberId, message: Quiesce): void {
   noteLeaderContact(state, from);
-  const { log, options, repair, commitIndex } = state;
-  if (options.idleHeartbeatMicros === 0 || repair !== null || commitIndex !== log.lastIndex) return;
-  if (log.lastIndex !== message.lastLogIndex || log.lastTerm !== message.lastLogTerm) return;
+  const { log, options, repair } = state;
+  if (repair !== null || log.lastIndex !== message.lastLogIndex || log.lastTerm !== message.lastLogTerm) return;
+  // Rule 4. A leader quiesces only if its whole log is committed, and this log is the same (Log Matching).
+  followCommit(state, log.lastIndex, log.lastIndex);
+  if (options.idleHeartbeatMicros === 0) return;
   state.quiescent = true;
   state.electionDeadline = state.now + Math.floor((TIMEOUT_INTERVALS + state.random() / 2 ** 32) * options.idleHeartbeatMicros);
-  emit(state, { type: "quiescent", term: state.currentTerm });
+  announce(state, "quiescent");
+}
+
+/** Rule 4. The acknowledgement of a duplicate, or of a notice that Quiesce has overtaken, does not wake the leader either. */
+export function staysQuiescent(state: RaftState, from: MemberId, message: AppendEntries): boolean {
+  if (!isQuiescentUnder(state, from)) return false;
+  const last = message.entries.at(-1) ?? { index: message.prevLogIndex, term: message.prevLogTerm };
+  return last.index < state.log.start.index || state.log.matches(last.index, last.term);
 }
 
 /** Whether this server is quiescent under `leader`. It assumes that the leader is alive until the driver reports otherwise. */
@@ -114,7 +200,7 @@ export function isQuiescentUnder(state: RaftState, leader: MemberId | null): boo
 
 /**
  * Checks on the leader after another member has lost contact with it. A quiescent follower would otherwise refuse votes for a
- * long time. It sends a ReadIndexRequest with the reserved ID 0, which wakes a live leader, and waits a normal election timeout.
+ * long time. It sends a ReadIndexRequest with a reserved ID, which wakes a live leader, and waits a normal election timeout.
  */
 export function probeLeader(state: RaftState): void {
   const { leaderId, currentTerm: term, electionDeadline } = state;
@@ -122,7 +208,7 @@ export function probeLeader(state: RaftState): void {
   resetElectionTimer(state);
   state.quiescent = true;
   state.electionDeadline = Math.min(electionDeadline, state.electionDeadline);
-  send(state, leaderId, { type: "ReadIndexRequest", term, requestId: 0 });
+  send(state, leaderId, { type: "ReadIndexRequest", term, requestId: PROBE_ID });
 }
 
 /**
@@ -135,5 +221,5 @@ export function wakeBecauseOf(state: RaftState, id: MemberId): void {
   // The driver reports silence only after a full election timeout, so only the random part of the wait remains. The campaign is
   // still delayed if the group quiesced very recently, or if a promised lease outlasts the connection.
   state.electionDeadline = Math.max(state.electionDeadline - state.options.electionTimeoutMicros, campaignsFrom(state));
-  emit(state, { type: "awake", term: state.currentTerm });
+  announce(state, "awake");
 }

@@ -159,6 +159,14 @@ export const receiveHeartbeat: MessageCheck<"Heartbeat"> = (cluster, server, fro
   inbox.round = Math.max(inbox.round, message.readRound);
 };
 
+/** Quiesce also says that the leader's whole log is committed. */
+export const receiveQuiesce: MessageCheck<"Quiesce"> = (cluster, server, from, { term, lastLogIndex }) => {
+  if (lastLogIndex > leadershipOf(cluster, term, from).commitIndex)
+    refuse("networkInvents", `${server.id} receives a commit index of ${lastLogIndex} that ${from} never sent`);
+  const inbox = inboxOf(server, term);
+  inbox.commit = Math.max(inbox.commit, lastLogIndex);
+};
+
 // ---- Acknowledgements ----
 
 export const sendAppendResponse: MessageCheck<"AppendEntriesResponse"> = (cluster, server, _to, message) => {

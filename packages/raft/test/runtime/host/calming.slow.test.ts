@@ -144,7 +144,8 @@ test("a host's metrics count its groups, and have the series of the selected gro
   fleet.node("a", "g0").fail("its machine threw");
   fleet.transfer("a", "g2", "a");
   fleet.transfer("a", "g3", "b");
-  fleet.write("a", "g3", 1);
+  // An isolated write would not keep the group awake.
+  for (const command of [1, 2]) fleet.write("a", "g3", command);
   const gauges = host.metrics({ groups: [] }).matchAll(/^quorate_raft_host_(\w+)\S+ (\d+)/gm);
   const counts = Object.fromEntries(Array.from(gauges, ([, name, value]) => [name, Number(value)]));
   expect(counts).toMatchObject({ replicas: 3, leaders: 1, leaderless_groups: 1, awake_groups: 1 });

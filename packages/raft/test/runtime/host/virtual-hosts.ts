@@ -65,8 +65,8 @@ export interface VirtualHostsOptions {
   readonly each?: (host: string) => Partial<RaftHostOptions<Ledger>>;
   /** Every command that any node applies, across restarts. */
   readonly applied?: (host: string, group: number, index: Index, command: number) => void;
-  /** Every outgoing payload, with its sender's address. */
-  readonly sent?: (from: string, payload: ReturnType<typeof decodePayload>) => void;
+  /** Every outgoing payload, with the addresses of its sender and its receiver. */
+  readonly sent?: (from: string, payload: ReturnType<typeof decodePayload>, to: string) => void;
   /** Every vote that a host sends, including its requests as a candidate. */
   readonly voted?: (host: string, group: number, term: number, candidate: string) => void;
   readonly happened?: (host: string, record: GroupRecord, event: NodeEvent) => void;
@@ -122,7 +122,7 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       const decoded = decodePayload(payload);
       const note = decoded.ok && decoded.kind === "message" ? decoded.message.type : null;
       const wasSent = transport.sendNoted(peer, channel, payload, note);
-      if (wasSent) this.#settings.sent?.(address, decoded);
+      if (wasSent) this.#settings.sent?.(address, decoded, peer);
       if (decoded.ok && decoded.kind === "message") {
         const [{ group, message }, from] = [decoded, address.replace(/:.*/, "")];
         if (message.type === "RequestVote") this.#settings.voted?.(from, group, message.term, from);

@@ -52,7 +52,7 @@ export class CommitNotices {
    */
   holds(envelope: Envelope, raft: Raft, now: Micros): boolean {
     const { to, message } = envelope;
-    if (message.type === "AppendEntriesResponse") return this.#acks.isRepeated(message, now);
+    if (message.type === "AppendEntriesResponse") return this.#acks.isRepeated(message, now, raft.quiescent);
     if (message.type === "ProposeResponse" || message.type === "ReadIndexResponse") {
       const delayed = this.#delayed.expedite(to, raft.lastLogIndex);
       if (delayed !== undefined) this.#fresh.set(to, delayed);
@@ -69,6 +69,15 @@ export class CommitNotices {
     }
     this.#fresh.set(to, envelope);
     return true;
+  }
+
+  /** Returns the follower's latest notice, which must precede Quiesce (core/replication/quiescence.ts, rule 3). */
+  takeFor(to: MemberId): Envelope | undefined {
+    const notice = this.#delayed.take(to) ?? this.#fresh.get(to) ?? this.#due.get(to);
+    this.#fresh.delete(to);
+    this.#due.delete(to);
+    if (this.#hasNoneDue) this.#heldSince = null;
+    return notice;
   }
 
   /** Returns the notices that are due at the end of a turn. `hasCallers` is true if a local caller is waiting for a command. */

@@ -37,10 +37,10 @@ export class DeadlineTimer {
   }
 
   set(at: Micros): void {
-    const { scheduler } = this.#parts;
+    const { scheduler, raft } = this.#parts;
     if (this.#handle !== null) {
-      // Letting an earlier timer fire needlessly is cheaper than resetting it on every turn.
-      if (this.#at <= at) return;
+      // Letting an earlier timer fire needlessly is cheaper than resetting it on every turn, unless no further turn is expected.
+      if (this.#at === at || (this.#at < at && !raft.quiescent)) return;
       scheduler.clearTimer(this.#handle);
     }
     this.#at = at;

@@ -39,9 +39,13 @@ export class DelayedNotices {
 
   /** The follower needs to learn of commits up to `index` promptly. Returns its delayed notice, if it has one. */
   expedite(follower: MemberId, index: Index): Envelope | undefined {
+    this.#awaited.set(follower, index);
+    return this.take(follower);
+  }
+
+  take(follower: MemberId): Envelope | undefined {
     const notice = this.#delayed.get(follower);
     this.#delayed.delete(follower);
-    this.#awaited.set(follower, index);
     return notice;
   }
 
@@ -90,12 +94,12 @@ export class RepeatedAcks {
   #last: AppendEntriesResponse | null = null;
   #sentAt: Micros = 0;
 
-  /** A later repetition is sent, because it may be the response to a leader that lost the original. */
-  isRepeated(ack: AppendEntriesResponse, now: Micros): boolean {
+  /** A later repetition is sent, because it may be the response to a leader that lost the original. A leader that has quiesced waits for none. */
+  isRepeated(ack: AppendEntriesResponse, now: Micros, isQuiescent: boolean): boolean {
     const last = this.#last;
     const isSame = ack.success && last?.success === true && ack.term === last.term && ack.matchIndex === last.matchIndex;
     const isPrompt = now - this.#sentAt <= STEADY_MICROS;
-    if (isSame && ack.prevLogIndex === ack.matchIndex && isPrompt) {
+    if (isSame && ack.prevLogIndex === ack.matchIndex && (isPrompt || isQuiescent)) {
       // Only one is dropped per original, so a leader that asks again gets a response.
       this.#last = null;
       return true;
