@@ -21,7 +21,17 @@ export * from "./membership/configuration.js";
 export { decodeConfiguration, encodeConfiguration } from "./membership/configuration-codec.js";
 export type { MembershipOutcome } from "./membership/membership.js";
 export type { MembershipChange, MembershipRefusal } from "./membership/membership-change.js";
-export * from "./membership/quorum.js";
+export {
+  isJoint,
+  isLearner,
+  isSoleVoter,
+  isVoter,
+  majority,
+  quorumValue,
+  replicationTargets,
+  type VoteOutcome,
+  voteOutcome,
+} from "./membership/quorum.js";
 export * from "./message.js";
 export { checkOptions, DEFAULT_OPTIONS, type RaftOptions } from "./options.js";
 export * from "./output.js";

@@ -244,9 +244,9 @@ export interface TransportHandler {
   hello(): Hello;
   /**
    * Checks that a peer is not a copy of a member. It is called before `greet`, and before the peer's connection replaces another.
-   * `dialledAt` is the address that this node dialed, or null if the peer dialed.
+   * `dialedAt` is the address that this node dialed, or null if the peer dialed.
    */
-  vet?(hello: PeerHello, dialledAt: string | null): Objection | null;
+  vet?(hello: PeerHello, dialedAt: string | null): Objection | null;
   /** A peer that was dialed by its name has raised a `copy` objection against this node. */
   foundToBeCopy?(reason: string): void;
   /** Checks a peer's hello. Returns null to accept it, or a human-readable reason, which is sent to the peer. */

@@ -18,7 +18,7 @@ import { checkHistory, explain } from "../check/index.js";
 import { matchAcrossCopies } from "../core/error-identity.js";
 import { errorMessage } from "../core/error-message.js";
 import { isPlaceholder } from "../core/membership/configuration.js";
-import { quorumValue } from "../core/membership/quorum.js";
+import { hasQuorum } from "../core/membership/quorum.js";
 import type { MemberId, Micros } from "../core/types.js";
 import type { StateMachine } from "../runtime/api/state-machine.js";
 import { memberName } from "../runtime/member-id.js";
@@ -341,8 +341,8 @@ export class World<Machine extends StateMachine, State> {
   #suffices(members: readonly Member<Machine>[]): boolean {
     const is = ({ memberId, name }: Member<Machine>, id: MemberId): boolean =>
       memberId === id || (isPlaceholder(id) && name === nameAt(memberName(id)));
-    const has = (id: MemberId): number => (members.some((member) => is(member, id)) ? 1 : 0);
-    return this.#cluster.configurationsInForce.every((configuration) => quorumValue(configuration, has) === 1);
+    const has = (id: MemberId): boolean => members.some((member) => is(member, id));
+    return this.#cluster.configurationsInForce.every((configuration) => hasQuorum(configuration, has));
   }
 
   /**

@@ -1,6 +1,6 @@
 /** A cluster that a unit test scripts: its members, its partitions, and the conditions that a test waits for. */
 import "../runtime/api/dispose-symbols.js";
-import { quorumValue } from "../core/membership/quorum.js";
+import { hasQuorum } from "../core/membership/quorum.js";
 import type { MessageType } from "../core/message.js";
 import type { Entry } from "../core/types.js";
 import { checkStartTime, MAX_TIME } from "../machine/testing/clock.js";
@@ -302,7 +302,7 @@ class ScriptedCluster implements TestCluster<StateMachine> {
       if (raft?.role !== "leader" || raft.transferring || raft.termAt(raft.commitIndex) !== raft.currentTerm) return false;
       const follows = (peer: string): boolean =>
         this.#network.connects(id, peer) && this.#processes.get(peer)?.running?.currentTerm === raft.currentTerm;
-      return quorumValue(raft.configuration, (member) => Number(follows(memberName(member)))) === 1;
+      return hasQuorum(raft.configuration, (member) => follows(memberName(member)));
     });
   }
 

@@ -132,7 +132,7 @@ export class TraceReader {
     this.#note({ k: "write", path, position, data: bytes.subarray(0, result).toString("base64") });
   }
 
-  /** A write to a connection that this process dialled; the other ones carry no messages. */
+  /** A write to a connection that this process dialed; the other ones carry no messages. */
   #peer(text: string): string | null {
     const port = Number(/^TCP:\[.*->.*:(\d+)\]$/.exec(descriptor(text))?.[1] ?? 0);
     return this.#peerOfPort.get(port) ?? null;

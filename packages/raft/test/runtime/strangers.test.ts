@@ -36,7 +36,7 @@ const hearsAt = (at: NodeHarness, from: PeerHello, payload: Uint8Array): void =>
   at.clock.run();
 };
 const hears = (from: PeerHello, payload: Uint8Array): void => hearsAt(harness, from, payload);
-const dialled = (as: string, found: PeerHello): void => {
+const dialed = (as: string, found: PeerHello): void => {
   harness.handler.opened(as, "main", found);
   harness.clock.run();
 };
@@ -54,7 +54,7 @@ describe("a member that was added by its address alone", () => {
 
   test("is bound to a node that responds there with an empty directory", () => {
     const d = hello("d", 4n);
-    dialled("d:1", d);
+    dialed("d:1", d);
     expect(members().filter(isPlaceholder)).toHaveLength(1);
     hears(d, log(0));
     expect(members()).toContain(memberId("d", 4n));
@@ -63,14 +63,14 @@ describe("a member that was added by its address alone", () => {
 
   test("is bound to a node that has a log but was never in a committed configuration", () => {
     const d = hello("d", 4n);
-    dialled("d:1", d);
+    dialed("d:1", d);
     hears(d, log(7, false));
     expect(members()).toContain(memberId("d", 4n));
   });
 
   test("is not bound to a node whose directory is from an earlier membership", () => {
     const d = hello("d", 4n);
-    dialled("d:1", d);
+    dialed("d:1", d);
     expect(harness.transport.told).toEqual([]);
     hears(d, log(7));
     expect(members().filter(isPlaceholder)).toHaveLength(1);
@@ -90,7 +90,7 @@ test("a removed member is not readmitted on its report from before it joined, ev
   const d = hello("d", 4n);
   const id = memberId("d", 4n);
   change({ kind: "members", addLearners: [{ address: "d:1" }] });
-  dialled("d:1", d);
+  dialed("d:1", d);
   hears(d, log(0));
   expect(members()).toContain(id);
   change({ kind: "members", remove: ["d"] });
@@ -103,7 +103,7 @@ test("a removed member is not readmitted on its report from before it joined, ev
     },
   );
   change({ kind: "members", addLearners: [{ address: "d:1" }] });
-  dialled("d:1", d);
+  dialed("d:1", d);
   expect(members()).not.toContain(id);
   hears(d, log(1));
   expect(members()).not.toContain(id);
@@ -116,7 +116,7 @@ test("the progress of adding a voter explains why it cannot join, and omits unre
   change({ kind: "members", add: [{ address: "d:1" }] }, (progress) => reported.push(progress));
   expect(reported.at(-1)).toMatchObject({ waitingFor: ["d:1"], obstacles: [] });
   const d = hello("d", 4n);
-  dialled("d:1", d);
+  dialed("d:1", d);
   hears(d, log(7));
   expect(reported.at(-1)?.obstacles).toEqual([
     expect.stringMatching(/^d at d:1 cannot join: .* move the directory aside, and restart the node with the join option$/),
@@ -198,21 +198,21 @@ test("a member that has moved is dialed at its new address indefinitely, because
 });
 
 test("a non-member that connects is told which configuration excludes it", () => {
-  dialled("d", hello("d", 4n));
+  dialed("d", hello("d", 4n));
   expect(harness.transport.told).toEqual([{ peer: "d", configurationIndex: 0 }]);
   harness.handler.closed("d", "main", "nobody dials it any more", false);
   change({ kind: "members", addLearners: [{ name: "e", address: "e:1", incarnation: "0000000000000005" }] });
   const { configurationIndex } = harness.host.running?.raft ?? {};
-  dialled("e", hello("e", 5n));
+  dialed("e", hello("e", 5n));
   expect(harness.transport.told).toHaveLength(1);
   // Another incarnation with the same name is not a member.
-  dialled("e", hello("e", 6n));
+  dialed("e", hello("e", 6n));
   expect(harness.transport.told.at(-1)).toEqual({ peer: "e", configurationIndex });
 });
 
 test("a connected member is told at once when its removal commits, because the leader may have left too", () => {
   change({ kind: "members", addLearners: [{ name: "e", address: "e:1", incarnation: "0000000000000005" }] });
-  dialled("e", hello("e", 5n));
+  dialed("e", hello("e", 5n));
   expect(harness.transport.told).toEqual([]);
   change({ kind: "members", remove: ["e"] });
   const { configurationIndex } = harness.host.running?.raft ?? {};

@@ -160,16 +160,16 @@ export const ELECTION: readonly Mutant[] = [
     {
       id: "EL44",
       title: "the votes of learners are counted",
-      find: '  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
+      find: '  if (hasQuorum(configuration, (id) => votes.get(id) === true)) return "won";',
       replace:
-        '  const counted = { ...configuration, voters: [...configuration.voters, ...configuration.learners] };\n  if (quorumValue(counted, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
+        '  const counted = { ...configuration, voters: [...configuration.voters, ...configuration.learners] };\n  if (hasQuorum(counted, (id) => votes.get(id) === true)) return "won";',
     },
     {
       id: "EL45",
       title: "a candidate in a joint configuration wins with only one of the two majorities",
-      find: '  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
+      find: '  if (hasQuorum(configuration, (id) => votes.get(id) === true)) return "won";',
       replace:
-        '  const sets = [configuration.voters, configuration.votersOutgoing].map((voters) => ({ ...configuration, voters, votersOutgoing: [] }));\n  if (sets.some((set) => quorumValue(set, (id) => (votes.get(id) === true ? 1 : 0)) === 1)) return "won";',
+        '  const sets = [configuration.voters, configuration.votersOutgoing].map((voters) => ({ ...configuration, voters, votersOutgoing: [] }));\n  if (sets.some((set) => hasQuorum(set, (id) => votes.get(id) === true))) return "won";',
     },
   ]),
 ];

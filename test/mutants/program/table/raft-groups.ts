@@ -72,8 +72,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "QU01",
       title: "a leader without a quorum quiesces, and stays in office",
-      find: "return quorumValue(configuration, (id) => Number(isPresent(id))) === 1;",
-      replace: "return quorumValue(configuration, (id) => Number(isPresent(id))) >= 0;",
+      find: "return hasQuorum(configuration, isPresent);",
+      replace: "return hasQuorum(configuration, isPresent) || true;",
     },
     {
       id: "QU02",

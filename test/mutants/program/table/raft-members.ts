@@ -51,9 +51,9 @@ export const MEMBERS: readonly Mutant[] = [
     {
       id: "MB05",
       title: "a candidate in a joint configuration wins with one majority of the old and new voters combined",
-      find: '  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
+      find: '  if (hasQuorum(configuration, (id) => votes.get(id) === true)) return "won";',
       replace:
-        '  const voters = [...new Set([...configuration.voters, ...configuration.votersOutgoing])];\n  if (quorumValue({ ...configuration, voters, votersOutgoing: [] }, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";',
+        '  const voters = [...new Set([...configuration.voters, ...configuration.votersOutgoing])];\n  if (hasQuorum({ ...configuration, voters, votersOutgoing: [] }, (id) => votes.get(id) === true)) return "won";',
       caughtBy: { file: "core/votes" },
     },
   ]),

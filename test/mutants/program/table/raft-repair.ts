@@ -28,8 +28,8 @@ export const REPAIR: readonly Mutant[] = [
     {
       id: "CR04",
       title: "a repair counts a haveFaulty response as dontHave",
-      find: 'return response?.status === "dontHave" && response.term > aboveTerm ? 0 : 1;',
-      replace: "return response !== undefined && response.term > aboveTerm ? 0 : 1;",
+      find: 'return !(response?.status === "dontHave" && response.term > aboveTerm);',
+      replace: "return !(response !== undefined && response.term > aboveTerm);",
     },
     {
       id: "CR05",
@@ -47,7 +47,7 @@ export const REPAIR: readonly Mutant[] = [
       id: "CR07",
       title: "a member counts itself as dontHave for its lost entry, so a minority can discard the entry",
       find: "    const response = repair.answers.get(id);\n",
-      replace: "    if (id === state.id) return 0;\n    const response = repair.answers.get(id);\n",
+      replace: "    if (id === state.id) return false;\n    const response = repair.answers.get(id);\n",
     },
     {
       id: "CR08",

@@ -20,7 +20,7 @@ import { becomeFollower, markHardStateDirty, resetElectionTimer } from "../elect
 import { leaderStickiness } from "../election/vote.js";
 import type { Configuration } from "../membership/configuration.js";
 import { decodeConfiguration } from "../membership/configuration-codec.js";
-import { quorumValue, replicationTargets } from "../membership/quorum.js";
+import { hasQuorum, replicationTargets } from "../membership/quorum.js";
 import type { EntryStatusRequest, EntryStatusResponse } from "../message.js";
 import { send } from "../outbox.js";
 import { mayHavePromised, usesLeases } from "../reads/lease.js";
@@ -273,12 +273,12 @@ function continueRepair(state: RaftState, repair: Repair): void {
 function isAbsent(state: RaftState, repair: Repair, lost: LostEntry, aboveTerm: Term): boolean {
   const configuration = configurationBelow(state, repair, lost.index);
   const { voters, votersOutgoing } = configuration;
-  const mayHaveIt = (id: MemberId): number => {
+  const mayHaveIt = (id: MemberId): boolean => {
     const response = repair.answers.get(id);
-    return response?.status === "dontHave" && response.term > aboveTerm ? 0 : 1;
+    return !(response?.status === "dontHave" && response.term > aboveTerm);
   };
   const isAbsentIn = (set: readonly MemberId[]): boolean =>
-    quorumValue({ ...configuration, voters: set, votersOutgoing: [] }, mayHaveIt) === 0;
+    !hasQuorum({ ...configuration, voters: set, votersOutgoing: [] }, mayHaveIt);
   return voters.length > 0 && isAbsentIn(voters) && isAbsentIn(votersOutgoing);
 }
 

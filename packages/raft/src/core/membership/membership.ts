@@ -37,7 +37,7 @@ import {
   type MembershipChange,
   type MembershipRefusal,
 } from "./membership-change.js";
-import { isJoint, isVoter, quorumValue } from "./quorum.js";
+import { hasQuorum, isJoint, isVoter } from "./quorum.js";
 
 /** Where the first configuration of a change was appended, or why it was not. */
 export type MembershipOutcome = { readonly index: Index; readonly term: Term } | { readonly refusal: MembershipRefusal };
@@ -119,7 +119,7 @@ function isReady(state: RaftState, configuration: Configuration): boolean {
     // A learner shows that it keeps up through its catch-up rounds.
     return isResponding(state, progress) && (isCaughtUp(state, progress) || progress.catchUp?.done === true);
   };
-  return quorumValue(configuration, (id) => (ready(id) ? 1 : 0)) === 1;
+  return hasQuorum(configuration, ready);
 }
 
 /**

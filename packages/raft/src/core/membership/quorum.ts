@@ -42,6 +42,11 @@ export function quorumValue(configuration: Configuration, valueAt: (id: MemberId
   return Math.min(incoming, majorityValue(configuration.votersOutgoing, valueAt));
 }
 
+/** @internal Whether the voters that satisfy `predicate` form a quorum. False if there are no voters. */
+export function hasQuorum(configuration: Configuration, predicate: (id: MemberId) => boolean): boolean {
+  return quorumValue(configuration, (id) => (predicate(id) ? 1 : 0)) === 1;
+}
+
 /** The highest value that a majority of `voters` has reached. For a majority of n, this is the nth largest value. */
 function majorityValue(voters: readonly MemberId[], valueAt: (id: MemberId) => number): number {
   if (voters.length === 0) return 0;
@@ -54,8 +59,8 @@ export type VoteOutcome = "won" | "lost" | "pending";
 
 /** @internal The state of an election, given the responses so far (true: granted). */
 export function voteOutcome(configuration: Configuration, votes: ReadonlyMap<MemberId, boolean>): VoteOutcome {
-  if (quorumValue(configuration, (id) => (votes.get(id) === true ? 1 : 0)) === 1) return "won";
-  return quorumValue(configuration, (id) => (votes.get(id) === false ? 0 : 1)) === 1 ? "pending" : "lost";
+  if (hasQuorum(configuration, (id) => votes.get(id) === true)) return "won";
+  return hasQuorum(configuration, (id) => votes.get(id) !== false) ? "pending" : "lost";
 }
 
 /** @internal Whether this member is a quorum by itself. Learners do not count. */

@@ -22,7 +22,7 @@
  */
 
 import { announce, noteLeaderContact, resetElectionTimer } from "../election/role.js";
-import { isJoint, quorumValue } from "../membership/quorum.js";
+import { hasQuorum, isJoint } from "../membership/quorum.js";
 import type { AppendEntries, Message, Quiesce } from "../message.js";
 import { send } from "../outbox.js";
 import { campaignsFrom } from "../reads/lease.js";
@@ -56,7 +56,7 @@ function isIdle(state: RaftState, leadership: Leadership): boolean {
     const progress = leadership.progress.get(id);
     return progress === undefined ? id === state.id : !isAbsent(progress);
   };
-  return quorumValue(configuration, (id) => Number(isPresent(id))) === 1;
+  return hasQuorum(configuration, isPresent);
 }
 
 /**

@@ -16,13 +16,13 @@ type TransportOptions = Pick<RaftNodeOptions, "listenAddress" | "electionTimeout
 export function createTransport(options: TransportOptions, own: string): TcpTransport {
   const listen = parseAddress(options.listenAddress ?? own);
   if (listen === null) throw invalidValue("listenAddress", options.listenAddress ?? own, "write it as host:port");
-  const dialled = isEveryAddress(own) ? null : parseAddress(own);
+  const dialed = isEveryAddress(own) ? null : parseAddress(own);
   return new TcpTransport({
     listen,
     ...timeoutsFor(options.electionTimeoutMs),
     ...(options.tls !== undefined && { tls: options.tls }),
     ...("secret" in options && { secret: options.secret }),
-    ...(dialled !== null && { dialledHost: dialled.host }),
+    ...(dialed !== null && { dialedHost: dialed.host }),
   });
 }
 

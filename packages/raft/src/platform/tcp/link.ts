@@ -2,7 +2,7 @@
  * An outbound connection to one peer for one channel, which reconnects until `stop` is called. A node sends messages only on its
  * outbound connections.
  *
- * The states cycle: waiting (backoff) -> dialling (connect and handshake) -> open -> waiting.
+ * The states cycle: waiting (backoff) -> dialing (connect and handshake) -> open -> waiting.
  */
 import type { Socket } from "node:net";
 import { DecodeError, decoding } from "../../core/bytes.js";
@@ -31,7 +31,7 @@ export class TcpLink {
   readonly #context: TcpContext;
   readonly #peer: PeerAddress;
   readonly #channel: Channel;
-  #state: "waiting" | "dialling" | "open" | "stopped" = "waiting";
+  #state: "waiting" | "dialing" | "open" | "stopped" = "waiting";
   #socket: Socket | null = null;
   /** The retry timer while waiting, or the timeout of the handshake. */
   #timer: NodeJS.Timeout | null = null;
@@ -39,7 +39,7 @@ export class TcpLink {
   hello: PeerHello | null = null;
   /** Null until the connection is open, and for peers that send no receipts. */
   #receipts: ReceiptWatch | null = null;
-  #dialledAt = 0;
+  #dialedAt = 0;
   #openedAt = 0;
   /** Whether this attempt uses plaintext because the previous one failed to negotiate TLS. Only possible if TLS is optional. */
   #usesPlaintext = false;
@@ -57,16 +57,16 @@ export class TcpLink {
     this.#channel = channel;
   }
 
-  // ---- Dialling ----
+  // ---- Dialing ----
 
   dial(): void {
     if (this.#state !== "waiting") return;
     this.#clearTimer();
-    this.#state = "dialling";
-    this.#dialledAt = performance.now();
+    this.#state = "dialing";
+    this.#dialedAt = performance.now();
     const target = parseAddress(this.#peer.address);
     if (target === null) return this.#end(`its address "${this.#peer.address}" is not host:port`);
-    this.#context.dialling(this.#peer.address);
+    this.#context.dialing(this.#peer.address);
     const { handshakeTimeoutMs, connectTimeoutMs } = this.#context.settings;
     // The kernel retransmits a SYN after 1, 3, 7 … seconds. Starting a new attempt reconnects sooner after a partition heals.
     const socket = dial(target, { lookupTimeoutMs: handshakeTimeoutMs, connectTimeoutMs, attempt: this.#failedDials });
@@ -99,7 +99,7 @@ export class TcpLink {
    */
   dialNow(): void {
     const isStuck =
-      this.#state === "dialling" && this.#socket?.connecting === true && performance.now() - this.#dialledAt > QUICK_CONNECT_MS;
+      this.#state === "dialing" && this.#socket?.connecting === true && performance.now() - this.#dialedAt > QUICK_CONNECT_MS;
     if (isStuck) {
       this.#drop();
       this.#state = "waiting";
@@ -177,7 +177,7 @@ export class TcpLink {
       return null;
     }
     const refusal = objection?.reason ?? this.#context.handler.greet(hello, "dialled");
-    if (refusal === null && this.#state === "dialling") this.#open(hello);
+    if (refusal === null && this.#state === "dialing") this.#open(hello);
     return refusal;
   }
 
@@ -261,23 +261,23 @@ export class TcpLink {
   #fault(reason: string): void {
     const { name, address } = this.#peer;
     this.#context.warn(`peer ${name} ${reason}`, `the connection to ${name} at ${address} was dropped: ${reason}`);
-    this.#end(reason, false, this.#state === "dialling");
+    this.#end(reason, false, this.#state === "dialing");
   }
 
   #end(reason: string, refused = false, rejected = false): void {
-    if (this.#state !== "dialling" && this.#state !== "open") return;
+    if (this.#state !== "dialing" && this.#state !== "open") return;
     this.#usesPlaintext = false;
     const { minRetryMs, maxRetryMs } = this.#context.settings;
     const lasted = this.#state === "open" && performance.now() - this.#openedAt >= maxRetryMs;
     if (lasted) this.#tries = 0;
-    if (this.#state === "dialling") this.#failedDials += 1;
+    if (this.#state === "dialing") this.#failedDials += 1;
     this.#drop();
     this.#state = "waiting";
     // Exponential backoff with jitter, so that nodes that were disconnected together do not all retry together. After a stable
     // connection, the first retry is immediate, because a refusal reveals early that the peer's process has exited. The delay is
     // measured from the start of the previous attempt, which may already have taken longer.
     const interval = Math.min(maxRetryMs, minRetryMs * 2 ** Math.min(this.#tries, 30)) * (0.5 + Math.random() / 2);
-    const pause = lasted ? 0 : Math.max(0, interval - (performance.now() - this.#dialledAt));
+    const pause = lasted ? 0 : Math.max(0, interval - (performance.now() - this.#dialedAt));
     this.#tries += 1;
     this.#timer = setTimeout(() => this.dial(), pause);
     this.#context.handler.closed(this.#peer.name, this.#channel, reason, refused, rejected);

@@ -45,7 +45,7 @@ export interface TcpTransportOptions extends Partial<TcpSettings> {
   /** Enables TLS with a pre-shared key instead of certificates. */
   readonly secret?: string | readonly string[] | undefined;
   /** The host that peers use to reach this node. If it is set, the node checks that its own certificate lists it. */
-  readonly dialledHost?: string;
+  readonly dialedHost?: string;
 }
 
 /** The context that the components of a transport share. */
@@ -61,7 +61,7 @@ export interface TcpContext {
   /** Emits a warning, unless there was one with the same key within the last minute. */
   warn(key: string, message: string): void;
   /** Called for every attempt to connect to a peer. */
-  dialling(address: string): void;
+  dialing(address: string): void;
   /** Called when a peer has connected to this node, before any of its messages is delivered. */
   accepted(hello: PeerHello): void;
   /** Records that a payload arrived from a peer that sends no receipts. */

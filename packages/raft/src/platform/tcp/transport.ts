@@ -57,7 +57,7 @@ export class TcpTransport implements Transport {
   #wanted: readonly PeerAddress[] = [];
   readonly #peers = new Map<string, Peer>();
   /** Null until the node is listening, because a node that peers cannot reach must not participate. */
-  #dialling: TcpContext | null = null;
+  #dialing: TcpContext | null = null;
   #listener: TcpListener | null = null;
   /** Cancels each probe in flight. */
   readonly #probes = new Set<() => void>();
@@ -72,7 +72,7 @@ export class TcpTransport implements Transport {
   constructor(options: TcpTransportOptions) {
     this.#settings = { ...DEFAULT_SETTINGS, ...options };
     this.#listen = options.listen;
-    this.#tls = peerSecurityOf(options, options.dialledHost);
+    this.#tls = peerSecurityOf(options, options.dialedHost);
     this.#isSecretUnset = this.#tls === null && "secret" in options;
   }
 
@@ -98,7 +98,7 @@ export class TcpTransport implements Transport {
       warn: (key, message) => {
         if (!this.#isClosed && this.#limiter.allow(key)) handler.warning(message);
       },
-      dialling: (address) => this.#listener?.expect(address),
+      dialing: (address) => this.#listener?.expect(address),
       accepted: (hello) => this.#accepted(hello),
       noteActivity: (name) => {
         for (const peer of this.#peersNamed(name)) peer.flushesWithoutResponse = 0;
@@ -110,7 +110,7 @@ export class TcpTransport implements Transport {
     if (this.#isSecretUnset) context.warn("unset secret", UNSET_SECRET);
     this.#listener = new TcpListener(context, this.#listen);
     this.#listener.start(() => {
-      this.#dialling = context;
+      this.#dialing = context;
       handler.listening();
       this.#dialWanted();
     });
@@ -124,7 +124,7 @@ export class TcpTransport implements Transport {
   }
 
   #dialWanted(): void {
-    const context = this.#dialling;
+    const context = this.#dialing;
     if (context === null) return;
     const wanted = new Map(this.#wanted.map((peer) => [peer.name, peer]));
     for (const [name, peer] of [...this.#peers]) {
@@ -247,7 +247,7 @@ export class TcpTransport implements Transport {
 
   close(callback: () => void): void {
     this.#isClosed = true;
-    this.#dialling = null;
+    this.#dialing = null;
     this.#stopWatchingTls();
     for (const peer of this.#peers.values()) {
       peer.main.stop(false);

@@ -4,7 +4,7 @@
  */
 import type { MemberRecord } from "../../core/membership/configuration.js";
 import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
-import { isJoint, isVoter, majority, quorumValue } from "../../core/membership/quorum.js";
+import { hasQuorum, isJoint, isVoter, majority } from "../../core/membership/quorum.js";
 import type { Micros } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
@@ -218,7 +218,7 @@ export class Member {
     if (!configuration.members.some((member) => member.id === id)) return true;
     // Without a quorum, no change can commit, so waiting would only delay the shutdown.
     const isReached = (voter: string): boolean => voter === id || group.hostProcess.peers.reaches(voter);
-    return this.leader === null && quorumValue(configuration, (voter) => (isReached(voter) ? 1 : 0)) === 0;
+    return this.leader === null && !hasQuorum(configuration, isReached);
   }
 
   // ---- Status ----
@@ -271,7 +271,7 @@ export class Member {
     const reports = [...neighbors.reports.values()];
     const { id, configuration } = running.raft;
     const exists = (voter: string): boolean => voter === id || reports.some((report) => idOf(report) === voter);
-    return quorumValue(configuration, (voter) => (exists(voter) ? 1 : 0)) === 0;
+    return !hasQuorum(configuration, exists);
   }
 
   #isForeign({ cluster }: Report): boolean {

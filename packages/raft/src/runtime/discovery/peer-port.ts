@@ -29,7 +29,7 @@ export class PeerPort {
       acceptsPeers: () => this.#node !== null,
       warning: (message) => (this.#node ?? this.#replica).warning(message),
       hello: () => this.#node?.hello() ?? NO_HELLO,
-      vet: (hello, dialledAt) => this.#node?.vet?.(hello, dialledAt) ?? null,
+      vet: (hello, dialedAt) => this.#node?.vet?.(hello, dialedAt) ?? null,
       foundToBeCopy: (reason) => this.#node?.foundToBeCopy?.(reason),
       greet: (hello, direction) => (this.#node === null ? "the node is not running" : this.#node.greet(hello, direction)),
       opened: (peer, channel, hello) => this.#node?.opened(peer, channel, hello),

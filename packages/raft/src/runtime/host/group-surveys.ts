@@ -1,6 +1,6 @@
 /** Asks the hosts for the current voters of their groups, because group 0 knows only the initial ones. */
 import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
-import { quorumValue } from "../../core/membership/quorum.js";
+import { hasQuorum } from "../../core/membership/quorum.js";
 import type { MemberId } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import type { TimerHandle } from "../ports.js";
@@ -117,5 +117,5 @@ export function laterOf(known: GroupReport | undefined, report: GroupReport): Gr
 }
 
 export function isQuorumOf({ voters, votersOutgoing }: GroupReport, counts: (id: MemberId) => boolean): boolean {
-  return quorumValue({ ...NO_CONFIGURATION, voters, votersOutgoing }, (id) => Number(counts(id))) === 1;
+  return hasQuorum({ ...NO_CONFIGURATION, voters, votersOutgoing }, counts);
 }

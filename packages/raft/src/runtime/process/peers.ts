@@ -68,7 +68,7 @@ export class Peers {
   /** The latest boot of each peer that has completed a handshake, by name. */
   readonly #boots = new Map<string, { readonly member: MemberId; readonly boot: number }>();
   /** The peers currently dialed. This includes the local node if a configuration lists it. */
-  dialled: readonly PeerAddress[];
+  dialed: readonly PeerAddress[];
   /** The members that each group needs to reach. */
   readonly #members = new Map<number, readonly MemberRecord[]>();
   /** The needed members by ID and address, each with a count of the groups that need it. */
@@ -94,7 +94,7 @@ export class Peers {
     this.#options = options;
     this.#clock = clock;
     this.#transport = transport;
-    this.dialled = options.cluster;
+    this.dialed = options.cluster;
     this.#lost = lost;
     this.#announcements = new AnnouncedAddresses(clock, transport, options.electionTimeoutMs);
   }
@@ -148,16 +148,16 @@ export class Peers {
 
   /** Updates the transport's peer list to exactly the peers that are needed. */
   renew(): void {
-    this.dialled = this.#dialTargets();
+    this.dialed = this.#dialTargets();
     this.#atKnownAddress = new WeakSet();
-    const names = new Set(this.dialled.map(({ name }) => name));
+    const names = new Set(this.dialed.map(({ name }) => name));
     const gone = [...this.#links.values()].filter(({ name }) => !names.has(name));
     for (const { name } of gone) this.#links.delete(name);
     for (const address of this.#dials.keys())
-      if (!this.dialled.some((peer) => peer.address === address)) this.#dials.delete(address);
+      if (!this.dialed.some((peer) => peer.address === address)) this.#dials.delete(address);
     for (const name of this.#boots.keys()) if (!this.#isListed(name)) this.#boots.delete(name);
     this.#index();
-    this.#transport.setPeers(this.dialled.filter(({ name }) => name !== this.#options.id));
+    this.#transport.setPeers(this.dialed.filter(({ name }) => name !== this.#options.id));
     // Messages in flight to these members are lost.
     for (const { main } of gone) if (main !== null && !this.reaches(main)) this.#lost(main);
     this.#pruneLater();
@@ -316,7 +316,7 @@ export class Peers {
   }
 
   #addressOf(name: string | undefined): string | null {
-    return this.dialled.find((peer) => peer.name === name)?.address ?? null;
+    return this.dialed.find((peer) => peer.name === name)?.address ?? null;
   }
 
   /** Returns the member that was at the other end, if the handshake had completed. */
@@ -363,7 +363,7 @@ export class Peers {
 
   #isListed(name: string): boolean {
     const listed = [...this.#wanted.values()].map((wanted) => wanted.member);
-    return [...this.dialled, ...listed].some((peer) => peer.name === name);
+    return [...this.dialed, ...listed].some((peer) => peer.name === name);
   }
 
   /**
@@ -383,7 +383,7 @@ export class Peers {
     return this.#links.get(name)?.main ?? null;
   }
 
-  /** All connections, by the name under which they were dialled. */
+  /** All connections, by the name under which they were dialed. */
   get connected(): readonly { readonly name: string; readonly member: MemberId; readonly boot: number }[] {
     return [...this.#links.values()].flatMap(({ name, main, hello }) =>
       main === null ? [] : [{ name, member: main, boot: hello.boot }],

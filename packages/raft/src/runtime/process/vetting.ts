@@ -10,7 +10,7 @@
  * - Another process with the same member ID: both ran at the same time, which proves that the caller is a copy. It is told to stop.
  * - Anything else: the member has moved, or it is partitioned and the caller is a copy. `#objectionToMove` weighs the evidence.
  */
-import { quorumValue } from "../../core/membership/quorum.js";
+import { hasQuorum } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import { isEveryAddress } from "../api/reachable-address.js";
@@ -54,7 +54,7 @@ export class Vetting {
   }
 
   /** `raft` is the core of the first group, whose configuration lists every process. */
-  vet(raft: Raft, hello: PeerHello, dialledAt: string | null): Objection | null {
+  vet(raft: Raft, hello: PeerHello, dialedAt: string | null): Objection | null {
     const { processId, address } = hello;
     // A peer of an earlier version cannot be told from its copies.
     if (processId === undefined || address === undefined) return null;
@@ -63,7 +63,7 @@ export class Vetting {
     if (peers.helloOf(id)?.processId === processId) return null;
 
     const recorded = raft.reachable.find((member) => member.id === id)?.address ?? null;
-    const isListed = recorded !== null && (recorded === address || recorded === dialledAt || this.#isStandIn(recorded));
+    const isListed = recorded !== null && (recorded === address || recorded === dialedAt || this.#isStandIn(recorded));
     // The log overrules an earlier finding, which may have been based on an outdated address.
     const earlier = this.#inquiries.get(processId);
     const isKnownCopy = earlier?.finding === "original" && (!isListed || earlier.home === recorded);
@@ -136,7 +136,7 @@ export class Vetting {
     const own = raft.configuration.members.find((member) => member.id === raft.id)?.address ?? options.address;
     if (own !== options.address && !isEveryAddress(options.address)) return null;
     // If the unreachable voters form a quorum, they may be running the cluster while this node is the partitioned one.
-    const mayBeCutOff = quorumValue(raft.configuration, (voter) => (voter === raft.id || peers.reaches(voter) ? 0 : 1)) === 1;
+    const mayBeCutOff = hasQuorum(raft.configuration, (voter) => voter !== raft.id && !peers.reaches(voter));
     if (!mayBeCutOff && this.#isOverdue(inquiry)) return null;
     return `the member's address ${home} does not respond. If it has moved, restart ${options.id} with ${address} in its list of initial members`;
   }

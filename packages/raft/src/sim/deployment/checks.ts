@@ -11,7 +11,7 @@
  */
 import type { Configuration } from "../../core/membership/configuration.js";
 import { joint } from "../../core/membership/membership-change.js";
-import { isJoint, quorumValue } from "../../core/membership/quorum.js";
+import { hasQuorum, isJoint } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
 import type { ConfigurationAt } from "../../core/state.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
@@ -146,6 +146,6 @@ export class DeploymentChecks implements FleetObserver {
     const later = pods.flatMap(({ raft }) =>
       raft !== null && raft.configurationIndex > committed.index ? [raft.configuration] : [],
     );
-    return [committed.configuration, ...later].every((each) => quorumValue(each, (id) => (ids.has(id) ? 1 : 0)) === 1);
+    return [committed.configuration, ...later].every((each) => hasQuorum(each, (id) => ids.has(id)));
   }
 }

@@ -9,13 +9,13 @@ export interface Packet<Note> {
   readonly note: Note | null;
 }
 
-/** One connection, seen from the node that dialled it. */
+/** One connection, seen from the node that dialed it. */
 export interface Connection<Note> {
   readonly from: Endpoint<Note>;
   readonly to: Endpoint<Note>;
   readonly peer: string;
   readonly channel: Channel;
-  /** The hello of the node that dialled. */
+  /** The hello of the node that dialed. */
   readonly hello: PeerHello;
   open: boolean;
   queue: Packet<Note>[];
@@ -32,10 +32,10 @@ export class Endpoint<Note> {
   readonly address: string;
   readonly clock: VirtualClock;
   handler: TransportHandler | null = null;
-  /** Connections that are open or being dialled, by peer and channel. */
-  readonly dialled = new Map<string, Connection<Note>>();
+  /** Connections that are open or being dialed, by peer and channel. */
+  readonly dialed = new Map<string, Connection<Note>>();
   readonly accepted = new Set<Connection<Note>>();
-  /** Peers and channels that are dialled again after a pause. */
+  /** Peers and channels that are dialed again after a pause. */
   readonly pausing = new Set<string>();
   peers: readonly PeerAddress[] = [];
   alive = true;
@@ -54,10 +54,10 @@ export class Endpoint<Note> {
   }
 
   /** Returns null if the node accepts the peer. */
-  objectionTo(hello: PeerHello, dialledAt: string | null): Objection | null {
-    const objection = this.handler?.vet?.(hello, dialledAt) ?? null;
+  objectionTo(hello: PeerHello, dialedAt: string | null): Objection | null {
+    const objection = this.handler?.vet?.(hello, dialedAt) ?? null;
     if (objection !== null) return objection;
-    const reason = this.handler?.greet(hello, dialledAt === null ? "accepted" : "dialled") ?? null;
+    const reason = this.handler?.greet(hello, dialedAt === null ? "accepted" : "dialled") ?? null;
     return reason === null ? null : { kind: "refuse", reason };
   }
 }

@@ -111,7 +111,7 @@ export class VirtualNetwork<Note = never> {
     this.#processes += 1n;
     const endpoint = new Endpoint<Note>(address, clock, this.#processes);
     const sendNoted = (peer: string, channel: Channel, payload: Uint8Array, note: Note | null): boolean => {
-      const connection = endpoint.dialled.get(keyOf(peer, channel));
+      const connection = endpoint.dialed.get(keyOf(peer, channel));
       if (connection === undefined || !connection.open) return false;
       if (connection.queuedBytes > 0 && connection.queuedBytes + payload.length > this.#weather.maxQueueBytes) {
         this.onIncident?.("queueFull", address, connection.to.address);
@@ -132,7 +132,7 @@ export class VirtualNetwork<Note = never> {
       },
       setPeers: (peers) => {
         endpoint.peers = peers;
-        for (const connection of [...endpoint.dialled.values()]) {
+        for (const connection of [...endpoint.dialed.values()]) {
           const peer = peers.find(({ name }) => name === connection.peer);
           if (peer === undefined) this.#break(connection, "the peer was removed");
           else if (peer.address !== connection.to.address) this.#break(connection, "the peer has another address");
@@ -142,7 +142,7 @@ export class VirtualNetwork<Note = never> {
       send: (peer, channel, payload) => sendNoted(peer, channel, payload, null),
       sendNoted,
       flush: () => {
-        for (const connection of endpoint.dialled.values()) this.#flush(connection);
+        for (const connection of endpoint.dialed.values()) this.#flush(connection);
       },
       takeReadActivity: () => {
         const was = endpoint.readActivity;
@@ -191,7 +191,7 @@ export class VirtualNetwork<Note = never> {
    */
   refuse(from: string, to: string): () => void {
     const heal = hold(this.#refusals, pairOf(from, to), () => undefined);
-    for (const connection of [...(this.#on(from)?.dialled.values() ?? [])])
+    for (const connection of [...(this.#on(from)?.dialed.values() ?? [])])
       if (hostOf(connection.to.address) === hostOf(to)) this.#break(connection, "the connection was reset");
     return heal;
   }
@@ -212,7 +212,7 @@ export class VirtualNetwork<Note = never> {
       [one, other],
       [other, one],
     ] as const) {
-      for (const connection of [...(this.#on(from)?.dialled.values() ?? [])]) {
+      for (const connection of [...(this.#on(from)?.dialed.values() ?? [])]) {
         if (hostOf(connection.to.address) !== hostOf(to)) continue;
         this.onIncident?.("reset", from, to);
         this.#break(connection, "the connection was reset");
@@ -231,7 +231,7 @@ export class VirtualNetwork<Note = never> {
     this.#options.scheduler.schedule(delay, () => endpoint.clock.asNode(body));
   }
 
-  // ---- Dialling ----
+  // ---- Dialing ----
 
   #dialAll(endpoint: Endpoint<Note>): void {
     for (const peer of endpoint.peers) for (const channel of CHANNELS) this.#dial(endpoint, peer, channel);
@@ -239,7 +239,7 @@ export class VirtualNetwork<Note = never> {
 
   #dial(from: Endpoint<Note>, peer: PeerAddress, channel: Channel): void {
     const key = keyOf(peer.name, channel);
-    if (!from.alive || from.dialled.has(key) || from.pausing.has(key)) return;
+    if (!from.alive || from.dialed.has(key) || from.pausing.has(key)) return;
     const to = this.#listening.get(peer.address);
     const again = (reason: string, refused: boolean, rejected = false): void =>
       this.#redial(from, peer.name, channel, () => from.handler?.closed(peer.name, channel, reason, refused, rejected));
@@ -262,7 +262,7 @@ export class VirtualNetwork<Note = never> {
       lastReceipt: 0,
       stalled: [],
     };
-    from.dialled.set(key, connection);
+    from.dialed.set(key, connection);
     // The handshake takes one round trip, after which each side has checked the other's hello.
     this.#later(to, this.#delay(), () => {
       const refusal = to.objectionTo(hello, null);
@@ -273,8 +273,8 @@ export class VirtualNetwork<Note = never> {
     });
     // A peer that dies meanwhile never answers.
     this.#later(from, 10 * REDIAL_MICROS, () => {
-      if (!connection.open && from.dialled.get(key) === connection) {
-        from.dialled.delete(key);
+      if (!connection.open && from.dialed.get(key) === connection) {
+        from.dialed.delete(key);
         again("no response", false);
       }
     });
@@ -302,7 +302,7 @@ export class VirtualNetwork<Note = never> {
     again: (reason: string, refused: boolean, rejected: boolean) => void,
   ): void {
     const { from, to, peer, channel } = connection;
-    if (!from.alive || from.dialled.get(key) !== connection) return;
+    if (!from.alive || from.dialed.get(key) !== connection) return;
     const isOther = hello !== undefined && hello.name !== peer && peer !== to.address;
     const objection: Objection | null = isOther
       ? { kind: "refuse", reason: `it identifies itself as ${hello.name}` }
@@ -310,7 +310,7 @@ export class VirtualNetwork<Note = never> {
         ? refusal
         : from.objectionTo(hello, to.address);
     if (!to.alive || objection !== null || hello === undefined) {
-      from.dialled.delete(key);
+      from.dialed.delete(key);
       to.accepted.delete(connection);
       if (refusal?.kind === "copy" && to.hello()?.name === peer) from.handler?.foundToBeCopy?.(refusal.reason);
       const isRejected = objection !== null && objection.kind !== "wait";
@@ -461,7 +461,7 @@ export class VirtualNetwork<Note = never> {
   }
 
   #releaseStalled(from: string, to: string): void {
-    for (const connection of this.#on(from)?.dialled.values() ?? []) {
+    for (const connection of this.#on(from)?.dialed.values() ?? []) {
       if (hostOf(connection.to.address) !== hostOf(to) || connection.stalled.length === 0) continue;
       const packets = connection.stalled;
       this.onIncident?.("arrivedLate", from, to);
@@ -475,7 +475,7 @@ export class VirtualNetwork<Note = never> {
 
   // ---- Stopping ----
 
-  /** Both sides forget the connection. The side that dialled it is told, and dials again. */
+  /** Both sides forget the connection. The side that dialed it is told, and dials again. */
   #break(connection: Connection<Note>, reason: string): void {
     const { from, to, peer, channel } = connection;
     const key = keyOf(peer, channel);
@@ -483,8 +483,8 @@ export class VirtualNetwork<Note = never> {
     connection.open = false;
     connection.stalled = [];
     to.accepted.delete(connection);
-    if (from.dialled.get(key) !== connection) return;
-    from.dialled.delete(key);
+    if (from.dialed.get(key) !== connection) return;
+    from.dialed.delete(key);
     if (!from.alive) return;
     this.#redial(from, peer, channel, () => {
       if (wasOpen) from.handler?.closed(peer, channel, reason, false);
@@ -495,11 +495,11 @@ export class VirtualNetwork<Note = never> {
     if (!endpoint.alive) return;
     endpoint.alive = false;
     if (this.#listening.get(endpoint.address) === endpoint) this.#listening.delete(endpoint.address);
-    for (const connection of endpoint.dialled.values()) {
+    for (const connection of endpoint.dialed.values()) {
       connection.open = false;
       connection.to.accepted.delete(connection);
     }
-    endpoint.dialled.clear();
+    endpoint.dialed.clear();
     for (const connection of [...endpoint.accepted]) this.#break(connection, "the connection was closed by the peer");
   }
 }

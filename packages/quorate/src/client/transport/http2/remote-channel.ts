@@ -140,10 +140,10 @@ export class RemoteChannel implements Channel {
   async #choose(call: RoutedCall, target: CallTarget, redials = 0): Promise<Endpoint> {
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
     const skipsBackoff = redials > 0;
-    const dialled = this.#endpoints.flatMap(
+    const dialed = this.#endpoints.flatMap(
       (endpoint) => (endpoint.isConnected ? endpoint.dialing : endpoint.connect({ skipsBackoff })) ?? [],
     );
-    for (const each of dialled) each.catch(() => undefined);
+    for (const each of dialed) each.catch(() => undefined);
     const pick = (isFit: (endpoint: Endpoint) => boolean): Endpoint | null =>
       this.#next((endpoint) => isFit(endpoint) && this.#mayUse(endpoint, target));
     // Only an update notices that the last connection to a cluster has been lost.
@@ -155,7 +155,7 @@ export class RemoteChannel implements Channel {
     // A server that failed recently may have recovered, for example after an election. Trying it is quicker than waiting for a dial.
     const ready = pick(isHealthy) ?? pick(isResponsive);
     if (ready !== null) return ready;
-    if (check?.isPending !== true) await Promise.any(dialled).catch(() => undefined);
+    if (check?.isPending !== true) await Promise.any(dialed).catch(() => undefined);
     while (check?.isPending === true && !call.isOver && !this.#endpoints.some((each) => each.isResponsive && this.#admits(each)))
       await check.changed(target.isBackground);
     const next = pick(isResponsive) ?? pick(({ isConnected }) => isConnected);

@@ -3,7 +3,7 @@
  * leader, a group also tries the initial members' addresses from the options, and addresses that other members report
  * (membership/moved-members.ts).
  */
-import { quorumValue } from "../../../core/membership/quorum.js";
+import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
 import type { PeerAddress, TimerHandle } from "../../ports.js";
@@ -56,7 +56,7 @@ export class LeaderSearch {
   /** Whether this node is connected to too few voters to elect a leader. */
   get lacksQuorum(): boolean {
     const { configuration } = this.#raft;
-    return configuration.voters.length > 0 && quorumValue(configuration, (id) => (this.#reaches(id) ? 1 : 0)) === 0;
+    return configuration.voters.length > 0 && !hasQuorum(configuration, (id) => this.#reaches(id));
   }
 
   #reaches(id: MemberId): boolean {
@@ -88,7 +88,7 @@ export class LeaderSearch {
     if (options.discovered !== undefined) return;
     if (!this.lacksQuorum) return;
     const names = this.#raft.configuration.members.filter(({ id }) => !this.#reaches(id)).map(({ name }) => name);
-    const tried = peers.dialled.filter(({ name }) => name !== options.id && peers.connectedAs(name) === null);
+    const tried = peers.dialed.filter(({ name }) => name !== options.id && peers.connectedAs(name) === null);
     this.#group.warning(
       `no leader is known, and ${names.join(", ")} cannot be reached. Tried: ${tried.map(({ address }) => address).join(", ")}${dialFailures(peers, tried)}. Check that they are running. If they have moved, put the new address of any member in this node's list of initial members, under the name of any initial member, and restart this node. ${IF_QUORUM_LOST}`,
     );

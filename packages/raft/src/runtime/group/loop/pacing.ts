@@ -10,7 +10,7 @@
  *    only one that can win, and the peer may have callers.
  */
 import type { RaftEvent } from "../../../core/event.js";
-import { quorumValue } from "../../../core/membership/quorum.js";
+import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { Micros } from "../../../core/types.js";
 import type { Clock } from "../../ports.js";
@@ -135,6 +135,6 @@ export class Pacing implements Paced {
 
   get #reachesQuorum(): boolean {
     const { raft, group } = this.#parts;
-    return quorumValue(raft.configuration, (id) => Number(id === raft.id || !group.hostProcess.isDown(id))) === 1;
+    return hasQuorum(raft.configuration, (id) => id === raft.id || !group.hostProcess.isDown(id));
   }
 }

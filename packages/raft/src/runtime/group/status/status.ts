@@ -155,8 +155,8 @@ export function peersOf({ number, options, hostProcess: { peers } }: StatusSourc
   // List members first. That a member is dialed only by address, because it replaced another there, is an internal detail.
   const members = (raft?.reachable ?? []).filter(({ id }) => !isPlaceholder(id) || isListed(id));
   // Other dialed peers may belong to other groups.
-  const dialled = number === GROUP ? peers.dialled : [];
-  const others = dialled.filter(({ address }) => members.every((member) => member.address !== address));
+  const dialed = number === GROUP ? peers.dialed : [];
+  const others = dialed.filter(({ address }) => members.every((member) => member.address !== address));
   return [...members, ...others.map((peer) => ({ ...peer, id: null }))]
     .filter(({ name }) => name !== options.id)
     .map(({ id, name, address }) => {
