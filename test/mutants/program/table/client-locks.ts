@@ -191,15 +191,8 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
     {
       id: "CL22",
       title: "a write with an unknown outcome is sent again",
-      find: "const mayRepeat = isSafe &&",
+      find: 'const mayRepeat = next.safety !== "unsafe" &&',
       replace: "const mayRepeat =",
-    },
-    {
-      id: "CL23",
-      title: "a rejected attempt hides that an earlier one may have been executed",
-      find: 'isWrite && verdict.outcome !== "not-executed"',
-      replace: "isWrite",
-      caughtBy: { file: "client/outcome", test: "a rejected attempt" },
     },
     {
       id: "CL24",
@@ -207,6 +200,15 @@ export const CLIENT_LOCKS: readonly Mutant[] = [
       find: 'kind === "read" ? "not-executed" : "unknown"',
       replace: '"not-executed"',
       caughtBy: { file: "client/outcome", test: "is reported as" },
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/calls/retry-decision.ts", "client/outcome", [
+    {
+      id: "CL23",
+      title: "a rejected attempt hides that an earlier one may have been executed",
+      find: "if (isRejected) return earlier;",
+      replace: 'if (isRejected) return "not-executed";',
+      caughtBy: { file: "client/outcome", test: "a rejected attempt" },
     },
   ]),
   ...bugsIn("packages/quorate/src/client/transport/verdicts.ts", "client/outcome", [

@@ -4,24 +4,24 @@ import { bugsIn, type Mutant } from "../mutant.js";
 const TEST = "client/exactly-once";
 
 export const CLIENT_SESSIONS: readonly Mutant[] = [
-  ...bugsIn("packages/quorate/src/client/calls/calls.ts", TEST, [
+  ...bugsIn("packages/quorate/src/client/calls/retry-decision.ts", TEST, [
     {
       id: "CS01",
       title: "a write that may have been executed is retried with a new sequence number",
-      find: '!isUsable && outcome === "not-executed") {',
-      replace: "!isUsable) {",
+      find: 'if (outcome === "not-executed") return isTicketSpent',
+      replace: 'if (outcome === "not-executed" || isTicketSpent) return isTicketSpent',
     },
     {
       id: "CS02",
       title: "a rejection that was not recorded hides an earlier attempt",
-      find: "if (error instanceof RecordedRefusal) outcome",
-      replace: "if (error instanceof RecordedRefusal || isSessionEnded(error)) outcome",
+      find: "const outcome = outcomeAfter(earlier, attempt);",
+      replace: "const outcome = outcomeAfter(earlier, { ...attempt, isRecorded: attempt.isRecorded || attempt.isEnded });",
     },
     {
       id: "CS05",
       title: "a rejected write gets a new sequence number, although a proxy may have sent it twice",
-      find: "ticket !== null && !isUsable &&",
-      replace: "ticket !== null &&",
+      find: 'return isTicketSpent ? "newTicket"',
+      replace: 'return isTicketSpent || hasTicket ? "newTicket"',
     },
   ]),
   ...bugsIn("packages/quorate/src/client/calls/write-session.ts", TEST, [

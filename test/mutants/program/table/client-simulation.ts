@@ -553,16 +553,18 @@ export const CLIENT_SIMULATION: readonly Mutant[] = [
       replace: "ticket.session.send(ticket.session.begin(),",
     },
     {
-      id: "CM53",
-      title: "a write that may have been executed is reported as not executed",
-      find: 'isSent && isWrite && verdict.outcome !== "not-executed"',
-      replace: 'isSent && isWrite && verdict.outcome === "executed"',
-    },
-    {
       id: "CM54",
       title: "a cleanup call spins while the store closes during an outage",
       find: "this.closing.aborted ? this.clock.pause(",
       replace: "this.closing.aborted && pause < 0 ? this.clock.pause(",
+    },
+  ]),
+  ...bugsIn("packages/quorate/src/client/calls/retry-decision.ts", TEST, [
+    {
+      id: "CM53",
+      title: "a write that may have been executed is reported as not executed",
+      find: 'const isRejected = verdict.outcome === "not-executed";',
+      replace: 'const isRejected = verdict.outcome !== "executed";',
     },
   ]),
   ...bugsIn("packages/quorate/src/client/data/watch/watch-stream.ts", TEST, [

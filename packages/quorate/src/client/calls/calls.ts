@@ -1,6 +1,7 @@
 /**
  * Sends calls with a deadline, and retries them. Reads, idempotent writes and writes in a session (sessions.ts) are retried after
  * any transient failure. Other writes are retried only if no earlier attempt can have been executed.
+ * retry-decision.ts has the rules.
  */
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Outcome } from "@quorate/raft/runtime";
@@ -18,6 +19,7 @@ import { CallCode, CallError, type Channel, RecordedRefusal } from "../transport
 import { isSessionEnded, isUnimplemented, verdictOf } from "../transport/verdicts.js";
 import { Drain } from "./drain.js";
 import { fromCallError } from "./outcomes.js";
+import { type CallKind, decideRetry } from "./retry-decision.js";
 import { Sessions, type Ticket } from "./sessions.js";
 import { traced } from "./tracing.js";
 import { UnsettledWrites } from "./unsettled-writes.js";
@@ -42,9 +44,6 @@ export interface InternalOptions extends RequestOptions {
   /** Selects errors that are normally final, but transient for this request. */
   readonly alsoRetry?: (error: CallError) => boolean;
 }
-
-/** `repeatable` is an idempotent write, which is safe to execute twice. A `write` is executed at most once. */
-export type CallKind = "read" | "repeatable" | "write";
 
 export const DEFAULT_TIMEOUT_MS = 10_000;
 /** An attempt with less time would probably time out in flight, and turn a known outcome into an unknown one. */
@@ -107,7 +106,7 @@ export class Calls {
     let attemptMs = firstAttemptMs(method < 0 ? 0 : request.length);
     let ticket: Ticket | null = null;
     let known: CallError | null = null;
-    // The outcome covers all attempts, because a later rejection proves nothing about an earlier attempt.
+    // The outcome covers all attempts so far.
     let outcome: Outcome = "not-executed";
     let rejectedTokens = 0;
     let backoff: Generator<number, never> | null = null;
@@ -143,26 +142,24 @@ export class Calls {
         } catch (error) {
           if (!(error instanceof CallError)) throw error;
           const verdict = verdictOf(error);
-          if (error instanceof RecordedRefusal) outcome = verdict.outcome;
-          else if (isSent && isWrite && verdict.outcome !== "not-executed") outcome = verdict.outcome;
-          const isUnsupported = ticket !== null && isUnimplemented(error);
-          const isEnded = ticket !== null && isSessionEnded(error);
+          const isRecorded = error instanceof RecordedRefusal;
+          const hasTicket = ticket !== null;
+          const isUnsupported = hasTicket && isUnimplemented(error);
+          const isEnded = hasTicket && isSessionEnded(error);
           // The channel renews a token if a whole request is rejected. It cannot see the result of one call in a session's batch.
           const isRenewed = login?.isRenewable === true && needsNewToken(error) && ++rejectedTokens <= MAX_TOKENS;
+          const next = decideRetry(outcome, { kind, verdict, isSent, isRecorded, hasTicket, isUnsupported, isEnded, isRenewed });
+          outcome = next.outcome;
           if (needsNewToken(error)) login?.expire(grant ?? login.current);
           if (isUnsupported) this.#sessions.usePlainMethods();
           else if (ticket !== null && isEnded) this.#sessions.ended(ticket);
           else if (verdict.isTransient) this.waitWarning.failed(error.message);
-          // If an attempt may have been executed, only the same ticket makes another attempt safe. A usable ticket is kept even
-          // after a rejection, because a proxy that retries by itself shows only the last of its attempts.
-          const isUsable = !(isUnsupported || isEnded || error instanceof RecordedRefusal);
-          if (ticket !== null && !isUsable && outcome === "not-executed") {
+          if (ticket !== null && next.safety === "newTicket") {
             this.#sessions.release(ticket);
             ticket = null;
           }
           if (!whileClosing) this.check(signal, outcome);
-          const isSafe = kind !== "write" || outcome === "not-executed" || (ticket !== null && !isEnded);
-          const mayRepeat = isSafe && (verdict.isTransient || isUnsupported || isRenewed || alsoRetry?.(error) === true);
+          const mayRepeat = next.safety !== "unsafe" && (next.cause !== "final" || alsoRetry?.(error) === true);
           // If the last attempt timed out before it reached a server, the previous error is more informative.
           const isVague = isUnsupported || (!error.reachedServer && error.code === CallCode.DEADLINE_EXCEEDED);
           const reason: CallError = isVague ? (known ?? error) : error;

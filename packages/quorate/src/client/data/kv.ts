@@ -5,7 +5,8 @@ import type { Asking, Decoded } from "../../protocol/index.js";
 import * as etcd from "../../protocol/index.js";
 import { pathOf } from "../../protocol/rpc.js";
 import { hasCode } from "../basics/errors.js";
-import type { CallKind, Calls, InternalOptions, RequestOptions } from "../calls/calls.js";
+import type { Calls, InternalOptions, RequestOptions } from "../calls/calls.js";
+import type { CallKind } from "../calls/retry-decision.js";
 import type { CallError } from "../transport/channel.js";
 
 const RANGE = pathOf(KV.method.range);
