@@ -2,14 +2,24 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-/** Runs a script: lines before `----` are commands (`#` comments stay); what follows up to an empty line is replaced. */
+const QUIETLY = "quietly ";
+
+/**
+ * Runs a script: lines before `----` are commands (`#` comments stay); what follows up to an empty line is replaced. A command
+ * with the prefix `quietly` runs as usual, but its output is omitted.
+ */
 export function replayScript(script: string, run: (line: string) => string): string {
+  const outputOf = (line: string): string => {
+    if (!line.startsWith(QUIETLY)) return run(line);
+    run(line.slice(QUIETLY.length));
+    return "ok\n";
+  };
   const written: string[] = [];
   for (const block of script.split(/\n\n+/)) {
     const commands = (block.split(/^----$/m)[0] ?? "").trim();
     if (commands === "") continue;
     const lines = commands.split("\n");
-    const outputs = lines.filter((line) => !line.startsWith("#")).map((line) => run(line));
+    const outputs = lines.filter((line) => !line.startsWith("#")).map(outputOf);
     const received = outputs.filter((output) => output !== "ok\n").join("") || "ok\n";
     written.push(outputs.length === 0 ? `${commands}\n` : `${commands}\n----\n${received}`);
   }

@@ -18,6 +18,11 @@ function replay(script: string): string {
 describe("golden scripts of the core", () => {
   for (const { title, path, text } of scriptsIn(folder)) it(title, () => expect(replay(text)).toMatchFileSnapshot(path));
 
+  it("a quiet command takes effect, but prints nothing", () => {
+    const script = "cluster a b\nquietly elect a\n----\nok\n\nlog b\n----\nb: 1\n";
+    expect(replay(script)).toBe(script);
+  });
+
   it("a script with a wrong expectation fails", () => {
     const right = replay("cluster a\n");
     expect(replay("cluster a b c\n\ntimeout a\n")).not.toBe(right);
