@@ -11,10 +11,10 @@
  *
  * The stabilization period and the cleanup of dead members follow Consul's autopilot.
  */
-import type { Configuration, MemberRecord } from "../../core/membership/configuration.js";
+import { type Configuration, type MemberRecord, NO_CONFIGURATION } from "../../core/membership/configuration.js";
 import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
 import type { MembershipChange } from "../../core/membership/membership-change.js";
-import { isJoint, majority } from "../../core/membership/quorum.js";
+import { hasQuorum, isJoint, majority } from "../../core/membership/quorum.js";
 import type { MemberId } from "../../core/types.js";
 
 /** @internal What the leader knows about one member. Each duration is null unless the member is in that state now. */
@@ -250,7 +250,7 @@ function isStable(view: ClusterView, { stabilizationMs }: MembershipPolicy, id: 
 }
 
 function hasResponsiveMajority(view: ClusterView, voters: readonly MemberId[]): boolean {
-  return voters.filter((id) => isResponsive(view, id)).length >= majority(voters.length);
+  return hasQuorum({ ...NO_CONFIGURATION, voters }, (id) => isResponsive(view, id));
 }
 
 function isChanging(configuration: Configuration): boolean {

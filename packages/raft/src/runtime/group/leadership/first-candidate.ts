@@ -1,4 +1,6 @@
 /** Chooses the voter that campaigns at once in a host's group without a leader. The choice affects only latency, never safety. */
+import { NO_CONFIGURATION } from "../../../core/membership/configuration.js";
+import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
 import { LIFECYCLE_SINCE } from "../../wire/payload.js";
@@ -15,7 +17,7 @@ export function firstCandidateOf(
 ): MemberId | null {
   if (founding === null) return null;
   const up = voters.filter((id) => id === own || !hostProcess.isDown(id));
-  if (up.length <= voters.length / 2) return null;
+  if (!hasQuorum({ ...NO_CONFIGURATION, voters }, (id) => up.includes(id))) return null;
   // Older releases choose by the group's number. If the voters disagreed, each might wait for another.
   if (up.some((id) => (hostProcess.peers.helloOf(id)?.version ?? LIFECYCLE_SINCE) < LIFECYCLE_SINCE))
     return founding.voters[number % founding.voters.length] ?? null;
