@@ -2,6 +2,8 @@
  * Writes the records that tell an operator who holds a lock (protocol/recipes/holder-record.ts). A record travels in the transaction
  * that joins the queue, and is deleted with its lease. A pooled lease may serve thousands of locks per second, so its record is
  * only rewritten when it has become inaccurate. No lock depends on a record.
+ *
+ * If a holder blocks its event loop right after acquiring the lock, its record's `since` still shows when it began to wait.
  */
 import { hostname } from "node:os";
 import { holderRecordKey, type LockOwner, putOp, type RequestOp, wasCreatedAt } from "../../protocol/index.js";

@@ -5,7 +5,7 @@
  * from that key whether a later one has started.
  *
  * Without contention, an attempt takes two transactions: one acquires the lock and writes the ID, and the other writes the marker
- * and releases the lock.
+ * and releases the lock. It takes more if the names of other `once` calls start with its name and a slash.
  */
 import { randomUUID } from "node:crypto";
 import {

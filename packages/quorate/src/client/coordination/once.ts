@@ -22,6 +22,12 @@ export interface OnceOptions extends LockOptions {
   /**
    * Deletes the record this long after the function has completed, so that a later call runs it again. It is rounded like the `ttlMs`
    * of a key. By default, the record stays forever.
+   *
+   * If an outage prevents the store from attaching the record's lease, the time counts from the end of the outage. The store warns,
+   * because the record never expires if the process stops first. A crash just after completion can also leave such a record.
+   *
+   * A call takes further commits if `keepMs` is below 20 seconds, and whenever it needs a new lease. Later calls reuse that lease for
+   * 5% of `keepMs`, up to a minute.
    */
   readonly keepMs?: number | undefined;
 }

@@ -63,7 +63,7 @@ export interface JobStatus {
   readonly dueAt: Date | null;
   /** Whether `dueAt` is more than a minute ago, or more than an hour while an attempt is running. A paused job can be late too. */
   readonly isLate: boolean;
-  /** The ticks since the last scheduled run that are still missing, oldest first. */
+  /** The ticks since the last scheduled run that are still missing, oldest first. Ticks before the first run are not listed. */
   readonly gaps: readonly JobGap[];
   /** The first tick in `gaps`, or null. */
   readonly skippedFrom: Date | null;

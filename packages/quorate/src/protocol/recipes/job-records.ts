@@ -1,5 +1,5 @@
 /**
- * The keys of a scheduled job, and their values, which are JSON. docs/reference/key-layout.md documents them. They are stored data,
+ * The keys of a scheduled job, and their values, which are JSON. docs/reference/key-layout.md lists the keys. They are stored data,
  * so later versions must keep reading them. Times are in ISO 8601 format, by the clock of the process that wrote them.
  *
  * Release 0.3.0 reads only the `JobRecord`, and replaces it whole. Whatever must outlast one run therefore has a key of its own.
