@@ -16,7 +16,7 @@ function docCommentExamples(): readonly string[] {
   return [OPENING, ...examples];
 }
 
-const STORE_GUIDES = ["keys", "watches", "locks", "connecting", "shutdown"].map((name) => `docs/guides/${name}.md`);
+const STORE_GUIDES = ["keys", "locks", "connecting", "shutdown"].map((name) => `docs/guides/${name}.md`);
 
 test.concurrent.each([
   ["the store's guides", [OPENING, ...STORE_GUIDES.flatMap(examplesIn)], 13],

@@ -7,7 +7,12 @@
  *    until only one of them has had a leader in the last ten seconds. A conflict with the pinned cluster begins only when that
  *    cluster reports a leader after the other one has appeared, because a proxy may have switched since its previous response.
  * 3. Without a conflict, the pin moves to a cluster that has a leader once no connection to the pinned cluster remains, or that
- *    cluster has had no leader for ten seconds. An election is shorter.
+ *    cluster has had no leader for ten seconds. An election is shorter. A cluster in which this client has never seen a leader gets
+ *    only about a second.
+ * 4. An endpoint that denies `Status`, or does not implement it, is used without a check. One whose `Status` fails, or takes more
+ *    than two seconds, is used only while no member of the pinned cluster is connected.
+ * 5. Such an endpoint, and one of another cluster, is asked again every second. The latter is also redialed periodically, in case a
+ *    load balancer chose that member.
  *
  * Everything here is a pure function of the state, the endpoints' views and the time. http2/cluster-check.ts does the I/O.
  */

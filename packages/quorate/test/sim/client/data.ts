@@ -15,7 +15,7 @@ interface Watch {
   position: number | undefined;
   /** The epochs whose history explains all that it has reported. */
   epochs: readonly KeyEvent[][];
-  /** A watch that is resumed cannot tell that a restore has preceded it (docs/guides/watches.md). */
+  /** A watch that is resumed cannot tell that a restore has preceded it (docs/guides/keys.md). */
   readonly mayBeSilent: () => boolean;
 }
 
