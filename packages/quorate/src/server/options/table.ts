@@ -142,9 +142,12 @@ export const SERVER_OPTIONS = {
     target: "node",
     help: "let the leader serve reads under a leader lease; fixed at bootstrap, and must be the same on every node, as must --election-ms if this is set",
   }),
-  /** A leadership transfer without a named target chooses the voter with the highest priority. 0 to 100, default 1. */
+  /**
+   * Decides where leadership goes in a transfer without a named target. Among the caught-up voters, the highest priority wins.
+   * Give a distant member `priority: 0`. 0 to 100, default 1.
+   */
   priority: nodeNumber("priority", {
-    help: "a leader that shuts down transfers leadership to the node with the highest priority; 0 makes this node the last resort",
+    help: "a leader that shuts down transfers leadership to the caught-up voter with the highest priority; 0 makes this node the last resort",
   }),
   /** The interval between the leader's heartbeats, at most half of `electionTimeoutMs`. Default 100. */
   heartbeatIntervalMs: nodeNumber("heartbeatIntervalMs", {

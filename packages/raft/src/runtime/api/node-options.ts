@@ -195,7 +195,12 @@ export interface RaftNodeOptions<Machine extends StateMachine = StateMachine> {
    */
   readonly clockDriftPerMille?: number;
   /**
-   * A leadership transfer without a named target chooses the caught-up voter with the highest priority. 0 to 100, default 1.
+   * Decides where leadership goes in a transfer without a named target, as when the leader shuts down. Among the caught-up
+   * voters, the highest priority wins. Give a distant member `priority: 0`. 0 to 100, default 1.
+   *
+   * A voter is caught up if every committed entry that it lacks is in flight. If no voter is, the leader chooses among those that
+   * respond. Ties go to the highest rank in a host's group, and otherwise to the longest log. Priorities alone trigger a transfer
+   * only with `balanceLeaders`.
    *
    * A node with priority 0 is chosen only by name. It still starts an election after five election timeouts without a leader,
    * because it may be the only node whose log is recent enough to win.
