@@ -4,8 +4,9 @@
  * `new Date()` can only be redirected by replacing the global with a stand-in, but code also compares a date's `constructor` with
  * the global, or with a reference that a library saved when it was loaded. Each file therefore sees one class in both places:
  *
- * - A library whose first use is to read a `constructor` is examining values, and sees the real class.
- * - All other code sees the stand-in.
+ * - A library whose first use is to read a `constructor` is examining values, and sees the real class. Its `new Date()` then
+ *   returns the real time.
+ * - All other code sees the stand-in, which differs from a previously saved reference to `Date`.
  */
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { NO_LIMIT, type Stopwatch } from "../../runtime/api/time-limit.js";

@@ -4,6 +4,9 @@
  *
  * Neither figure of a reading suffices alone. `used` is current, but includes garbage. `live` does not, but is as old as the last
  * major collection. Work is therefore only given up if both are high.
+ *
+ * The node emits and logs its warning at most every ten minutes, and only while it has a leader. While a follower restores a
+ * snapshot without its old state, a leader that shuts down chooses another successor, and a transfer that names it times out.
  */
 import type { HeapReading } from "../ports.js";
 

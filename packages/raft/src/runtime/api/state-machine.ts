@@ -19,7 +19,7 @@ export interface KeptRecord {
 }
 
 /**
- * The storage interface of an on-disk state machine (see docs/guides/on-disk-state-machines.md). At startup, the node resumes
+ * The storage interface of an on-disk state machine (see docs/guides/state-machine-interface.md). At startup, the node resumes
  * from the last transaction and applies only the later entries, instead of rebuilding the state. To make that possible, the state
  * machine must store a few opaque records for the node in the same transactions as its own data.
  */

@@ -2,7 +2,8 @@
  * Follows this process's attempts at a migration, so that the migration finishes or gives up.
  *
  * Commands wait during an attempt, and each new leader starts from the beginning. A migration that overloads its leader would
- * therefore stop writes forever. The count is kept in memory, so a restart tries again.
+ * therefore stop writes forever. The count is kept in memory, so a restart tries again. Leadership transfers do not count,
+ * nor do attempts that took less than 10 ms of work.
  */
 import type { Raft } from "../../../core/raft.js";
 import type { Micros, Term } from "../../../core/types.js";

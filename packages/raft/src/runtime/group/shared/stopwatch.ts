@@ -2,7 +2,8 @@
  * Stops a slow function with an ordinary error, which runs its `finally` blocks and leaves the process intact.
  *
  * The longest interval between two uses of the state does not count, because it may have been a pause of the process or a garbage
- * collection. A deadline that does include it makes the error come before termination would.
+ * collection. A deadline that does include it makes the error come before termination would. A command or timer
+ * that gets the error early for that reason is retried once, and a read fails with `retry: "now"`.
  */
 import type { Micros } from "../../../core/types.js";
 import { describeOverrun, type Overrun, type Stopwatch } from "../../api/time-limit.js";

@@ -4,9 +4,11 @@
  * 1. A slice starts no further piece of work after 10 ms.
  * 2. A piece that exceeds its time limit gets an error when it next uses the state (stopwatch.ts). If it never does, it is
  *    terminated shortly before an election would start. That can leave any library half updated, so it is the last resort.
+ *    Without termination, copying a large result has no limit.
  * 3. After slices have taken half a heartbeat interval in total, none starts until the timers that are due have run.
  *
- * However many slow pieces are waiting, only one of them therefore delays a heartbeat.
+ * However many slow pieces are waiting, only one of them therefore delays a heartbeat. After a piece has been stopped, other
+ * queries run before further calls of the same query, and the due timers of other commands before those of the same command.
  */
 import type { Raft } from "../../../core/raft.js";
 import type { Micros } from "../../../core/types.js";
