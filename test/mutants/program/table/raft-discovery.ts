@@ -1,4 +1,4 @@
-/** Self-managing membership: each bug breaks one of the rules in docs/internals/discovery.md. */
+/** Self-managing membership: each bug breaks one of the rules in runtime/discovery. */
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const DISCOVERY: readonly Mutant[] = [

@@ -1,6 +1,14 @@
 /**
  * Who may use each gRPC method and HTTP route while authentication is enabled. enforcement.ts applies this table to every endpoint,
  * and refuses all requests to one that is not listed. The rules follow etcd 3.7.
+ *
+ * A member's state may be stale. A denial is therefore confirmed with a linearizable read, and a second check (see `Timing`)
+ * catches a request that was wrongly allowed. The timing `store` is for endpoints that use `read` and `propose` from
+ * store-access.ts, directly or through inner calls. `read` repeats the rule before the query, and `readInSteps` also after a
+ * long one. `propose` logs the caller's identity with the command, and every member checks it (store/auth/admission.ts).
+ *
+ * A watcher checks its permission again before it sends events, if users or roles have changed. An exactly-once session belongs
+ * to the user who opened it, because a retry returns a stored result.
  */
 import type { DescMessage, DescMethod, MessageShape } from "@bufbuild/protobuf";
 import { Auth } from "../../protocol/gen/auth_pb.js";

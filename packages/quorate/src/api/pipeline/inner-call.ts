@@ -1,4 +1,10 @@
-/** Calls from one service to another. They pass through the interceptors as the caller of the outer request. */
+/**
+ * Calls from one service to another. They pass through the interceptors as the caller of the outer request.
+ *
+ * Inner calls share the outer deadline, except in `Lock` and `Campaign`, where a waiter must still delete its key after the
+ * deadline. The console's member status, lease listing and leadership transfer use the node directly, so a rule for those must
+ * apply to their routes under /console/api.
+ */
 import type { DescMethod } from "@bufbuild/protobuf";
 import { pathOf } from "../../protocol/rpc.js";
 import { admittedIdentity } from "../../store/index.js";

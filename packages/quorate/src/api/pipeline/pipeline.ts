@@ -4,6 +4,20 @@
  *
  * An interceptor runs once per endpoint, at startup, and returns the endpoint to serve in its place. A call therefore pays only
  * for the wrappers that apply to its method, and allocates nothing for them.
+ *
+ * To apply a rule to all requests, including in-process calls, add an interceptor to the list in api/services.ts:
+ *
+ *   const requireCertificate: Interceptor = (endpoint) =>
+ *     withCheck(endpoint, ({ caller }) => {
+ *       if (caller.transport !== "in-process" && caller.certificateName === null)
+ *         throw new GrpcError(GrpcCode.UNAUTHENTICATED, "a client certificate is required");
+ *     });
+ *
+ * - Interceptors do not see unknown paths, callers that fail the TLS checks, calls beyond the transport's limits, or calls to a
+ *   stopping server.
+ * - A request to the JSON gateway passes through twice: as an HTTP route, and then as its gRPC method, without a certificate
+ *   name.
+ * - A new transport must pass errors through `mappedError`. Catching them in `handle` would cost every call another promise.
  */
 import type { DescMethod } from "@bufbuild/protobuf";
 import { type CallContext, type ErrorMapper, mappedError } from "../../transport/context.js";

@@ -2,6 +2,10 @@
  * The feature version says which commands a member must understand to apply the cluster's log. Each member announces the highest
  * version that it supports. The cluster's own version rises only when a feature is first used, so members can be rolled back
  * until then. See docs/internals/feature-versions.md.
+ *
+ * Version 2 has no log entry of its own, because 0.2.0 grants leases without one. A member infers it from having seen a lease.
+ * After restoring a snapshot without leases, the member reports version 1 and checks the announcements again. Applying a
+ * command never depends on this difference.
  */
 import { WireReader, WireWriter } from "../../protocol/wire-format.js";
 import { encodeCommand } from "../commands.js";

@@ -1,4 +1,9 @@
-/** Decides what each of a leader's batches contains: a change of the state's version, or due timers followed by commands. */
+/**
+ * Decides what each of a leader's batches contains: a change of the state's version, or due timers followed by commands.
+ *
+ * Due timers join any batch, but start one only after the previous timers' entries are applied. A timer fires only once the
+ * entry that set it is applied, and timers with later deadlines wait for it.
+ */
 import { invariant } from "../../core/invariants.js";
 import type { Batch, LeaderContext, MachineLeader } from "../../runtime/api/executor.js";
 import { describeOverrun } from "../../runtime/api/time-limit.js";

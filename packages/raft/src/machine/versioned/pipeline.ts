@@ -4,6 +4,8 @@
  *
  * An overlay belongs to one container as it was when the overlay was created. Applying an entry changes or replaces containers, so
  * all overlays are then discarded, and rebuilt from the remaining entries before the next command runs.
+ *
+ * A rebuild follows the paths of the remaining changes, and can happen between any two commands, even within a batch.
  */
 import { invariant } from "../../core/invariants.js";
 import { addToOverlays, type Overlays } from "../drafts/overlay.js";

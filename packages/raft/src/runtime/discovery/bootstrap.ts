@@ -5,6 +5,13 @@
  * unless discovery shows two disjoint groups of that size, which no protocol can survive. Paxos is needed because discovery
  * results differ between replicas, and because a replica can be replaced halfway: a later ballot then completes the choice without
  * it. A replica that already belongs to a cluster refuses both phases.
+ *
+ * A ballot needs a response from every discovered address, and leaves out only replicas with another `clusterToken`. A replica
+ * that has seen a cluster does not bootstrap until it restarts, and one with data never does.
+ *
+ * A later ballot completes an earlier proposal even if one of its voters is gone. The remaining majority starts, and the policy
+ * replaces the missing voter. If a majority of the proposed voters is gone, which takes only one replica with `expect: 2` or
+ * `voters: 1`, they might have acknowledged writes. The remaining replicas then wait, as after any loss of a majority.
  */
 import { hexadecimal } from "../cluster-id.js";
 import type { Random } from "../ports.js";

@@ -1,6 +1,10 @@
 /**
  * A replica whose node is running. It finds peers that have moved, asks to be admitted, tracks its readiness, and gives up its
  * vote before it stops. While it leads, it also runs the autopilot. A follower that is ready makes no routine probes or lookups.
+ *
+ * Each probe costs a TLS handshake, so such a follower probes only when an unknown or moved peer connects, and the leader
+ * probes only addresses without a connected member. A replica is ready after a linearizable read, either as a voter or with the
+ * leader's confirmation that its vote is not needed.
  */
 import type { MemberRecord } from "../../core/membership/configuration.js";
 import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";

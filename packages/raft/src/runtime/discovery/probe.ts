@@ -1,7 +1,10 @@
 /**
  * Probes: single request-response exchanges on the peer port, which work between replicas that share no cluster yet. Both sides
  * describe themselves in a `Report`. A request can also carry a bootstrap step (bootstrap.ts), and a leader's response carries its
- * verdict on the caller. See docs/internals/discovery.md.
+ * verdict on the caller.
+ *
+ * Each probe has its own authenticated connection, and uses the handshake envelope with kind 4 (docs/internals/wire-format.md).
+ * Its last fields are optional, and trailing bytes are ignored, so that later versions can add more.
  */
 import { ByteReader, ByteWriter, decoding } from "../../core/bytes.js";
 import type { MemberId } from "../../core/types.js";

@@ -1,6 +1,11 @@
 /**
  * The `replica` file holds what a replica must remember before its node exists: its identity, its bootstrap promises, and the
- * cluster that it has committed to. It is replaced atomically. See docs/internals/discovery.md for the format.
+ * cluster that it has committed to. It is replaced atomically.
+ *
+ * The file has the common header (docs/internals/disk-format.md) with the magic `QURP` and format 1, followed by `fields`
+ * below. `hasNode` is set before the node sends its first message. If it is set and the identity file is missing, the replica
+ * has lost its votes, and refuses to start. A missing `replica` file is rebuilt from the identity file, which is how static and
+ * recovered directories are taken over.
  */
 import { ByteReader, DecodeError, decoding } from "../../core/bytes.js";
 import { hexadecimal } from "../cluster-id.js";

@@ -2,6 +2,10 @@
  * The life cycle of a replica that finds its cluster by discovery. It holds the directory lock and the peer port from the start,
  * and lends both to its node once it has committed to a cluster. Until then it is an applicant (applicant.ts), and afterwards a
  * member (member.ts). Like a node, it runs on ports, so the simulator runs this same class.
+ *
+ * Discovery only says where to look. Membership changes only through the Raft log, with joint consensus, so safety needs only a
+ * single initial configuration, which bootstrap.ts chooses. policy.ts states the leader's membership rules, and sim/deployment
+ * tests all of this. The use of DNS for the bootstrap follows rqlite.
  */
 
 import { NO_CONFIGURATION } from "../../core/membership/configuration.js";

@@ -1,6 +1,9 @@
 /**
  * Simulates the life of a self-managing cluster: a bootstrap, followed by random rolling deploys, scaling, lost disks, full
  * restarts, and copied or deleted directories. Afterwards, membership must converge and every acknowledged write must be there.
+ *
+ * Without crashes and partitions, an orchestrator that relies only on readiness must never lose the quorum, or pause writes for
+ * two election timeouts.
  */
 
 import { majority } from "../../core/membership/quorum.js";

@@ -4,6 +4,10 @@
  * log-share.ts does this for the groups of a host.
  *
  * A node cannot tell that a state has shrunk without writing it. A state machine's owner that knows can request a trim.
+ *
+ * After a trim, the trailing entries are kept only in memory. An unfinished migration postpones a trim. Its snapshot stops
+ * being throttled if the log grows by another 50%, and is never throttled on a nearly full volume. The store requests a trim
+ * for etcd's `Defragment` call if it has shrunk, regardless of the load and the options.
  */
 import type { Micros } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";

@@ -19,6 +19,10 @@
  * 9. A snapshot is also due when the log *on disk* exceeds a slack plus a multiple of the last snapshot. Every batch takes at least
  *    4 KiB, so commands that arrive one at a time would fill gigabytes before rule 1 applies. Members differ in their batches, so
  *    these *early* snapshots are an exception to rule 2.
+ *
+ * The limits of rule 1 are `snapshotLogEntries`, `snapshotLogBytes` and `maxSnapshotLogBytes`. A state is large from 16 MiB for
+ * rules 1 and 8, and from 8 MiB for rules 6 and 7. Those two rules do not apply if `snapshotLogBytes` is below 16 MiB. The
+ * golden scripts in test/runtime/snapshot-policy show each rule.
  */
 import type { Entry, Index, Micros } from "../../../core/types.js";
 import type { NodeOptions } from "../../api/options.js";

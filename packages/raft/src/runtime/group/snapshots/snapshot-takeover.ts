@@ -5,6 +5,12 @@
  * An in-memory state is dropped before the new one gets its last chunk, or earlier if the heap cannot hold both. That is irrevocable,
  * so the file is verified and durable by then, and the core has installed it. Until the restore ends, the node replicates and votes,
  * but does not apply, read, take a snapshot or campaign. A failure stops it, and its next start loads the file.
+ *
+ * heap-policy.ts decides whether both states fit. The core installs the snapshot when the state is dropped, so the log cannot
+ * overtake it afterward. If the file cannot be written or is invalid, the follower keeps its old state.
+ *
+ * A transfer resumes after a lost connection or chunk, and continues if the leader takes a newer snapshot. It starts over if
+ * the follower restarts or runs out of space, if the snapshot is invalid, or if a new leader's snapshot has another hash.
  */
 import type { SnapshotMetadata, SnapshotWriteRequest } from "../../../core/output.js";
 import type { LogPosition } from "../../../core/types.js";

@@ -10,6 +10,8 @@
  * - snapshot-takeover.ts installs a snapshot from the leader.
  * - early-snapshots.ts asks for a snapshot when the log on disk is much larger than the state.
  * - log-share.ts asks for a snapshot when the groups of a host exceed their shared budget.
+ *
+ * A snapshot captures the state machine, the sessions and the configuration. core/snapshot decides what to send to a follower.
  */
 import { invariant } from "../../../core/invariants.js";
 import type { SnapshotMetadata, SnapshotReadRequest, SnapshotWriteRequest } from "../../../core/output.js";
