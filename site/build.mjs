@@ -1,4 +1,6 @@
 // Builds the site into site/dist/html: `npm run site`. Set SITE_BASE if it is not served at the root of its host.
+// `npm exec --prefix site -- vitepress preview site` serves the result, and needs the same SITE_BASE. VitePress has its own lock
+// file in this folder, so the root's `npm ci` does not install it.
 import { spawnSync } from "node:child_process";
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,6 @@
 // The manual as the site presents it: which files are pages, where their links lead, and the sidebar.
+// The sidebar comes from the sections of docs/README.md, and folds the links after "More:". A link to a source file opens a copy
+// inside the site, and a link to a folder becomes plain text.
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,5 @@
 // Assembles the packages that users install from the build: bundles for both module formats, their types, and a manifest.
+// `npm run pack`, `npm pack --workspace` and an install from git all use it. The CommonJS bundles are for loaders such as Jest's.
 import { chmodSync, cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

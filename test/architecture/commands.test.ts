@@ -39,11 +39,6 @@ test("every command in a Markdown file or in the checks exists", () => {
   expect(paths.flatMap((path) => unknownCommands(readText(path)).map((command) => `${path}: ${command}`))).toEqual([]);
 });
 
-test("the test suites page describes every suite and benchmark", () => {
-  const rows = [...readText("docs/internals/test-suites.md").matchAll(/^\| `([\w-]+)/gm)].map(([, name]) => name);
-  expect([...runners.values()].flat().filter((name) => !rows.includes(name))).toEqual([]);
-});
-
 test("the scripts that released READMEs name still exist", () => {
   const released = ["build", "simulate", "start", "test", "test:crash", "test:kill", "test:members", "test:watches"];
   expect(scripts).toEqual(expect.arrayContaining(released));

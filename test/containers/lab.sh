@@ -1,5 +1,11 @@
 #!/bin/bash
 # Runs Docker and a three-node Kubernetes in unprivileged namespaces that have no uplink. See docs/internals/test-suites.md.
+# After the downloads, it cannot change the host's sysctls or firewall. To work by hand, in this folder:
+#
+#   export LAB_DIR=/var/cache/quorate-lab   # every user must be able to search its parents
+#   ./lab.sh prepare && ./lab.sh up && ./lab.sh run image.sh && ./lab.sh run cluster.sh
+#   ./lab.sh run test-servers.sh            # or test-app.sh, test-compose.sh; each once per `up`
+#   ./lab.sh down                           # logs stay in $LAB_DIR/state
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 : "${LAB_DIR:?set LAB_DIR to a directory for the lab}"

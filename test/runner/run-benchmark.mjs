@@ -7,7 +7,10 @@ const BENCHMARKS = {
     program: "bench/dist/users.js",
   },
   libraries: { about: "the library's commits, compared with hashicorp/raft and Dragonboat", program: "bench/dist/libraries.js" },
-  steady: { about: "latency at a fixed rate of writes, compared with those libraries and etcd", program: "bench/dist/steady.js" },
+  steady: {
+    about: "latency at a fixed rate of writes, compared with those libraries and etcd; needs Go",
+    program: "bench/dist/steady.js",
+  },
   against: { about: "CPU time per commit, compared with an older revision", program: "bench/dist/against.js" },
   calls: { about: "JavaScript function calls per put; fails above a limit", program: "bench/dist/calls.js" },
   failover: { about: "how long writes pause after the leader is killed, compared with etcd", program: "bench/dist/failover.js" },
@@ -19,7 +22,7 @@ const BENCHMARKS = {
   console: { about: "the web console's requests on a large store", program: "bench/dist/console.js" },
   machines: { about: "commands, snapshots and scans of a large defineMachine state", program: "bench/dist/machines.js" },
   "http-spike": { about: "a spike of HTTP clients that retry, on examples/seats", program: "bench/dist/http-spike.js" },
-  groups: { about: "many Raft groups: idle, busy, and while a host is lost", program: "bench/dist/groups.js" },
+  groups: { about: "many Raft groups: idle, busy, and while a host is lost; needs Go", program: "bench/dist/groups.js" },
 };
 
 const [name, ...args] = process.argv.slice(2);

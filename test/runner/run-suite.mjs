@@ -48,6 +48,7 @@ const synopsis = "files" in suite ? synopsisOf(suite) : suite.synopsis;
 
 if (args.includes("--help") && synopsis !== undefined) {
   console.log(`${`Usage: npm run suite -- ${name} ${synopsis}`.trim()}\n\n${name}: ${suite.about}`);
+  if (suite.notes !== undefined) console.log(`\n${suite.notes}`);
 } else if ("files" in suite) {
   try {
     Object.assign(process.env, environmentOf(suite, args));
