@@ -8,11 +8,11 @@
  * - Finding that code takes several microseconds, so `constructor` is hidden only if there is reason to expect a lookup.
  * - A library that has listed an object's keys may be inspecting it, as object-hash does. That needs more than a mention in a text.
  *
- * A function that reads such a key, and then sets it, modifies a built-in, or fails with "is not a function" or "is not iterable",
- * is called again with the key hidden. The guess can still be wrong in both directions:
+ * A function that reads such a key, and then sets it, modifies a built-in, or fails with "is not a function" or "is not
+ * iterable", is called again with the key hidden. The guess can still be wrong in both directions:
  *
- * - Some lookups find the inherited value: in a real copy; of a word that comes from the state or a closure; and by a library such
- *   as lodash's `get`, in an object whose keys were listed, unless an argument is exactly that word.
+ * - Some lookups find the inherited value: in a real copy; of a word that comes from the state or a closure; and by a library
+ *   such as lodash's `get`, in an object whose keys were listed, unless an argument is exactly that word.
  * - Some class checks find nothing: `a.constructor` in a file that was transformed, or that a deploy has overwritten, and
  *   object-hash's reads if it is bundled or an argument is exactly the word.
  */
