@@ -7,8 +7,16 @@
  * other case, this node first asks who runs at the member's known address:
  *
  * - The caller itself: the two addresses lead to one process, which is accepted.
- * - Another process with the same member ID: both ran at the same time, which proves that the caller is a copy. It is told to stop.
+ * - Another process with the same member ID: both ran at the same time, which proves that the caller is a copy. It is told to
+ *   stop.
  * - Anything else: the member has moved, or it is partitioned and the caller is a copy. `#objectionToMove` weighs the evidence.
+ *
+ * In a static cluster, any one of these is evidence of a move: the old address refuses connections or belongs to another node;
+ * this node's `cluster` option has the new address; this node has moved too; or the old address has been silent for five election
+ * timeouts, and this node reaches at least half of the voters, counting itself.
+ *
+ * With discovery, this node's own lookup must list the new address. In addition, the old address must be no longer listed, have
+ * refused connections for five election timeouts, or belong to another replica.
  */
 import { hasQuorum } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
