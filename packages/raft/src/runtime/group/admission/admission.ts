@@ -1,4 +1,37 @@
-/** Decides which waiting commands start now, and which never will. docs/internals/overload-control.md explains the model. */
+/**
+ * Decides which waiting commands start now, and which never will. docs/guides/overload.md describes what callers see.
+ *
+ * A command that has left its member cannot be recalled. Each member therefore keeps a bounded amount of work in flight, and
+ * queues the rest per caller, in *lanes*, where a command can still be refused with a known outcome. It measures that work
+ * directly (work-meter.ts), because latency has other causes, and is known only afterwards. command-limit.ts and byte-window.ts
+ * bound the work in flight, proposals/fairness.ts lets light callers pass, and shedding.ts chooses the commands to refuse. Each
+ * member limits only its own commands, so the queues of several writing members add up, and the leader's writers get the largest
+ * share.
+ *
+ * A cost that was measured on earlier commands may be wrong for the next ones, and an overestimate would fail calls that could
+ * have succeeded. Until calls fail, a member is therefore optimistic:
+ *
+ * - A cost counts only if two successive periods have shown it (cost.ts), and must be confirmed again after ten idle seconds. One
+ *   slow command or garbage collection sets no limit, and a run of cheap commands lifts one.
+ * - Nothing is shed until a call has used three quarters of its timeout under one leader. By then, the measurements describe the
+ *   current load. Until then, the work in flight shrinks with the time that is left.
+ *
+ * These errors of estimation remain:
+ *
+ * - Cheap commands inherit the estimate of expensive ones from the last ten seconds. Correcting it takes a few round trips,
+ *   during which they can be shed.
+ * - If `apply` becomes slow regardless of batch size, detecting that fixed cost takes a few batches of different sizes. If the
+ *   fixed cost varies widely, part of it is mistaken for a cost per command, and a burst takes extra round trips.
+ * - The work in flight is sized for the mean timeout of the pending calls.
+ * - A second or more of disk latency is mistaken for a saturated link, so loads above about 100 KB per second can fail.
+ *
+ * The callers of a batch get their results together, so the driver applies a backlog in batches of 100 to 200 ms of work, or
+ * larger ones if splitting would take over a tenth of the time. After a long step, it lets a pending log write advance, so that a
+ * busy thread does not look like a stalled disk.
+ *
+ * In test/sim/slow, overload.slow.test.ts has the overload scenarios, and within-capacity.slow.test.ts the loads that must not
+ * fail.
+ */
 import type { Raft } from "../../../core/raft.js";
 import type { Micros, Term } from "../../../core/types.js";
 import type { Clock } from "../../ports.js";

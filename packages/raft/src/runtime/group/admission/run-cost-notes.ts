@@ -1,4 +1,7 @@
-/** Only a versioned leader runs commands, so it tells its followers what one costs. */
+/**
+ * Only a versioned leader runs commands, so it tells its followers what one costs. They keep that figure across an election, so
+ * that a new leader is not flooded with their backlog. Without it, they limit only the work that they can measure.
+ */
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
 import { encodeNote, RUN_COST_SINCE } from "../../wire/payload.js";
