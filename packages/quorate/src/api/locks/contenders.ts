@@ -1,6 +1,10 @@
 /**
  * What a member remembers about the calls for one key, which are those with the same name and lease. A retry overlaps with the
  * call that it replaces, so the calls clean up together: the last one to leave does it for all.
+ *
+ * The key stays if a call may have been granted the lock: the response did not reach the client; the failed calls went through
+ * different members, and the key reached the front of the queue first; or the member could not learn the outcome of its write,
+ * because it stopped, the cluster was at its session limit, or its session expired after ten idle minutes.
  */
 
 /** The writes of a key by calls that have failed. None of those calls was granted the lock. */

@@ -9,6 +9,10 @@
  * 3. it shares a session with a descendant, because a session can only be entered by being forked in it; or
  * 4. it is an orphan in a new session and has the command's marker in its environment. This catches a daemon that forks twice
  *    and calls setsid between two scans.
+ *
+ * The marker is a `QUORATE_JOB_…` variable. Rule 4 misses an orphan whose environment was cleared, overwritten or is unreadable,
+ * and wrongly includes a process that the manager of `quorate` starts with the command's environment. If /proc is mounted with
+ * `hidepid`, other users' processes are not tracked. Without /proc and /bin/ps, only the command's process group is.
  */
 import type { ProcessInfo, ProcessTable } from "./process-table.js";
 
