@@ -10,20 +10,22 @@ import { runBench, type Where } from "./one-table.js";
 import { median } from "./statistics.js";
 
 const IN_FLIGHT = [1, 64, 1024];
+const COLUMNS = [...IN_FLIGHT.map((inFlight) => `${count(inFlight)} in flight`), "1,024, freshly started"];
 const READS_IN_FLIGHT = 64;
 const PAYLOAD_BYTES = 256;
-/** Node.js optimizes code that has run often, so every cluster first gets many commands, and then many small batches. */
-const PREPARATION = [
-  { inFlight: 1024, measureMs: 2000 },
-  { inFlight: 8, measureMs: 7000 },
-];
+/**
+ * Node.js optimizes code that has run often, which takes three processes on two cores about 20 s under full load. Every cluster
+ * therefore first gets many commands, and then many small batches. The first step is also reported, because users meet it too.
+ */
+const FRESH = { inFlight: 1024, measureMs: 3000 };
+const PREPARATION = [FRESH, { inFlight: 1024, measureMs: 5000 }, { inFlight: 8, measureMs: 12_000 }];
 const WARM_UP_MS = 500;
 
 interface Library {
   readonly title: string;
   readonly isPeer: boolean;
   readonly open: (directory: string) => Promise<LoadedCluster>;
-  /** The measurements for each element of `IN_FLIGHT`. */
+  /** The measurements for each of the `COLUMNS`. */
   readonly rates: number[][];
   /** Null if reads are not measured. */
   readonly readRates: number[] | null;
@@ -42,7 +44,7 @@ function tablesFor({ execArgv }: Where, roundTrips: readonly number[]): readonly
       title,
       isPeer: false,
       open: (directory) => openCluster(directory, { execArgv, library, machine, roundTripMs }),
-      rates: IN_FLIGHT.map(() => []),
+      rates: COLUMNS.map(() => []),
       readRates: machine === "counter" ? null : [],
     });
     const peers = (workload: Workload): Library[] =>
@@ -50,7 +52,7 @@ function tablesFor({ execArgv }: Where, roundTrips: readonly number[]): readonly
         title,
         isPeer: true,
         open: (directory) => openGoCluster(program, name, workload, directory, roundTripMs),
-        rates: IN_FLIGHT.map(() => []),
+        rates: COLUMNS.map(() => []),
         readRates: null,
       }));
     const link = roundTripMs === 0 ? "loopback" : `${roundTripMs} ms round trip`;
@@ -72,8 +74,10 @@ function tablesFor({ execArgv }: Where, roundTrips: readonly number[]): readonly
 async function measureOnce({ title, open, rates, readRates }: Library, directory: string, measureMs: number): Promise<void> {
   const cluster = await open(directory);
   try {
-    for (const step of PREPARATION)
-      await cluster.load(step.inFlight, { payloadBytes: PAYLOAD_BYTES, warmUpMs: 0, measureMs: step.measureMs });
+    for (const step of PREPARATION) {
+      const load = await cluster.load(step.inFlight, { payloadBytes: PAYLOAD_BYTES, warmUpMs: 0, measureMs: step.measureMs });
+      if (step === FRESH) rates.at(-1)?.push(load.commitsPerSecond);
+    }
     for (const [index, inFlight] of IN_FLIGHT.entries()) {
       const { commitsPerSecond } = await cluster.load(inFlight, { payloadBytes: PAYLOAD_BYTES, warmUpMs: WARM_UP_MS, measureMs });
       rates[index]?.push(commitsPerSecond);
@@ -101,8 +105,8 @@ function tableOf({ heading, libraries }: Table): string[] {
     const ratio = rate / Math.max(...peers.map((peer) => rateOf(peer, index)));
     return library.isPeer ? count(rate) : `${count(rate)} (${ratio.toFixed(ratio < 1 ? 2 : 1)}×)`;
   };
-  const head = [heading, ...IN_FLIGHT.map((inFlight) => `${count(inFlight)} in flight`)];
-  const rows = libraries.map((library) => [library.title, ...IN_FLIGHT.map((_, index) => cell(library, index))]);
+  const head = [heading, ...COLUMNS];
+  const rows = libraries.map((library) => [library.title, ...COLUMNS.map((_, index) => cell(library, index))]);
   if (libraries.some(({ readRates }) => readRates !== null)) {
     head.push(`Reads, ${READS_IN_FLIGHT} in flight`);
     for (const [index, { readRates }] of libraries.entries())

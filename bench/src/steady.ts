@@ -13,9 +13,10 @@ import { median } from "./statistics.js";
 import { runPuts } from "./users/go-puts.js";
 import { megabytesOf, startCpuClock } from "./users/workload.js";
 
-const WARM_UP_SECONDS = 10;
+/** At a low rate, Node.js compiles for about this long, which would otherwise cause most of the tail. */
+const WARM_UP_SECONDS = 30;
 const KEYS_PER_REQUEST = 100;
-const COLUMNS = ["Records", "p50", "p90", "p99", "p99.9", "CPU per write", "Written per write", "Peak memory"];
+const COLUMNS = ["Records", "p50", "p90", "p99", "p99.9", "p99, freshly started", "CPU per write", "Written per write", "Peak memory"];
 
 interface System {
   readonly title: string;
@@ -75,17 +76,17 @@ function bytesWrittenBy(pid: number): number {
 
 /** Returns the figures of one row. CPU time is the sum of all members, whereas bytes and memory are those of the worst. */
 async function measureOnce(cluster: PacedCluster, perSecond: number, seconds: number): Promise<readonly number[]> {
-  await cluster.pace(perSecond, WARM_UP_SECONDS);
+  const [, , freshP99 = Number.NaN] = await cluster.pace(perSecond, WARM_UP_SECONDS);
   const pids = cluster.pids();
   const [cpu, before] = [startCpuClock(pids), pids.map(bytesWrittenBy)];
   const latency = await cluster.pace(perSecond, seconds);
   const written = Math.max(...pids.map((pid, index) => bytesWrittenBy(pid) - (before[index] ?? 0)));
   const writes = perSecond * seconds;
-  return [...latency, cpu() / writes / 1000, written / writes / 1000, Math.max(...pids.map((pid) => megabytesOf(pid, "VmHWM")))];
+  return [...latency, freshP99, cpu() / writes / 1000, written / writes / 1000, Math.max(...pids.map((pid) => megabytesOf(pid, "VmHWM")))];
 }
 
 function cellsOf(samples: readonly (readonly number[])[]): string[] {
-  return ["ms", "ms", "ms", "ms", "ms", "KB", "MB"].map((unit, column) => {
+  return ["ms", "ms", "ms", "ms", "ms", "ms", "KB", "MB"].map((unit, column) => {
     const value = median(samples.map((sample) => sample[column] ?? Number.NaN));
     return `${value < 10 ? value.toFixed(1) : count(value)} ${unit}`;
   });

@@ -10,17 +10,24 @@ import { median } from "../statistics.js";
 import { HOSTS, READY_WITHIN_MS, withHosts } from "./hosts.js";
 import type { Methods } from "./member.js";
 
-const GROUPS = [16, 256, 1000];
+const GROUPS = [16, 256, 1000, 4000];
 /** Dragonboat's default is 16. */
 const SHARDS = [1, 2, 4, 16];
 const IN_FLIGHT = 1024;
 const BYTES = 256;
-const WARM_UP_MS = 4000;
+/** Three Node.js processes on two cores need about this long under full load to compile their code. Dragonboat gets the same time. */
+const WARM_UP_MS = 20_000;
 const MEASURE_MS = 5000;
 
 type Saturate = Methods["saturate"];
 
-async function commitsPerSecond(hosts: readonly Saturate[], groups: number): Promise<number> {
+/** Commits per second at the start of the warm-up, and after it. */
+interface Rates {
+  readonly fresh: number;
+  readonly warm: number;
+}
+
+async function commitsPerSecond(hosts: readonly Saturate[], groups: number, warmUpMs: number): Promise<Rates> {
   const total = async (field: "commits" | "leaders", ms: number): Promise<number> =>
     (await Promise.all(hosts.map((saturate) => saturate(IN_FLIGHT, BYTES, ms)))).reduce((sum, each) => sum + each[field], 0);
   await until(
@@ -29,23 +36,27 @@ async function commitsPerSecond(hosts: readonly Saturate[], groups: number): Pro
     READY_WITHIN_MS,
     200,
   );
-  await total("commits", WARM_UP_MS);
-  const start = performance.now();
-  return (1000 * (await total("commits", MEASURE_MS))) / (performance.now() - start);
+  const rate = async (ms: number): Promise<number> => {
+    const start = performance.now();
+    return (1000 * (await total("commits", ms))) / (performance.now() - start);
+  };
+  const fresh = await rate(MEASURE_MS);
+  await rate(warmUpMs - MEASURE_MS);
+  return { fresh, warm: await rate(MEASURE_MS) };
 }
 
-function measureQuorate(directory: string, groups: number): Promise<number> {
+function measureQuorate(directory: string, groups: number): Promise<Rates> {
   return withHosts(directory, { groups, machine: "bytes" }, (members) => {
     const hosts = HOSTS.map(
       (name): Saturate =>
         (...load) =>
           members[name].call("saturate", ...load),
     );
-    return commitsPerSecond(hosts, groups);
+    return commitsPerSecond(hosts, groups, WARM_UP_MS);
   });
 }
 
-async function measureDragonboat(program: string, parent: string, groups: number, shards: number): Promise<number> {
+async function measureDragonboat(program: string, parent: string, groups: number, shards: number, warmUpMs: number): Promise<Rates> {
   const directory = mkdtempSync(join(parent, "dragonboat-"));
   const addresses = (await freePorts(HOSTS.length)).map((port) => `127.0.0.1:${port}`).join();
   const members = HOSTS.map((name, index) => startGoMember(program, [index, join(directory, name), addresses, groups, shards]));
@@ -55,7 +66,7 @@ async function measureDragonboat(program: string, parent: string, groups: number
         async (...load) =>
           JSON.parse(await ask(load)) as Awaited<ReturnType<Saturate>>,
     );
-    return await commitsPerSecond(hosts, groups);
+    return await commitsPerSecond(hosts, groups, warmUpMs);
   } finally {
     await Promise.all(members.map(({ close }) => close()));
     rmSync(directory, { recursive: true, force: true });
@@ -66,21 +77,24 @@ export async function busyTable(directory: string, rounds: number): Promise<stri
   const program = buildProgram("build-go-groups.mjs", VERSIONS.dragonboat);
   if (program === null) throw new BenchFailure("Dragonboat could not be built: install Go, or pass --rounds 0");
   const lines = [
-    `| Busy groups | Quorate, commits per second | Dragonboat ${VERSIONS.dragonboat} | Its shards | Ratio |`,
-    "|---|---|---|---|---|",
+    `| Busy groups | Quorate, commits per second | Dragonboat ${VERSIONS.dragonboat} | Its shards | Ratio | Ratio when freshly started |`,
+    "|---|---|---|---|---|---|",
   ];
   for (const groups of GROUPS) {
+    // Go is compiled ahead of time, so the search for the best number of shards needs no long warm-up.
     const trials: number[] = [];
-    for (const shards of SHARDS) trials.push(await measureDragonboat(program, directory, groups, shards));
+    for (const shards of SHARDS) trials.push((await measureDragonboat(program, directory, groups, shards, MEASURE_MS)).warm);
     const shards = SHARDS[trials.indexOf(Math.max(...trials))] ?? 1;
-    const ours: number[] = [];
-    const theirs: number[] = [];
+    const ours: Rates[] = [];
+    const theirs: Rates[] = [];
     for (let round = 0; round < rounds; round += 1) {
       ours.push(await measureQuorate(directory, groups));
-      theirs.push(await measureDragonboat(program, directory, groups, shards));
+      theirs.push(await measureDragonboat(program, directory, groups, shards, WARM_UP_MS));
     }
-    const ratio = (median(ours) / median(theirs)).toFixed(2);
-    lines.push(`| ${count(groups)} | ${count(median(ours))} | ${count(median(theirs))} | ${shards} | ${ratio}× |`);
+    const rateOf = (samples: readonly Rates[], when: keyof Rates): number => median(samples.map((rates) => rates[when]));
+    const ratio = (when: keyof Rates): string => `${(rateOf(ours, when) / rateOf(theirs, when)).toFixed(2)}×`;
+    const cells = [count(groups), count(rateOf(ours, "warm")), count(rateOf(theirs, "warm")), shards, ratio("warm"), ratio("fresh")];
+    lines.push(`| ${cells.join(" | ")} |`);
   }
   return lines;
 }
