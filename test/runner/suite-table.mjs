@@ -69,7 +69,7 @@ export const SUITES = {
     env: { REFERENCE_SEEDS: "100" },
   },
   groups: {
-    about: "many Raft groups per process, under simulated faults",
+    about: "many Raft groups per process, under simulated faults and without any",
     notes:
       "After the faults, hosts are taken down one by one. Groups with a quorum must quiesce, and every other group must\n" +
       "lose its leader.",

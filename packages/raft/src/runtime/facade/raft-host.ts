@@ -38,8 +38,9 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
    */
   readonly stateMachine: (group: string, id: number) => Machine;
   /**
-   * The heartbeat interval of an idle (quiescent) group, which uses no CPU time and sends no messages in between. It must be
-   * between ten times `electionTimeoutMs` and one hour, or 0 to disable quiescence. Default 60,000.
+   * The heartbeat interval of an idle (quiescent) group, which uses no CPU time and sends no messages in between. A divergence
+   * can take this long to show. It must be between ten times `electionTimeoutMs` and one hour, or 0 to disable quiescence.
+   * Default 60,000.
    */
   readonly idleHeartbeatMs?: number;
   /**

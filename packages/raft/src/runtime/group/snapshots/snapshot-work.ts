@@ -185,7 +185,7 @@ export class SnapshotWork implements Snapshotter {
     this.#writer?.hurry();
     this.resume();
     this.compaction.stop();
-    this.#endWriter(this.#unavailableError());
+    if (this.#writer !== null) this.#endWriter(this.#unavailableError());
     this.takeover.dropPartial();
   }
 
