@@ -16,7 +16,17 @@ import { megabytesOf, startCpuClock } from "./users/workload.js";
 /** At a low rate, Node.js compiles for about this long, which would otherwise cause most of the tail. */
 const WARM_UP_SECONDS = 30;
 const KEYS_PER_REQUEST = 100;
-const COLUMNS = ["Records", "p50", "p90", "p99", "p99.9", "p99, freshly started", "CPU per write", "Written per write", "Peak memory"];
+const COLUMNS = [
+  "Records",
+  "p50",
+  "p90",
+  "p99",
+  "p99.9",
+  "p99, freshly started",
+  "CPU per write",
+  "Written per write",
+  "Peak memory",
+];
 
 interface System {
   readonly title: string;
@@ -76,13 +86,19 @@ function bytesWrittenBy(pid: number): number {
 
 /** Returns the figures of one row. CPU time is the sum of all members, whereas bytes and memory are those of the worst. */
 async function measureOnce(cluster: PacedCluster, perSecond: number, seconds: number): Promise<readonly number[]> {
-  const [, , freshP99 = Number.NaN] = await cluster.pace(perSecond, WARM_UP_SECONDS);
+  const [, , freshP99] = await cluster.pace(perSecond, WARM_UP_SECONDS);
   const pids = cluster.pids();
   const [cpu, before] = [startCpuClock(pids), pids.map(bytesWrittenBy)];
   const latency = await cluster.pace(perSecond, seconds);
   const written = Math.max(...pids.map((pid, index) => bytesWrittenBy(pid) - (before[index] ?? 0)));
   const writes = perSecond * seconds;
-  return [...latency, freshP99, cpu() / writes / 1000, written / writes / 1000, Math.max(...pids.map((pid) => megabytesOf(pid, "VmHWM")))];
+  return [
+    ...latency,
+    freshP99,
+    cpu() / writes / 1000,
+    written / writes / 1000,
+    Math.max(...pids.map((pid) => megabytesOf(pid, "VmHWM"))),
+  ];
 }
 
 function cellsOf(samples: readonly (readonly number[])[]): string[] {

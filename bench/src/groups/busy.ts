@@ -56,7 +56,13 @@ function measureQuorate(directory: string, groups: number): Promise<Rates> {
   });
 }
 
-async function measureDragonboat(program: string, parent: string, groups: number, shards: number, warmUpMs: number): Promise<Rates> {
+async function measureDragonboat(
+  program: string,
+  parent: string,
+  groups: number,
+  shards: number,
+  warmUpMs: number,
+): Promise<Rates> {
   const directory = mkdtempSync(join(parent, "dragonboat-"));
   const addresses = (await freePorts(HOSTS.length)).map((port) => `127.0.0.1:${port}`).join();
   const members = HOSTS.map((name, index) => startGoMember(program, [index, join(directory, name), addresses, groups, shards]));
@@ -93,7 +99,14 @@ export async function busyTable(directory: string, rounds: number): Promise<stri
     }
     const rateOf = (samples: readonly Rates[], when: keyof Rates): number => median(samples.map((rates) => rates[when]));
     const ratio = (when: keyof Rates): string => `${(rateOf(ours, when) / rateOf(theirs, when)).toFixed(2)}×`;
-    const cells = [count(groups), count(rateOf(ours, "warm")), count(rateOf(theirs, "warm")), shards, ratio("warm"), ratio("fresh")];
+    const cells = [
+      count(groups),
+      count(rateOf(ours, "warm")),
+      count(rateOf(theirs, "warm")),
+      shards,
+      ratio("warm"),
+      ratio("fresh"),
+    ];
     lines.push(`| ${cells.join(" | ")} |`);
   }
   return lines;
