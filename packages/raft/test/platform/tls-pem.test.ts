@@ -92,6 +92,15 @@ test.each<readonly [string, (block: string) => string]>([
   }
 });
 
+test("a revocation list is skipped only if nothing before it could be a heading", () => {
+  const list = readFileSync(good.certFile, "utf8").replaceAll("CERTIFICATE", "X509 CRL");
+  const read = (text: string): string => normalizedPem(Buffer.from(list + text));
+  for (const text of [`#${list}`, list.replaceAll(/^(?=.)/gm, "# ")]) expect(read(text)).toBe(list);
+  const flat = ["### Staff ###", "# Staff:", "#########"].map((heading) => `${heading}\n${list}`.replaceAll("\n", " "));
+  for (const text of [...flat, `# ----- Staff -----\n${list}`.replaceAll("\n", "\\n"), `# end of list${list}`])
+    expect(() => read(text), text).toThrow("the file has other text before");
+});
+
 test("a CA is not trusted if it was commented out before the file's newlines were escaped", () => {
   const kept = readFileSync(between, "utf8");
   const text = `#${readFileSync(good.certFile, "utf8")}${kept}`.replaceAll("\n", "\\n");

@@ -152,6 +152,9 @@ class Evacuation {
       const after = await node.describe(timeoutMs).catch((failure: Error) => failure);
       // The host rejects the name of a removed group. If the name has been reused, the next survey finds the new group.
       if (wasRemoved || (after instanceof RaftError && after.code === "invalidArgument")) return { kind: "skipped" };
+      // The same command on another member was faster.
+      if (!(after instanceof Error) && after.status.state === "running" && after.status.members.every(({ name }) => name !== old))
+        return { kind: "changed" };
       for (const { name, connected } of after instanceof Error ? [] : after.status.peers)
         if (name === added?.name && !connected) this.#lost.add(name);
       return notChanged(error instanceof CommandFailure ? error.message : describeCallFailure(error));

@@ -20,6 +20,7 @@ const ESCAPED_BREAK = /\\[nr]/;
 const BLANK = /^[\s\p{Cc}]*$/u;
 const STARTS_COMMENT = /^\s*(?:#|;|\/\/|--\s|REM\s)/i;
 const ENDS_WITH_COMMENT_MARK = /(?:#|;|\/\/|\s--|\sREM)\s*$/;
+const ONLY_MARKS = /^\s*(?:[#;]|\/\/|--\s|REM\s)[\s#;]*$/i;
 const CLOSING_QUOTE = /(?:^|-----END [A-Z0-9 ]+-----)\s*(["'])(?!-)/;
 const CERTIFICATE_LABELS = new Set(["CERTIFICATE", "X509 CERTIFICATE"]);
 /** Matches binary (DER) data, which starts with an ASN.1 SEQUENCE tag. */
@@ -90,7 +91,9 @@ function scan(text: string): { readonly blocks: Block[]; readonly isTruncated: b
     from = at + (isWhole ? block : BEGIN).length;
     // This is text that only mentions a boundary.
     if (!isWhole && !BLANK.test(prefix) && !HAS_DATA.test(text.slice(at))) continue;
-    const state = stateOf(line, prefix, body, text.slice(from));
+    let state = stateOf(line, prefix, body, text.slice(from));
+    // Skipping a revocation list admits somebody, so nothing that could be a heading is taken for its comment mark.
+    if (state === "commented" && label === "X509 CRL" && !(ONLY_MARKS.test(prefix) && LINE_BREAK.test(body))) state = "unclear";
     if (state === "commented") continue;
     if (state === "unclear") {
       const number = text.slice(0, at).split(/\r\n?|\n/).length;

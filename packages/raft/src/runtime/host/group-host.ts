@@ -165,6 +165,10 @@ export class GroupHost<Machine extends StateMachine> {
     return this.census.replicas.size + this.#reconciler.backlog;
   }
 
+  get unstarted(): Iterable<Group<Machine>> {
+    return this.#reconciler.unstarted.values();
+  }
+
   nodeOf(group: number): Group<Machine> | undefined {
     return this.#local.get(group)?.node;
   }

@@ -15,6 +15,8 @@ type OnReports = (host: MemberId, reports: readonly GroupReport[]) => void;
 
 interface Subject extends HostView {
   nodeOf(group: number): Group | undefined;
+  /** The groups that this host keeps failing to start. Without a report, it would count as running them. */
+  readonly unstarted: Iterable<Group>;
   /** The replicas that this host runs, or is about to open. */
   readonly replicaCount: number;
 }
@@ -99,7 +101,10 @@ export class GroupSurveys {
   }
 
   #reports(groups: readonly number[] | null): GroupReport[] {
-    const nodes = groups?.flatMap((group) => this.#host.nodeOf(group) ?? []) ?? Array.from(this.#host.groups, ({ node }) => node);
+    const nodes = groups?.flatMap((group) => this.#host.nodeOf(group) ?? []) ?? [
+      ...Array.from(this.#host.groups, ({ node }) => node),
+      ...this.#host.unstarted,
+    ];
     return nodes.map(reportOf).filter(({ voters }) => voters.length > 0);
   }
 }

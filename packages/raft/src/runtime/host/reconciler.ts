@@ -44,6 +44,8 @@ export class Reconciler<Machine extends StateMachine> {
   readonly #toOpen = new Map<number, GroupRecord>();
   /** Groups that could not be created locally since the retry timer was set. The others proceed meanwhile. */
   readonly #failed = new Set<number>();
+  /** The closed nodes of the groups whose last attempt failed. */
+  readonly unstarted = new Map<number, Group<Machine>>();
   /** The groups of the creation in progress. */
   #creating: readonly GroupRecord[] = [];
   readonly #creations = new OneByOne();
@@ -100,6 +102,7 @@ export class Reconciler<Machine extends StateMachine> {
       if (step !== "remove") continue;
       removed.set(group, { node: local.end(group), mayHaveFile: this.#stored.get(group) === "file" });
       this.#stored.delete(group);
+      this.unstarted.delete(group);
     }
     local.settleRemoved();
     this.#remover.remove(removed, list.lastRemoval);
@@ -231,10 +234,12 @@ export class Reconciler<Machine extends StateMachine> {
       this.#toOpen.set(group, record);
       // Its state machine may be open.
       hosted.node.close(() => undefined);
+      this.unstarted.set(group, hosted.node);
       hosted.refusal = asError(error).message;
       if (hasStandIn(founding)) local.settleWaiting(hosted);
       throw error;
     }
+    this.unstarted.delete(group);
     runTask(
       () => local.open(hosted),
       () => undefined,

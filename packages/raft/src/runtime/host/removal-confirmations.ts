@@ -122,7 +122,8 @@ export class RemovalConfirmations {
   #warn(): void {
     const { root } = this.#host;
     const { names, hosts, warnsFrom } = this.#unconfirmed;
-    if (names.length === 0 || !root.isUp || root.clock.now() < warnsFrom) return;
+    // A host that stops warns once, when its last wait has ended.
+    if (names.length === 0 || (root.isUp ? root.clock.now() < warnsFrom : this.#waits.size > 0)) return;
     this.#unconfirmed.warnsFrom = root.clock.now() + this.#electionMicros;
     const [who, what] = [[...hosts].map(memberName).sort().join(", "), groupsText(names.splice(0))];
     hosts.clear();

@@ -8,4 +8,4 @@ export const REMEDY_ALONE =
 
 /** The remedy for one of multiple groups, while the others keep running. */
 export const REMEDY_GROUP =
-  "Keep the directory: it has the only copy of this group's data. To go back to a backup, call host.restoreGroup with another name, or after host.removeGroup (docs/guides/disaster.md)";
+  "If the lost entries had added members, replace this one on another member. Otherwise keep the directory: it has the only copy of this group's data. To go back to a backup, call host.restoreGroup with another name, or after host.removeGroup (docs/guides/disaster.md)";

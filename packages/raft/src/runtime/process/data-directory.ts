@@ -58,7 +58,7 @@ const EMPTY_GROUP: RecoveredGroup = { ...EMPTY_BOUNDS, entries: [] };
 
 /** The member would serve another group's data, or vote without the entries and the vote that it once had. */
 const STORAGE_IN_USE =
-  "its state machine opened data that is not in this host's log. If that data belongs to a removed group, move that storage aside, and include the group's id in its path. If this host's directory was rolled back, replace the host (docs/guides/disaster.md)";
+  "its state machine opened data that is not in this host's log. If that data belongs to a removed group, move that storage aside, include the group's id in its path, and restart this host. If this host's directory was rolled back, replace the host (docs/guides/disaster.md)";
 
 /** Exceeds any plausible number of restarts between taking a disk image and restoring it. */
 const FORGOTTEN_BOOTS = 4096;
@@ -203,10 +203,9 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () =>
         if (wrong === null) continue;
         if (number === own.number) throw new Error(`${disk.location}${wrong.what}. Nothing was changed. ${wrong.remedy}`);
         const kept = `${locationOf(disk.location, number)}, and the files in ${disk.location}/${LOG_FOLDER} that end in .aside`;
-        refusals.set(
-          number,
-          new Error(`group ${number} in ${disk.location}${wrong.what}. Its remaining data is kept in ${kept}. ${wrong.remedy}`),
-        );
+        const hasNeverRun = !all.has(number) && found.newest === null;
+        const damaged = `group ${number} in ${disk.location}${wrong.what}. Its remaining data is kept in ${kept}. ${wrong.remedy}`;
+        refusals.set(number, new Error(hasNeverRun ? STORAGE_IN_USE : damaged));
         abandoned.add(number);
       }
       return abandoned;

@@ -6,7 +6,7 @@ import { createNodeApi, encodeMessage } from "../../../src/runtime/index.js";
 import { encodeNote } from "../../../src/runtime/wire/payload.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { counter, Fleet } from "./fleet.js";
-import { RecoveryWorld, upTo } from "./recovery-world.js";
+import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
 
 const VOTE = { type: "RequestVote", term: 9, lastLogIndex: 9, lastLogTerm: 9, leadershipTransfer: false } as const;
 
@@ -146,6 +146,19 @@ test("a new group does not adopt the database of a removed one, and its caller i
   world.fill("a", "g", 3);
   world.result((done) => world.at("a").host.remove("g", undefined, done));
   expect(() => world.create("a", "g")).toThrow("include the group's id in its path");
+});
+
+test.each([false, true])("a host that refuses a group's database does not count as its voter (restarted: %s)", (restarts) => {
+  const world = new RecoveryWorld("abcd", (group) => group);
+  world.fill("c", "g", 3, ["c"]);
+  world.result((done) => world.at("a").host.remove("g", undefined, done));
+  world.fill("a", "g", 2, ["a", "b", "c"]);
+  if (restarts) world.restart("c");
+  world.run(3000);
+  expect(world.warnings("c").split("\n").at(-1)).toContain("include the group's id in its path");
+  expect(() =>
+    world.result((done) => world.at("a").host.removal.submit({ kind: "members", remove: ["b"] }, CHANGE, done)),
+  ).toThrow('"g"');
 });
 
 test("neither a stale message nor a lookup revives a removed group while the list is replayed", async () => {

@@ -173,7 +173,9 @@ describe("removeGroup", () => {
     await expect(calls[0]).resolves.toBeUndefined();
     await fleet.settled(Promise.all([calls[1], host.close({ handOver: false })]));
     expect(fleet.now - before).toBeLessThan(0.5);
-    expect(warningsOn(fleet, "a")).toEqual([expect.stringMatching(/^c did not confirm the removal of group "g0"/)]);
+    expect(warningsOn(fleet, "a")).toEqual(
+      ["g0", "g1"].map((name) => expect.stringContaining(`c did not confirm the removal of group "${name}"`)),
+    );
   });
 
   test("is confirmed on a new connection if the note could not be sent", () => {

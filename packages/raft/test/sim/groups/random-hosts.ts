@@ -477,15 +477,20 @@ export class RandomHosts {
       throw new Error(`${group} has no leader, ten election timeouts and more after everybody is there`);
     const configuration = leader()?.running?.raft.configuration;
     if (configuration !== undefined) this.#configurations.set(group, configuration);
-    return configuration?.members.map(({ name }) => name) ?? [];
+    // If the damage has taken the entries that added the others, a founder knows nobody to repair its log from, and stays closed.
+    return (
+      configuration?.members.map(({ name }) => name).filter((name) => !this.#isLastKnownMember(this.world.at(name), group)) ?? []
+    );
   }
 
   /** The damage hit data that only one process had. The group stays closed there, and its files are kept. */
   #hasLostOnlyMember(group: string): boolean {
-    return this.world.hosts.some(({ host, virtualDisk }) => {
-      const isRefused = host.find(group)?.refusal?.includes("there is no other member") === true;
-      return isRefused && this.counters.flips > 0 && virtualDisk.paths.some((path) => path.endsWith(".aside"));
-    });
+    return this.world.hosts.some((at) => this.#isLastKnownMember(at, group));
+  }
+
+  #isLastKnownMember({ host, virtualDisk }: VirtualHost, group: string): boolean {
+    const isRefused = host.find(group)?.refusal?.includes("there is no other member") === true;
+    return isRefused && this.counters.flips > 0 && virtualDisk.paths.some((path) => path.endsWith(".aside"));
   }
 
   #checkSwept(): void {
