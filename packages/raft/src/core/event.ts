@@ -105,7 +105,7 @@ export type RaftEvent =
   /** A read could not use the lease, and falls back to a heartbeat round. */
   | { readonly type: "leaseRefused"; readonly reason: LeaseRefusal }
   | { readonly type: "quorumLost"; readonly term: Term }
-  /** The group is idle, and its heartbeats have stopped. Commands that need no heartbeats cause neither this event nor `awake`. */
+  /** The group is idle, and its heartbeats have stopped. Occasional commands and reads cause neither this event nor `awake`. */
   | { readonly type: "quiescent"; readonly term: Term }
   | { readonly type: "awake"; readonly term: Term }
   /** The leader refused a connection, so its process may have exited. `held` means that a promised lease delays the campaign. */

@@ -53,6 +53,10 @@ function rounds(raft: Raft, count: number, answered: readonly string[]): void {
   }
 }
 
+function wakeUpsIn(outputs: readonly Output[]) {
+  return outputs.flatMap(({ events }) => events).filter(({ type }) => type === "awake" || type === "quiescent");
+}
+
 describe("a leader quiesces its group", () => {
   it("after two idle heartbeat rounds", () => {
     const raft = leading();
@@ -163,7 +167,7 @@ describe("work in a quiescent group", () => {
     const raft = resting();
     const outputs = write(raft);
     expect(sentTo("b", outputs)).toEqual(["AppendEntries", "AppendEntries", "Quiesce"]);
-    expect(outputs.flatMap(({ events }) => events).filter(({ type }) => type === "awake" || type === "quiescent")).toEqual([]);
+    expect(wakeUpsIn(outputs)).toEqual([]);
   });
 
   it("needs one round for a read", () => {
@@ -174,6 +178,22 @@ describe("work in a quiescent group", () => {
     for (const from of ["b", "c"])
       outputs.push(...hears(raft, from, { type: "HeartbeatResponse", term: raft.currentTerm, readRound, grantsLease: false }));
     expect(sentTo("b", outputs)).toEqual(["Heartbeat", "Quiesce"]);
+    expect(wakeUpsIn(outputs)).toEqual([]);
+  });
+
+  it("is followed by heartbeats if the transport has lost an append", () => {
+    const raft = resting();
+    write(raft, []);
+    raft.peerUnreachable(clock, "c");
+    hears(raft, "b", acknowledged(raft.currentTerm, raft.lastLogIndex));
+    expect(sentTo("c", wait(raft, INTERVAL))).toContain("Heartbeat");
+  });
+
+  it("does not hide from followers that missed it that the leader has resigned", () => {
+    const raft = resting();
+    write(raft, []);
+    raft.suspendCampaigns(clock, true);
+    expect(sentTo("b", settle(raft))).toContain("Heartbeat");
   });
 
   it("keeps the group awake while it is steady, without heartbeats, and for one interval more", () => {
@@ -300,6 +320,22 @@ describe("a quiescent follower", () => {
     const moved = resting();
     hears(moved, "c", { type: "HeartbeatResponse", term: 2, readRound: 0, grantsLease: false });
     expect([asked.quiescent, moved.quiescent]).toEqual([false, false]);
+  });
+
+  it("reports nothing for the single round of a read", () => {
+    const raft = resting();
+    const round = hears(raft, "b", { type: "Heartbeat", term: 1, leaderCommit: 1, readRound: 2, leases: false });
+    expect(wakeUpsIn([...round, ...hears(raft, "b", { type: "Quiesce", term: 1, lastLogIndex: 1, lastLogTerm: 1 })])).toEqual([]);
+  });
+
+  it("promises no lease for a late notice, which does not postpone its campaign", () => {
+    const raft = resting(true);
+    asksForPreVote(raft, 5 * TIMEOUT, "c");
+    const deadline = raft.take().deadline ?? 0;
+    raft.receive(deadline - 1, "b", { ...append(1, [1, 1], [], 1), leases: true });
+    raft.advance(deadline);
+    hears(raft, "c", { type: "RequestPreVoteResponse", term: 1, proposedTerm: 2, voteGranted: true });
+    expect([raft.role, raft.failed]).toEqual(["candidate", false]);
   });
 
   it("keeps its lease promise when it wakes", () => {

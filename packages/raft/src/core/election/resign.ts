@@ -5,8 +5,9 @@ import type { RaftState } from "../state.js";
 import { becomeFollower } from "./role.js";
 
 export function resign(state: RaftState, reason: string): void {
-  // Quiescent followers have no timer that would reveal the loss of their leader. A last round of heartbeats restarts their timers.
-  if (state.leadership?.quiescent === true) {
+  // Until a round reaches them, followers may be quiescent, without a timer that would reveal the loss of their leader.
+  const { leadership, options } = state;
+  if (leadership !== null && options.idleHeartbeatMicros > 0 && leadership.phase !== "heartbeats") {
     resetIdle(state);
     broadcastHeartbeat(state);
   }

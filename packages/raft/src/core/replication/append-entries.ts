@@ -17,7 +17,7 @@ import type { Entry, Index, MemberId } from "../types.js";
 import { advanceCommit, followCommit } from "./commit.js";
 import { extendLog, truncateLog } from "./log-append.js";
 import { enterProgress, type Progress, recordAcknowledged, recordSent } from "./progress.js";
-import { staysQuiescent } from "./quiescence.js";
+import { resetIdle, staysQuiescent } from "./quiescence.js";
 
 /** A probe may be refused, or overtaken by its repetition, so it risks only this many bytes of entries. */
 const PROBE_BYTES = 64 * 1024;
@@ -121,8 +121,10 @@ function isWellFormed(message: AppendEntries): boolean {
 
 /** Steps 2 to 5 of AppendEntries in Raft Figure 2. handlers.ts has performed step 1, so the sender is the current leader. */
 export function handleAppendEntries(state: RaftState, from: MemberId, message: AppendEntries): void {
-  if (!staysQuiescent(state, from, message)) noteLeaderContact(state, from);
-  promiseLease(state, from, message.leases);
+  if (!staysQuiescent(state, from, message)) {
+    noteLeaderContact(state, from);
+    promiseLease(state, from, message.leases);
+  }
   if (!isWellFormed(message)) return ignore(state, from, message, "malformed");
   if (state.repair !== null) takeCopies(state, state.repair, from, message.entries);
   const { log } = state;
@@ -235,6 +237,8 @@ function refused(state: RaftState, progress: Progress, message: AppendEntriesRes
 export function peerLost(state: RaftState, id: MemberId): void {
   const progress = state.leadership?.progress.get(id);
   if (progress === undefined) return;
+  // The loss may be brief, so the leader tries a few rounds before it quiesces without this member.
+  if (!progress.unreachable && state.leadership?.quiescent === false) resetIdle(state);
   progress.unreachable = true;
   if (state.leadership?.transfer?.target === id) endTransfer(state, "targetLost");
   if (progress.state === "snapshot") return interruptTransfer(progress);

@@ -48,9 +48,9 @@ function nextHeartbeat({ now, options }: RaftState): Micros {
 
 /** Handles a heartbeat from the current leader. handlers.ts has checked the term. */
 export function handleHeartbeat(state: RaftState, from: MemberId, message: Heartbeat): void {
+  // A follower reports only a wake-up that its leader has not caused. A single round, as for a read, is no wake-up at all.
+  if (!state.quiescent) state.announced = "awake";
   noteLeaderContact(state, from);
-  // A follower reports only a wake-up that its leader has not caused.
-  state.announced = "awake";
   promiseLease(state, from, message.leases);
   if (message.leaderCommit > state.log.lastIndex) {
     ignore(state, from, message, "beyondLog");

@@ -79,7 +79,7 @@ export function considerQuiescence(state: RaftState, leadership: Leadership): vo
   const needed = leadership.servesLeaseReads ? LEASE_IDLE_ROUNDS : IDLE_ROUNDS;
   const mayQuiesce = leadership.idleRounds >= needed && hasRecentContact(leadership);
   for (const progress of leadership.progress.values()) progress.unansweredRounds += 1;
-  announce(state, "awake");
+  if (!isWorking(leadership)) announce(state, "awake");
   if (mayQuiesce) quiesce(state, leadership);
   else if (!isWorking(leadership)) enterPhase(state, leadership, "heartbeats");
 }

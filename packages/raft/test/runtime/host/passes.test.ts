@@ -1,8 +1,9 @@
 /** A host runs its groups' turns in bounded passes, which share their timers, one flush and one write. */
-import { expect, test } from "vitest";
-import { submitProposal } from "../../../src/runtime/group/requests.js";
+import { expect, test, vi } from "vitest";
+import type { Raft } from "../../../src/core/index.js";
+import { submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
 import { Passes } from "../../../src/runtime/group/shared/passes.js";
-import { SLICE_MICROS } from "../../../src/runtime/group/shared/time-slices.js";
+import { SLICE_MICROS, TimeSlices } from "../../../src/runtime/group/shared/time-slices.js";
 import type { Clock } from "../../../src/runtime/ports.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { Fleet } from "./fleet.js";
@@ -36,6 +37,7 @@ function setUp() {
   }
   return {
     state,
+    clock,
     fireTimers,
     passes: new Passes(clock, HEARTBEAT_MICROS),
     seen: [] as string[],
@@ -119,4 +121,41 @@ test("commands to many groups share one write", () => {
   for (const node of nodes) submitProposal(node, commandOf(1), undefined, () => undefined);
   fleet.run(1000);
   expect([syncs() - before, fleet.read("a", "z")]).toEqual([1, [1]]);
+});
+
+test("after a slow piece of user code, the next waits for all due timers, however many passes they need", () => {
+  const { state, clock, passes, seen, pass, fireTimers } = setUp();
+  const slices = new TimeSlices(clock, { id: "a", heartbeatIntervalMs: 100, electionTimeoutMs: 1000 }, passes);
+  const heartbeat = () => {
+    state.now += SLICE_MICROS;
+    seen.push("heartbeat");
+  };
+  for (let group = 0; group < 8; group += 1) passes.setTimer(HEARTBEAT_MICROS, () => passes.setImmediate(heartbeat));
+  slices.run({ ms: Number.POSITIVE_INFINITY, allowTermination: false }, () => {
+    state.now += 4 * HEARTBEAT_MICROS;
+    return false;
+  });
+  expect(slices.mayStart(() => seen.push("next piece"))).toBe(false);
+  fireTimers();
+  while (state.immediates.length > 0) pass();
+  expect(seen).toEqual([...Array(8).fill("heartbeat"), "next piece"]);
+});
+
+test("occasional commands do not postpone the retry of a read", () => {
+  const fleet = new Fleet("abc", 1);
+  const leader = fleet.transfer("a", "g0", "a");
+  const follower = fleet.node("b", "g0");
+  const raft = follower.running?.raft as Raft;
+  const receive = raft.receive.bind(raft);
+  const spy = vi.spyOn(raft, "receive").mockImplementation((now, from, message) => {
+    if (message.type === "ReadIndexResponse") spy.mockRestore();
+    else receive(now, from, message);
+  });
+  const settle = vi.fn();
+  submitRead(follower, "linearizable", 5000, settle);
+  for (let command = 1; command <= 6; command += 1) {
+    fleet.run(200);
+    fleet.write(leader, "g0", command);
+  }
+  expect(settle).toHaveBeenCalledWith(null, expect.anything());
 });

@@ -36,11 +36,11 @@ export class DeadlineTimer {
     this.#onDeadline = onDeadline;
   }
 
-  set(at: Micros): void {
-    const { scheduler, raft } = this.#parts;
+  /** An earlier timer is kept, which is cheap, and which retries rely on. If nothing is pending (`isIdle`), it would only cost a turn. */
+  set(at: Micros, isIdle: boolean): void {
+    const { scheduler } = this.#parts;
     if (this.#handle !== null) {
-      // Letting an earlier timer fire needlessly is cheaper than resetting it on every turn, unless no further turn is expected.
-      if (this.#at === at || (this.#at < at && !raft.quiescent)) return;
+      if (this.#at === at || (this.#at < at && !isIdle)) return;
       scheduler.clearTimer(this.#handle);
     }
     this.#at = at;

@@ -33,6 +33,7 @@ export class TimeSlices {
   damage: string | null = null;
   readonly #options: Timing;
   readonly #clock: Clock;
+  readonly #scheduler: Pick<Clock, "setImmediate" | "setTimer">;
   readonly #budget: Micros;
   #used: Micros = 0;
   readonly #waiting = new Set<() => void>();
@@ -41,7 +42,9 @@ export class TimeSlices {
   /** The caller that caused the last pause resumes one turn after the others, so that it cannot starve them. */
   #deferred: (() => void) | null = null;
 
-  constructor(clock: Clock, options: Timing) {
+  /** A pause waits in `scheduler`, behind the drivers' timers and turns, however many passes they need. */
+  constructor(clock: Clock, options: Timing, scheduler: Pick<Clock, "setImmediate" | "setTimer"> = clock) {
+    this.#scheduler = scheduler;
     this.#options = options;
     this.#clock = clock;
     this.#budget = (options.heartbeatIntervalMs * 1000) / 2;
@@ -109,19 +112,19 @@ export class TimeSlices {
     const wasPaused = this.#used >= this.#budget;
     this.#used += time;
     if (wasPaused || this.#used < this.#budget) return;
-    const clock = this.#clock;
+    const scheduler = this.#scheduler;
     this.#deferred = this.#lastAdmitted;
     const resume = (): void => {
       const deferred = this.#deferred;
       this.#used = 0;
       this.#wakeAll();
-      clock.setImmediate(() => {
+      scheduler.setImmediate(() => {
         if (this.#deferred === deferred) this.#deferred = null;
         this.#wakeAll();
       });
     };
     // A driver whose timer is late polls the network once before it sends heartbeats, so the pause must last one turn longer.
-    clock.setTimer(clock.now(), () => clock.setImmediate(() => clock.setImmediate(resume)));
+    scheduler.setTimer(this.#clock.now(), () => scheduler.setImmediate(() => scheduler.setImmediate(resume)));
   }
 
   #wakeAll(): void {
