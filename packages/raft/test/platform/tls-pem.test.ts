@@ -97,8 +97,13 @@ test("a revocation list is skipped only if nothing before it could be a heading"
   const read = (text: string): string => normalizedPem(Buffer.from(list + text));
   for (const text of [`#${list}`, list.replaceAll(/^(?=.)/gm, "# ")]) expect(read(text)).toBe(list);
   const flat = ["### Staff ###", "# Staff:", "#########"].map((heading) => `${heading}\n${list}`.replaceAll("\n", " "));
-  for (const text of [...flat, `# ----- Staff -----\n${list}`.replaceAll("\n", "\\n"), `# end of list${list}`])
-    expect(() => read(text), text).toThrow("the file has other text before");
+  const joined = [
+    `# end of list${list}`,
+    `#########${list}`,
+    `#\n${list}`.replaceAll("\n", " ").replace(" -----END", "\n-----END"),
+  ];
+  for (const text of [...flat, ...joined, `# ----- Staff -----\n${list}`.replaceAll("\n", "\\n")])
+    expect(() => read(text), text).toThrow(/^the file has other text before .* or delete it/);
 });
 
 test("a CA is not trusted if it was commented out before the file's newlines were escaped", () => {

@@ -20,7 +20,8 @@ const ESCAPED_BREAK = /\\[nr]/;
 const BLANK = /^[\s\p{Cc}]*$/u;
 const STARTS_COMMENT = /^\s*(?:#|;|\/\/|--\s|REM\s)/i;
 const ENDS_WITH_COMMENT_MARK = /(?:#|;|\/\/|\s--|\sREM)\s*$/;
-const ONLY_MARKS = /^\s*(?:[#;]|\/\/|--\s|REM\s)[\s#;]*$/i;
+const ONLY_MARK = /^\s*(?:[#;]{1,2}|\/\/|--\s|REM\s)\s*$/i;
+const STARTS_WITH_BREAK = /^[ \t]*[\n\r]/;
 const CLOSING_QUOTE = /(?:^|-----END [A-Z0-9 ]+-----)\s*(["'])(?!-)/;
 const CERTIFICATE_LABELS = new Set(["CERTIFICATE", "X509 CERTIFICATE"]);
 /** Matches binary (DER) data, which starts with an ASN.1 SEQUENCE tag. */
@@ -93,11 +94,13 @@ function scan(text: string): { readonly blocks: Block[]; readonly isTruncated: b
     if (!isWhole && !BLANK.test(prefix) && !HAS_DATA.test(text.slice(at))) continue;
     let state = stateOf(line, prefix, body, text.slice(from));
     // Skipping a revocation list admits somebody, so nothing that could be a heading is taken for its comment mark.
-    if (state === "commented" && label === "X509 CRL" && !(ONLY_MARKS.test(prefix) && LINE_BREAK.test(body))) state = "unclear";
+    const isList = label === "X509 CRL";
+    if (state === "commented" && isList && !(ONLY_MARK.test(prefix) && STARTS_WITH_BREAK.test(body))) state = "unclear";
     if (state === "commented") continue;
     if (state === "unclear") {
       const number = text.slice(0, at).split(/\r\n?|\n/).length;
-      const unclear = `has other text before "-----BEGIN" on line ${number}: start the block on a line of its own, or put "#" directly before it to disable it`;
+      const disable = isList ? "delete it if it no longer applies" : 'put "#" directly before it to disable it';
+      const unclear = `has other text before "-----BEGIN" on line ${number}: start the block on a line of its own, or ${disable}`;
       return { blocks, isTruncated, unclear };
     }
     if (block === undefined) isTruncated = true;

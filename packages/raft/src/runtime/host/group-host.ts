@@ -165,7 +165,7 @@ export class GroupHost<Machine extends StateMachine> {
     return this.census.replicas.size + this.#reconciler.backlog;
   }
 
-  get unstarted(): Iterable<Group<Machine>> {
+  get unstarted(): Iterable<GroupRecord> {
     return this.#reconciler.unstarted.values();
   }
 

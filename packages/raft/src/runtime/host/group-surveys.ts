@@ -6,6 +6,7 @@ import type { Group } from "../group/group.js";
 import type { TimerHandle } from "../ports.js";
 import type { GroupReport, SurveyNote } from "../wire/notes.js";
 import { encodeNote, LIFECYCLE_SINCE, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
+import type { GroupRecord } from "./group-files.js";
 import { type HostView, hostsOf } from "./host-view.js";
 
 /** The reports of each host that is known to be running. Null for a host whose release cannot report. */
@@ -16,7 +17,7 @@ type OnReports = (host: MemberId, reports: readonly GroupReport[]) => void;
 interface Subject extends HostView {
   nodeOf(group: number): Group | undefined;
   /** The groups that this host keeps failing to start. Without a report, it would count as running them. */
-  readonly unstarted: Iterable<Group>;
+  readonly unstarted: Iterable<GroupRecord>;
   /** The replicas that this host runs, or is about to open. */
   readonly replicaCount: number;
 }
@@ -101,12 +102,16 @@ export class GroupSurveys {
   }
 
   #reports(groups: readonly number[] | null): GroupReport[] {
-    const nodes = groups?.flatMap((group) => this.#host.nodeOf(group) ?? []) ?? [
-      ...Array.from(this.#host.groups, ({ node }) => node),
-      ...this.#host.unstarted,
+    const reports = groups?.flatMap((group) => this.#host.nodeOf(group) ?? []).map(reportOf) ?? [
+      ...Array.from(this.#host.groups, ({ node }) => reportOf(node)),
+      ...Array.from(this.#host.unstarted, reportOfUnstarted),
     ];
-    return nodes.map(reportOf).filter(({ voters }) => voters.length > 0);
+    return reports.filter(({ voters }) => voters.length > 0);
   }
+}
+
+function reportOfUnstarted({ group, founding: { voters, votersOutgoing } }: GroupRecord): GroupReport {
+  return { group, isRunning: false, lastIndex: 0, lastTerm: 0, voters, votersOutgoing };
 }
 
 export function reportOf({ number, running, founding, hasStopped }: Group): GroupReport {

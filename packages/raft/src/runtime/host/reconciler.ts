@@ -44,8 +44,8 @@ export class Reconciler<Machine extends StateMachine> {
   readonly #toOpen = new Map<number, GroupRecord>();
   /** Groups that could not be created locally since the retry timer was set. The others proceed meanwhile. */
   readonly #failed = new Set<number>();
-  /** The closed nodes of the groups whose last attempt failed. */
-  readonly unstarted = new Map<number, Group<Machine>>();
+  /** The groups whose last attempt failed. */
+  readonly unstarted = new Map<number, GroupRecord>();
   /** The groups of the creation in progress. */
   #creating: readonly GroupRecord[] = [];
   readonly #creations = new OneByOne();
@@ -177,7 +177,10 @@ export class Reconciler<Machine extends StateMachine> {
         const failed = records.filter(({ group }) => this.#toOpen.has(group));
         if (failed.length === 0) return;
         root.warning(`${groupsText(failed.map(({ name }) => name))} cannot be started on this node: ${error.message}; retrying`);
-        for (const { group } of failed) this.#failed.add(group);
+        for (const record of failed) {
+          this.#failed.add(record.group);
+          this.unstarted.set(record.group, record);
+        }
         this.#parts.local.explain(failed, error.message);
         this.#retry ??= ports.clock.setTimer(ports.clock.now() + RETRY_MICROS, () => {
           this.#retry = null;
@@ -234,7 +237,6 @@ export class Reconciler<Machine extends StateMachine> {
       this.#toOpen.set(group, record);
       // Its state machine may be open.
       hosted.node.close(() => undefined);
-      this.unstarted.set(group, hosted.node);
       hosted.refusal = asError(error).message;
       if (hasStandIn(founding)) local.settleWaiting(hosted);
       throw error;

@@ -4,7 +4,7 @@ export const REMEDY =
 
 /** The remedy if the node is known to be the only member. */
 export const REMEDY_ALONE =
-  "Keep the directory: it is the only copy of the data. Restore a backup, or, unless the state machine is on disk, recover the readable data (quorate recover; docs/guides/disaster.md)";
+  "If the lost entries had added members, replace this one on another member. Otherwise keep the directory: it is the only copy of the data. Restore a backup, or, unless the state machine is on disk, recover the readable data (quorate recover; docs/guides/disaster.md)";
 
 /** The remedy for one of multiple groups, while the others keep running. */
 export const REMEDY_GROUP =

@@ -161,6 +161,18 @@ test.each([false, true])("a host that refuses a group's database does not count 
   ).toThrow('"g"');
 });
 
+test("a host that cannot write a group's file does not count as its voter", () => {
+  const world = new RecoveryWorld("abcd");
+  world.at("c").virtualDisk.before = (kind, path) => (kind === "open" && path.endsWith(".group.tmp") ? "ENOSPC" : null);
+  world.fill("a", "g", 2, ["a", "b", "c"]);
+  world.run(3000);
+  expect(() => world.removeHost("b")).toThrow('"g"');
+  world.at("c").virtualDisk.before = () => null;
+  world.run(3000);
+  world.removeHost("b");
+  expect(world.values("a", "g")).toEqual([1, 2]);
+});
+
 test("neither a stale message nor a lookup revives a removed group while the list is replayed", async () => {
   const fleet = new Fleet("abcde", 1);
   fleet.move("a", "g0", { add: "e" });

@@ -78,7 +78,7 @@ function honoured({ disk, acknowledged }: Past): VirtualCluster {
 const ALONE = /is damaged \(.*\), and there is no other member to repair it from/;
 /** Re-adding the member with an empty directory would discard the only copy of the data. */
 const KEEP =
-  /\. Keep the directory: it is the only copy of the data\. Restore a backup, or, unless the state machine is on disk, recover the readable data \(quorate recover/;
+  /\. Otherwise keep the directory: it is the only copy of the data\. Restore a backup, or, unless the state machine is on disk, recover the readable data \(quorate recover/;
 
 describe("a single member with a corrupt log refuses to start if data is lost, and changes and sends nothing", () => {
   const { disk, acknowledged } = pastOf(5, 5);
