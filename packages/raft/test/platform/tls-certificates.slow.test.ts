@@ -9,7 +9,7 @@ import fc from "fast-check";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { chainFault } from "../../src/platform/tls/chain.js";
 import { decodeAll, fieldsOf } from "../../src/platform/tls/der.js";
-import { extensionsOf, Usage } from "../../src/platform/tls/extensions.js";
+import { extensionsOf, MALFORMED, Usage } from "../../src/platform/tls/extensions.js";
 import { objectionToMember } from "../../src/platform/tls/files.js";
 import { certificatesIn } from "../../src/platform/tls/pem.js";
 import { otherNames, serverIdentity } from "../../src/platform/tls/server-identity.js";
@@ -99,6 +99,9 @@ describe("extensions", () => {
       } catch {
         return;
       }
+      const objection = otherNames("elsewhere.example", theirs);
+      expect(objection).not.toBeNull();
+      if (objection === MALFORMED) return;
       // Node.js reports an extension that OpenSSL cannot parse as missing, and refuses the certificate in the handshake.
       if (extensions === null || !theirs.keyUsage || !theirs.subjectAltName) return;
       compared += 1;

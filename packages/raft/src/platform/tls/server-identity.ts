@@ -66,7 +66,12 @@ export function otherNames(host: string, certificate: X509Certificate): string |
   const isListed =
     isIP(name) === 0 ? wanted.some((each) => listed.includes(lowerCase(each))) : certificate.checkIP(name) !== undefined;
   if (isListed) return null;
-  return `is valid for ${certificate.subjectAltName ?? "no name at all"}, not for ${name}: issue one whose subjectAltName includes ${name}`;
+  try {
+    return `is valid for ${certificate.subjectAltName ?? "no name at all"}, not for ${name}: issue one whose subjectAltName includes ${name}`;
+  } catch {
+    // Node.js 24 throws if OpenSSL cannot parse the names.
+    return MALFORMED;
+  }
 }
 
 /** `toLowerCase` alone would turn some other characters into ASCII letters, such as the Kelvin sign. */
