@@ -170,6 +170,12 @@ describe("work in a quiescent group", () => {
     expect(wakeUpsIn(outputs)).toEqual([]);
   });
 
+  it("ends only when the slower follower has acknowledged it too", () => {
+    const raft = resting();
+    expect(sentTo("c", write(raft, ["b"]))).not.toContain("Quiesce");
+    expect(sentTo("c", hears(raft, "c", acknowledged(raft.currentTerm, raft.lastLogIndex)))).toContain("Quiesce");
+  });
+
   it("needs one round for a read", () => {
     const raft = resting();
     raft.read(clock, 1);

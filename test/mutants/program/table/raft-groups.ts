@@ -36,6 +36,7 @@ export const GROUPS: readonly Mutant[] = [
       title: "a leader quiesces before every follower has acknowledged its work",
       find: "if (!isIdle(state, leadership) || !hasRecentContact(leadership)) return false;",
       replace: "if (state.commitIndex !== state.log.lastIndex) return false;",
+      caughtBy: { file: "core/quiescence" },
     },
   ]),
   ...bugsIn("packages/raft/src/core/replication/quiescence.ts", "core/quiescence", [
@@ -161,7 +162,7 @@ export const GROUPS: readonly Mutant[] = [
       title: "a host without a file of the group confirms its removal without a marker, and starts the group after a crash",
       find: "files.length > 0 || through > this.#durableMarker",
       replace: "files.length > 0",
-      caughtBy: { file: "runtime/host/removal", test: "binds a host that confirmed before" },
+      caughtBy: { file: "runtime/host/foreign-groups" },
     },
     {
       id: "RM04",
@@ -250,7 +251,7 @@ export const GROUPS: readonly Mutant[] = [
       title: "a removal is confirmed before its marker is durable",
       find: "  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));\n  return failures;",
       replace: "  return failures;",
-      caughtBy: { file: "runtime/host/removal" },
+      caughtBy: { file: "runtime/host/foreign-groups" },
     },
     {
       id: "GR26",

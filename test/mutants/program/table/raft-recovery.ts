@@ -438,14 +438,14 @@ export const RECOVERY: readonly Mutant[] = [
     ],
   ),
   ...bugsIn(
-    "packages/raft/src/runtime/host/group-list.ts",
-    { file: "runtime/host/shared-log", test: "an unrepairable group does not prevent the other groups from" },
+    "packages/raft/src/runtime/host/reconcile.ts",
+    { file: "runtime/host/removal", test: "keeps the folder of a listed" },
     [
       {
         id: "BK59",
         title: "a host deletes a group that its list has not reached yet",
-        find: "group <= this.knownThrough && !this.has(group)",
-        replace: "!this.has(group)",
+        find: 'if (group > list.knownThrough) return "wait";',
+        replace: "",
       },
     ],
   ),

@@ -173,12 +173,13 @@ test("a host that cannot write a group's file does not count as its voter", () =
   expect(world.values("a", "g")).toEqual([1, 2]);
 });
 
-test("neither a stale message nor a lookup revives a removed group while the list is replayed", async () => {
+test.each(["a", "e"])("neither a stale message nor a lookup revives a removed group that last ran on %s", async (last) => {
   const fleet = new Fleet("abcde", 1);
-  fleet.move("a", "g0", { add: "e" });
-  const { number } = fleet.node("e", "g0");
+  if (last === "e") fleet.move("a", "g0", { add: "e" });
+  const { number } = fleet.node(last, "g0");
   fleet.result((done) => fleet.at("a").host.remove("g0", undefined, done));
-  for (const name of "abcde") fleet.losePower(name, new SeededRandom(1));
+  // All unsynced data is lost.
+  for (const name of "abcde") fleet.losePower(name, Object.assign(new SeededRandom(1), { below: () => 0 }));
   fleet.start("e");
   fleet.run(1000);
   expect(fleet.at("e").host.root.running?.runner.machine.has(number), "the replayed list").toBe(true);

@@ -271,6 +271,19 @@ describe("the cleanup", () => {
     expect(step).toBeGreaterThan(20);
   });
 
+  test("reclaims a snapshot that a crash has left, although the log has nothing of its group any more", () => {
+    const world = new RecoveryWorld("a");
+    world.fill("a", "g", 1);
+    world.kill("a");
+    const disk = world.at("a").virtualDisk.mount();
+    const folder = folderOf(1);
+    world.finish(perform((done) => disk.makeDirectory(`${folder}/snapshots`, done)));
+    world.finish(writeSynced(disk, `${folder}/snapshots/left`, commandOf(1)));
+    world.restart("a");
+    world.run(1000);
+    expect(leftOn(world, "a").filter((path) => path.startsWith(folder))).toEqual([]);
+  });
+
   test("keeps the folder of a listed group whose file is lost, and of one that the list has not reached", () => {
     const world = new RecoveryWorld("a");
     world.fill("a", "g", 12);

@@ -36,7 +36,8 @@ export class HealthyHosts {
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
-    this.#names = this.#pick(["abc", "abc", "abcde"]).split("");
+    // With two hosts, the same acknowledgement commits an entry and lets the leader quiesce.
+    this.#names = (["abc", "ab", "abc", "abcde"][seed % 4] ?? "").split("");
     this.#world = new VirtualHosts(this.#names, {
       seed,
       options: { idleHeartbeatMs: IDLE_MS, leases: seed % 3 === 0, segmentBytes: 2 ** 20 },
