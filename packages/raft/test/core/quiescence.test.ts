@@ -176,6 +176,12 @@ describe("work in a quiescent group", () => {
     expect(sentTo("c", hears(raft, "c", acknowledged(raft.currentTerm, raft.lastLogIndex)))).toContain("Quiesce");
   });
 
+  it("wakes the followers first if it is large, so that they can judge how fast it arrives", () => {
+    const raft = resting();
+    raft.propose(clock, [new Uint8Array(5000), new Uint8Array(5000)]);
+    expect(sentTo("b", settle(raft))).toEqual(["Heartbeat", "AppendEntries"]);
+  });
+
   it("needs one round for a read", () => {
     const raft = resting();
     raft.read(clock, 1);

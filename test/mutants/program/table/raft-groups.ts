@@ -17,6 +17,21 @@ export const GROUPS: readonly Mutant[] = [
       find: 'envelope.message.type === "Quiesce" ? this.#notices.takeFor(envelope.to) : undefined',
       replace: "undefined as Envelope | undefined",
     },
+    {
+      id: "QU15",
+      title: "timers give a host's leaders more of the thread than its followers",
+      find: "!this.#isScheduled || this.#parts.scheduler === this.#clock",
+      replace: "true",
+      caughtBy: { file: "sim/slow/overload", test: "five groups" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/replication/log-append.ts", { file: "sim/slow/choked", test: "uplink drops" }, [
+    {
+      id: "QU16",
+      title: "large commands resume no heartbeats, so a choked leader stays in office",
+      find: "bytes > MAX_QUIET_BYTES",
+      replace: "bytes > MAX_QUIET_BYTES * 1000",
+    },
   ]),
   ...bugsIn("packages/raft/src/core/replication/quiescence.ts", "sim/groups/healthy-hosts", [
     {

@@ -9,7 +9,7 @@ import { forgetPromises } from "../reads/lease.js";
 import { configurationIn, emit, latestConfiguration, type RaftState } from "../state.js";
 import type { Entry, EntryType, Index, MemberId, ProposedType, Term } from "../types.js";
 import { newTargets } from "./progress.js";
-import { resetIdle } from "./quiescence.js";
+import { MAX_QUIET_BYTES, resetIdle } from "./quiescence.js";
 
 /** Appends in the current term; they are persisted and sent with the next `take`. Returns the first one's index. */
 export function appendAsLeader(state: RaftState, type: EntryType, payloads: readonly Uint8Array[]): Index {
@@ -17,7 +17,10 @@ export function appendAsLeader(state: RaftState, type: EntryType, payloads: read
   const first = state.log.lastIndex + 1;
   const term = state.currentTerm;
   const entries = payloads.map((data, offset): Entry => ({ index: first + offset, term, type, data, checksum: undefined }));
-  for (const entry of entries) state.leadership.uncommittedBytes += entry.data.length;
+  let bytes = 0;
+  for (const { data } of entries) bytes += data.length;
+  state.leadership.uncommittedBytes += bytes;
+  if (bytes > MAX_QUIET_BYTES) resetIdle(state);
   extendLog(state, entries);
   return first;
 }

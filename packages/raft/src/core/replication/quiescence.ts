@@ -10,7 +10,8 @@
  * times as many messages as the work itself, so these rules avoid them:
  *
  * 1. Work wakes an otherwise undisturbed leader without a heartbeat round. Anything else resumes the heartbeats, which then stop
- *    after a few idle rounds. So does work for a leader that serves lease reads, because only heartbeats renew its lease.
+ *    after a few idle rounds. So does work for a leader that serves lease reads, because only heartbeats renew its lease, and so do
+ *    large commands, because only a follower that is awake can find that they arrive too slowly (election/slow-leader.ts).
  * 2. After work, the leader quiesces once its log is durable and committed, and every present member has acknowledged it. If work
  *    followed work within a heartbeat interval, it first waits for one quiet interval.
  * 3. The commit notice precedes Quiesce, because followers before 0.12.0 stay awake without it (runtime/group/loop/commit-notices.ts).
@@ -37,6 +38,8 @@ const IDLE_ROUNDS = 2;
 const LEASE_IDLE_ROUNDS = 10;
 /** The number of idle heartbeat intervals after which a quiescent follower campaigns. */
 const TIMEOUT_INTERVALS = 3;
+/** Rule 1. Even a barely useful link carries this many bytes of entries in a default heartbeat interval. */
+export const MAX_QUIET_BYTES = 8192;
 /** The ID of a ReadIndexRequest that only checks on the leader. */
 const PROBE_ID = 0;
 

@@ -104,6 +104,9 @@ test("the traffic of one group does not delay the election in another", () => {
   cluster.write(new Calls(), cluster.node(leader, busy), writers(2), 500_000);
   cluster.write(new Calls(), cluster.node(leader, stopped), writers(1), 10);
   cluster.run(1000);
+  // A real group tells its peers when it stops. This one stays silent, which only followers that are awake can notice.
+  const isAwake = (name: string): boolean => cluster.node(name, stopped).running?.raft.quiescent === false;
+  expect(cluster.runUntil(() => cluster.names.every(isAwake), 5000)).toBe(true);
   cluster.node(leader, stopped).running?.driver.stop();
   const hasLeader = (): boolean => followers.some((name) => cluster.node(name, stopped).running?.raft.role === "leader");
   expect(cluster.runUntil(hasLeader, 3500)).toBe(true);
