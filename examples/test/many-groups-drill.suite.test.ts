@@ -48,6 +48,15 @@ class Customer {
   }
 }
 
+async function exitCodeOf(child: Child, what: string): Promise<number | null> {
+  await until(
+    () => !child.running,
+    () => `${what} to exit: ${child.lines.slice(-5).join("\n")}\n${child.errors}`,
+    60_000,
+  );
+  return (await child.ended).code;
+}
+
 /** Starts the five initial hosts. */
 async function setUpDrill() {
   const shops = await setUpShops();
@@ -67,7 +76,7 @@ async function setUpDrill() {
     const child = present(hosts.get(name), name);
     hosts.delete(name);
     if (signal !== null) child.kill(signal);
-    return (await child.ended).code;
+    return exitCodeOf(child, `${name}, after ${signal ?? "its removal"},`);
   }
   async function addTenants(count: number): Promise<void> {
     for (let left = count; left > 0; left -= 1) {
@@ -95,7 +104,7 @@ async function setUpDrill() {
   }
   async function quorate(via: string, words: string): Promise<string> {
     const command = processes.node("quorate", CLI, [...words.split(" "), "--data", join(data, via)]);
-    expect((await command.ended).code, command.lines.join("\n") + command.errors).toBe(0);
+    expect(await exitCodeOf(command, `quorate ${words}`), command.lines.join("\n") + command.errors).toBe(0);
     return command.lines.join("\n");
   }
   async function addSixthHost(): Promise<void> {
