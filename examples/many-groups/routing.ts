@@ -34,6 +34,8 @@ async function forward(name: string, response: ServerResponse): Promise<boolean>
     if (reply.statusCode === MISDIRECTED) reply.resume();
     else await pipeline(reply, response.writeHead(reply.statusCode ?? 502, reply.headers));
   } catch (error) {
+    // If the client has already disconnected, `pipeline` leaves the reply open, and a stream would keep this process alive.
+    request.destroy();
     if ((error as NodeJS.ErrnoException).code === "ECONNREFUSED") return false;
     if (!response.headersSent) response.writeHead(504).end("the request may have taken effect: check before you retry\n");
   }

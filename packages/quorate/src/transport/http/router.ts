@@ -97,8 +97,8 @@ async function send(response: ServerResponse, { status, type, body, headers: ext
   const headers = { ...extra, "content-type": type, "x-content-type-options": "nosniff" };
   if (body instanceof Readable) {
     response.writeHead(status, headers);
-    // A failure destroys both streams, so the client sees a truncated response.
-    return pipeline(body, response).catch(() => undefined);
+    // After a failure, the client sees a truncated response. If it has already disconnected, Node.js 24 leaves the body open.
+    return pipeline(body, response).catch(() => void body.destroy());
   }
   if (typeof body !== "function") {
     response.writeHead(status, { ...headers, "content-length": Buffer.byteLength(body) });
