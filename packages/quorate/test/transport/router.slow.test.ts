@@ -4,7 +4,6 @@ import type { AddressInfo } from "node:net";
 import { PassThrough } from "node:stream";
 import { until } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
-import type { HttpRoute } from "../../src/transport/http/route.js";
 import { httpRouter } from "../../src/transport/http/router.js";
 
 test("a streamed body is released if its client has disconnected before the response begins", async () => {
@@ -17,7 +16,7 @@ test("a streamed body is released if its client has disconnected before the resp
   const handle = () => isClosed.then(() => ({ status: 200, type: "text/plain", body }));
   server.on(
     "request",
-    httpRouter([{ method: "GET", path: "/", handle } as HttpRoute], () => null),
+    httpRouter([{ kind: "http", method: "GET", path: "/", handle }], () => null),
   );
   onTestFinished(() => void server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");

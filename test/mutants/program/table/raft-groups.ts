@@ -20,7 +20,7 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "QU15",
       title: "timers give a host's leaders more of the thread than its followers",
-      find: "!this.#isScheduled || this.#parts.scheduler === this.#clock",
+      find: "!this.#isScheduled || !this.#parts.isOnHost",
       replace: "true",
       caughtBy: { file: "sim/slow/overload", test: "five groups" },
     },

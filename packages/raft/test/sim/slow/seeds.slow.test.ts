@@ -8,8 +8,8 @@ import { Calls, type Setting, SlowCluster } from "./slow-cluster.js";
 
 const SEEDS = Number(process.env["SLOW_SEEDS"] ?? 4);
 const FIRST_SEED = Number(process.env["SLOW_FIRST_SEED"] ?? 1);
-/** A light caller competes with many heavy ones under a limit in commands (240), and with a full pipeline (564). */
-const HARD_SEEDS = [240, 564];
+/** A light caller competes with heavy ones under a limit in commands (240), with a full pipeline (564), and in two groups (876). */
+const HARD_SEEDS = [240, 564, 876];
 /** A lock with the default TTL of 10 s survives if its renewals take less than this. */
 const RENEWAL_MS = 3300;
 const LOAD_MS = 7000;

@@ -59,6 +59,7 @@ export interface AdmissionParts {
   readonly proposals: Proposals;
   readonly meter: WorkMeter;
   readonly electionMicros: Micros;
+  readonly isOnHost: boolean;
 }
 
 export class Admission {
@@ -75,7 +76,7 @@ export class Admission {
 
   constructor(parts: AdmissionParts) {
     this.#parts = parts;
-    this.window = new ByteWindow(parts.electionMicros);
+    this.window = new ByteWindow(parts.electionMicros, parts.isOnHost);
     this.#commandLimit = new CommandLimit(parts.meter, parts.electionMicros);
   }
 
@@ -118,7 +119,7 @@ export class Admission {
     if (this.#term !== raft.currentTerm) {
       this.#term = raft.currentTerm;
       this.flights = new Flights();
-      this.window = new ByteWindow(electionMicros);
+      this.window = new ByteWindow(electionMicros, this.#parts.isOnHost);
       meter.newTerm();
     }
     if (proposals.count > 0) {

@@ -2,7 +2,7 @@
  * Limits the bytes in flight (rule: queue where the queue is fair). The log and the sockets are first in, first out, so whatever
  * queues there delays every heartbeat, read and lease renewal.
  *
- *   window = max(rate × min(minimum RTT + 400 ms, 4 × latency), bytes ahead × min(200 ms / queueing delay, 4))
+ *   window = max(rate × min(minimum RTT + 400 ms, 4 × latency), bytes ahead × min(200 ms / queueing delay, 4, or 2 on a host))
  *
  * The first term is the bandwidth-delay product plus a queue. The RTT here lasts from sending a batch until applying it.
  * Each batch measures the rate at which it and the bytes ahead of it completed. For example, if 500 KB complete in 500 ms, and a lone
@@ -19,6 +19,8 @@ const MIN_BYTES = 256 * 1024;
 const MAX_BYTES = 32 * 1024 * 1024;
 /** A traffic shaper passes a short burst at full speed, so the window is at most this multiple of the bytes that were measured. */
 const MAX_GROWTH = 4;
+/** The groups of a host see the same spare capacity. If each claimed all of it, together they would queue several seconds of data. */
+const MAX_SHARED_GROWTH = 2;
 /** A lighter load says nothing about the capacity, so the window outlasts it, but only for this long. */
 const VALID_MICROS = 10_000_000;
 /** A member acts only on complete messages, so a slow link stays busy only if each batch takes a small part of the latency. */
@@ -33,13 +35,15 @@ export function minRttCapOf(electionMicros: Micros): Micros {
 
 export class ByteWindow {
   readonly #minRttCap: Micros;
+  readonly #maxClaim: number;
   #minRtt: Micros;
   #size = MIN_BYTES;
   #measuredAt: Micros = 0;
   /** The size of a batch that suits the measured rate. */
   batchBytes = MIN_BATCH_BYTES;
 
-  constructor(electionMicros: Micros) {
+  constructor(electionMicros: Micros, isOnHost = false) {
+    this.#maxClaim = isOnHost ? MAX_SHARED_GROWTH : MAX_GROWTH;
     this.#minRttCap = minRttCapOf(electionMicros);
     this.#minRtt = this.#minRttCap;
   }
@@ -59,7 +63,7 @@ export class ByteWindow {
     const delay = Math.max(1, now - since - this.#minRtt);
     const size = Math.max(
       rate * Math.min(this.#minRtt + QUEUE_MICROS, MAX_GROWTH * latency),
-      bytesAhead * Math.min(QUEUE_MICROS / 2 / delay, MAX_GROWTH),
+      bytesAhead * Math.min(QUEUE_MICROS / 2 / delay, this.#maxClaim),
     );
     if (size < this.#size && !isLate && now - this.#measuredAt < VALID_MICROS) return;
     this.#size = Math.min(Math.max(size, MIN_BYTES), MAX_BYTES);
