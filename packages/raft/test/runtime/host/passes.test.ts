@@ -151,7 +151,7 @@ test("occasional commands do not postpone the retry of a read", () => {
     if (message.type === "ReadIndexResponse") spy.mockRestore();
     else receive(now, from, message);
   });
-  const settle = vi.fn();
+  const settle = vi.fn<() => void>();
   submitRead(follower, "linearizable", 5000, settle);
   for (let command = 1; command <= 6; command += 1) {
     fleet.run(200);

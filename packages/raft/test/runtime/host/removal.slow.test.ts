@@ -174,7 +174,7 @@ describe("removeGroup", () => {
     await fleet.settled(Promise.all([calls[1], host.close({ handOver: false })]));
     expect(fleet.now - before).toBeLessThan(0.5);
     expect(warningsOn(fleet, "a")).toEqual(
-      ["g0", "g1"].map((name) => expect.stringContaining(`c did not confirm the removal of group "${name}"`)),
+      ["g0", "g1"].map((name): unknown => expect.stringContaining(`c did not confirm the removal of group "${name}"`)),
     );
   });
 

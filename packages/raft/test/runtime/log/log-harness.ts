@@ -67,11 +67,17 @@ export class Opened {
 }
 
 /** Propagates the log's errors. */
-export function open(disk: Disk, owner = OWNER, segmentBytes = SEGMENT_BYTES, clock = new StillClock()): Opened {
+export function open(
+  disk: Disk,
+  owner = OWNER,
+  segmentBytes = SEGMENT_BYTES,
+  clock = new StillClock(),
+  passes?: { atEnd(callback: () => void): void },
+): Opened {
   let opened: Opened | null = null;
   let failure: Error | null = null;
   runTask(
-    () => openLog({ disk, clock, owner, segmentBytes }),
+    () => openLog({ disk, clock, owner, segmentBytes, passes }),
     (error, result) => {
       failure = error;
       if (result !== null) opened = new Opened(result.log, result.groups.get(0) ?? EMPTY, result.torn, clock);

@@ -542,11 +542,14 @@ describe("log ownership and format", () => {
 
   test("a header with the maximum number of groups and the longest names can be read back", () => {
     const disk = new BytesDisk();
-    const log = open(disk, OWNER, 8 * 1024 * 1024);
+    // The groups share their writes, as on a host.
+    const atEnd = new Set<() => void>();
+    const log = open(disk, OWNER, 64 * 1024 * 1024, undefined, { atEnd: (write) => atEnd.add(write) });
     const hardState = state(3, `${"n".repeat(64)}#0123456789abcdef`);
     const handler = { onDurable: () => undefined, onError: () => undefined };
     const batch = { ticket: 1, hardState, hardStateChanged: true, logStart: null, entries: [] };
     for (let group = 0; group < 100_000; group += 1) log.log.forGroup(group, handler).append(batch);
+    for (const write of atEnd) write();
     // The first start writes a header that lists all groups, and the second reads it.
     open(disk);
     expect(open(disk).found.hardState).toEqual(hardState);
