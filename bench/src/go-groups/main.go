@@ -70,7 +70,12 @@ func main() {
 	expert := config.GetDefaultExpertConfig()
 	expert.LogDB.Shards, expert.Engine.ExecShards, expert.Engine.CommitShards, expert.Engine.ApplyShards = shards, shards, shards, shards
 	members := map[uint64]string{1: addresses[0], 2: addresses[1], 3: addresses[2]}
-	host := must(dragonboat.NewNodeHost(config.NodeHostConfig{NodeHostDir: os.Args[2], RTTMillisecond: 100, RaftAddress: members[id], Expert: expert}))
+	// On two cores, the heartbeats of 4,000 groups at intervals of 100 ms keep some of them from having a leader.
+	interval := uint64(100)
+	if groups > 1000 {
+		interval = uint64(groups) / 10
+	}
+	host := must(dragonboat.NewNodeHost(config.NodeHostConfig{NodeHostDir: os.Args[2], RTTMillisecond: interval, RaftAddress: members[id], Expert: expert}))
 	create := func(uint64, uint64) statemachine.IConcurrentStateMachine { return &counter{} }
 	for group := range groups {
 		settings := config.Config{NodeID: id, ClusterID: group + 1, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true}
