@@ -25,6 +25,14 @@ export const GROUPS: readonly Mutant[] = [
       caughtBy: { file: "sim/slow/overload", test: "five groups" },
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/admission/byte-window.ts", { file: "sim/slow/seeds", test: "seed 876" }, [
+    {
+      id: "QU17",
+      title: "each group of a host claims all the spare capacity of a shared link",
+      find: "isOnHost ? MAX_SHARED_GROWTH : MAX_GROWTH",
+      replace: "isOnHost ? 2 * MAX_SHARED_GROWTH : MAX_GROWTH",
+    },
+  ]),
   ...bugsIn("packages/raft/src/core/replication/log-append.ts", { file: "sim/slow/choked", test: "uplink drops" }, [
     {
       id: "QU16",
