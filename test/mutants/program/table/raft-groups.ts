@@ -25,7 +25,7 @@ export const GROUPS: readonly Mutant[] = [
       caughtBy: { file: "sim/slow/overload", test: "five groups" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/admission/byte-window.ts", { file: "sim/slow/seeds", test: "seed 876" }, [
+  ...bugsIn("packages/raft/src/runtime/group/admission/byte-window.ts", { file: "sim/slow/seeds", test: "an import" }, [
     {
       id: "QU17",
       title: "each group of a host claims all the spare capacity of a shared link",
