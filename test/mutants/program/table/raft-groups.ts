@@ -25,6 +25,14 @@ export const GROUPS: readonly Mutant[] = [
       caughtBy: { file: "sim/slow/overload", test: "five groups" },
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/loop/pacing.ts", "runtime/host/calming", [
+    {
+      id: "QU18",
+      title: "the loss of a host costs a turn in groups that it is not a member of",
+      find: "raft.configuration.members.every(({ id }) => id !== peer)",
+      replace: "false",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/group/admission/byte-window.ts", { file: "sim/slow/seeds", test: "an import" }, [
     {
       id: "QU17",

@@ -46,6 +46,21 @@ test.each(["failed", "were closed"])("peers learn of replicas that %s while thei
   expect(fleet.leads("a")).toBe(0);
 });
 
+test("idle groups take no turn for a host that is not their member", () => {
+  const fleet = new Fleet("abcdef", 12);
+  // The hosts a and d share no group.
+  const drivers = [...fleet.at("d").host.groups].flatMap(({ node }) => node.running?.driver ?? []);
+  let turns = 0;
+  for (const driver of drivers) driver.afterTurn = () => turns++;
+  const { clock } = fleet.at("a");
+  for (const step of [() => clock.pause(), () => clock.resume(), () => fleet.kill("a"), () => fleet.start("a")]) {
+    step();
+    fleet.run(6000);
+  }
+  expect(drivers).toHaveLength(6);
+  expect(turns).toBe(0);
+});
+
 test("a leader that is elected after a host has died does not wait for that host", () => {
   const fleet = new Fleet("abc", 3);
   fleet.kill("c");

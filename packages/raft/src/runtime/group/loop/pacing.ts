@@ -8,11 +8,13 @@
  * 3. A pre-candidate that cannot reach a quorum waits for news of a peer instead, or its campaigns would crowd out other groups.
  * 4. After it has refused its vote to an outdated log, a replica counts as attended until it has campaigned or quiesced. It may be the
  *    only one that can win, and the peer may have callers.
+ * 5. An unattended, quiescent group takes no turn for news of a peer that is not a member. Otherwise the loss of a host would cost every
+ *    other host a turn per replica, however few groups they share.
  */
 import type { RaftEvent } from "../../../core/event.js";
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
-import type { Micros } from "../../../core/types.js";
+import type { MemberId, Micros } from "../../../core/types.js";
 import type { Clock } from "../../ports.js";
 import type { GroupContext } from "../context.js";
 import type { Transfers } from "../leadership/transfers.js";
@@ -78,8 +80,15 @@ export class Pacing implements Paced {
   }
 
   /** Returns false if the caller must run the turn. */
-  defersNews(): boolean {
-    return this.#defers("news");
+  defersNews(peer?: MemberId): boolean {
+    return (peer !== undefined && this.#ignores(peer)) || this.#defers("news");
+  }
+
+  /** Rule 5. */
+  #ignores(peer: MemberId): boolean {
+    const { raft } = this.#parts;
+    if (!raft.quiescent || raft.hasOutput || peer === raft.leaderId || !this.#isUnattended) return false;
+    return raft.configuration.members.every(({ id }) => id !== peer);
   }
 
   /** Returns false if the caller must fire the core's timers. `deadline` is the earliest of them. */
