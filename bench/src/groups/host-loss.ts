@@ -20,10 +20,9 @@ export async function loseHosts(
     const [{ times, failed }] = await Promise.all([load, pause(1000).then(action)]);
     return `${failed} failed; ${count(median(times))} / ${count(Math.max(...times))} ms`;
   };
-  for (const member of Object.values(members)) await member.call("attachHandlers");
   await phase();
   const closed = await phase(() => members.c.call("close").then(() => members.c.kill()));
-  const started = await phase(() => start("c").then(() => members.c.call("attachHandlers")));
+  const started = await phase(() => start("c"));
   const killed = await phase(() => members.b.kill());
   await phase();
   return [closed, started, killed, await phase()];

@@ -7,7 +7,6 @@ import { withHosts } from "./hosts.js";
 function measure(directory: string, groups: number, idleHeartbeatMs: number, seconds: number) {
   return withHosts(directory, { groups, machine: "versioned", idleHeartbeatMs }, async (hosts) => {
     const members = Object.values(hosts);
-    await Promise.all(members.map((member) => member.call("attachHandlers")));
     // The runtime keeps compiling and collecting for a while.
     await pause((seconds * 1000) / 4);
     const cpu = (): number => members.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);

@@ -16,6 +16,7 @@ const anyOf = (names: readonly string[]) => nodeOf(names[Math.floor(Math.random(
 const METHODS = {
   async open(options: Omit<RaftHostOptions, "stateMachine">, machine: "bytes" | "versioned") {
     host = await openRaftHost({ ...options, stateMachine: () => (machine === "bytes" ? new TallyMachine() : counter()) });
+    if (machine === "versioned") host.onReplica((_node, name) => counter.handle(nodeOf(name), {}));
   },
   async create(count: number) {
     const create = async (index: number) => (await host.createGroup(`tenant-${index}`, PATIENT)).read(() => null, PATIENT);
@@ -43,9 +44,6 @@ const METHODS = {
       times.push(performance.now() - start);
     }
     return times;
-  },
-  attachHandlers() {
-    for (const name of namesOf("running")) counter.handle(nodeOf(name), {});
   },
   count() {
     const { groups } = host.status();
