@@ -5,11 +5,12 @@ import { LOSS_HEADINGS, loseHosts } from "./host-loss.js";
 import { withCluster } from "./hosts.js";
 
 const HOSTS = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o"] as const;
+const GROUPS = [25_000, 30_000];
 const LANES = 8;
 const LOOKUPS = 200;
 
-export async function scaleOutTable(directory: string, groups: number): Promise<string[]> {
-  const cells = await withCluster(directory, HOSTS, { machine: "versioned" }, async (members, start) => {
+function measure(directory: string, groups: number): Promise<string[]> {
+  return withCluster(directory, HOSTS, { machine: "versioned" }, async (members, start) => {
     const place = (host: (typeof HOSTS)[number], at: number): Promise<void> => {
       const voters = [...HOSTS, ...HOSTS].slice(at, at + 3);
       const indexes = Array.from({ length: groups }, (_, index) => index).filter((index) => index % HOSTS.length === at);
@@ -29,9 +30,12 @@ export async function scaleOutTable(directory: string, groups: number): Promise<
       ...(await loseHosts(members, start)),
     ];
   });
-  return [
-    `| Groups on ${HOSTS.length} hosts | Memory per host | Lookup | ${LOSS_HEADINGS} |`,
-    "|---|---|---|---|---|---|---|",
-    `| ${count(groups)} | ${cells.join(" | ")} |`,
-  ];
+}
+
+/** Measures the usual sizes below `maxGroups`, and then that size. */
+export async function scaleOutTable(directory: string, maxGroups: number): Promise<string[]> {
+  const lines = [`| Groups on ${HOSTS.length} hosts | Memory per host | Lookup | ${LOSS_HEADINGS} |`, "|---|---|---|---|---|---|---|"];
+  for (const groups of [...GROUPS.filter((each) => each < maxGroups), maxGroups])
+    lines.push(`| ${count(groups)} | ${(await measure(directory, groups)).join(" | ")} |`);
+  return lines;
 }
