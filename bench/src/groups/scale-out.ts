@@ -34,7 +34,10 @@ function measure(directory: string, groups: number): Promise<string[]> {
 
 /** Measures the usual sizes below `maxGroups`, and then that size. */
 export async function scaleOutTable(directory: string, maxGroups: number): Promise<string[]> {
-  const lines = [`| Groups on ${HOSTS.length} hosts | Memory per host | Lookup | ${LOSS_HEADINGS} |`, "|---|---|---|---|---|---|---|"];
+  const lines = [
+    `| Groups on ${HOSTS.length} hosts | Memory per host | Lookup | ${LOSS_HEADINGS} |`,
+    "|---|---|---|---|---|---|---|",
+  ];
   for (const groups of [...GROUPS.filter((each) => each < maxGroups), maxGroups])
     lines.push(`| ${count(groups)} | ${(await measure(directory, groups)).join(" | ")} |`);
   return lines;
