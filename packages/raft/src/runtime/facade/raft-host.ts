@@ -15,7 +15,7 @@ import { hostMetricsOf } from "../group/status/metrics.js";
 import { roleOf } from "../group/status/status.js";
 import { MAX_GROUPS } from "../host/capacity.js";
 import type { HoldWeakly } from "../host/foreign-nodes.js";
-import { GroupHost } from "../host/group-host.js";
+import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
 import type { GroupLocation } from "../host/group-locator.js";
 import type { HostedGroup } from "../host/local-groups.js";
 import { stateInBackup } from "../offline/backup.js";
@@ -188,6 +188,7 @@ export function createGroupHost<Machine extends StateMachine>(
   options: RaftHostOptions<Machine>,
   makePorts: () => Ports,
   holdWeakly?: HoldWeakly,
+  newRaft?: GroupHostOptions<Machine>["newRaft"],
 ): GroupHost<Machine> {
   checkOptionNames("openRaftHost", options, [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders"], NEEDED);
   checkFactory(options.stateMachine);
@@ -210,6 +211,7 @@ export function createGroupHost<Machine extends StateMachine>(
       idleHeartbeatMicros: idleHeartbeatMs * 1000,
       maxGroups,
       holdWeakly,
+      newRaft,
       balanceLeaders: readOption("balanceLeaders", BOOLEAN, balanceLeaders) === true,
     },
     makePorts(),

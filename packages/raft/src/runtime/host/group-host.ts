@@ -8,12 +8,15 @@
  * (reconcile.ts), so adding hosts adds capacity.
  */
 
+import type { Raft } from "../../core/raft.js";
+import type { RaftStart } from "../../core/start.js";
 import type { Index, Micros } from "../../core/types.js";
 import type { NodeEvent } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { Group } from "../group/group.js";
 import { submitRead } from "../group/requests.js";
+import { GROUP } from "../log/group-log.js";
 import type { Ports } from "../ports.js";
 import { ProcessResources } from "../process/process-resources.js";
 import { perform, runTask, together } from "../task.js";
@@ -49,6 +52,8 @@ export interface GroupHostOptions<Machine extends StateMachine> {
   readonly maxGroups: number;
   readonly balanceLeaders?: boolean;
   readonly holdWeakly?: HoldWeakly | undefined;
+  /** Lets tools substitute an instrumented core, which must behave like `Raft`. */
+  readonly newRaft?: ((group: number, start: RaftStart) => Raft) | undefined;
 }
 
 /** @internal A process that hosts multiple groups, with a callback interface. */
@@ -103,6 +108,7 @@ export class GroupHost<Machine extends StateMachine> {
     const balancer: LeaderBalancer | null = options.balanceLeaders === true ? new LeaderBalancer(this, this.#process) : null;
     this.root = new Group(this.#process, {
       newMachine: () => new GroupList(),
+      newRaft: options.newRaft?.bind(null, GROUP),
       placement: this.#placement,
     });
     // The first group owns the log and the transport, so the other groups cannot outlive it.
@@ -123,7 +129,9 @@ export class GroupHost<Machine extends StateMachine> {
   #newNode(record: GroupRecord, isForeign: boolean): Group<Machine> {
     const { group: number, name, founding } = record;
     const newMachine = (): Machine => this.#options.newMachine(name, number);
-    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine, isForeign, placement: this.#placement });
+    const newRaft = this.#options.newRaft?.bind(null, number);
+    const placement = this.#placement;
+    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine, newRaft, isForeign, placement });
     node.proposals.meters.totals = this.census.commands;
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
     node.onFailure = (reason) => {

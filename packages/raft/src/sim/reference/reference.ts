@@ -32,7 +32,7 @@
  * together, so the model may assume that a message was received slightly before the node read it.
  */
 import { apply, commitAdvanced } from "./commit.js";
-import { entriesDurable, persist, persisted, start, stop } from "./durability.js";
+import { entriesDurable, persist, persisted, start, startFromBackup, stop } from "./durability.js";
 import { roleChanged, termChanged, voteCast } from "./election.js";
 import { configurationChanged } from "./membership.js";
 import { receive, send } from "./messages.js";
@@ -42,7 +42,7 @@ import { entriesAppended, entriesRestored, logTruncated } from "./replication.js
 import { Refusal, refuse } from "./rules.js";
 import { logCompacted, snapshot, snapshotInstalled } from "./snapshot.js";
 import { type Cluster, createCluster, type Server, termState } from "./state.js";
-import type { EventRecord, TraceRecord } from "./trace.js";
+import type { EventRecord, StartRecord, TraceRecord } from "./trace.js";
 
 /** A small Raft model, written from the paper, that follows a trace and reports the first step that Raft does not allow. */
 export class Reference {
@@ -68,9 +68,18 @@ export class Reference {
    * returns that refusal.
    */
   accept(record: TraceRecord): string | null {
+    return this.#check(checkRecord, record);
+  }
+
+  /** @internal Like `accept`, for the first node that starts with the log of a backup. */
+  acceptRestored(record: StartRecord): string | null {
+    return this.#check(startFromBackup, record);
+  }
+
+  #check<Step extends TraceRecord>(check: (cluster: Cluster, record: Step) => void, record: Step): string | null {
     if (this.#refusal !== null) return this.#refusal;
     try {
-      checkRecord(this.#cluster, record);
+      check(this.#cluster, record);
       this.#accepted += 1;
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;

@@ -73,7 +73,7 @@ test.each([
   const until = code === "ENOENT" ? Number.POSITIVE_INFINITY : world.now + 3;
   disk.before = (kind, path) => (kind === "open" && files.includes(path) && world.now < until ? code : null);
   const warnings: string[] = [];
-  world.at("a").host.onGroupEvent = (_group, event) => event.type === "warning" && warnings.push(event.message);
+  world.listen(node, (event) => event.type === "warning" && warnings.push(event.message));
   world.changeGroup("a", "g", { add: "b" });
   expect(warnings).toEqual([expect.stringContaining(code === "ENOENT" ? "is missing" : "cannot be read")]);
   expect(world.values("b", "g")).toEqual(upTo(12));

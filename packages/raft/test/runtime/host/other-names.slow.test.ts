@@ -139,9 +139,7 @@ test("a peer at a dead member's address is told what was applied, and its restar
   expect(blocks.sort()).toEqual(["a:7000", "b:7000"]);
   const restarts: string[] = [];
   for (const name of ["a", "b"])
-    world.node(name, "two").onEvent = ({ type }) => {
-      if (type === "leaderRestarted") restarts.push(name);
-    };
+    world.listen(world.node(name, "two"), ({ type }) => type === "leaderRestarted" && restarts.push(name));
   world.kill("d");
   world.start("d");
   world.until("another leads", () => ["a", "b"].some((name) => raftOf(world, name, "two").role === "leader"));

@@ -1,5 +1,5 @@
-/** A cluster of processes with many groups, in a virtual world. */
-import type { Index } from "../../../src/core/index.js";
+/** A cluster of processes with many groups, in a virtual world that checks every step of every group (group-checks.ts). */
+import type { Index, Raft, RaftStart } from "../../../src/core/index.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import type { GroupRecord } from "../../../src/runtime/host/group-files.js";
 import {
@@ -12,11 +12,13 @@ import {
   type RaftHostOptions,
   type StateMachine,
 } from "../../../src/runtime/index.js";
+import { GROUP } from "../../../src/runtime/log/group-log.js";
 import type { ProcessResources } from "../../../src/runtime/process/process-resources.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import type { WatchedTransport } from "../../../src/sim/ports/virtual-network.js";
 import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "../virtual-world.js";
+import { GroupChecks } from "./group-checks.js";
 
 /** Records every command in order, with its log position. */
 export class Ledger implements StateMachine {
@@ -67,8 +69,6 @@ export interface VirtualHostsOptions {
   readonly applied?: (host: string, group: number, index: Index, command: number) => void;
   /** Every outgoing payload, with the addresses of its sender and its receiver. */
   readonly sent?: (from: string, payload: ReturnType<typeof decodePayload>, to: string) => void;
-  /** Every vote that a host sends, including its requests as a candidate. */
-  readonly voted?: (host: string, group: number, term: number, candidate: string) => void;
   readonly happened?: (host: string, record: GroupRecord, event: NodeEvent) => void;
 }
 
@@ -76,6 +76,12 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
   readonly hosts: readonly VirtualHost[] = this.processes;
   readonly #initialMembers: readonly string[];
   readonly #settings: VirtualHostsOptions;
+  /** By group number, which unlike a name is never reused. A removed group keeps its checks, in case it comes back. */
+  readonly #checks = new Map<number, GroupChecks>();
+  /** The host that last started at each address. */
+  readonly #listeners = new Map<string, string>();
+  /** The first violation. An exception inside a node only stops that node, so `runUntil` throws it again. */
+  #violation: Error | null = null;
 
   constructor(names: readonly string[], settings: VirtualHostsOptions = {}) {
     super(settings.seed);
@@ -98,38 +104,66 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       ...this.#settings.options,
       ...this.#settings.each?.(name),
     };
-    const host = createGroupHost(options, () => {
-      const ports = this.boot(at, this.seed * 1000);
-      this.#watch(at.address, ports.transport);
-      return ports;
-    });
+    const ports = this.boot(at, this.seed * 1000);
+    const { clock } = at;
+    this.#listeners.set(at.address, name);
+    this.#watch(at, ports.transport);
+    const newRaft = (group: number, start: RaftStart): Raft =>
+      this.#checksOf(group).newRaft(name, clock, start, host.nodeOf(group)?.founding ?? null);
+    const host = createGroupHost(options, () => ports, undefined, newRaft);
     Object.assign(at, { host, opened: false, refusal: null });
-    host.onGroupEvent = (record, event) => this.#settings.happened?.(name, record, event);
-    const before = host.root.onEvent;
-    host.root.onEvent = (event) => {
-      before?.(event);
-      at.events.push(event);
+    host.onGroupEvent = (record, event) => {
+      if (clock.isAlive) this.#checks.get(record.group)?.event(name, event);
+      this.#settings.happened?.(name, record, event);
     };
+    this.listen(host.root, (event) => {
+      if (clock.isAlive) this.#checks.get(GROUP)?.event(name, event);
+      at.events.push(event);
+    });
     host.open((error) => {
       at.refusal = error;
       at.opened = error === null;
     });
   }
 
+  /** Adds a listener to a node. Replacing its `onEvent` would hide the events from the checks. */
+  listen(node: Pick<NodeHost<Ledger>, "onEvent">, listener: (event: NodeEvent) => void): void {
+    const before = node.onEvent;
+    node.onEvent = (event) => {
+      before?.(event);
+      listener(event);
+    };
+  }
+
+  #checksOf(group: number): GroupChecks {
+    const checks = this.#checks.get(group) ?? new GroupChecks((text) => this.complain(`group ${group}: ${text}`));
+    this.#checks.set(group, checks);
+    return checks;
+  }
+
+  /** Ends the run with a violation, even from inside a node. */
+  complain(text: string): never {
+    this.#violation ??= new Error(text);
+    throw this.#violation;
+  }
+
+  override runUntil(condition: () => boolean, limitMs: number): boolean {
+    const holds = super.runUntil(() => this.#violation !== null || condition(), limitMs);
+    if (this.#violation !== null) throw this.#violation;
+    return holds;
+  }
+
   /** Raft messages may be dropped individually. Other payloads are lost only with their connection. */
-  #watch(address: string, transport: WatchedTransport<string>): void {
+  #watch({ name, address }: VirtualHost, transport: WatchedTransport<string>): void {
     transport.send = (peer, channel, payload) => {
       const decoded = decodePayload(payload);
       const note = decoded.ok && decoded.kind === "message" ? decoded.message.type : null;
       const wasSent = transport.sendNoted(peer, channel, payload, note);
-      if (wasSent) this.#settings.sent?.(address, decoded, peer);
-      if (decoded.ok && decoded.kind === "message") {
-        const [{ group, message }, from] = [decoded, address.replace(/:.*/, "")];
-        if (message.type === "RequestVote") this.#settings.voted?.(from, group, message.term, from);
-        if (message.type === "RequestVoteResponse" && message.voteGranted)
-          this.#settings.voted?.(from, group, message.term, peer.replace(/:.*/, ""));
-      }
-      return wasSent;
+      if (!wasSent) return false;
+      if (decoded.ok && decoded.kind === "message")
+        this.#checksOf(decoded.group).sent(name, this.#listeners.get(peer) ?? peer, decoded.message);
+      this.#settings.sent?.(address, decoded, peer);
+      return true;
     };
   }
 

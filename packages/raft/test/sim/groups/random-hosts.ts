@@ -76,9 +76,6 @@ export class RandomHosts {
   readonly #committed = new Map<string, number>();
   /** Acknowledged commands, with their group. */
   readonly #acknowledged = new Map<number, number>();
-  readonly #leaders = new Map<string, string>();
-  /** Each host's vote, by group and term. */
-  readonly #votes = new Map<string, string>();
   /** The number of every group, by name. */
   readonly #numbers = new Map<string, Set<number>>();
   /** Every node that a client has used. A client may keep one after its group was removed. */
@@ -112,24 +109,12 @@ export class RandomHosts {
       sent: (from, payload) => {
         if (payload.ok && payload.kind === "message") this.#checkNotGone(from.charAt(0), payload.group, "sends a message");
       },
-      voted: (host, group, term, candidate) => {
-        const key = `${host} in term ${term} of group ${group}`;
-        const before = this.#votes.get(key) ?? candidate;
-        if (before !== candidate) throw new Error(`${key} votes for ${before} and for ${candidate}`);
-        this.#votes.set(key, candidate);
-      },
-      happened: (host, { group, name }, event) => {
+      happened: (_host, { group, name }, event) => {
         const numbers = this.#numbers.get(name) ?? new Set();
         if (numbers.size > 0 && !numbers.has(group)) this.counters.reused += 1;
         this.#numbers.set(name, numbers.add(group));
         if (event.type === "quiescent") this.counters.rests += 1;
-        if (event.type !== "roleChanged" || event.role !== "leader") return;
-        this.counters.leaders += 1;
-        const key = `${group}/${event.term}`;
-        const other = this.#leaders.get(key);
-        if (other !== undefined && other !== host)
-          throw new Error(`group ${group}: ${other} and ${host} lead term ${event.term}`);
-        this.#leaders.set(key, host);
+        if (event.type === "roleChanged" && event.role === "leader") this.counters.leaders += 1;
       },
       applied: (host, group, index, command) => {
         this.#checkNotGone(host, group, "applies a command");
@@ -472,7 +457,7 @@ export class RandomHosts {
   #membersOf(group: string): readonly string[] {
     const nodes = this.#names.map((name) => this.world.node(name, group));
     const leader = (): NodeHost<Ledger> | undefined => nodes.find(({ running }) => running?.raft.role === "leader");
-    const isLed = this.world.scheduler.runUntil(() => leader() !== undefined, 5_000_000);
+    const isLed = this.world.runUntil(() => leader() !== undefined, 5000);
     if (!isLed && !isBeyondRepair(nodes) && !this.#hasLostOnlyMember(group))
       throw new Error(`${group} has no leader, ten election timeouts and more after everybody is there`);
     const configuration = leader()?.running?.raft.configuration;
