@@ -11,6 +11,7 @@ import { PeerTls } from "../../packages/raft/dist/platform/tls/peer-tls.js";
 
 /** @typedef {import("@quorate/test-support").Certificate} Files */
 /** @typedef {{ files: Files, host: string, port: number }} Target */
+/** @typedef {{ credentials: TlsCredentials, acceptor: TlsAcceptor }} Port */
 
 const LOOPBACK = "127.0.0.1";
 const { lookup } = dns;
@@ -23,18 +24,25 @@ const print = (/** @type {unknown} */ value) => console.log(JSON.stringify(value
 /** The judge's own certificate need not be from the CA that it trusts. */
 const memberOf = (/** @type {Files} */ files) => new PeerTls({ ...files, policy: { allowsUnfitCertificate: true } });
 
-/** @param {TlsAcceptor} acceptor @returns {Promise<string | null>} */
-async function judgeCaller(acceptor) {
-  const server = createServer().listen(0, LOOPBACK);
-  await once(server, "listening");
+/** All callers use one port, because an agent keeps its sessions by address. */
+const server = createServer().listen(0, LOOPBACK);
+await once(server, "listening");
+/** @type {Port} */
+let lastPort;
+
+/** @param {Port} port @returns {Promise<string | null>} */
+async function judgeCaller(port) {
+  lastPort = port;
   print(/** @type {import("node:net").AddressInfo} */ (server.address()).port);
   const [socket] = /** @type {[import("node:net").Socket]} */ (await once(server, "connection"));
-  server.close();
   return new Promise((resolve) =>
-    acceptor.accept(
+    port.acceptor.accept(
       socket.on("error", () => undefined),
       {
-        secured: (_inner, objection) => resolve(objection),
+        secured(inner, objection) {
+          inner.resume().end("HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n");
+          resolve(objection);
+        },
         plain: () => resolve("plaintext"),
         failed: resolve,
       },
@@ -58,8 +66,16 @@ const ACTIONS = {
     Promise.resolve()
       .then(() => new PeerTls(files))
       .then(() => null, String),
-  client: ({ files }) => judgeCaller(new TlsAcceptor({ credentials: new TlsCredentials(files), asksForCertificate: true })),
-  peer: ({ files }) => judgeCaller(memberOf(files).acceptor),
+  client({ files }) {
+    const credentials = new TlsCredentials(files);
+    return judgeCaller({ credentials, acceptor: new TlsAcceptor({ credentials, asksForCertificate: true }) });
+  },
+  peer: ({ files }) => judgeCaller(memberOf(files)),
+  /** Judges another caller of the last port, with the files as they are now. */
+  async again() {
+    await lastPort.credentials.reloadIfChanged();
+    return judgeCaller(lastPort);
+  },
   clientDials: ({ files, host, port }) => judgeServer(dial({ host, port, isSecure: true }, new TlsCredentials(files), 0, 30_000)),
   async memberDials({ files, host, port }) {
     const socket = connect(port, LOOPBACK);

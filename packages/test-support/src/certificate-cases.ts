@@ -17,6 +17,8 @@ export interface CertificateCase extends Certificate {
   readonly reason?: RegExp;
   /** Whether the CA file lacks a root CA, without which the console may refuse the certificate. */
   readonly hasNoRoot?: boolean;
+  /** Whether only the runtime finds the fault, because Quorate does not repeat that check. */
+  readonly needsRuntime?: boolean;
 }
 
 const ALL = ["client", "peer", "server"] as const;
@@ -63,6 +65,11 @@ export function certificateCases(folder: CertificateFolder): readonly Certificat
       trustedCaFile: above.certFile,
     };
   };
+  /** Puts another CA first in the CA file. */
+  const after = (options: CertificateOptions, files: Certificate): Certificate => ({
+    ...files,
+    trustedCaFile: folder.join(`${id()}-both.crt`, folder.authority(`${id()}-first`, options).certFile, files.trustedCaFile),
+  });
   const pinned = (files: Certificate): Certificate => ({ ...files, trustedCaFile: files.certFile });
 
   add("from cfssl", ALL, issue());
@@ -108,6 +115,8 @@ export function certificateCases(folder: CertificateFolder): readonly Certificat
   add("an intermediate CA that its root forbids", [], through({}, folder.authority("shorter", { pathLength: 0 })));
   add("an intermediate CA that may not sign", [], through({ keyUsage: ["digitalSignature"] }));
   add("an expired intermediate CA", [], through({ isExpired: true }));
+  add("a name that its CA may use", ALL, through({ permittedDomain: "localhost" }));
+  add("a name that its CA may not use", [], through({ permittedDomain: "team.test" }), { needsRuntime: true });
   add("a trusted intermediate CA", ALL, issue({}, root.below("trusted")), { hasNoRoot: true });
   add("a CA's key rollover", ALL, through({ commonName: "rolled" }, folder.authority("rolled", { pathLength: 0 })));
   const OLD = { version: 1, hasExtensions: false } as const;
@@ -121,6 +130,19 @@ export function certificateCases(folder: CertificateFolder): readonly Certificat
     reason: /critical/,
   });
   add("a CA with a critical policy", ALL, trusted({ extensions: [["2.5.29.32", "300830060604551d2000", true]] }));
+  for (const nameType of ["teletexString", "bmpString"] as const) {
+    const named = { nameType, commonName: "Müller" };
+    add(`a CA whose name is a ${nameType}`, ALL, trusted(named));
+    add(`an intermediate CA whose name is a ${nameType}`, ALL, through(named));
+    add(`a version 1 root CA whose name is a ${nameType}`, ALL, trusted({ ...named, ...OLD }));
+    add(`an unrelated CA whose name is a ${nameType}`, ALL, after(named, issue()));
+  }
+  const BARE = { hasKeyIdentifier: false };
+  add("a CA without a key identifier", ALL, trusted(BARE));
+  add("an intermediate CA without a key identifier", ALL, through(BARE));
+  const namesake = folder.authority("namesake", { ...BARE, commonName: "root" });
+  add("a namesake of a CA without a key identifier", [], { ...issue(), trustedCaFile: namesake.certFile });
+  add("a CA's predecessor with another type of key", ALL, after({ commonName: "root", key: "P-521" }, issue()));
   add("expired, and itself in the CA file", [], pinned(issue({ isExpired: true })));
   add("for code signing, and itself in the CA file", [], pinned(issue({ extendedKeyUsage: "codeSigning" })));
   return cases;

@@ -21,11 +21,12 @@ export function hasOpenssl(): boolean {
 }
 
 /** Generates a key, and saves it as `<name>.key`. */
-function newSubject(folder: string, name: string, { key = "P-256", commonName }: CertificateOptions): Subject {
+function newSubject(folder: string, name: string, options: CertificateOptions): Subject {
+  const { key = "P-256", commonName, nameType = "utf8String" } = options;
   const { privateKey } =
     key === "RSA" ? generateKeyPairSync("rsa", { modulusLength: 2048 }) : generateKeyPairSync("ec", { namedCurve: key });
   writeFileSync(join(folder, `${name}.key`), privateKey.export({ type: "pkcs8", format: "pem" }), { mode: 0o600 });
-  return { name: commonName ?? name, privateKey };
+  return { name: commonName ?? name, nameType, privateKey };
 }
 
 /** A temporary folder for certificates. Call `remove` when the tests have finished. */
@@ -52,16 +53,24 @@ export class Authority {
   readonly certFile: string;
   readonly #folder: string;
   readonly #subject: Subject;
+  readonly #issuer: Subject;
 
   /** `above` is the CA that signs this one. Without it, this is a root CA. */
   constructor(folder: string, name: string, above?: Authority, options: CertificateOptions = {}) {
     this.#folder = folder;
     this.#subject = newSubject(folder, name, options);
-    this.certFile = join(folder, `${name}.crt`);
+    this.#issuer = (above ?? this).#subject;
+    this.certFile = this.reissue(name, options).certFile;
+  }
+
+  /** Writes another certificate for this CA's name and key. */
+  reissue(name: string, options: CertificateOptions = {}): { readonly certFile: string } {
+    const certFile = join(this.#folder, `${name}.crt`);
     writeFileSync(
-      this.certFile,
-      certify(this.#subject, (above ?? this).#subject, { isCa: true, names: null, extendedKeyUsage: null, ...options }),
+      certFile,
+      certify(this.#subject, this.#issuer, { isCa: true, names: null, extendedKeyUsage: null, ...options }),
     );
+    return { certFile };
   }
 
   /** Creates an intermediate CA. */

@@ -13,6 +13,7 @@ import { createRequire } from "node:module";
 
 export interface Subject {
   readonly name: string;
+  readonly nameType: NameType;
   readonly privateKey: KeyObject;
 }
 
@@ -41,10 +42,17 @@ export interface CertificateOptions {
   readonly hasExtensions?: boolean;
   /** Default: the name of the certificate's file. */
   readonly commonName?: string;
+  /** The string type of the common name. Default "utf8String". */
+  readonly nameType?: NameType;
+  /** False omits the subject key identifier. Certificates that the subject issues still name one, as those of keytool do. */
+  readonly hasKeyIdentifier?: boolean;
+  /** For a CA, the only DNS domain for which it may issue certificates. */
+  readonly permittedDomain?: string;
   /** The subject's key. It signs with RSA-PSS, or with SHA-512 if it is P-521. Default "P-256". */
   readonly key?: "P-256" | "P-521" | "RSA";
 }
 
+type NameType = "utf8String" | "teletexString" | "bmpString";
 type ExtendedKeyUsage = "serverAuth" | "clientAuth" | "codeSigning" | "any";
 type KeyUsage = "digitalSignature" | "nonRepudiation" | "keyEncipherment" | "keyAgreement" | "keyCertSign" | "cRLSign";
 
@@ -87,7 +95,16 @@ export function certify(subject: Subject, issuer: Subject, options: CertificateO
     new x509.BasicConstraints({ cA: isCa, ...(pathLength !== undefined && { pathLenConstraint: pathLength }) }),
     true,
   );
-  extend(x509.id_ce_subjectKeyIdentifier, new x509.SubjectKeyIdentifier(keyIdOf(subject)));
+  if (options.hasKeyIdentifier !== false)
+    extend(x509.id_ce_subjectKeyIdentifier, new x509.SubjectKeyIdentifier(keyIdOf(subject)));
+  if (options.permittedDomain !== undefined) {
+    const subtree = new x509.GeneralSubtree({ base: new x509.GeneralName({ dNSName: options.permittedDomain }) });
+    extend(
+      x509.id_ce_nameConstraints,
+      new x509.NameConstraints({ permittedSubtrees: new x509.GeneralSubtrees([subtree]) }),
+      true,
+    );
+  }
   const keyIdentifier = new x509.KeyIdentifier(keyIdOf(issuer));
   extend(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier({ keyIdentifier }));
   if (names !== null) {
@@ -108,8 +125,8 @@ export function certify(subject: Subject, issuer: Subject, options: CertificateO
   for (const [extnID, hex, critical = false] of options.extensions ?? [])
     extensions.push(new x509.Extension({ extnID, critical, extnValue: new OctetString(Buffer.from(hex, "hex")) }));
 
-  const nameOf = ({ name }: Subject) => {
-    const attribute = new x509.AttributeTypeAndValue({ type: COMMON_NAME, value: new x509.AttributeValue({ utf8String: name }) });
+  const nameOf = ({ name, nameType }: Subject) => {
+    const attribute = new x509.AttributeTypeAndValue({ type: COMMON_NAME, value: new x509.AttributeValue({ [nameType]: name }) });
     return new x509.Name(name === "" ? [] : [new x509.RelativeDistinguishedName([attribute])]);
   };
   const start = Date.now() - (isExpired ? 2 * DAY_MS : 0);

@@ -21,7 +21,7 @@ const read = (file: string) => certificatesIn(readFileSync(file, "utf8"));
 const issue = (options: Parameters<typeof authority.issue>[1]) =>
   new X509Certificate(readFileSync(authority.issue("issued", options).certFile));
 
-test.each(certificateCases(folder))(
+test.each(certificateCases(folder).filter(({ needsRuntime }) => needsRuntime !== true))(
   "a certificate is judged as by Node.js: $title",
   ({ certFile, trustedCaFile, host, admitted }) => {
     const chain = read(certFile);

@@ -41,6 +41,20 @@ export const TLS: readonly Mutant[] = [
   ...bugsIn(`${FOLDER}/server-identity.ts`, CERTIFICATES, [
     { id: "TL12", title: "NODE_TLS_REJECT_UNAUTHORIZED disables the checks", find: "rejectUnauthorized: true,", replace: "" },
   ]),
+  ...bugsIn(`${FOLDER}/resumption.ts`, "platform/tls-resumption", [
+    {
+      id: "TL13",
+      title: "a refused caller is admitted when it resumes its session",
+      find: 'if (handshake === "resumed" && !isKnown) return false;',
+      replace: "",
+    },
+    {
+      id: "TL14",
+      title: "a session outlasts the trust in its CA",
+      find: "isAmong(each, authorities)",
+      replace: "true",
+    },
+  ]),
   ...bugsIn(`${FOLDER}/chain.ts`, CERTIFICATES, [
     {
       id: "TL05",
@@ -59,7 +73,7 @@ export const TLS: readonly Mutant[] = [
     {
       id: "TL11",
       title: "a key rollover counts towards the path length",
-      find: "Number(issuer.subject !== issuer.issuer)",
+      find: "Number(!namesIssuer(issuer, issuer))",
       replace: "1",
     },
     {

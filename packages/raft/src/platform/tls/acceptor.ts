@@ -5,10 +5,11 @@
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createSecureContext, createServer, type Server, type TLSSocket } from "node:tls";
-import { overlookedFault } from "./chain.js";
+import { overlookedFault, presentedChain, REPEATS_VERIFICATION } from "./chain.js";
 import type { TlsCredentials } from "./credentials.js";
 import { HANDSHAKE_CUT, tlsErrorText } from "./error-texts.js";
 import { Handshakes } from "./handshakes.js";
+import { VerifiedChains } from "./resumption.js";
 
 export interface AcceptorOptions {
   readonly credentials: TlsCredentials;
@@ -38,6 +39,11 @@ export interface Accepted {
 
 /** @internal The objection to a caller without a certificate, if one is required. */
 export const NO_CERTIFICATE = "it presented no certificate";
+const UNVERIFIED_SESSION =
+  "it resumed a TLS session whose certificate is not known to be valid: it must reconnect with a full handshake";
+
+/** Shared by all acceptors, because Deno accepts a session ticket on every port of the process. */
+const verifiedChains = new VerifiedChains();
 
 /** @internal Negotiates TLS on connections that were accepted elsewhere. */
 export class TlsAcceptor {
@@ -47,6 +53,8 @@ export class TlsAcceptor {
   readonly #server: Server;
   #applied: TlsCredentials["options"];
   readonly #handshakes: Handshakes;
+  /** The CAs with which each handshake began. The runtime keeps using them if the files are reloaded meanwhile. */
+  readonly #authoritiesOf = new WeakMap<Socket, readonly X509Certificate[]>();
 
   constructor({ credentials, asksForCertificate, judge = () => null, protocols }: AcceptorOptions) {
     this.#judge = judge;
@@ -62,8 +70,8 @@ export class TlsAcceptor {
     });
     useContext(this.#server, this.#applied);
     this.#handshakes = new Handshakes(this.#server, {
-      prepare: () => this.#applyCredentials(),
-      objection: (inner) => this.#objection(inner),
+      prepare: (socket) => this.#applyCredentials(socket),
+      objection: (inner, socket) => this.#objection(inner, socket),
       failure: (error) => (error === null ? null : tlsErrorText(error)) ?? HANDSHAKE_CUT,
     });
   }
@@ -73,22 +81,31 @@ export class TlsAcceptor {
     this.#handshakes.accept(socket, accepted);
   }
 
-  #applyCredentials(): void {
+  #applyCredentials(socket: Socket): void {
+    this.#authoritiesOf.set(socket, this.#credentials.authorities);
     if (this.#applied === this.#credentials.options) return;
     this.#applied = this.#credentials.options;
     useContext(this.#server, this.#applied);
   }
 
-  #objection(inner: TLSSocket): string | null {
+  #objection(inner: TLSSocket, socket: Socket): string | null {
     if (!this.#asksForCertificate) return null;
     const certificate = inner.getPeerX509Certificate();
     if (certificate === undefined) return NO_CERTIFICATE;
     const fault = overlookedFault(() => inner.getPeerCertificate(true), "clientAuth", this.#credentials.authorities);
-    if (inner.authorized && fault === null) return this.#judge(certificate) ?? this.#credentials.objectionTo(certificate);
+    if (inner.authorized && fault === null)
+      return this.#sessionObjection(inner, socket) ?? this.#judge(certificate) ?? this.#credentials.objectionTo(certificate);
     // The runtime may know better why there is no path to a CA. `authorizationError` is a string, although the types say Error.
     const isVague = fault === "UNABLE_TO_VERIFY_LEAF_SIGNATURE" && !inner.authorized;
     const code = fault === null || isVague ? String(inner.authorizationError) : fault;
     return tlsErrorText(Object.assign(new Error(code), { code })) ?? `its certificate was rejected (${code})`;
+  }
+
+  #sessionObjection(inner: TLSSocket, socket: Socket): string | null {
+    if (!REPEATS_VERIFICATION) return null;
+    const handshake = inner.isSessionReused() ? "resumed" : "full";
+    const chain = presentedChain(inner.getPeerCertificate(true));
+    return verifiedChains.admits(handshake, chain, this.#authoritiesOf.get(socket) ?? []) ? null : UNVERIFIED_SESSION;
   }
 }
 

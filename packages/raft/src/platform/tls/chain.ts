@@ -44,10 +44,7 @@ export function overlookedFault(
 ): ChainFault | null {
   if (!REPEATS_VERIFICATION) return null;
   try {
-    const presented = new Set<DetailedPeerCertificate>();
-    for (let next = peer(); next && !presented.has(next) && presented.size < MAX_PRESENTED; next = next.issuerCertificate)
-      presented.add(next);
-    const chain = Array.from(presented, ({ raw }) => new X509Certificate(raw));
+    const chain = presentedChain(peer());
     const [own] = chain;
     const extensions = IS_DENO && own ? extensionsOf(own.raw) : null;
     // Deno's TLS library cannot parse older versions, and Deno then skips its checks of their signatures.
@@ -58,6 +55,14 @@ export function overlookedFault(
   } catch {
     return "CERT_ALGORITHM_UNSUPPORTED";
   }
+}
+
+/** The other side's certificate, followed by those that are linked to it. */
+export function presentedChain(peer: DetailedPeerCertificate): readonly X509Certificate[] {
+  const presented = new Set<DetailedPeerCertificate>();
+  for (let next = peer; next && !presented.has(next) && presented.size < MAX_PRESENTED; next = next.issuerCertificate)
+    presented.add(next);
+  return Array.from(presented, ({ raw }) => new X509Certificate(raw));
 }
 
 /**
@@ -96,23 +101,35 @@ function pathFault(
       if (below.has(issuer) || !isIssuedBy(certificate, issuer)) continue;
       const fault = extensionsOf(certificate.raw)?.hasWeakSignature ? "CA_MD_TOO_WEAK" : validityFault(issuer, now);
       // A self-issued certificate, as in a key rollover, does not count towards the path length (RFC 5280, section 6.1.4).
-      if (fault === null && mayIssue(issuer, purpose, count)) below.set(issuer, count + Number(issuer.subject !== issuer.issuer));
+      if (fault === null && mayIssue(issuer, purpose, count)) below.set(issuer, count + Number(!namesIssuer(issuer, issuer)));
       reason = fault ?? reason;
     }
   }
   return reason;
 }
 
-function isAmong(certificate: X509Certificate, others: readonly X509Certificate[]): boolean {
+export function isAmong(certificate: X509Certificate, others: readonly X509Certificate[]): boolean {
   return others.some(({ raw }) => raw.equals(certificate.raw));
 }
 
 /** Throws if the runtime does not support the signature's algorithm. */
 export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
-  // Deno's `checkIssued` fails if the certificate names a key identifier, which a version 1 issuer cannot have.
-  const isOldIssuer = IS_DENO && certificate.issuer === issuer.subject && extensionsOf(issuer.raw)?.isVersion3 === false;
-  if (!isOldIssuer && !certificate.checkIssued(issuer)) return false;
+  // Deno's `checkIssued` fails if the certificate names a key identifier, but its issuer has none.
+  const goesByName = IS_DENO && extensionsOf(issuer.raw)?.hasKeyIdentifier === false;
+  if (!(goesByName ? namesIssuer(certificate, issuer) : certificate.checkIssued(issuer))) return false;
   return (IS_DENO && hasRareSignature(certificate.raw, issuer.publicKey)) || certificate.verify(issuer.publicKey);
+}
+
+/** On Deno, `subject` and `issuer` throw for a T61String or BMPString that is not ASCII, and TLS compares the names' bytes. */
+function namesIssuer(certificate: X509Certificate, issuer: X509Certificate): boolean {
+  return IS_DENO ? namesOf(certificate).issuer === namesOf(issuer).subject : certificate.issuer === issuer.subject;
+}
+
+/** The encoded names in hexadecimal (RFC 5280, section 4.1). */
+function namesOf({ raw }: X509Certificate): { readonly issuer: string; readonly subject: string } {
+  const [body] = fieldsOf(decodeAll(raw)[0]);
+  const [_serial, _algorithm, issuer, _validity, subject] = fieldsOf(body).filter(({ tag }) => tag !== Tag.version);
+  return { issuer: contentOf(issuer, Tag.sequence).toString("hex"), subject: contentOf(subject, Tag.sequence).toString("hex") };
 }
 
 /** On Deno, `X509Certificate.verify` supports neither RSA-PSS nor P-521, but `crypto.verify` does, apart from P-521 with SHA-256. */
@@ -135,7 +152,7 @@ function mayIssue(issuer: X509Certificate, purpose: Purpose, pathLength: number)
   const { maxPathLength, isVersion3, keyUsage } = extensions;
   if (maxPathLength !== null) return pathLength <= maxPathLength;
   // Old root CAs have no basic constraints.
-  return keyUsage !== null || (!isVersion3 && issuer.subject === issuer.issuer);
+  return keyUsage !== null || (!isVersion3 && namesIssuer(issuer, issuer));
 }
 
 function allows({ extendedKeyUsage }: Extensions, purpose: Purpose): boolean {

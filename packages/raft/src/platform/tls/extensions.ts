@@ -10,6 +10,8 @@ export interface Extensions {
   readonly isVersion3: boolean;
   readonly dnsNames: readonly string[];
   readonly hasIpAddress: boolean;
+  /** Whether the certificate has a subject key identifier. */
+  readonly hasKeyIdentifier: boolean;
   /** The object identifiers in hexadecimal. */
   readonly extendedKeyUsage: readonly string[] | null;
   /** The first eight bits. */
@@ -33,6 +35,8 @@ const Id = {
   extendedKeyUsage: "551d25",
   netscapeType: "6086480186f8420101",
 } as const;
+/** This extension must not be critical. */
+const SUBJECT_KEY_IDENTIFIER = "551d0e";
 
 /** The extensions that OpenSSL allows to be critical. */
 const KNOWN = new Set<string>([
@@ -65,6 +69,7 @@ export function extensionsOf(der: Buffer): Extensions | null {
       isVersion3: fields[0]?.tag === Tag.version && fields[0].content.toString("hex") === "020102",
       dnsNames: names.filter(({ tag }) => tag === Tag.dnsName).map(({ content }) => content.toString("latin1")),
       hasIpAddress: names.some(({ tag }) => tag === Tag.ipAddress),
+      hasKeyIdentifier: values.has(SUBJECT_KEY_IDENTIFIER),
       extendedKeyUsage: read(Id.extendedKeyUsage, (list) => fieldsOf(list).map(objectIdOf)),
       keyUsage: read(Id.keyUsage, bitsOf),
       netscapeType: read(Id.netscapeType, bitsOf),

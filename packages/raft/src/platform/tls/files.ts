@@ -108,7 +108,7 @@ export function materialOf(field: string, files: RestrictedTlsFiles, texts: TlsT
     minVersion: minVersion === "TLSv1.3" ? minVersion : "TLSv1.2",
     ...(maxVersion !== undefined && { maxVersion }),
     ...(ciphers !== undefined && { ciphers }),
-    // Disable session tickets, because a resumed session skips certificate verification.
+    // Disable session tickets, because a resumed session skips certificate verification. Deno ignores this: see resumption.ts.
     secureOptions: constants.SSL_OP_NO_TICKET,
     // Trust every certificate in the CA file, even an intermediate one, as etcd and other Go programs do.
     allowPartialTrustChain: true,

@@ -9,9 +9,9 @@ export const TLS_FIRST_BYTE = 0x16;
 /** The parts of a handshake that depend on how callers authenticate. */
 export interface HandshakePolicy {
   /** Called before each handshake. */
-  prepare?(): void;
+  prepare?(socket: Socket): void;
   /** Returns the reason not to serve a caller that completed the handshake, or null. */
-  objection(inner: TLSSocket): string | null;
+  objection(inner: TLSSocket, socket: Socket): string | null;
   /** Describes a failed handshake. `error` is null if the caller disconnected. */
   failure(error: Error | null, socket: Socket): string;
 }
@@ -55,15 +55,20 @@ export class Handshakes {
     void socket.remoteAddress;
     this.#pending.set(socket, accepted);
     socket.once("close", () => this.#take(socket)?.failed(this.#policy.failure(null, socket)));
-    this.#policy.prepare?.();
+    this.#policy.prepare?.(socket);
     this.#server.emit("connection", socket);
   }
 
   #secured(inner: TLSSocket): void {
     const socket = this.socketOf(inner);
     inner.on("error", () => undefined);
-    if (socket === undefined) inner.destroy();
-    else this.#take(socket)?.secured(inner, this.#policy.objection(inner));
+    if (socket === undefined) return void inner.destroy();
+    const accepted = this.#take(socket);
+    const objection = this.#policy.objection(inner, socket);
+    if (objection === null || !inner.isSessionReused()) return accepted?.secured(inner, objection);
+    // A full handshake might succeed, but a caller keeps offering its session unless the connection fails.
+    reset(socket);
+    accepted?.failed(objection);
   }
 
   /** If the socket cannot be identified, its close event reports the failure. */
@@ -79,4 +84,10 @@ export class Handshakes {
     this.#pending.delete(socket);
     return accepted;
   }
+}
+
+/** Only TCP has resets, and a Unix socket has no port. */
+function reset(socket: Socket): void {
+  if (socket.remotePort === undefined) socket.destroy();
+  else socket.resetAndDestroy();
 }
