@@ -69,6 +69,11 @@ describe("the options", () => {
     expect(idsOf(select("--only", "EL01,CW03"))).toEqual(["CW03", "EL01"]);
   });
 
+  test("--test replaces the test of each bug, and must name one that exists", () => {
+    expect(select("--only", "EL01", "--test", "core/reads").map(testStemOf)).toEqual(["packages/raft/test/core/reads"]);
+    expect(() => select("--only", "EL01", "--test", "missing")).toThrow("no test file has the stem");
+  });
+
   test("--since selects the bugs of changed and new sources and tests", () => {
     const cwd = mkdtempSync(join(tmpdir(), "quorate-since-"));
     onTestFinished(() => rmSync(cwd, { recursive: true }));

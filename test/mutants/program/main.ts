@@ -21,6 +21,7 @@ const DEADLINE_MS_PER_SEED = 10_000;
 const SIMULATIONS: Readonly<Record<string, { readonly variable: string; readonly seeds: number }>> = {
   "packages/quorate/test/sim/client": { variable: "CLIENT_SEEDS", seeds: 500 },
   "packages/quorate/test/sim/leases": { variable: "LEASE_SEEDS", seeds: 40 },
+  "packages/raft/test/sim/groups/random-hosts": { variable: "GROUP_SEEDS", seeds: 40 },
   "packages/raft/test/sim/versioned/seeds": { variable: "VERSIONED_SEEDS", seeds: 12 },
 };
 

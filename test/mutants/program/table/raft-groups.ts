@@ -69,6 +69,13 @@ export const GROUPS: readonly Mutant[] = [
       replace: "if (state.commitIndex !== state.log.lastIndex) return false;",
       caughtBy: { file: "core/quiescence" },
     },
+    {
+      id: "QU19",
+      title: "a leader quiesces, which tells its followers to commit, before its log is committed",
+      find: "if (commitIndex !== log.lastIndex || log.durableIndex !== log.lastIndex) return false;",
+      replace: "",
+      caughtBy: { file: "sim/groups/random-hosts" },
+    },
   ]),
   ...bugsIn("packages/raft/src/core/replication/quiescence.ts", "core/quiescence", [
     {

@@ -6,7 +6,7 @@
 
 import { FAIR_WEATHER } from "../ports/virtual-network.js";
 import type { Finding } from "../world.js";
-import type { Incident, Plan } from "./plan.js";
+import type { Plan } from "./plan.js";
 
 /** @internal The smallest plan that still fails in the same way. */
 export interface Shrunk {
@@ -61,8 +61,8 @@ export function shrink(
   return { plan: best, finding: found, runs };
 }
 
-/** Removes as many incidents as possible: halves first, then smaller chunks, then single ones. */
-function removeInHalves(current: () => readonly Incident[], attempt: (rest: readonly Incident[]) => boolean): void {
+/** Removes as many items as possible: halves first, then smaller chunks, then single ones. */
+export function removeInHalves<Item>(current: () => readonly Item[], attempt: (rest: readonly Item[]) => boolean): void {
   for (let size = Math.ceil(current().length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let at = current().length - size; at > -size; at -= size) {
       const from = Math.max(0, at);
@@ -91,7 +91,7 @@ function calmerWorlds({ weather, drift, syncMicros, clients, skewMs }: Plan): re
 }
 
 /** Two failures are of the same kind if their messages differ only in node names and numbers. */
-function kindOf(complaint: string): string {
+export function kindOf(complaint: string): string {
   const [first = ""] = complaint.split("\n");
   return first.replaceAll(/n?\d+(\.\d+)?/g, "#").slice(0, 80);
 }

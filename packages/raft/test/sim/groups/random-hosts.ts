@@ -1,107 +1,80 @@
 /**
  * Processes with many groups under random faults: kills, shutdowns, pauses, partitions, power losses, and full or damaged disks.
- * Meanwhile, groups are created, written, moved and removed. Each group must satisfy the same invariants as a single one, and no
- * data may ever leak from one group to another.
+ * Meanwhile, groups are created, written, read, moved and removed. The world checks Raft's rules in each group, and the clients
+ * check their history. This file checks that a removed group stays removed, and that every other group recovers.
  */
 
 import type { Configuration } from "../../../src/core/index.js";
-import { submitChange, submitProposal, submitTransfer } from "../../../src/runtime/group/requests.js";
+import { submitChange, submitTransfer } from "../../../src/runtime/group/requests.js";
 import { encodeMessage, memberName, type NodeHost } from "../../../src/runtime/index.js";
 import { folderOf } from "../../../src/runtime/process/group-folders.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
-import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
-import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
 import { CHANGE } from "../../runtime/host/recovery-world.js";
-import { commandOf, type Ledger, type VirtualHost, VirtualHosts } from "../../runtime/host/virtual-hosts.js";
+import { type Ledger, type VirtualHost, VirtualHosts, type VirtualHostsOptions } from "../../runtime/host/virtual-hosts.js";
+import { HostClients } from "./host-clients.js";
+import { HostFaults } from "./host-faults.js";
+import { GROUPS, type HostPlan, pick, STEP_KINDS, type Step } from "./host-plan.js";
 
-const NAMES = ["a", "b", "c", "d", "e"];
-const GROUPS = ["red", "green", "blue", "grey", "gold", "pink"];
+/** What runs must reach: every kind of step, and these situations. */
+export const COUNTED = [
+  ...STEP_KINDS,
+  "acknowledged",
+  "linearizableRead",
+  "leaseRead",
+  "servedByLease",
+  "created",
+  "removed",
+  "removalConfirmed",
+  "nameReused",
+  "transferred",
+  "membersChanged",
+  "strangerOpened",
+  "strangerCrashed",
+  "staleMessage",
+  "elected",
+  "quiesced",
+] as const;
 
-export interface HostCounters {
-  acknowledged: number;
-  made: number;
-  removed: number;
-  confirmed: number;
-  reused: number;
-  /** Groups that a host opened for a message, crashes while one did, and late messages for removed groups. */
-  arrivals: number;
-  arrivalCrashes: number;
-  staleMessages: number;
-  kills: number;
-  powerLosses: number;
-  cuts: number;
-  transfers: number;
-  changes: number;
-  fullDisks: number;
-  pauses: number;
-  failures: number;
-  resets: number;
-  storms: number;
-  flips: number;
-  closes: number;
-  leaders: number;
-  rests: number;
-}
+type Counted = (typeof COUNTED)[number];
+
+/** The random streams of the steps begin after those of the virtual ports. */
+const FIRST_STEP_STREAM = 1000;
 
 export class RandomHosts {
-  readonly counters: HostCounters = {
-    acknowledged: 0,
-    made: 0,
-    removed: 0,
-    confirmed: 0,
-    reused: 0,
-    arrivals: 0,
-    arrivalCrashes: 0,
-    staleMessages: 0,
-    kills: 0,
-    powerLosses: 0,
-    cuts: 0,
-    transfers: 0,
-    changes: 0,
-    fullDisks: 0,
-    pauses: 0,
-    failures: 0,
-    resets: 0,
-    storms: 0,
-    flips: 0,
-    closes: 0,
-    leaders: 0,
-    rests: 0,
-  };
-  readonly #random: SeededRandom;
-  readonly #chance: SeededRandom;
-  readonly #names: readonly string[];
   readonly world: VirtualHosts;
-  /** Committed commands, by group and index. */
-  readonly #committed = new Map<string, number>();
-  /** Acknowledged commands, with their group. */
-  readonly #acknowledged = new Map<number, number>();
+  /** Called with a description of every step that takes effect. */
+  onStep: ((text: string) => void) | null = null;
+  onEvent: VirtualHostsOptions["happened"] | null = null;
+  readonly #plan: HostPlan;
+  readonly #names: readonly string[];
+  readonly #faults: HostFaults;
+  readonly #clients: HostClients;
+  /** For the choices outside the steps. */
+  readonly #random: SeededRandom;
+  readonly #counts = new Map<Counted, number>();
   /** The number of every group, by name. */
   readonly #numbers = new Map<string, Set<number>>();
-  /** Every node that a client has used. A client may keep one after its group was removed. */
-  readonly #handles: { readonly clock: VirtualClock; readonly node: NodeHost<Ledger> }[] = [];
   /** The groups whose removal a host has confirmed, by the host's name. */
-  readonly #gone = new Map(NAMES.map((name) => [name, new Set<number>()]));
-  /** Where each command was first applied. It may never be in two places. */
-  readonly #keys = new Map<number, string>();
+  readonly #gone: ReadonlyMap<string, Set<number>>;
   /** The configuration of each group that had a leader after the faults had healed. */
   readonly #configurations = new Map<string, Configuration>();
-  #command = 0;
-  /** The name of a group that has just been removed. */
-  #afterRemoval: string | null = null;
-  #heals: (() => void)[] = [];
+  /** Follows up on a removal that has just finished, outside any node's turn. */
+  #afterRemoval: (() => void) | null = null;
 
-  constructor(seed: number) {
-    this.#random = new SeededRandom(seed);
-    this.#chance = new SeededRandom(seed, 9);
-    this.#names = NAMES.slice(0, this.#below(2) === 0 ? 3 : 5);
-    this.world = new VirtualHosts(this.#names, {
+  constructor(plan: HostPlan) {
+    const { seed, hosts } = plan;
+    const random = new SeededRandom(seed, 9);
+    this.#plan = plan;
+    this.#names = hosts;
+    this.#random = random;
+    this.#gone = new Map(hosts.map((name) => [name, new Set()]));
+    this.world = new VirtualHosts(hosts, {
       seed,
       options: {
-        snapshotLogEntries: 5 + this.#below(40),
-        trailingEntries: this.#below(10),
-        leases: this.#below(3) === 0,
-        idleHeartbeatMs: this.#below(4) === 0 ? 0 : 10_000,
+        snapshotLogEntries: 5 + random.below(40),
+        trailingEntries: random.below(10),
+        leases: random.chance(500),
+        idleHeartbeatMs: random.chance(250) ? 0 : 10_000,
         balanceLeaders: seed % 2 === 0,
         // The default log budget is never reached, but a few commands exceed this one.
         ...(seed % 3 === 0 && { snapshotLogBytes: 4096, maxTrailingBytes: 1024 }),
@@ -109,53 +82,55 @@ export class RandomHosts {
       sent: (from, payload) => {
         if (payload.ok && payload.kind === "message") this.#checkNotGone(from.charAt(0), payload.group, "sends a message");
       },
-      happened: (_host, { group, name }, event) => {
-        const numbers = this.#numbers.get(name) ?? new Set();
-        if (numbers.size > 0 && !numbers.has(group)) this.counters.reused += 1;
-        this.#numbers.set(name, numbers.add(group));
-        if (event.type === "quiescent") this.counters.rests += 1;
-        if (event.type === "roleChanged" && event.role === "leader") this.counters.leaders += 1;
+      happened: (host, record, event) => {
+        const numbers = this.#numbers.get(record.name) ?? new Set();
+        if (numbers.size > 0 && !numbers.has(record.group)) this.#count("nameReused");
+        this.#numbers.set(record.name, numbers.add(record.group));
+        if (event.type === "quiescent") this.#count("quiesced");
+        if (event.type === "roleChanged" && event.role === "leader") this.#count("elected");
+        if (event.type === "readConfirmed" && event.lease === true) this.#count("servedByLease");
+        this.onEvent?.(host, record, event);
       },
       applied: (host, group, index, command) => {
         this.#checkNotGone(host, group, "applies a command");
-        const key = `${group}/${index}`;
-        const before = this.#committed.get(key);
-        if (before !== undefined && before !== command)
-          throw new Error(`${host} applies ${command} at ${index} of ${group}, where ${before} was committed`);
-        this.#committed.set(key, command);
-        const previousKey = this.#keys.get(command);
-        if (previousKey !== undefined && previousKey !== key)
-          throw new Error(`${command} is applied at ${previousKey} and at ${key}`);
-        this.#keys.set(command, key);
+        this.#clients.applied(host, group, index, command);
       },
     });
+    this.#faults = new HostFaults(this.world, (kind, text) => this.#report(kind, text));
+    this.#clients = new HostClients(this.world, (what) => this.#count(what));
+  }
+
+  countOf(what: Counted): number {
+    return this.#counts.get(what) ?? 0;
+  }
+
+  #count(what: Counted): void {
+    this.#counts.set(what, this.countOf(what) + 1);
+  }
+
+  #report(what: Counted, text: string): void {
+    this.#count(what);
+    this.onStep?.(text);
   }
 
   #checkNotGone(host: string, group: number, deed: string): void {
     if (this.#gone.get(host)?.has(group) === true)
-      throw new Error(`${host} confirmed the removal of group ${group}, and ${deed}`);
+      this.world.complain(`group ${group}: ${host} confirmed its removal, and ${deed}`);
   }
 
-  #below(limit: number): number {
-    return this.#random.below(limit);
-  }
-
-  #pick<T>(from: readonly T[]): T {
-    return from[this.#below(from.length)] as T;
-  }
-
-  run(steps: number): void {
-    const world = this.world;
+  run(): void {
+    const { world } = this;
+    const random = this.#random;
     world.until("the cluster is bootstrapped", () => world.hosts.every(({ host }) => host.root.running !== null), 60_000);
-    for (let step = 0; step < steps; step += 1) {
-      world.runUntil(() => this.#afterRemoval !== null, this.#below(400));
-      if (this.#afterRemoval === null) this.#step();
-      else this.#followRemoval(this.#afterRemoval);
+    for (const step of this.#plan.steps) {
+      this.#runTo(step.atMs);
+      this.#take(step, new SeededRandom(this.#plan.seed, FIRST_STEP_STREAM + step.number));
     }
+    this.#runTo(this.#plan.endMs);
     this.#heal();
     // Balancing starts only after the hosts have been stable for a while, and must lose nothing either.
-    for (let step = 0; step < 50; step += 1) {
-      this.#write(this.#pick(this.#names), this.#pick(GROUPS));
+    for (let count = 0; count < 50; count += 1) {
+      this.#write(pick(random, this.#names), pick(random, GROUPS), random);
       world.run(400);
     }
     this.#heal();
@@ -163,295 +138,171 @@ export class RandomHosts {
     this.#loseHosts();
   }
 
-  /** Takes the hosts away from their idle groups, one after another, and never returns them. */
-  #loseHosts(): void {
-    const lost: string[] = [];
-    while (lost.length < this.#names.length / 2) {
-      const name = this.#pick(this.#names.filter((each) => !lost.includes(each)));
-      const { clock, host } = this.world.at(name);
-      const way = this.#below(4);
-      if (way === 0) this.world.kill(name);
-      else if (way === 1) clock.pause();
-      else if (way === 2) for (const { node } of host.groups) node.fail("its machine threw");
-      else for (const other of this.#names) this.world.network.cut(`${name}:7000`, `${other}:7000`);
-      lost.push(name);
-      this.#checkCalm(lost);
-    }
-  }
-
-  /** A group without a quorum must lose its leader before an idle heartbeat would reveal that. Any other must quiesce under one. */
-  #checkCalm(lost: readonly string[]): void {
+  #runTo(atMs: number): void {
     const { world } = this;
-    world.run(4000);
-    const running = this.#names.filter((name) => !lost.includes(name));
-    for (const [group, { voters }] of this.#configurations) {
-      const nodes = running.map((name) => world.node(name, group)).filter(({ isUp }) => isUp);
-      const cores = nodes.flatMap((node) => node.running?.raft ?? []).filter(({ id }) => voters.includes(id));
-      const isLed = (): boolean => cores.some(({ role }) => role === "leader");
-      const isCalm = (): boolean => nodes[0]?.hostProcess.idleHeartbeatMicros === 0 || cores.every(({ quiescent }) => quiescent);
-      if (cores.length > voters.length / 2)
-        world.until(`${group} quiesces without [${lost.join()}]`, () => isLed() && isCalm(), 15_000);
-      else if (isLed()) throw new Error(`${group} still has a leader without ${lost.join()}`);
+    while (world.runUntil(() => this.#afterRemoval !== null, Math.max(0, atMs - 1000 * world.now))) {
+      const follow = this.#afterRemoval;
+      this.#afterRemoval = null;
+      follow?.();
     }
   }
 
-  #step(): void {
-    const name = this.#pick(this.#names);
-    const at = this.world.at(name);
-    const roll = this.#below(100);
-    if (roll < 38) return this.#write(name, this.#pick(GROUPS));
-    if (roll < 40) return this.#fail(name, this.#pick(GROUPS));
-    if (roll < 42) return this.#pause(name);
-    if (roll < 44) return this.#reset();
-    if (roll < 45) return this.#storm();
-    if (roll < 47) return this.#close(name);
-    if (roll < 48) return this.#flip(name);
-    if (roll < 51) return this.#transfer(this.#pick(GROUPS));
-    if (roll < 53) return this.#changeMembers(name, this.#pick(GROUPS));
-    if (roll < 55) return this.#fillDisk(name);
-    if (roll < 59) return this.#addStranger();
-    if (roll < 67) return this.#make(name, this.#pick(GROUPS));
-    if (roll < 74) return this.#remove(name, this.#pick(GROUPS));
-    if (roll < 82 && at.clock.isAlive) {
-      this.counters.kills += 1;
-      return this.world.kill(name);
-    }
-    if (roll < 85 && at.clock.isAlive) {
-      this.counters.powerLosses += 1;
-      return this.world.losePower(name, this.#chance);
-    }
-    if (roll < 94) {
-      this.#startAll();
-      return;
-    }
-    if (roll < 97) return this.#cut();
-    for (const heal of this.#heals) heal();
-    this.#heals = [];
-  }
-
-  /** Paused for up to ten seconds, as by SIGSTOP. */
-  #pause(name: string): void {
-    const { clock } = this.world.at(name);
-    if (!clock.isAlive || clock.isPaused) return;
-    this.counters.pauses += 1;
-    clock.pause();
-    this.world.scheduler.schedule(this.#below(10_000_000), () => clock.resume());
-  }
-
-  /** One group fails on one process. The process and its other groups continue. */
-  #fail(name: string, group: string): void {
-    const { clock, host } = this.world.at(name);
-    const hosted = host.find(group);
-    if (!clock.isAlive || clock.isPaused || hosted?.state !== "open" || hosted.node.running === null) return;
-    this.counters.failures += 1;
-    hosted.node.fail("its machine threw");
-    this.#broken.add(clock);
-  }
-
-  /** Processes that must end, or that lack a group. */
-  readonly #broken = new WeakSet<VirtualClock>();
-
-  #reset(): void {
-    this.counters.resets += 1;
-    this.world.network.reset(`${this.#pick(this.#names)}:7000`, `${this.#pick(this.#names)}:7000`);
-  }
-
-  /** Single messages are lost, duplicated and late. */
-  #storm(): void {
-    this.counters.storms += 1;
-    const { network } = this.world;
-    const lossy = { delayHigh: 20_000, lossPerMille: 100, duplicatePerMille: 50, reorderPerMille: 100 };
-    const links = { bytesPerSecond: [5000, 50_000, 20_000], latency: 50_000, receiptMicros: 400_000 };
-    network.setWeather({ ...FAIR_WEATHER, ...lossy, ...(this.counters.storms % 3 === 0 && { links }) });
-    this.#heals.push(() => network.setWeather(FAIR_WEATHER));
-  }
-
-  /** Closes a process in an orderly way, whatever it is doing. */
-  #close(name: string): void {
-    const at = this.world.at(name);
-    const { host, clock } = at;
-    if (!clock.isAlive || !at.opened) return;
-    this.counters.closes += 1;
-    this.#broken.add(clock);
-    host.close(() => {
-      // Not within its own current turn.
-      this.world.scheduler.schedule(0, () => clock.isAlive && this.world.kill(name));
-    }, this.#below(2) === 0);
-  }
-
-  /** Flips a bit in a log before the next start. Always on the same process, so that the others have the data. */
-  #flip(name: string): void {
-    if (this.#flipped !== null && this.#flipped.name !== name) return;
-    const { virtualDisk, clock } = this.world.at(name);
-    if (clock.isAlive) this.world.kill(name);
-    this.#mend();
-    const path = this.#pick(virtualDisk.paths.filter((each) => each.endsWith(".segment")));
-    const bytes = path === undefined ? undefined : virtualDisk.files.get(path);
-    const offsets = [...(bytes?.keys() ?? [])].filter((offset) => bytes?.[offset] !== 0);
-    if (path === undefined || offsets.length === 0) return;
-    this.counters.flips += 1;
-    this.#flipped = { name, path, offset: this.#pick(offsets), bit: 1 << this.#below(8) };
-    this.#flipBit();
-    this.world.start(name);
-  }
-
-  #flipped: { readonly name: string; readonly path: string; readonly offset: number; readonly bit: number } | null = null;
-
-  #flipBit(): void {
-    if (this.#flipped === null) return;
-    const { name, path, offset, bit } = this.#flipped;
-    const { virtualDisk } = this.world.at(name);
-    if (virtualDisk.paths.includes(path))
-      virtualDisk.damage(path, (bytes) => {
-        bytes[offset] = (bytes[offset] ?? 0) ^ bit;
-      });
-  }
-
-  /** A group that was refused because of this has changed nothing, and starts from what was there. */
-  #mend(): void {
-    this.#flipBit();
-    this.#flipped = null;
-  }
-
-  /** Also starts those that found a full disk or a damaged log. */
-  #startAll(): void {
-    for (const { name, clock, refusal } of this.world.hosts) {
-      if (refusal !== null && this.#flipped?.name === name) this.#mend();
-      if (clock.isAlive && refusal === null && !this.#broken.has(clock)) continue;
-      if (clock.isAlive) this.world.kill(name);
-      this.world.start(name);
+  #take({ kind, host, group }: Step, random: SeededRandom): void {
+    switch (kind) {
+      case "write":
+        this.#report(kind, `a client writes to ${group} on ${host}`);
+        return this.#write(host, group, random);
+      case "read":
+        this.#report(kind, `a client reads ${group} on ${host}`);
+        return this.#clients.read(host, group, random);
+      case "burst":
+        this.#report(kind, `clients keep ${group} busy`);
+        return this.#clients.burst(group, random);
+      case "create":
+        return this.#create(host, group, random);
+      case "remove":
+        return this.#remove(host, group, random);
+      case "transfer":
+        return this.#transfer(group, random);
+      case "changeMembers":
+        return this.#changeMembers(host, group, random);
+      case "addStranger":
+        return this.#addStranger(random);
+      case "isolateLeader":
+        return this.#isolateLeader(host, group, random);
+      case "storm":
+        return this.#faults.storm(random);
+      case "failGroup":
+        return this.#faults.failGroup(host, group);
+      default:
+        return this.#faults[kind](host, random);
     }
   }
 
-  #cut(): void {
-    this.counters.cuts += 1;
-    const [from, to] = [this.#pick(this.#names), this.#pick(this.#names)];
-    if (from !== to) this.#heals.push(this.world.network.cut(`${from}:7000`, `${to}:7000`));
-  }
+  // ---- Requests ----
 
-  #write(name: string, group: string): void {
-    const { host, clock } = this.world.at(name);
-    const hosted = host.find(group);
+  #write(name: string, group: string, random: SeededRandom): void {
+    const hosted = this.world.at(name).host.find(group);
     if (hosted?.node.running != null) this.#checkNotGone(name, hosted.record.group, "still lists it");
-    if (hosted === null || hosted.state !== "open") return;
-    if (!this.#handles.some(({ node }) => node === hosted.node)) this.#handles.push({ clock, node: hosted.node });
-    this.#propose(hosted.node);
+    this.#clients.write(name, group, random);
   }
 
-  #propose(node: NodeHost<Ledger>): void {
-    this.#command += 1;
-    const command = this.#command;
-    const wasGone = this.#names.every((name) => this.#gone.get(name)?.has(node.number));
-    submitProposal(node, commandOf(command, 4 + this.#below(3000)), 5000, (error) => {
-      if (error !== null) return;
-      if (wasGone) throw new Error(`group ${node.number} acknowledges ${command}, which began after its removal`);
-      this.counters.acknowledged += 1;
-      this.#acknowledged.set(command, node.number);
-    });
+  #leaderOf(group: string): VirtualHost | undefined {
+    return this.world.hosts.find(({ host, clock }) => clock.isAlive && host.find(group)?.node.running?.raft.role === "leader");
   }
 
-  #transfer(group: string): void {
-    const nodes = this.world.hosts.flatMap(({ host, clock }) => (clock.isAlive && host.find(group)?.node) || []);
-    const node = nodes.find(({ running }) => running?.raft.role === "leader");
-    if (node === undefined) return;
-    submitTransfer(node, null, 5000, (error) => {
-      if (error === null) this.counters.transfers += 1;
+  /** After a single write, its log differs from the next leader's only in the term of the last entry. */
+  #isolateLeader(otherwise: string, group: string, random: SeededRandom): void {
+    const name = this.#leaderOf(group)?.name ?? otherwise;
+    this.#faults.isolate(name, random);
+    if (random.chance(300)) this.#write(name, group, random);
+    else this.#clients.burst(group, random);
+  }
+
+  #transfer(group: string, random: SeededRandom): void {
+    const leader = this.#leaderOf(group);
+    if (leader === undefined) return;
+    this.#report("transfer", `${leader.name} is asked to hand over ${group}`);
+    submitTransfer(this.world.node(leader.name, group), null, 5000, (error) => {
+      if (error === null) this.#count("transferred");
     });
+    if (random.chance(500)) this.#clients.burst(group, random);
   }
 
   /** A member leaves the group, or another process joins it, perhaps again. */
-  #changeMembers(name: string, group: string): void {
+  #changeMembers(name: string, group: string, random: SeededRandom): void {
     const node = this.world.at(name).host.find(group)?.node;
     const members = node?.running?.raft.configuration.members ?? [];
     if (node === undefined || members.length === 0) return;
     const absent = this.#names.filter((each) => members.every((member) => member.name !== each));
-    const adds = absent.length > 0 && (members.length < 3 || this.#below(2) === 0);
-    const who = adds ? this.#pick(absent) : this.#pick(members).name;
+    const adds = absent.length > 0 && (members.length < 3 || random.chance(500));
+    const who = adds ? pick(random, absent) : pick(random, members).name;
     const change = adds ? { add: [{ name: who, address: `${who}:7000` }] } : { remove: [who] };
+    this.#report("changeMembers", `${name} is asked to ${adds ? "add" : "remove"} ${who} in ${group}`);
     const wanted = { expectedIndex: null, timeoutMs: 5000, onProgress: null, untilCommitted: false };
     submitChange(node, { kind: "members", ...change }, wanted, (error) => {
-      if (error === null) this.counters.changes += 1;
+      if (error === null) this.#count("membersChanged");
     });
   }
 
   /** Adds a host that has never opened the group, and often crashes it at a random step of opening it. */
-  #addStranger(): void {
+  #addStranger(random: SeededRandom): void {
     const { world } = this;
     const running = world.hosts.filter(({ clock, opened }) => clock.isAlive && opened);
     const pairs = running.flatMap((at) => Array.from(at.host.foreignGroups, (record) => ({ at, record })));
     if (pairs.length === 0) return;
-    const { at, record } = this.#pick(pairs);
+    const { at, record } = pick(random, pairs);
     const leader = running.map(({ host }) => host.nodeOf(record.group)).find((node) => node?.running?.raft.role === "leader");
     if (leader === undefined) return;
+    this.#report("addStranger", `${at.name} is added to ${record.name}`);
     const add = [{ name: at.name, address: at.address }];
     submitChange(leader, { kind: "members", add }, CHANGE, () => undefined);
     const { virtualDisk, clock } = at;
     if (!world.runUntil(() => virtualDisk.folders.includes(folderOf(record.group)), 1000)) return;
-    this.counters.arrivals += 1;
-    const limit = virtualDisk.operations + this.#below(25);
-    if (this.#below(3) === 0 || !world.runUntil(() => virtualDisk.operations >= limit, 1000) || !clock.isAlive) return;
-    this.counters.arrivalCrashes += 1;
-    if (this.#below(2) === 0) world.kill(at.name);
-    else world.losePower(at.name, this.#chance);
+    this.#count("strangerOpened");
+    const limit = virtualDisk.operations + random.below(25);
+    if (random.chance(333) || !world.runUntil(() => virtualDisk.operations >= limit, 1000) || !clock.isAlive) return;
+    this.#report("strangerCrashed", `${at.name} crashes while it opens ${record.name}, and is restarted`);
+    if (random.chance(500)) world.kill(at.name);
+    else world.losePower(at.name, random);
     world.start(at.name);
   }
 
   /** While a host replays its group list, members that have not heard of a removal still ask it for its vote. */
-  #sendStaleMessages(name: string): void {
+  #sendStaleMessages(name: string, random: SeededRandom): void {
     const { world } = this;
     const at = world.at(name);
     const groups = [...(this.#gone.get(name) ?? [])];
-    const from = this.#pick(this.#names.filter((each) => each !== name));
+    const from = pick(
+      random,
+      this.#names.filter((each) => each !== name),
+    );
     const message = { type: "RequestVote", term: 1, lastLogIndex: 0, lastLogTerm: 0, leadershipTransfer: false } as const;
     for (let round = 0; round < 20 && at.clock.isAlive; round += 1) {
-      world.run(1 + this.#below(10));
-      for (const group of groups) if (world.deliver(from, name, encodeMessage(group, message))) this.counters.staleMessages += 1;
+      world.run(1 + random.below(10));
+      for (const group of groups) if (world.deliver(from, name, encodeMessage(group, message))) this.#count("staleMessage");
     }
   }
 
-  /** The disk is full for a while. */
-  #fillDisk(name: string): void {
-    const { virtualDisk } = this.world.at(name);
-    virtualDisk.faults.full = true;
-    this.counters.fullDisks += 1;
-    this.#heals.push(() => {
-      virtualDisk.faults.full = false;
-    });
-  }
-
-  #make(name: string, group: string): void {
+  #create(name: string, group: string, random: SeededRandom): void {
     if (!this.world.at(name).clock.isAlive) return;
-    const members = this.#below(2) === 0 ? this.#names.slice(0, 1 + this.#below(this.#names.length)) : null;
+    const members = random.chance(600) ? this.#names.slice(0, 1 + random.below(this.#names.length)) : null;
+    this.#report("create", `${name} is asked to create ${group} on ${members?.join(", ") ?? "any hosts"}`);
     this.world.at(name).host.create(group, members, 5000, (error) => {
-      if (error === null) this.counters.made += 1;
+      if (error === null) this.#count("created");
     });
   }
 
   /** Clients then use their old nodes, and often the name, and sometimes all hosts crash at once. */
-  #remove(name: string, group: string): void {
+  #remove(name: string, group: string, random: SeededRandom): void {
     const { clock, host } = this.world.at(name);
     if (!clock.isAlive) return;
+    this.#report("remove", `${name} is asked to remove ${group}`);
     host.remove(group, 5000, (error, _result, { group: number, unconfirmed } = { group: 0, unconfirmed: [] }) => {
       if (error !== null) return;
-      this.counters.removed += 1;
-      if (unconfirmed.length === 0) this.counters.confirmed += 1;
+      this.#count("removed");
+      if (unconfirmed.length === 0) this.#count("removalConfirmed");
       for (const each of this.#names) if (!unconfirmed.some((id) => memberName(id) === each)) this.#gone.get(each)?.add(number);
-      for (const { node } of this.#handles.filter((each) => each.clock.isAlive && each.node.number === number))
-        this.#propose(node);
-      this.#afterRemoval = group;
+      this.#clients.writeToOldNodes(number, () => {
+        if (unconfirmed.length === 0)
+          this.world.complain(`group ${number}: a write that began after its removal is acknowledged`);
+      });
+      this.#afterRemoval = () => this.#followRemoval(group, random);
     });
   }
 
-  #followRemoval(group: string): void {
-    this.#afterRemoval = null;
-    const roll = this.#below(3);
-    if (roll === 0) return this.#make(this.#pick(this.#names), group);
+  #followRemoval(group: string, random: SeededRandom): void {
+    const roll = random.below(3);
+    if (roll === 0) return this.#create(pick(random, this.#names), group, random);
     if (roll === 1) return;
-    for (const { name, clock } of this.world.hosts) if (clock.isAlive) this.world.losePower(name, this.#chance);
-    const first = this.#pick(this.#names);
+    for (const name of this.#names) this.#faults.losePower(name, random);
+    const first = pick(random, this.#names);
+    this.#report("startAll", `${first} is restarted`);
     this.world.start(first);
-    this.#sendStaleMessages(first);
+    this.#sendStaleMessages(first, random);
   }
+
+  // ---- After the faults ----
 
   /** The members, as one of them knows them. */
   #membersOf(group: string): readonly string[] {
@@ -475,7 +326,7 @@ export class RandomHosts {
 
   #isLastKnownMember({ host, virtualDisk }: VirtualHost, group: string): boolean {
     const isRefused = host.find(group)?.refusal?.includes("there is no other member") === true;
-    return isRefused && this.counters.flips > 0 && virtualDisk.paths.some((path) => path.endsWith(".aside"));
+    return isRefused && this.countOf("flipBit") > 0 && virtualDisk.paths.some((path) => path.endsWith(".aside"));
   }
 
   #checkSwept(): void {
@@ -490,10 +341,10 @@ export class RandomHosts {
   /** All processes are back. Each group must continue, be the same everywhere, and lack nothing. */
   #heal(): void {
     const world = this.world;
-    for (const heal of this.#heals.splice(0)) heal();
+    this.#faults.heal();
     // Twice, because a group may be refused because of a damaged log.
     for (let time = 0; time < 2; time += 1) {
-      this.#startAll();
+      this.#faults.startAll();
       world.until("all are open", () => world.hosts.every(({ opened, refusal }) => opened || refusal !== null), 60_000);
     }
     for (const { name, refusal } of world.hosts) if (refusal !== null) throw new Error(`${name}: ${refusal.message}`);
@@ -512,15 +363,46 @@ export class RandomHosts {
     for (const record of recordsOn(world.at("a"))) {
       const members = this.#membersOf(record.name);
       if (members.length === 0) continue;
-      this.#command += 1;
-      world.write(this.#pick(members), record.name, this.#command);
+      this.#clients.writeAndCheck(pick(this.#random, members), record.name);
       const all = (): string[] =>
         members.map((name) => [...(world.node(name, record.name).running?.runner.machine.commands ?? [])].join());
       world.until(`${record.name} is the same everywhere`, () => new Set(all()).size === 1, 60_000);
-      const there = new Set(world.read(members[0] ?? "", record.name));
-      for (const [command, group] of this.#acknowledged)
-        if (group === record.group && !there.has(command))
-          throw new Error(`${command} was acknowledged, and is not in ${record.name}`);
+    }
+  }
+
+  /** Takes the hosts away from their idle groups, one after another, and never returns them. */
+  #loseHosts(): void {
+    const lost: string[] = [];
+    while (lost.length < this.#names.length / 2) {
+      const name = pick(
+        this.#random,
+        this.#names.filter((each) => !lost.includes(each)),
+      );
+      const { clock, host } = this.world.at(name);
+      const way = this.#random.below(4);
+      if (way === 0) this.world.kill(name);
+      else if (way === 1) clock.pause();
+      else if (way === 2) for (const { node } of host.groups) node.fail("its machine threw");
+      else for (const other of this.#names) this.world.network.cut(`${name}:7000`, `${other}:7000`);
+      this.onStep?.(`${name} is lost for good`);
+      lost.push(name);
+      this.#checkCalm(lost);
+    }
+  }
+
+  /** A group without a quorum must lose its leader before an idle heartbeat would reveal that. Any other must quiesce under one. */
+  #checkCalm(lost: readonly string[]): void {
+    const { world } = this;
+    world.run(4000);
+    const running = this.#names.filter((name) => !lost.includes(name));
+    for (const [group, { voters }] of this.#configurations) {
+      const nodes = running.map((name) => world.node(name, group)).filter(({ isUp }) => isUp);
+      const cores = nodes.flatMap((node) => node.running?.raft ?? []).filter(({ id }) => voters.includes(id));
+      const isLed = (): boolean => cores.some(({ role }) => role === "leader");
+      const isCalm = (): boolean => nodes[0]?.hostProcess.idleHeartbeatMicros === 0 || cores.every(({ quiescent }) => quiescent);
+      if (cores.length > voters.length / 2)
+        world.until(`${group} quiesces without [${lost.join()}]`, () => isLed() && isCalm(), 15_000);
+      else if (isLed()) throw new Error(`${group} still has a leader without ${lost.join()}`);
     }
   }
 }
