@@ -35,6 +35,8 @@ export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
   readonly network: VirtualNetwork<string>;
   protected readonly seed: number;
   protected readonly processes: Process[] = [];
+  /** The first violation. An exception inside a node only stops that node, so `runUntil` throws it again. */
+  #violation: Error | null = null;
 
   constructor(seed = 1) {
     this.seed = seed;
@@ -52,7 +54,15 @@ export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
 
   /** Returns whether the condition held within the limit. */
   runUntil(condition: () => boolean, limitMs: number): boolean {
-    return this.scheduler.runUntil(condition, Math.round(limitMs * 1000));
+    const holds = this.scheduler.runUntil(() => this.#violation !== null || condition(), Math.round(limitMs * 1000));
+    if (this.#violation !== null) throw this.#violation;
+    return holds;
+  }
+
+  /** Ends the run with a violation, even from inside a node. */
+  complain(text: string): never {
+    this.#violation ??= new Error(text);
+    throw this.#violation;
   }
 
   /** Throws unless the condition holds within the limit. */

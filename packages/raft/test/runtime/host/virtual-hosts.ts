@@ -1,9 +1,8 @@
 /** A cluster of processes with many groups, in a virtual world that checks every step of every group (group-checks.ts). */
-import type { Index, Raft, RaftStart } from "../../../src/core/index.js";
+import type { Index } from "../../../src/core/index.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import type { GroupRecord } from "../../../src/runtime/host/group-files.js";
 import {
-  createGroupHost,
   type GroupHost,
   type NodeEvent,
   type NodeHost,
@@ -12,13 +11,12 @@ import {
   type RaftHostOptions,
   type StateMachine,
 } from "../../../src/runtime/index.js";
-import { GROUP } from "../../../src/runtime/log/group-log.js";
 import type { ProcessResources } from "../../../src/runtime/process/process-resources.js";
 import { decodePayload } from "../../../src/runtime/wire/payload.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import type { WatchedTransport } from "../../../src/sim/ports/virtual-network.js";
 import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "../virtual-world.js";
-import { GroupChecks } from "./group-checks.js";
+import { HostChecks } from "./host-checks.js";
 
 /** Records every command in order, with its log position. */
 export class Ledger implements StateMachine {
@@ -76,12 +74,7 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
   readonly hosts: readonly VirtualHost[] = this.processes;
   readonly #initialMembers: readonly string[];
   readonly #settings: VirtualHostsOptions;
-  /** By group number, which unlike a name is never reused. A removed group keeps its checks, in case it comes back. */
-  readonly #checks = new Map<number, GroupChecks>();
-  /** The host that last started at each address. */
-  readonly #listeners = new Map<string, string>();
-  /** The first violation. An exception inside a node only stops that node, so `runUntil` throws it again. */
-  #violation: Error | null = null;
+  readonly #checks = new HostChecks((text) => this.complain(text));
 
   constructor(names: readonly string[], settings: VirtualHostsOptions = {}) {
     super(settings.seed);
@@ -105,21 +98,10 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       ...this.#settings.each?.(name),
     };
     const ports = this.boot(at, this.seed * 1000);
-    const { clock } = at;
-    this.#listeners.set(at.address, name);
     this.#watch(at, ports.transport);
-    const newRaft = (group: number, start: RaftStart): Raft =>
-      this.#checksOf(group).newRaft(name, clock, start, host.nodeOf(group)?.founding ?? null);
-    const host = createGroupHost(options, () => ports, undefined, newRaft);
+    const host = this.#checks.createHost(at, options, ports, (record, event) => this.#settings.happened?.(name, record, event));
     Object.assign(at, { host, opened: false, refusal: null });
-    host.onGroupEvent = (record, event) => {
-      if (clock.isAlive) this.#checks.get(record.group)?.event(name, event);
-      this.#settings.happened?.(name, record, event);
-    };
-    this.listen(host.root, (event) => {
-      if (clock.isAlive) this.#checks.get(GROUP)?.event(name, event);
-      at.events.push(event);
-    });
+    this.listen(host.root, (event) => at.events.push(event));
     host.open((error) => {
       at.refusal = error;
       at.opened = error === null;
@@ -135,24 +117,6 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
     };
   }
 
-  #checksOf(group: number): GroupChecks {
-    const checks = this.#checks.get(group) ?? new GroupChecks((text) => this.complain(`group ${group}: ${text}`));
-    this.#checks.set(group, checks);
-    return checks;
-  }
-
-  /** Ends the run with a violation, even from inside a node. */
-  complain(text: string): never {
-    this.#violation ??= new Error(text);
-    throw this.#violation;
-  }
-
-  override runUntil(condition: () => boolean, limitMs: number): boolean {
-    const holds = super.runUntil(() => this.#violation !== null || condition(), limitMs);
-    if (this.#violation !== null) throw this.#violation;
-    return holds;
-  }
-
   /** Raft messages may be dropped individually. Other payloads are lost only with their connection. */
   #watch({ name, address }: VirtualHost, transport: WatchedTransport<string>): void {
     transport.send = (peer, channel, payload) => {
@@ -160,8 +124,7 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       const note = decoded.ok && decoded.kind === "message" ? decoded.message.type : null;
       const wasSent = transport.sendNoted(peer, channel, payload, note);
       if (!wasSent) return false;
-      if (decoded.ok && decoded.kind === "message")
-        this.#checksOf(decoded.group).sent(name, this.#listeners.get(peer) ?? peer, decoded.message);
+      this.#checks.sent(name, peer, decoded);
       this.#settings.sent?.(address, decoded, peer);
       return true;
     };

@@ -18,7 +18,9 @@ it("a failing plan is shrunk to the steps that matter, and described", NO_TIMEOU
     };
     return hosts;
   };
-  const plan = drawHostPlan(2);
+  const drawn = drawHostPlan(2);
+  const last = drawn.steps.find(({ kind }) => kind === "losePower") ?? expect.unreachable();
+  const plan = { ...drawn, steps: drawn.steps.slice(0, last.number + 10), endMs: 0 };
   const shrunk = shrinkHosts(plan, failureOf(newHosts(plan)) ?? expect.unreachable(), newHosts);
   expect(shrunk.steps.length).toBeLessThanOrEqual(5);
   const timeline = timelineOf(shrunk, newHosts);

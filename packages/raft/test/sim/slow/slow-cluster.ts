@@ -6,7 +6,6 @@ import { submitProposal, submitRead } from "../../../src/runtime/group/requests.
 import { openClientSession } from "../../../src/runtime/group/sessions/client-session.js";
 import {
   checkNodeOptions,
-  createGroupHost,
   type GroupHost,
   type NodeEvent,
   NodeHost,
@@ -14,8 +13,10 @@ import {
   type RaftNodeOptions,
   type StateMachine,
 } from "../../../src/runtime/index.js";
+import { decodePayload } from "../../../src/runtime/wire/payload.js";
 import type { LinkCapacity } from "../../../src/sim/ports/virtual-links.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
+import { HostChecks } from "../../runtime/host/host-checks.js";
 import { type VirtualProcess, VirtualWorld } from "../../runtime/virtual-world.js";
 
 accelerateCrc32c(createSimdFolder);
@@ -88,6 +89,7 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
   batchMicros: number;
   readonly #setting: Setting;
   readonly #links: LinkCapacity;
+  readonly #checks = new HostChecks((text) => this.complain(text));
 
   constructor(setting: Setting) {
     super(setting.seed);
@@ -155,14 +157,15 @@ export class SlowCluster extends VirtualWorld<SlowProcess> {
     };
     ports.transport.send = (peer, channel, payload) => {
       this.bytesTo.set(peer, (this.bytesTo.get(peer) ?? 0) + payload.length);
-      return ports.transport.sendNoted(peer, channel, payload, null);
+      const wasSent = ports.transport.sendNoted(peer, channel, payload, null);
+      if (wasSent && groups !== undefined) this.#checks.sent(name, peer, decodePayload(payload));
+      return wasSent;
     };
     if (groups === undefined) {
       process.host = new NodeHost(checkNodeOptions(options), ports, options.stateMachine);
       process.host.onEvent = (event) => this.events.push(event);
     } else {
-      process.host = createGroupHost(options, () => ports);
-      process.host.onGroupEvent = (_group, event) => this.events.push(event);
+      process.host = this.#checks.createHost(process, options, ports, (_group, event) => this.events.push(event));
     }
     process.host.open(() => undefined);
   }
