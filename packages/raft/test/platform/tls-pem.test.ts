@@ -61,6 +61,8 @@ const COMMENTED_OUT: readonly (readonly [string, (block: string) => string])[] =
     [`${mark} before every line`, (block: string) => block.replaceAll(/^(?=.)/gm, mark)] as const,
   ]),
   ["# before a line with two escaped blocks", (block) => `# ${(block + block).replaceAll("\n", "\\n")}\n`],
+  ["# before a line with spaces in place of newlines", (block) => `# ${block.replaceAll("\n", " ")}\n`],
+  ["# before an assignment without newlines", (block) => `# CA="${block.replaceAll("\n", "")}"\n`],
   ["# before an assignment", (block) => `# CA=${JSON.stringify(block)}\n`],
 ];
 
@@ -90,6 +92,35 @@ test.each<readonly [string, (block: string) => string]>([
     );
     expect(() => normalizedPem(Buffer.from(text))).toThrow("the file has other text before");
   }
+});
+
+describe.each([
+  ["replaced with spaces", (text: string) => text.replaceAll(/\s+/g, " ")],
+  ["deleted", (text: string) => text.replaceAll("\n", "")],
+  ["escaped", (text: string) => text.replaceAll("\n", "\\n")],
+])("in a bundle whose line breaks were %s", (_, flatten) => {
+  const HEADINGS = [
+    ...["", "First\n=====\n", "## Our CAs\n\nFirst\n=====\n", "First\n#####\n", "First\n--\n", "### First ###\n"],
+    ...["#\n# First\n#\n", "# First:\n", '# Label: "First"\n', "# ----- First -----\n", "; First;\n", "// See https://\n"],
+  ];
+
+  test.each(HEADINGS)("a CA under the heading %j is read, or the file is refused", (heading) => {
+    const [one, other] = [readFileSync(between, "utf8"), readFileSync(good.certFile, "utf8")];
+    const outcomeOf = (text: string): string => {
+      try {
+        return normalizedPem(Buffer.from(text));
+      } catch (error) {
+        return String(error).replace(/.*has other text before.*/, "refused");
+      }
+    };
+    const texts = [flatten(heading + one + other), flatten(one + heading + other), `${one}${flatten(heading + other)}\n`];
+    for (const text of texts) expect([one + other, "refused"], text).toContain(outcomeOf(text));
+  });
+
+  test.each([/^/, /^(?=.)/gm])("a CA with # directly at %s is still ignored", (start) => {
+    const [kept, old] = [readFileSync(between, "utf8"), readFileSync(good.certFile, "utf8").replace(start, "#")];
+    for (const text of [kept + old, old + kept]) expect(normalizedPem(Buffer.from(flatten(text)))).toBe(kept);
+  });
 });
 
 test("a revocation list is skipped only if nothing before it could be a heading", () => {

@@ -21,6 +21,8 @@ const BLANK = /^[\s\p{Cc}]*$/u;
 const STARTS_COMMENT = /^\s*(?:#|;|\/\/|--\s|REM\s)/i;
 const ENDS_WITH_COMMENT_MARK = /(?:#|;|\/\/|\s--|\sREM)\s*$/;
 const ONLY_MARK = /^\s*(?:[#;]{1,2}|\/\/|--\s|REM\s)\s*$/i;
+const COMMENTED_ASSIGNMENT = /^\s*(?:#+|;|\/\/)\s*(?:export )?"?[\w.-]+"?(?:=|\s*[=:]\s*["'])$/;
+const BOUNDARY = /-----(?:BEGIN|END) /;
 const STARTS_WITH_BREAK = /^[ \t]*[\n\r]/;
 const CLOSING_QUOTE = /(?:^|-----END [A-Z0-9 ]+-----)\s*(["'])(?!-)/;
 const CERTIFICATE_LABELS = new Set(["CERTIFICATE", "X509 CERTIFICATE"]);
@@ -115,16 +117,26 @@ function scan(text: string): { readonly blocks: Block[]; readonly isTruncated: b
  * break, escaped or not. `rest` follows the block.
  */
 function stateOf(line: string, prefix: string, body: string, rest: string): "active" | "commented" | "unclear" {
-  if (ENDS_WITH_COMMENT_MARK.test(prefix)) return "commented";
   // Once line breaks are escaped or removed, a heading above a block looks like a comment that extends over it.
   const isFlat = !LINE_BREAK.test(body) && !ESCAPED_BREAK.test(body);
-  if (STARTS_COMMENT.test(prefix)) return isFlat && !/["'=:]\s*$/.test(prefix) ? "unclear" : "commented";
-  if (STARTS_COMMENT.test(line)) return line.split(ESCAPED_BREAK)[0]?.includes("-----") ? "commented" : "unclear";
+  if (STARTS_COMMENT.test(prefix) || ENDS_WITH_COMMENT_MARK.test(prefix))
+    return isFlat && mayBeHeading(line, prefix, body) ? "unclear" : "commented";
+  if (STARTS_COMMENT.test(line)) return BOUNDARY.test(line.split(ESCAPED_BREAK)[0] ?? "") ? "commented" : "unclear";
   if (BLANK.test(prefix) || isFlat) return "active";
   // The block may be a value in JSON, YAML or an environment file. A quote that is never closed is not the start of a value.
   const mark = prefix.trimEnd().at(-1) ?? "";
   if (!LINE_BREAK.test(body)) return `"'=:`.includes(mark) ? "active" : "unclear";
   return mark === "=" || CLOSING_QUOTE.exec(rest)?.[1] === mark ? "active" : "unclear";
+}
+
+/** Whether the comment before a block without line breaks may have ended with a line break too. */
+function mayBeHeading(line: string, prefix: string, body: string): boolean {
+  // Every line of the block was commented out.
+  if (STARTS_COMMENT.test(body)) return false;
+  if (COMMENTED_ASSIGNMENT.test(prefix) || ONLY_MARK.test(line)) return false;
+  if (/\s$/.test(prefix)) return true;
+  // The comment touches the block. That proves nothing if line breaks were deleted, rather than replaced with spaces.
+  return !/^\s/.test(body) && !ONLY_MARK.test(prefix);
 }
 
 function lastPart(text: string, separator: RegExp): string {
