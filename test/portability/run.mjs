@@ -20,6 +20,7 @@ const SCENARIOS = [
   "thread",
   "machine",
   "socket",
+  "serve",
   "work",
 ];
 const NODE = process.execPath;

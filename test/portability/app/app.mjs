@@ -1,7 +1,7 @@
 // An application that uses the installed packages: `app.mjs SCENARIO`. It prints "ok", or fails. It has no top-level await, so that it
 // can also be bundled as CommonJS.
 import assert from "node:assert/strict";
-import { execFile, execFileSync } from "node:child_process";
+import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -14,6 +14,7 @@ import { checkRunningWork } from "./running-work.mjs";
 
 const root = mkdtempSync("data-");
 const directory = join(root, "store");
+const CLI = "node_modules/quorate/dist/cli/main.js";
 const SECRET = "0123456789abcdef".repeat(4);
 const counter = defineMachine({ initial: new Map([["count", 1]]), commands: { set: (state) => state.set("count", 2) } });
 
@@ -87,7 +88,7 @@ async function connectSecurely() {
 /** Runs the `quorate` command on Node.js, against a node in this process. @param {string} data */
 async function operate(data) {
   const quorate = async (/** @type {string[]} */ ...words) => {
-    const args = ["node_modules/quorate/dist/cli/main.js", ...words, "--data", data];
+    const args = [CLI, ...words, "--data", data];
     return (await promisify(execFile)(String(process.env["NODE_FOR_CLI"]), args)).stdout;
   };
   // The backup exceeds the socket's buffers.
@@ -102,6 +103,26 @@ async function operate(data) {
   if (process.platform !== "win32") assert.equal(statSync(join(data, "lock.0")).mode & 0o777, 0o600);
   await node.close();
   assert.doesNotMatch(readdirSync(data).join(), /lock\./);
+}
+
+/**
+ * Runs `quorate serve` on this runtime, uses it and stops it. Resolves with its log.
+ * @param {"ipc" | "ignore"} channel @param {(server: import("node:child_process").ChildProcess) => void} stop
+ */
+async function serve(channel, stop) {
+  const [peer, client] = await clusterOf(["a", "client"]);
+  const endpoints = String(client?.address);
+  const flags = ["--name", "a", "--data", join(root, channel), "--cluster", `a=${peer?.address}`, "--client-listen", endpoints];
+  const server = spawn(process.execPath, [CLI, "serve", ...flags], { stdio: ["ignore", "pipe", "inherit", channel] });
+  process.once("exit", () => server.kill("SIGKILL"));
+  const [exited, output] = [once(server, "exit"), server.stdout?.toArray()];
+  const store = connect({ endpoints });
+  await store.revision({ timeoutMs: 30_000 });
+  await exercise(store);
+  await store.close();
+  stop(server);
+  assert.deepEqual(await exited, [0, null]);
+  return String(await output);
 }
 
 /** @type {Record<string, () => Promise<void>>} */
@@ -169,6 +190,11 @@ const SCENARIOS = {
   async socket() {
     await operate(directory);
     await operate(join(root, "long".repeat(40)));
+  },
+  async serve() {
+    // After `server.kill`, Deno would report the signal instead of the exit code.
+    assert.match(await serve("ignore", (server) => process.kill(Number(server.pid), "SIGTERM")), /SIGTERM/);
+    assert.match(await serve("ipc", (server) => server.disconnect()), /the process that started it has ended/);
   },
 };
 

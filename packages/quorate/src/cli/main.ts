@@ -54,9 +54,10 @@ const readerGone = output.readerGone.then(() => "its output has no reader any mo
 function parentGone(): Promise<string> {
   return new Promise((resolve) => {
     const gone = (): void => resolve("the process that started it has ended");
-    // `connected` is undefined without a channel. False means that the channel closed before a listener could be added.
-    if (process.connected === false) gone();
-    else if (process.connected) process.once("disconnect", gone);
+    // Only `send` shows whether there ever was a channel: without one, `connected` is undefined on Node.js, but false on Bun.
+    if (process.send === undefined) return;
+    if (process.connected) process.once("disconnect", gone);
+    else gone();
   });
 }
 
