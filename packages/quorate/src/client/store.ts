@@ -3,7 +3,7 @@
 import "./basics/dispose-symbols.js";
 import { asNumber } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
-import { checkName, type Method, readCallOptions } from "./basics/call-options.js";
+import { checkEncoding, checkName, type Method, readCallOptions } from "./basics/call-options.js";
 import { type Codec, isPending } from "./basics/codec.js";
 import { describeValue, invalid, type StoreError } from "./basics/errors.js";
 import { type Log, PROCESS_LOG } from "./basics/log.js";
@@ -128,7 +128,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async get(key: string, options?: ReadOptions): Promise<Value | undefined> {
-    options = this.#readOptions("get", options);
+    options = this.#readCall("get", key, options);
     return (await this.#entry(key, options))?.value;
   }
 
@@ -141,7 +141,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async entry(key: string, options?: ReadOptions): Promise<Entry<Value> | undefined> {
-    options = this.#readOptions("entry", options);
+    options = this.#readCall("entry", key, options);
     return this.#entry(key, options);
   }
 
@@ -161,7 +161,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async list(keys: Keys, options: ListOptions = {}): Promise<Entry<Value>[]> {
-    options = this.#readOptions("list", options);
+    options = this.#readCall("list", keys, options);
     const entries: Entry<Value>[] = [];
     let skipped = 0;
     for await (const { keyValues } of readVisiblePages(this.#shared.calls, rangeOf(keys), options, 0, () => skipped))
@@ -185,7 +185,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async *scan(keys: Keys, options: ScanOptions = {}): AsyncGenerator<Entry<Value>, void> {
-    options = this.#readOptions("scan", options);
+    options = this.#readCall("scan", keys, options);
     const { calls } = this.#shared;
     const rest = rangeAfter(rangeOf(keys), options.startAfter);
     if (rest === null) return;
@@ -208,7 +208,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async put(key: string, value: Input, options?: WriteOptions): Promise<number> {
-    options = this.#readOptions("put", options);
+    options = this.#readCall("put", key, options);
     return (await this.#write(key, value, options, put)).header.revision;
   }
 
@@ -222,7 +222,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async compareAndSwap(key: string, revision: number, value: Input, options?: WriteOptions): Promise<number | null> {
-    options = this.#readOptions("compareAndSwap", options);
+    options = this.#readCall("compareAndSwap", key, options);
     const { header, response } = await this.#write(key, value, options, (calls, write, rest) =>
       txn(calls, { compare: [isAtRevision(write.key, revision)], success: [putOp(write)] }, "write", rest),
     );
@@ -253,7 +253,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   increment(key: string, by = 1, options: IncrementOptions = {}): Promise<number> {
-    options = this.#readOptions("increment", options);
+    options = this.#readCall("increment", key, options);
     return this.#shared.counters.increment(key, by, options, this.#codec);
   }
 
@@ -265,7 +265,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async delete(key: string, options?: RequestOptions): Promise<boolean> {
-    options = this.#readOptions("delete", options);
+    options = this.#readCall("delete", key, options);
     const { response } = await deleteRange(this.#shared.calls, { key: keyBytes(key) }, options);
     return response.deleted > 0;
   }
@@ -280,7 +280,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async deleteAll(keys: Keys, options?: RequestOptions): Promise<number> {
-    options = this.#readOptions("deleteAll", options);
+    options = this.#readCall("deleteAll", keys, options);
     const selected = rangeOf(keys);
     const deletion = deleteRange(this.#shared.calls, selected, options);
     for (const claim of this.#shared.held) if (contains(selected, claim.key)) claim.expectDeletion(deletion);
@@ -301,7 +301,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     work: (transaction: Transaction<Value, Input>) => Result | Promise<Result>,
     options: RequestOptions = {},
   ): Promise<Result> {
-    options = this.#readOptions("transact", options);
+    options = this.#readCall("transact", null, options);
     return transact(this.#shared, this.#codec, work, options);
   }
 
@@ -314,7 +314,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async revision(options?: RequestOptions): Promise<number> {
-    options = this.#readOptions("revision", options);
+    options = this.#readCall("revision", null, options);
     return (await currentHeader(this.#shared.calls, options)).revision;
   }
 
@@ -332,7 +332,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async *watch(keys: Keys, options: WatchOptions = {}): AsyncGenerator<Change<Value>, void> {
-    options = this.#readOptions("watch", options);
+    options = this.#readCall("watch", keys, options);
     const { calls, watches, callers } = this.#shared;
     const isPartial = yield* watchChanges({ calls, watches, codec: this.#codec }, rangeOf(keys), options, callers.admission());
     await this.#endedByClose();
@@ -351,7 +351,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   mirror(keys: Keys, options: MirrorOptions = {}): Promise<Mirror<Value>> {
-    options = this.#readOptions("mirror", options);
+    options = this.#readCall("mirror", keys, options);
     return MirrorMap.open(this.#shared, this.#codec, keys, options);
   }
 
@@ -364,7 +364,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async lease(options?: LeaseOptions): Promise<Lease> {
-    options = this.#readOptions("lease", options);
+    options = this.#readCall("lease", null, options);
     const caller = this.#shared.callers.current;
     return this.#shared.leases.grant(options).then((lease) => {
       lease.onLoss = (reason) => caller?.running?.notify(reason, lease);
@@ -396,7 +396,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     second?: LockOptions | Work<Lock, Result>,
   ): Promise<Lock | Result> {
     const { work, options: given } = inEitherOrder(first, second);
-    const options = this.#readOptions("lock", given);
+    const options = this.#readCall("lock", name, given);
     return named({ lock: name }, () => this.#holding(acquireLock(this.#shared, name, options), work));
   }
 
@@ -410,7 +410,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async tryLock(name: string, options: TryLockOptions = {}): Promise<Lock | null> {
-    options = this.#readOptions("tryLock", options);
+    options = this.#readCall("tryLock", name, options);
     if (typeof options === "function")
       return Promise.reject(
         invalid(`tryLock("${name}") takes no function: use the lock that it resolves with, unless that is null`),
@@ -450,7 +450,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     second?: LockOptions | Work<Lock, Result>,
   ): Promise<Lock | Result> {
     const { work, options: given } = inEitherOrder(first, second);
-    const options = this.#readOptions("semaphore", given);
+    const options = this.#readCall("semaphore", name, given);
     return named({ lock: name }, () => this.#holding(acquirePermit(this.#shared, name, asNumber(permits), options), work));
   }
 
@@ -465,7 +465,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async locks(prefix = "", options: RequestOptions = {}): Promise<LockStatus[]> {
-    options = this.#readOptions("locks", options);
+    options = this.#readCall("locks", prefix, options);
     if (typeof prefix !== "string") throw invalid(`locks was given the prefix ${describeValue(prefix)}: pass a string`);
     return await listLocks(this.#shared.calls, prefix, options);
   }
@@ -480,7 +480,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async unlock(name: string, token: number, options: UnlockOptions = {}): Promise<boolean> {
-    options = this.#readOptions("unlock", options);
+    options = this.#readCall("unlock", name, options);
     return named({ lock: name }, () => unlock(this.#shared.calls, name, token, options));
   }
 
@@ -507,7 +507,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async once(name: string, work: (lock: Lock) => unknown, options: OnceOptions = {}): Promise<boolean> {
-    options = this.#readOptions("once", options);
+    options = this.#readCall("once", name, options);
     checkTask("once", name, work);
     return await this.#shared.callers.own(named({ once: name }, () => once(this.#shared, name, work, options)));
   }
@@ -539,7 +539,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     options: ScheduleOptions = {},
   ): Promise<ScheduledJob> {
     checkTask("schedule", name, work);
-    options = this.#readOptions("schedule", options, `job "${name}"`);
+    options = this.#readCall("schedule", name, options, `job "${name}"`);
     return await this.#shared.callers.own(named({ job: name }, () => schedule(this.#shared, { name, cron, work }, options)));
   }
 
@@ -552,7 +552,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async jobs(options: JobsOptions = {}): Promise<JobStatus[]> {
-    options = this.#readOptions("jobs", options);
+    options = this.#readCall("jobs", null, options);
     return await listJobs(this.#shared, options);
   }
 
@@ -564,7 +564,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async jobRuns(name: string, options: RequestOptions = {}): Promise<JobAttempt[]> {
-    options = this.#readOptions("jobRuns", options);
+    options = this.#readCall("jobRuns", name, options);
     checkName("jobRuns", name);
     return await named({ job: name }, () => listRuns(this.#shared.calls, name, options));
   }
@@ -579,7 +579,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async runJob(name: string, options: RunJobOptions = {}): Promise<JobAttempt> {
-    options = this.#readOptions("runJob", options);
+    options = this.#readCall("runJob", name, options);
     checkName("runJob", name);
     return await this.#shared.callers.own(named({ job: name }, () => runJob(this.#shared, name, options)));
   }
@@ -596,7 +596,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async backfillJob(name: string, options: BackfillJobOptions): Promise<JobAttempt[]> {
-    options = this.#readOptions("backfillJob", options);
+    options = this.#readCall("backfillJob", name, options);
     checkName("backfillJob", name);
     return await this.#shared.callers.own(named({ job: name }, () => backfillJob(this.#shared, name, { ...options })));
   }
@@ -611,7 +611,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async pauseJob(name: string, options: RequestOptions = {}): Promise<boolean> {
-    options = this.#readOptions("pauseJob", options);
+    options = this.#readCall("pauseJob", name, options);
     checkName("pauseJob", name);
     return await named({ job: name }, () => setPaused(this.#shared, name, true, options));
   }
@@ -626,7 +626,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async resumeJob(name: string, options: RequestOptions = {}): Promise<boolean> {
-    options = this.#readOptions("resumeJob", options);
+    options = this.#readCall("resumeJob", name, options);
     checkName("resumeJob", name);
     return await named({ job: name }, () => setPaused(this.#shared, name, false, options));
   }
@@ -640,7 +640,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async removeJob(name: string, options: RequestOptions = {}): Promise<boolean> {
-    options = this.#readOptions("removeJob", options);
+    options = this.#readCall("removeJob", name, options);
     checkName("removeJob", name);
     return await named({ job: name }, () => removeJob(this.#shared, name, options));
   }
@@ -655,7 +655,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async jobMetrics(options: JobMetricsOptions = {}): Promise<string> {
-    options = this.#readOptions("jobMetrics", options);
+    options = this.#readCall("jobMetrics", null, options);
     return await jobMetrics(this.#shared, options);
   }
 
@@ -690,7 +690,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     second?: LeadOptions | Work<Leadership, Result>,
   ): Promise<Result | undefined> {
     const { work, options: given } = inEitherOrder(first, second);
-    const options = this.#readOptions("lead", given);
+    const options = this.#readCall("lead", name, given);
     if (work === undefined) return Promise.reject(invalid(`lead("${name}") needs a function to run while this process leads`));
     return named({ lock: name }, () => lead(this.#shared, name, work, options));
   }
@@ -705,7 +705,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   leader(name: string, options: RequestOptions = {}): Promise<Leader | undefined> {
-    options = this.#readOptions("leader", options);
+    options = this.#readCall("leader", name, options);
     return readLeader(this.#shared.calls, name, options);
   }
 
@@ -721,7 +721,7 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
    * ```
    */
   async *observeLeader(name: string, options: ObserveOptions = {}): AsyncGenerator<Leader | undefined, void> {
-    options = this.#readOptions("observeLeader", options);
+    options = this.#readCall("observeLeader", name, options);
     yield* observeLeader(this.#shared, name, options);
     await this.#endedByClose();
   }
@@ -732,7 +732,9 @@ export class Store<Value = string, Input = Value> implements AsyncDisposable {
     return callers.endedByClose(calls.drain.signal.reason);
   }
 
-  #readOptions<Options>(method: Method, options: Options, label?: string): Options {
+  /** Checks the key, name or prefix that a call is about, if any, and returns its options with valid values. */
+  #readCall<Options>(method: Method, target: Keys | null, options: Options, label?: string): Options {
+    checkEncoding(this.#shared.calls.log, method, target);
     return readCallOptions(this.#shared.calls.log, method, options, label);
   }
 

@@ -20,6 +20,7 @@ import {
 import { isJobTime, LOCK_KINDS } from "../../protocol/index.js";
 import { describeValue, fromRaftError, invalid } from "./errors.js";
 import type { Log } from "./log.js";
+import { hasLoneSurrogate, warnOfLoneSurrogate } from "./lone-surrogates.js";
 
 const DAY_MS = 86_400_000;
 /** The limit of Quorate and etcd. */
@@ -159,6 +160,8 @@ export function readCallOptions<Options>(log: Log, method: Method, options: Opti
     return options;
   }
   if (isValidLiteral(rules, options)) return options;
+  for (const name of Object.keys(rules))
+    if (hasLoneSurrogate(propertyOf(options, name))) warnOfLoneSurrogate(log, `the option ${name} of ${method}`);
   for (const name of Object.keys(options))
     if (!Object.hasOwn(rules, name) && propertyOf(options, name) !== undefined)
       log.warnOnce(`${method} ignores the unknown option ${JSON.stringify(name)}: it accepts ${namesIn(rules)}`);
@@ -176,6 +179,7 @@ function isValidLiteral(rules: OptionRules, options: object): boolean {
   if (Object.getPrototypeOf(options) !== Object.prototype) return false;
   for (const name of Object.getOwnPropertyNames(options)) {
     const value = (options as Record<string, unknown>)[name];
+    if (hasLoneSurrogate(value)) return false;
     if (value !== undefined && !(Object.hasOwn(rules, name) && rules[name]?.accepts(value))) return false;
   }
   return true;
@@ -183,6 +187,12 @@ function isValidLiteral(rules: OptionRules, options: object): boolean {
 
 function namesIn(rules: OptionRules): string {
   return Object.keys(rules).join(", ");
+}
+
+/** Warns if the key, name or prefix that a method was given changes when it is encoded. */
+export function checkEncoding(log: Log, method: string, given: string | { readonly prefix: string } | null): void {
+  const text = typeof given === "object" ? given?.prefix : given;
+  if (hasLoneSurrogate(text)) warnOfLoneSurrogate(log, method, `${method} was given ${describeValue(text)}, which`);
 }
 
 export function checkName(method: string, name: unknown): asserts name is string {

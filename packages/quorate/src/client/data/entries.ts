@@ -1,7 +1,7 @@
 /** Stored entries with decoded values. */
 import { isNamedAfterItsLease, type KeyValue } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
-import { type Codec, isPending, validationOf } from "../basics/codec.js";
+import { type Codec, encodeFor, isPending, validationOf } from "../basics/codec.js";
 import { messageOf, StoreError } from "../basics/errors.js";
 import type { Log } from "../basics/log.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
@@ -77,14 +77,14 @@ export function toWrite<Input>(
   value: Input,
   lease: Lease | undefined,
 ): { readonly write: Write; readonly validated: Promise<unknown> | null } {
-  const write = { key: keyBytes(key), value: encodeValue(codec, key, value), lease: lease?.id ?? 0n };
+  const write = { key: keyBytes(key), value: encodeValue(log, codec, key, value), lease: lease?.id ?? 0n };
   warnIfOmitted(log, write);
   return { write, validated: validateWrite(log, codec, key, write.value, value) };
 }
 
-function encodeValue<Input>(codec: Codec<unknown, Input>, key: string, value: Input): Uint8Array {
+function encodeValue<Input>(log: Log, codec: Codec<unknown, Input>, key: string, value: Input): Uint8Array {
   try {
-    return validationOf(codec)?.serialize(value) ?? codec.encode(value);
+    return encodeFor(log, key, codec, value);
   } catch (error) {
     throw new StoreError("badValue", `the value for "${key}" cannot be encoded: ${messageOf(error)}`, { cause: error });
   }

@@ -3,7 +3,7 @@
  * atomically, and only if nothing that the function read has changed. Otherwise the function runs again.
  */
 import { deleteOp, isAtRevision, isOlderThan, type KeyValue, putOp } from "../../protocol/index.js";
-import { readCallOptions } from "../basics/call-options.js";
+import { checkEncoding, readCallOptions } from "../basics/call-options.js";
 import type { Codec } from "../basics/codec.js";
 import { StoreError } from "../basics/errors.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, pauses, type RequestOptions } from "../calls/calls.js";
@@ -53,6 +53,7 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
   }
 
   async get(key: string): Promise<Value | undefined> {
+    checkEncoding(this.#calls.log, "transaction.get", key);
     const found = await this.#atOneRevision(async (revision) => {
       const { header, response } = await range(this.#calls, { key: keyBytes(key), revision }, this.#options);
       return { revision: header.revision, found: response.kvs[0] };
@@ -62,6 +63,7 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
   }
 
   async list(keys: Keys, options: LimitOptions = {}): Promise<Entry<Value>[]> {
+    checkEncoding(this.#calls.log, "transaction.list", keys);
     options = readCallOptions(this.#calls.log, "transaction.list", options);
     const whole = rangeOf(keys);
     const limit = options?.limit ?? Number.POSITIVE_INFINITY;
@@ -106,6 +108,7 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
 
   put(key: string, value: Input, options: LifetimeOptions = {}): void {
     const { log } = this.#calls;
+    checkEncoding(log, "transaction.put", key);
     options = readCallOptions(log, "transaction.put", options);
     const { write, validated } = toWrite(log, this.#codec, key, value, options.lease);
     if (validated !== null) this.#validations.push(validated);
@@ -113,6 +116,7 @@ class Attempt<Value, Input> implements Transaction<Value, Input> {
   }
 
   delete(key: string): void {
+    checkEncoding(this.#calls.log, "transaction.delete", key);
     this.#writes.set(key, { key: keyBytes(key) });
   }
 

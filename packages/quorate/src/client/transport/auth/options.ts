@@ -1,6 +1,7 @@
 /** The credentials of a client. No message in this file may include a value, because any of them can be a misplaced secret. */
 import { invalid, messageOf } from "../../basics/errors.js";
 import type { Log } from "../../basics/log.js";
+import { hasLoneSurrogate, warnOfLoneSurrogate } from "../../basics/lone-surrogates.js";
 
 /** A password or a token. A function is called before each login, so it can return a rotated secret. */
 export type Secret = string | (() => string | Promise<string>);
@@ -13,14 +14,14 @@ const EXPECTED = "pass { user, password } or { token }";
 /** Returns a validated copy. An invalid value gets a warning, because it may be the application's own `auth` setting. */
 export function readAuthOptions(auth: ConnectAuthOptions | null | undefined, log: Log): ConnectAuthOptions | undefined {
   try {
-    return auth === undefined || auth === null ? undefined : checkAuthOptions(auth);
+    return auth === undefined || auth === null ? undefined : checkAuthOptions(auth, log);
   } catch (error) {
     log.warnOnce(`connect ignores its auth option and does not log in, because ${messageOf(error)}`);
     return undefined;
   }
 }
 
-function checkAuthOptions(auth: ConnectAuthOptions): ConnectAuthOptions {
+function checkAuthOptions(auth: ConnectAuthOptions, log: Log): ConnectAuthOptions {
   if (typeof auth !== "object") throw invalid(`auth is not an object: ${EXPECTED}`);
   const { user, password, token } = auth as { readonly user?: unknown; readonly password?: unknown; readonly token?: unknown };
   if (token !== undefined) {
@@ -28,6 +29,8 @@ function checkAuthOptions(auth: ConnectAuthOptions): ConnectAuthOptions {
     return { token: checkSecret("auth.token", token) };
   }
   if (typeof user !== "string" || user === "") throw invalid(`auth.user is missing or empty: ${EXPECTED}`);
+  if (hasLoneSurrogate(user)) warnOfLoneSurrogate(log, "auth.user");
+  if (hasLoneSurrogate(password)) warnOfLoneSurrogate(log, "auth.password");
   return { user, password: checkSecret("auth.password", password) };
 }
 
