@@ -68,6 +68,17 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
   },
 };
 
+/**
+ * Types that the reference shows, but that cannot be imported, so they have no heading. They only help to declare other types. Export
+ * any type that a value can have: otherwise, a program that exports such a value does not compile with `declaration: true`.
+ */
+export const HELPER_TYPES: Readonly<Record<string, readonly string[]>> = {
+  quorate: ["Held", "Moment", "RenewedLease", "SchemaResult", "Validity"],
+  "@quorate/raft": ["CheckedCommand", "EarlyContext", "PlatformAbortSignal", "VersionedCommands"],
+  "@quorate/raft/sim": ["At", "TracedEventType"],
+  "@quorate/raft/core": ["Status"],
+};
+
 /** The everyday calls. Each needs an example in its doc comment. */
 export const EVERYDAY: Readonly<Record<string, readonly string[]>> = {
   quorate: ["openStore", "connect", "json", "openServer"],

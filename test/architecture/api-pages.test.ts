@@ -2,7 +2,8 @@
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { apiPages, linkTo, unclassified, undocumented, withoutExample } from "./api-pages.js";
+import { HELPER_TYPES } from "./api-contents.js";
+import { apiPages, linkTo, unclassified, undocumented, unexported, withoutExample } from "./api-pages.js";
 import { ROOT } from "./layout.js";
 
 const FOLDER = new URL("docs/api/", ROOT);
@@ -28,6 +29,10 @@ test("every export is documented", () => {
 
 test("every export is listed in api-contents.ts, is a type that a listed name uses, or is marked @internal", () => {
   expect(unclassified()).toEqual([]);
+});
+
+test("every type on a page is exported by that page's module, unless api-contents.ts lists it as a helper", () => {
+  expect(unexported()).toEqual(HELPER_TYPES);
 });
 
 test("every commonly used call has an example", () => {

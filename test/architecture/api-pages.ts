@@ -271,6 +271,10 @@ function exportedBy(entry: EntryPoint): readonly Declaration[] {
   return exportsOf(entry.types).flatMap((name) => find(entry.types, name));
 }
 
+function isExportedBy(entry: EntryPoint, declaration: Declaration): boolean {
+  return exportsOf(entry.types).includes(declaration.name) && find(entry.types, declaration.name).includes(declaration);
+}
+
 /** The types that a declaration uses. Built-in names, such as `Promise`, lead to nothing. */
 function namedIn({ code, file }: Declaration): readonly Declaration[] {
   const types = code.replaceAll(/\/\/.*$|"[^"]*"/gm, "").match(/(?<![.\w])[A-Z]\w*/g) ?? [];
@@ -331,6 +335,7 @@ export function apiPage(entry: EntryPoint): string {
     `\`npm run docs:api\` generates this page from the comments in [the source](../../${entry.source}).`,
     ...tasks.flatMap(([task]) =>
       section(
+        entry,
         task,
         here.flatMap(([declaration, location]) => (location.task === task ? [declaration] : [])),
       ),
@@ -338,7 +343,9 @@ export function apiPage(entry: EntryPoint): string {
   ];
   const used = new Set(here.flatMap(([declaration]) => namedIn(declaration)));
   for (const other of PUBLIC.filter((each) => each !== entry)) {
-    const links = [...used].filter((each) => LOCATIONS.get(each)?.entry === other).map(({ name }) => link(name, other.page));
+    const links = [...used]
+      .filter((each) => LOCATIONS.get(each)?.entry === other && isExportedBy(other, each))
+      .map(({ name }) => link(name, other.page));
     if (links.length > 0) parts.push(`Types from \`${other.specifier}\`: ${links.join(", ")}`);
   }
   return `${parts.join("\n\n")}\n`;
@@ -350,12 +357,13 @@ function introduction({ source }: EntryPoint): string {
   return linked(comment.replace(/^\S+: (\w)/, (_, letter: string) => letter.toUpperCase()));
 }
 
-function section(title: string, declarations: readonly Declaration[]): readonly string[] {
+function section(entry: EntryPoint, title: string, declarations: readonly Declaration[]): readonly string[] {
   const names = [...new Set(declarations.map(({ name }) => name))];
   const parts = names.flatMap((name) => {
     const each = declarations.filter((declaration) => declaration.name === name);
+    const isExported = each.some((declaration) => isExportedBy(entry, declaration));
     return [
-      `### ${name}`,
+      isExported ? `### ${name}` : `The helper type \`${name}\` is not exported.`,
       ...each.flatMap(({ comment }) => (comment === "" ? [] : [linked(comment)])),
       `\`\`\`ts\n${each.map(({ code }) => code).join("\n")}\n\`\`\``,
     ];
@@ -411,6 +419,14 @@ export function unclassified(): readonly string[] {
   const exported = ENTRY_POINTS.filter(({ specifier }) => specifier !== "@quorate/raft/internal").flatMap(exportedBy);
   const classified = new Set(named(exported.filter((each) => LOCATIONS.has(each) || isHidden(each))));
   return named(exported).filter((each) => !classified.has(each));
+}
+
+/** The names that each page shows, although its entry point does not export them. */
+export function unexported(): Readonly<Record<string, readonly string[]>> {
+  const names: Record<string, string[]> = {};
+  for (const [declaration, { entry }] of LOCATIONS)
+    if (!isExportedBy(entry, declaration)) names[entry.specifier] = [...(names[entry.specifier] ?? []), declaration.name].sort();
+  return names;
 }
 
 /** Public exports without a doc comment. */

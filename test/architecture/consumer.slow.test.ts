@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, expect, test } from "vitest";
+import { CONTENTS } from "./api-contents.js";
+import { ENTRY_POINTS } from "./api-pages.js";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 // Below node_modules, so that @quorate/raft is found as an installed package is.
@@ -23,6 +25,7 @@ async function complaints(name: string, text: string, types: readonly string[]):
     target: "es2022",
     lib: ["es2022"],
     types,
+    declaration: true,
     noEmit: true,
   };
   writeFileSync(project, JSON.stringify({ compilerOptions, files: [`${name}.mts`] }));
@@ -46,6 +49,15 @@ test("quorate's type declarations depend only on Node's", async () => {
   const testing =
     'import { startCluster } from "quorate/testing";\nexport const endpoints = startCluster().then((cluster) => cluster.endpoints);\n';
   expect(await complaints("testing", testing, ["node"])).toBe("");
+});
+
+test("every heading of the API reference can be imported from the module of its page", async () => {
+  const imports = ENTRY_POINTS.filter(({ specifier }) => specifier in CONTENTS).flatMap(({ specifier, page }, index) => {
+    const headings = readFileSync(join(ROOT, "docs/api", page), "utf8").match(/(?<=^### )\w+/gm) ?? [];
+    return headings.map((name) => `import type { ${name} as ${name}${index} } from "${specifier}";\n`);
+  });
+  expect(imports.length).toBeGreaterThan(100);
+  expect(await complaints("headings", imports.join(""), ["node"])).toBe("");
 });
 
 test("the example in the README of @quorate/raft compiles unchanged", async () => {

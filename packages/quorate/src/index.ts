@@ -20,6 +20,7 @@ import type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
 import type { Readiness, ServerOptions } from "./server/index.js";
 
 export { type Alarm, type Founder, type NodeEvent, type NodeStatus, type PeerTlsOptions, RaftError } from "@quorate/raft";
+export type { HostAndPort } from "@quorate/raft/internal";
 export type { MessageLogger } from "./client/basics/log.js";
 export {
   type BackfillJobOptions,
@@ -36,6 +37,7 @@ export {
   connect,
   type Denial,
   type Entry,
+  type ErrorDetail,
   type IncrementOptions,
   type JobAttempt,
   type JobGap,
@@ -69,6 +71,7 @@ export {
   type ScanOptions,
   type ScheduledJob,
   type ScheduleOptions,
+  type SchemaIssue,
   type Secret,
   type StandardSchema,
   Store,
@@ -82,9 +85,11 @@ export {
   type WatchOptions,
   type WriteOptions,
 } from "./client/index.js";
-export type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
+export type { EmbeddedStore, StoreNode, StoreOptions } from "./embedded/index.js";
 export type {
+  Accepts,
   AuthOptions,
+  AutoCompaction,
   ClientTlsOptions,
   ConsoleOptions,
   GatewayOptions,

@@ -7,6 +7,7 @@ export {
   abortedBy,
   type Denial,
   describeValue,
+  type ErrorDetail,
   fromRaftError,
   invalid,
   StoreError,
@@ -15,7 +16,7 @@ export {
 export { msUntilFirstDeadline, setPauseChecks } from "./basics/expiry.js";
 export { json } from "./basics/json.js";
 export { createLog, createLogger, type Log, type Logger, type LogLevel, logOf } from "./basics/log.js";
-export type { StandardSchema } from "./basics/standard-schema.js";
+export type { SchemaIssue, StandardSchema } from "./basics/standard-schema.js";
 export { MAX_TIMER_MS, type RequestOptions } from "./calls/calls.js";
 export { authAdvice } from "./calls/outcomes.js";
 export type { CallTrace } from "./calls/tracing.js";

@@ -3,6 +3,7 @@ import type { RaftNode } from "@quorate/raft";
 import { type Channel, invalid, StoreError } from "../client/index.js";
 import { type QuorateServer, type Readiness, untilReplayed } from "../server/index.js";
 
+/** The part of a `RaftNode` that an embedded store exposes. Data is accessed through the store. */
 export type StoreNode = Pick<RaftNode, "status" | "events" | "membership" | "transferLeadership" | "stepDown" | "backup">;
 
 export interface Member {

@@ -1,5 +1,6 @@
 /** The etcd v3 services over gRPC, and the server that puts them in front of a node. */
 
+export type { AutoCompaction } from "../api/index.js";
 export { API_VERSION, SERVER_STOPPED, TOO_MANY_REQUESTS } from "../api/index.js";
 export { type CallContext, IN_PROCESS, mappedError } from "../transport/context.js";
 export { countsOf } from "../transport/grpc/call-counts.js";
@@ -10,7 +11,7 @@ export { GrpcCode, GrpcError } from "../transport/grpc/status.js";
 export type { AuthOptions, JwtOptions } from "./auth-options.js";
 export type { ConsoleOptions } from "./console/options.js";
 export type { GatewayOptions } from "./gateway/options.js";
-export type { Listener } from "./listener.js";
+export type { Accepts, Listener } from "./listener.js";
 export { untilReplayed } from "./member-tasks.js";
 export { allowV8Flags } from "./memory/garbage.js";
 export { availableMemory, planMemory } from "./memory/plan.js";

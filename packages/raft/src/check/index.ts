@@ -23,8 +23,9 @@ export { type KeyValueState, keyValue, keyValueModel } from "./models/key-value.
 export type { Model, ModelOptions, Simplified } from "./models/model.js";
 export { type MultiRegisterState, multiRegister, multiRegisterModel } from "./models/multi-register.js";
 export { type MutexState, mutex } from "./models/mutex.js";
+export type { OneValue } from "./models/one-value.js";
 export { type QueueState, queue } from "./models/queue.js";
 export { casRegister, casRegisterModel, type RegisterState, register, registerModel } from "./models/register.js";
-export { type SetState, set } from "./models/set.js";
+export { type Elements, type SetState, set } from "./models/set.js";
 export { type Versioned, type VersionedState, type VersionedSwap, versionedRegister } from "./models/versioned-register.js";
 export type { LegalPrefix } from "./search.js";

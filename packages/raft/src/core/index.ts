@@ -12,6 +12,7 @@
  * - Repairing a corrupt log: damaged-log/repair.ts
  */
 export { readStamp } from "./cluster-time.js";
+export type { RepairStatus } from "./damaged-log/repair.js";
 export { isTransferring, type TransferEnd, type TransferRefusal } from "./election/transfer.js";
 export { errorMessage } from "./error-message.js";
 export * from "./event.js";
@@ -36,8 +37,10 @@ export * from "./message.js";
 export { checkOptions, DEFAULT_OPTIONS, type RaftOptions } from "./options.js";
 export * from "./output.js";
 export { Raft } from "./raft.js";
+export type { LeaseRefusal } from "./reads/lease.js";
 export { RaftLog } from "./replication/log.js";
-export type { Progress, SnapshotTransfer } from "./replication/progress.js";
+export type { ProposeOutcome, ProposeRefusal } from "./replication/log-append.js";
+export type { CatchUp, Inflight, Progress, RemovalNotice, SnapshotTransfer } from "./replication/progress.js";
 export type { RaftStart } from "./start.js";
 export type { ConfigurationAt } from "./state.js";
 export * from "./types.js";

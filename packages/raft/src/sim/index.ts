@@ -9,12 +9,22 @@ export { type DeploymentReport, simulateDeployment } from "./deployment/simulate
 export { type Contact, type DiskTrouble, Platter, type PlatterOptions, tellPlan } from "./deprecated.js";
 export type { Member } from "./member.js";
 export { drawPlan, type PlanLimits } from "./plans/draw-plan.js";
-export type { Incident, Plan } from "./plans/plan.js";
+export type {
+  Incident,
+  IncidentKind,
+  Moment,
+  Plan,
+  PlannedClients,
+  PlannedLongCommands,
+  PlannedOptions,
+  PlannedSessions,
+} from "./plans/plan.js";
 export { type Shrunk, shrink } from "./plans/shrink.js";
 export { SeededRandom } from "./ports/random.js";
 export { Scheduler } from "./ports/scheduler.js";
 export { VirtualClock } from "./ports/virtual-clock.js";
 export { type DiskFaults, VirtualDisk, type VirtualDiskOptions } from "./ports/virtual-disk.js";
+export type { LinkCapacity } from "./ports/virtual-links.js";
 export {
   FAIR_WEATHER,
   type NetworkWeather,
@@ -23,13 +33,28 @@ export {
   type WatchedTransport,
 } from "./ports/virtual-network.js";
 export {
+  type ApplyRecord,
+  type EventRecord,
+  type PersistedRecord,
+  type PersistRecord,
   parseTrace,
   printTrace,
+  type ReadRecord,
+  type ReceiveRecord,
   Reference,
+  type SendRecord,
+  type SnapshotRecord,
+  type StartRecord,
+  type StopRecord,
   TRACE_HEADER,
+  type TraceConfiguration,
+  type TracedEvent,
   TracedRaft,
+  type TraceEntry,
   TraceError,
+  type TraceMessage,
   type TraceRecord,
+  type TraceSnapshot,
 } from "./reference/index.js";
 export { Coverage, SITUATIONS, type Situation } from "./reports/coverage.js";
 export {
@@ -45,6 +70,7 @@ export type { ClientsOptions, ReachableNode } from "./workloads/clients.js";
 export { forgetfulRegisters, Registers, registers } from "./workloads/registers.js";
 export type {
   ClientOperation,
+  ClientView,
   ReadOperation,
   SimulatedNode,
   SimulatedProcess,

@@ -44,6 +44,7 @@ export type Denial =
   /** None of the user's roles allows the request. */
   | "permissionDenied";
 
+/** The optional properties of a new `StoreError`. */
 export interface ErrorDetail extends ErrorSubject {
   readonly outcome?: Outcome;
   readonly retry?: Retry;

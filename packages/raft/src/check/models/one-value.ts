@@ -4,6 +4,7 @@ import type { Operation } from "../history.js";
 import { canonicalText, sameContent } from "../values.js";
 import { type Footprint, UNSEEN } from "./observation.js";
 
+/** The state of a model that holds a single value. */
 export interface OneValue {
   readonly value: unknown;
 }

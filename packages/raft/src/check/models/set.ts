@@ -24,7 +24,7 @@ export interface SetState {
 }
 
 /** The elements that a search has met. */
-interface Elements {
+export interface Elements {
   readonly numbers: Map<string, number>;
   readonly texts: string[];
   /** The result of each read, or null if it contained a duplicate element. */

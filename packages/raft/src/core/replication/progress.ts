@@ -14,7 +14,7 @@ import { configurationOf, emit, type RaftState } from "../state.js";
 import type { Entry, Index, MemberId, Micros, Term } from "../types.js";
 
 /** An AppendEntries in flight. It is acknowledged when matchIndex reaches `last`. */
-interface Inflight {
+export interface Inflight {
   readonly last: Index;
   readonly bytes: number;
   readonly sentAt: Micros;

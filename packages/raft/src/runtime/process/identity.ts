@@ -25,6 +25,7 @@ export interface Joined {
   readonly takenInAt: Index | null;
 }
 
+/** The member and the cluster to which a data directory belongs. */
 export interface Identity extends Owner {
   /** 0 while the directory is being created, and the number of startups afterwards. */
   readonly boot: number;

@@ -172,6 +172,7 @@ export interface PlannedSessions {
   readonly awayPerMille: number;
 }
 
+/** The simulated clients of a plan. */
 export interface PlannedClients {
   readonly count: number;
   /** The range of a client's pause between operations. */

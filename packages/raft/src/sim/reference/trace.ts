@@ -31,6 +31,7 @@ import type {
 /** The voters and learners of a configuration. */
 export type TraceConfiguration = Pick<Configuration, "voters" | "votersOutgoing" | "learners">;
 
+/** A log entry in a trace. */
 export interface TraceEntry {
   readonly index: Index;
   readonly term: Term;
@@ -56,6 +57,7 @@ export type TraceMessage =
 
 export type MessageOf<Type extends TraceMessage["type"]> = Extract<TraceMessage, { readonly type: Type }>;
 
+/** A snapshot's metadata in a trace. */
 export type TraceSnapshot = Omit<SnapshotMetadata, "configuration"> & { readonly configuration: TraceConfiguration };
 
 /** A node's process starts with the state on its disk, which is empty for a new member. */
@@ -148,7 +150,9 @@ export const TRACED_EVENTS = [
 ] as const satisfies readonly RaftEventType[];
 
 export type TracedEventType = (typeof TRACED_EVENTS)[number];
+/** The events of the core that a trace records. */
 export type TracedEvent<Type extends TracedEventType = TracedEventType> = Extract<RaftEvent, { readonly type: Type }>;
+/** A member's core reported an event. */
 export type EventRecord = TracedEvent & { readonly node: MemberId };
 
 /** One record of a trace (docs/reference/trace-format.md). */

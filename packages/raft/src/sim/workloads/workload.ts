@@ -31,6 +31,7 @@ export interface ReadOperation<Machine> {
 /** A client's next operation. */
 export type ClientOperation<Machine> = WriteOperation | ReadOperation<Machine>;
 
+/** What a workload knows about the client whose next operation it chooses. */
 export interface ClientView {
   /** The number of the client, from 0. */
   readonly client: number;
