@@ -5,6 +5,7 @@ import type { Group } from "../group/group.js";
 import { SLICE_MICROS } from "../group/shared/time-slices.js";
 import type { GroupHost } from "../host/group-host.js";
 import { asError } from "../task.js";
+import { type Timer, Timers } from "../timers.js";
 
 export interface HookParts<Machine extends StateMachine> {
   readonly host: GroupHost<Machine>;
@@ -21,12 +22,13 @@ export class ReplicaHook<Machine extends StateMachine> {
   readonly #calls = new Map<string, Promise<void>>();
   /** The arrivals and departures that wait for a slice, oldest first. */
   readonly #changes: (readonly [Group<Machine>, isPresent: boolean])[] = [];
-  #isScheduled = false;
+  readonly #nextSlice: Timer;
   #closed: Promise<void> | null = null;
   #onDrained: (() => void) | null = null;
 
   constructor(parts: HookParts<Machine>) {
     this.#parts = parts;
+    this.#nextSlice = new Timers(parts.host.root.clock).create();
     const { census } = parts.host;
     census.onPresence.add(this.#changed);
     for (const group of census.present) this.#changed(group, true);
@@ -50,12 +52,7 @@ export class ReplicaHook<Machine extends StateMachine> {
   };
 
   #schedule(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    this.#parts.host.root.clock.setImmediate(() => {
-      this.#isScheduled = false;
-      this.#runSlice();
-    });
+    this.#nextSlice.nextTurnIfIdle(() => this.#runSlice());
   }
 
   #runSlice(): void {

@@ -1,7 +1,8 @@
 /** Follows the heap that a process's groups share, and warns while it is nearly full. api/heap-policy.ts has the rules. */
 import type { Micros } from "../../../core/types.js";
 import { isAmple, isNearlyFull, mebibytes, mustDropState } from "../../api/heap-policy.js";
-import type { Clock, HeapGauge, HeapReading, Ports, TimerHandle } from "../../ports.js";
+import type { Clock, HeapGauge, HeapReading, Ports } from "../../ports.js";
+import { Timers } from "../../timers.js";
 
 const CHECK_MICROS: Micros = 1_000_000;
 const REPEAT_MICROS: Micros = 600_000_000;
@@ -10,14 +11,15 @@ const REUSE_MICROS: Micros = 10_000;
 
 export class HeapWatch {
   readonly #clock: Clock;
+  readonly #timers: Timers;
   #gauge: HeapGauge | null;
-  #timer: TimerHandle | null = null;
   #readAt = Number.NEGATIVE_INFINITY;
   #warnedAt = Number.NEGATIVE_INFINITY;
   #warning: string | null = null;
 
   constructor({ clock, heap }: Pick<Ports, "clock" | "heap">) {
     this.#clock = clock;
+    this.#timers = new Timers(clock);
     this.#gauge = heap ?? null;
   }
 
@@ -57,7 +59,7 @@ export class HeapWatch {
   /** `warn` returns false if it cannot report the warning yet. */
   begin(warn: (message: string) => boolean): void {
     if (this.read() === null) return;
-    this.#timer = this.#clock.setTimer(this.#clock.now() + CHECK_MICROS, () => {
+    this.#timers.after(CHECK_MICROS, () => {
       this.begin(warn);
       if (this.#warning !== null && this.#readAt - this.#warnedAt >= REPEAT_MICROS && warn(this.#warning))
         this.#warnedAt = this.#readAt;
@@ -65,7 +67,7 @@ export class HeapWatch {
   }
 
   end(): void {
-    if (this.#timer !== null) this.#clock.clearTimer(this.#timer);
+    this.#timers.stop();
     this.#gauge?.close();
     this.#gauge = null;
   }
