@@ -350,7 +350,7 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK47",
       title: "a removed host advises deleting the only copy of a group",
-      find: "this.#placement?.reasonToKeepData ?? ",
+      find: "this.#host?.reasonToKeepData ?? ",
       replace: "",
     },
     {

@@ -73,8 +73,8 @@ export interface GroupProcess extends ProcessServices {
   end(group: Group, done: () => void): void;
 }
 
-/** What a group needs to know about the other groups of its host. host/group-placement.ts implements and describes it. */
-export interface Placement {
+/** What a host with many groups does for each of them. Its implementation in runtime/host describes the members. */
+export interface HostServices {
   warningsOf(group: Group): readonly string[];
   membersChanged(): void;
   update(group: Group): void;
@@ -98,7 +98,7 @@ export interface GroupParts<Machine extends StateMachine> {
   /** True if its host is not an initial member, and may never open it. Until it starts, it answers like any other non-member. */
   readonly isForeign?: boolean;
   /** Only for the groups of a host. */
-  readonly placement?: Placement;
+  readonly host?: HostServices;
 }
 
 /** @internal The local replica of a Raft group, with a callback interface. */
@@ -156,7 +156,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   #loaded: LoadedState<Machine> | null = null;
   #readiness: Readiness | null = null;
   readonly #isForeign: boolean;
-  readonly #placement: Placement | null;
+  readonly #host: HostServices | null;
   /** @internal Tells the host, if there is one, that this group may have changed. */
   readonly onTurn: (() => void) | null;
   /** The callback of `open`, until the group listens. That can be before or after its core starts. */
@@ -169,15 +169,15 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   constructor(
     hostProcess: GroupProcess,
-    { number = GROUP, name, founding = null, newMachine, newRaft, isForeign = false, placement }: GroupParts<Machine>,
+    { number = GROUP, name, founding = null, newMachine, newRaft, isForeign = false, host }: GroupParts<Machine>,
   ) {
     this.hostProcess = hostProcess;
     this.number = number;
     this.name = name ?? null;
     this.founding = founding;
     this.#isForeign = isForeign;
-    this.#placement = placement ?? null;
-    this.onTurn = placement === undefined ? null : () => placement.update(this);
+    this.#host = host ?? null;
+    this.onTurn = host === undefined ? null : () => host.update(this);
     this.mayReturn = number !== GROUP || hostProcess.options.discovered !== undefined;
     this.newMachine = () => {
       const machine = checkEntryLimit(createMachine(newMachine), hostProcess.options.maxEntryBytes);
@@ -363,7 +363,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   /** @internal */
   get hostWarnings(): readonly string[] {
-    return this.#placement?.warningsOf(this) ?? [];
+    return this.#host?.warningsOf(this) ?? [];
   }
 
   /** Why requests cannot be served, and what to do about it. Null if no reason is known. */
@@ -390,7 +390,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   /** @internal A program is waiting for this node without a pending call, so its host must keep it even if nobody else does. */
   keep(): void {
-    this.#placement?.keep(this);
+    this.#host?.keep(this);
   }
 
   warning(message: string): void {
@@ -447,7 +447,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       case "configurationCommitted":
         membership.consider();
         removal.note();
-        return this.#placement?.membersChanged();
+        return this.#host?.membersChanged();
       case "catchUpRound":
       case "farewellEnded":
       case "roleChanged":
@@ -497,7 +497,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   #left(configurationIndex: number): void {
     if (!this.isUp) return;
-    const advice = this.#placement?.reasonToKeepData ?? "its data directory can be moved aside";
+    const advice = this.#host?.reasonToKeepData ?? "its data directory can be moved aside";
     const reason = `this member was removed from the cluster (configuration ${configurationIndex}); ${advice}`;
     this.failure = reason;
     this.#stop({ code: "removed", reason, event: { type: "removed", reason }, onReleased: () => this.onFailure?.(reason) });
@@ -594,7 +594,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     };
     const started = this.#started;
     this.hazards.stop();
-    this.#placement?.update(this);
+    this.#host?.update(this);
     started?.driver.stop();
     if (code !== "failed" && started !== null) storeCommitIndex(started);
     started?.snapshots.stop();

@@ -109,7 +109,7 @@ export class GroupHost<Machine extends StateMachine> {
     this.root = new Group(this.#process, {
       newMachine: () => new GroupList(),
       newRaft: options.newRaft?.bind(null, GROUP),
-      placement: this.#placement,
+      host: this.#placement,
     });
     // The first group owns the log and the transport, so the other groups cannot outlive it.
     this.root.onFailure = (reason) => {
@@ -130,8 +130,8 @@ export class GroupHost<Machine extends StateMachine> {
     const { group: number, name, founding } = record;
     const newMachine = (): Machine => this.#options.newMachine(name, number);
     const newRaft = this.#options.newRaft?.bind(null, number);
-    const placement = this.#placement;
-    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine, newRaft, isForeign, placement });
+    const host = this.#placement;
+    const node = new Group<Machine>(this.#process, { number, name, founding, newMachine, newRaft, isForeign, host });
     node.proposals.meters.totals = this.census.commands;
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
     node.onFailure = (reason) => {

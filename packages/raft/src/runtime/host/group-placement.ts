@@ -1,5 +1,5 @@
 /** Compares the members of a host's groups with the hosts of the cluster, and warns where they no longer match. */
-import type { Group, Placement } from "../group/group.js";
+import type { Group, HostServices } from "../group/group.js";
 import { memberName } from "../member-id.js";
 import { warningOfOlderHosts } from "./capacity.js";
 import { groupsText, type HostView } from "./host-view.js";
@@ -11,7 +11,7 @@ interface Hooks {
   readonly keep: (group: Group) => void;
 }
 
-export class GroupPlacement implements Placement {
+export class GroupPlacement implements HostServices {
   readonly #host: HostView;
   readonly #reviewList: () => void;
   readonly keep: (group: Group) => void;
