@@ -53,8 +53,9 @@ export const RULES: Readonly<Record<Folder, Rule>> = {
   "raft/core": { imports: [] },
   "raft/runtime": { imports: ["raft/core"] },
   "raft/platform": { imports: ["raft/runtime"], node: true },
-  "raft/machine": { imports: ["raft/runtime"], node: true },
-  raft: { imports: ["raft/platform", "raft/machine"] },
+  // Only for the async contexts.
+  "raft/machine": { imports: ["raft/platform"], node: true },
+  raft: { imports: ["raft/machine"] },
   "raft/check": { imports: [] },
   "raft/sim": { imports: ["raft/core", "raft/runtime", "raft/check"] },
   "raft/testing": { imports: ["raft", "raft/sim"], node: true },

@@ -22,6 +22,7 @@ const SCENARIOS = [
   "socket",
   "serve",
   "work",
+  "contexts",
 ];
 const NODE = process.execPath;
 
@@ -83,6 +84,7 @@ const WORKER = "quorate-worker=node_modules/quorate/dist/embedded/quorate-worker
 const TARGETS = {
   pnpm: { command: () => [NODE, "app.mjs"] },
   pnpm10: { command: (folder) => install(join(folder, "../pnpm10"), tool("pnpm", "10.34.10", "../.bin/pnpm")) },
+  node20: node("20"),
   node22: node("22"),
   node24: node("24"),
   node26: node("26"),

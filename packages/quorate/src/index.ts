@@ -15,6 +15,7 @@
  * `connect` provides the same API for a remote cluster, and `openServer` runs a server for etcd clients.
  */
 import type { Alarm, RaftNode } from "@quorate/raft";
+import { detached } from "@quorate/raft/internal";
 import type { Codec } from "./client/index.js";
 import type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
 import type { Readiness, ServerOptions } from "./server/index.js";
@@ -142,7 +143,7 @@ export function openStore<Value, Input = Value>(
 ): Promise<EmbeddedStore<Value, Input>>;
 export async function openStore(options: StoreOptions<unknown>): Promise<EmbeddedStore<unknown>> {
   const given = snapshotOf(options, INHERITED_BY_STORE);
-  return (await import("./embedded/index.js")).openStore(given);
+  return detached(async () => (await import("./embedded/index.js")).openStore(given));
 }
 
 /**
@@ -163,7 +164,7 @@ export async function openStore(options: StoreOptions<unknown>): Promise<Embedde
  */
 export async function openServer(options: ServerOptions): Promise<QuorateServer> {
   const given = snapshotOf(options, INHERITED_BY_SERVER);
-  return (await import("./server/index.js")).openServer(given);
+  return detached(async () => (await import("./server/index.js")).openServer(given));
 }
 
 /**

@@ -3,6 +3,8 @@ import { ControlSocket } from "./platform/control/control-socket.js";
 import { hostTarget, nodeTarget } from "./platform/control/targets.js";
 import { createClock, createDisk, createRandom, createTransport, locateFile } from "./platform/index.js";
 import { logHost, logNode, warnThrough, writerOf } from "./platform/log/logger.js";
+import { detached } from "./platform/process/async-context.js";
+import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { wrappedPorts } from "./platform/wrap-ports.js";
 import { warnOfProblems } from "./replica.js";
@@ -12,7 +14,6 @@ import {
   createHostApi,
   createNodeApi,
   type MemberOptions,
-  openHost,
   type Ports,
   type RaftHost,
   type RaftHostOptions,
@@ -20,6 +21,7 @@ import {
   type RaftNodeOptions,
   type StateMachine,
 } from "./runtime/index.js";
+import { createNodeHost } from "./runtime/process/node-host.js";
 
 /** Hooks for tests and tools. Applications do not need them. */
 export interface OpenExtras {
@@ -60,21 +62,18 @@ export async function openRaftNode<Machine extends StateMachine>(
   extras: OpenExtras = {},
 ): Promise<RaftNode<Machine>> {
   const { options: own, rethrow } = resolveAliases<RaftNodeOptions<Machine>>(options, MEMBER_ALIASES, warnOfAlias);
-  return await new Promise<RaftNode<Machine>>((opened, refused) => {
+  return await opening<RaftNode<Machine>>((opened, refused) => {
     const socket = new ControlSocket();
-    openHost(
-      own,
-      () => portsOf(own, extras, socket),
-      (error, node) => {
-        if (error !== null || node === null) return refused(error ?? new Error("the node could not be opened"));
-        const write = writerOf(options.logger);
-        logNode(node, write, extras.onHazard);
-        const api = createNodeApi(node);
-        void socket.open(own, write, (group) => nodeTarget(api, group));
-        opened(api);
-      },
-      extras.clusterId,
-    );
+    const node = createNodeHost(own, () => portsOf(own, extras, socket), extras.clusterId);
+    node.open((error) => {
+      if (error !== null) return refused(error);
+      const write = writerOf(options.logger);
+      logNode(node, write, extras.onHazard);
+      const api = createNodeApi(node);
+      void socket.open(own, write, (group) => nodeTarget(api, group));
+      opened(api);
+    });
+    failIfTimersAreFrozen(node.clock, node);
   }).catch(rethrow);
 }
 
@@ -91,7 +90,7 @@ export async function openRaftHost<Machine extends StateMachine>(
   extras: OpenExtras = {},
 ): Promise<RaftHost<Machine>> {
   const { options: own, rethrow } = resolveAliases<RaftHostOptions<Machine>>(options, MEMBER_ALIASES, warnOfAlias);
-  return await new Promise<RaftHost<Machine>>((opened, refused) => {
+  return await opening<RaftHost<Machine>>((opened, refused) => {
     const socket = new ControlSocket();
     const host = createGroupHost(
       own,
@@ -107,7 +106,13 @@ export async function openRaftHost<Machine extends StateMachine>(
       void socket.open(own, write, (group) => hostTarget(api, root, host, group));
       opened(api);
     });
+    failIfTimersAreFrozen(host.root.clock, host.root);
   }).catch(rethrow);
+}
+
+/** The sockets and timers that a node creates outlive the request that opens it. */
+function opening<Opened>(open: (opened: (result: Opened) => void, refused: (error: Error) => void) => void): Promise<Opened> {
+  return detached(() => new Promise(open));
 }
 
 function warnOfAlias(message: string): void {

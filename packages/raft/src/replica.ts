@@ -15,6 +15,8 @@ import {
   retryingLookup,
 } from "./platform/index.js";
 import { logNode, writerOf } from "./platform/log/logger.js";
+import { detached } from "./platform/process/async-context.js";
+import { failIfTimersAreFrozen } from "./platform/process/fake-timers.js";
 import { createHeapGauge } from "./platform/process/heap-gauge.js";
 import { createProber } from "./platform/tcp/create-transport.js";
 import { peerSecurityOf } from "./platform/tls/peer-security.js";
@@ -106,6 +108,13 @@ export async function openReplica<Machine extends StateMachine>(
   given: ReplicaOptions<Machine>,
   extras: ReplicaExtras = {},
 ): Promise<Replica<Machine>> {
+  return await detached(() => open(given, extras));
+}
+
+async function open<Machine extends StateMachine>(
+  given: ReplicaOptions<Machine>,
+  extras: ReplicaExtras,
+): Promise<Replica<Machine>> {
   // The transport may be created much later, so its credentials are checked now too.
   validateReplicaOptions(given);
   const write = writerOf(given.logger);
@@ -165,13 +174,14 @@ export async function openReplica<Machine extends StateMachine>(
     log,
   });
   await new Promise<void>((resolve, reject) => host.open((error) => (error === null ? resolve() : reject(error))));
+  failIfTimersAreFrozen(clock, host);
   // Without the wait, a caller that lists the directory would see the socket's temporary folder.
   await socket.open(options, extras.log === undefined ? write : (_level, _fields, message) => log("warn", message), (group) =>
     replicaTarget(node, host.status(), group),
   );
   const close: Replica["close"] = ({ leave = true } = {}) => {
     abandon(new RaftError("closed", "the replica was closed", { outcome: "not-executed", retry: "elsewhere" }));
-    return new Promise((resolve) => host.close(resolve, leave));
+    return new Promise((resolve) => detached(() => host.close(resolve, leave)));
   };
   return {
     started: started.promise,

@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { defineMachine, openRaftNode } from "@quorate/raft";
 import { connect, openStore } from "quorate";
+import { checkContexts } from "./async-contexts.mjs";
+import { clusterOf } from "./helpers.mjs";
 import { checkRunningWork } from "./running-work.mjs";
 
 const root = mkdtempSync("data-");
@@ -26,15 +27,6 @@ async function exercise(store) {
   assert.equal(await store.get(key), "value");
   assert.equal((await changes.next()).value?.key, key);
   await changes.return?.();
-}
-
-/** @param {string[]} names */
-async function clusterOf(names) {
-  const servers = names.map(() => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => /** @type {import("node:net").AddressInfo} */ (server.address()).port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return names.map((name, index) => ({ name, address: `127.0.0.1:${ports[index]}` }));
 }
 
 /** Runs three members with a small log. One misses enough writes to need a snapshot. @param {Partial<import("quorate").StoreOptions>} security */
@@ -182,6 +174,7 @@ const SCENARIOS = {
     await store.close();
   },
   work: () => checkRunningWork(root),
+  contexts: () => checkContexts(root),
   async machine() {
     const node = await openRaftNode({ id: "a", cluster: await clusterOf(["a"]), directory, stateMachine: counter });
     assert.deepEqual(await counter.client(node).set(), new Map([["count", 2]]));

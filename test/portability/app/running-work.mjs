@@ -7,9 +7,9 @@ import { EventEmitter, once } from "node:events";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { openStore } from "quorate";
+import { collectGarbage } from "./helpers.mjs";
 
 /**
  * @typedef {import("quorate").Store} Store
@@ -107,21 +107,6 @@ const STYLES = {
     run: (_, { stopped }) => stopped().then(() => void runInNewContext('throw new Error("out of paper")')),
   },
 };
-
-/** @type {Promise<void> | undefined} */
-let collection;
-
-/** Concurrent callers share one collection. */
-function collectGarbage() {
-  collection ??= sleep(0).then(() => {
-    collection = undefined;
-    const { Bun } = /** @type {{ Bun?: { gc(isSynchronous: boolean): void } }} */ (globalThis);
-    if (Bun !== undefined) return Bun.gc(true);
-    setFlagsFromString("--expose-gc");
-    return void runInNewContext("gc()");
-  });
-  return collection;
-}
 
 /**
  * `start` resolves with what the caller sees. For a job, the history counts instead.

@@ -3,7 +3,7 @@
  * but not for one that waits for the clock or for the test. An async hook tells them apart, so the speed of the machine does not.
  */
 import { AsyncLocalStorage, AsyncResource, createHook } from "node:async_hooks";
-import { waitInRealTime } from "../embedded/fake-timers.js";
+import { waitInRealTime } from "@quorate/raft/internal";
 
 export const DEFAULT_RUN_WAIT_MS = 2000;
 /** Waits are counted in slices, so that a stall of the machine does not use them up. */

@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A store for unit tests: the real client and member in memory, on a clock that the test advances. */
+import { detached } from "@quorate/raft/internal";
 import type { MessageLogger } from "../client/basics/log.js";
 import {
   type Codec,
@@ -99,7 +100,7 @@ export async function openMemoryStore(options: MemoryStoreOptions<unknown> = {})
     throw invalid(`runWaitMs is ${describeValue(runWaitMs)}: pass a number of milliseconds`);
   const log = logOf(options.logger);
   const clock = new TestClock(start, new JobRuns(runWaitMs, log.warn));
-  const member = await MemoryMember.open(clock, log.warn);
+  const member = await detached(() => MemoryMember.open(clock, log.warn));
   const clients = new Set<Store<unknown>>();
   const closeClients = (): Promise<unknown> => Promise.all(Array.from(clients, (client) => client.close()));
   let isClosed = false;

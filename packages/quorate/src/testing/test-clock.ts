@@ -5,8 +5,8 @@
  * which no library fakes. Real waits use `scheduler`, which Jest and Vitest leave alone.
  */
 import { scheduler } from "node:timers/promises";
+import { waitInRealTime } from "@quorate/raft/internal";
 import { type Clock, MAX_TIMER_MS, type TimerOptions } from "../client/index.js";
-import { waitInRealTime } from "../embedded/fake-timers.js";
 import type { JobRuns } from "./job-runs.js";
 
 /** Promise continuations starve I/O and real timers, so the event loop gets a turn after this many. */

@@ -5,6 +5,7 @@ import { overriding } from "../runtime/overriding.js";
 import type { Disk, PeerHello, Ports, Transport, TransportHandler } from "../runtime/ports.js";
 import { PROTOCOL_VERSION } from "../runtime/wire/handshake.js";
 import { warnThrough } from "./log/logger.js";
+import { detachedClock } from "./process/async-context.js";
 
 interface Hooks {
   readonly wrapPorts?: (ports: Ports) => Ports;
@@ -14,8 +15,14 @@ interface Hooks {
 
 type Options = Pick<RaftNodeOptions, "secret" | "tls" | "logger">;
 
+/** The clock is detached last, because the hook may replace it. */
+export function wrappedPorts(ports: Ports, hooks: Hooks, options: Options): Ports {
+  const wrapped = applyHook(ports, hooks, options);
+  return { ...wrapped, clock: detachedClock(wrapped.clock) };
+}
+
 /** The transport, its handler and the files are class instances. A wrapper gets plain objects instead, which it can spread. */
-export function wrappedPorts(ports: Ports, { wrapPorts, keepsNoBuffers = false }: Hooks, options: Options): Ports {
+function applyHook(ports: Ports, { wrapPorts, keepsNoBuffers = false }: Hooks, options: Options): Ports {
   if (wrapPorts === undefined) return ports;
   if (keepsNoBuffers) return wrapPorts(ports);
   let usesBuiltIn = false;

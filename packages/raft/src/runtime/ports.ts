@@ -38,7 +38,24 @@ export interface Clock {
   alert?(message: string): void;
   /** @internal Calls the user's functions in place of the stopwatch that enforces their time limit. Test clusters set it. */
   readonly stopwatch?: Stopwatch;
+  /** @internal Absent where callbacks inherit no context, as in the simulator. */
+  readonly contexts?: AsyncContexts;
 }
+
+/** @internal Keeps the async contexts of a node's callers apart. See platform/process/async-context.ts. */
+export interface AsyncContexts {
+  /** Runs `body` in no caller's context. */
+  readonly detached: <Result>(body: () => Result) => Result;
+  /** Returns a function that runs `call` in the current context. */
+  readonly bound: <Args extends unknown[], Result>(call: (...args: Args) => Result) => (...args: Args) => Result;
+}
+
+/** @internal */
+export function contextsOf(clock: Clock): AsyncContexts {
+  return clock.contexts ?? NO_CONTEXTS;
+}
+
+const NO_CONTEXTS: AsyncContexts = { detached: (body) => body(), bound: (call) => call };
 
 /** Randomness, for election timeouts and identities. */
 export interface Random {

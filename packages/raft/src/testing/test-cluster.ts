@@ -5,6 +5,7 @@ import type { MessageType } from "../core/message.js";
 import type { Entry } from "../core/types.js";
 import { checkStartTime, MAX_TIME } from "../machine/testing/clock.js";
 import { checkInteger } from "../machine/versioned/options.js";
+import { detached } from "../platform/process/async-context.js";
 import { checkOptionNames, invalid, shown } from "../runtime/api/given-options.js";
 import { checkFactory } from "../runtime/api/machine-factory.js";
 import { checkNodeOptions } from "../runtime/api/options.js";
@@ -182,7 +183,7 @@ class ScriptedCluster implements TestCluster<StateMachine> {
     const started = new TestProcess(this.#run, options, disk);
     this.#processes.set(started.id, started);
     this.#cutLinks();
-    return this.#run.call(started.open());
+    return this.#run.call(detached(() => started.open()));
   }
 
   get #alive(): TestProcess[] {

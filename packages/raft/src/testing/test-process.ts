@@ -3,6 +3,7 @@
 import type { Raft } from "../core/raft.js";
 import { TEST_STOPWATCH } from "../machine/testing/clock.js";
 import { logNode, writerOf } from "../platform/log/logger.js";
+import { ASYNC_CONTEXTS, detached } from "../platform/process/async-context.js";
 import { checkNodeOptions } from "../runtime/api/options.js";
 import { createNodeApi, NodeHost, type RaftNodeOptions, type StateMachine, type Transport } from "../runtime/index.js";
 import { decodePayload } from "../runtime/wire/payload.js";
@@ -33,6 +34,7 @@ export class TestProcess {
     const { time, call } = run;
     const clock = Object.assign(new VirtualClock(time.scheduler), {
       stopwatch: TEST_STOPWATCH,
+      contexts: ASYNC_CONTEXTS,
       date: () => new Date(time.date).toISOString(),
       unixSeconds: () => Math.floor(time.date / 1000),
     });
@@ -105,7 +107,10 @@ export class TestProcess {
   }
 
   end(): void {
-    if (!this.isAlive) return;
+    if (this.isAlive) detached(() => this.#kill());
+  }
+
+  #kill(): void {
     this.#clock.kill();
     this.disk.kill();
     this.#run.network.crash(firstAddress(this.id));

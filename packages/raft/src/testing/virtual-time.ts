@@ -11,6 +11,7 @@ import { performance } from "node:perf_hooks";
 import timers from "node:timers";
 import type { Activity, Timing } from "../machine/api/timing.js";
 import { atTime } from "../machine/testing/clock.js";
+import { detached } from "../platform/process/async-context.js";
 import { asError } from "../runtime/task.js";
 import type { SeededRandom } from "../sim/ports/random.js";
 import { Scheduler } from "../sim/ports/scheduler.js";
@@ -90,7 +91,7 @@ export class VirtualTime implements Timing {
     };
     this.#pause?.ref();
     this.#pending[activity].add(end);
-    if (!this.#isRunning) void this.#run();
+    if (!this.#isRunning) void detached(() => this.#run());
     return end;
   }
 

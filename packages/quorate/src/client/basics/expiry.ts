@@ -2,7 +2,9 @@
  * Deadlines that hold even after the process was paused by SIGSTOP, a system suspend or a long garbage collection, and the signals
  * that tell the application about them.
  */
+
 import { AsyncResource } from "node:async_hooks";
+import { detached } from "@quorate/raft/internal";
 import { type Clock, type Moment, now, SYSTEM_CLOCK } from "./clock.js";
 import { describeValue, invalid } from "./errors.js";
 import { PauseChecks } from "./pause-checks.js";
@@ -121,7 +123,7 @@ export class Deadlines {
       if (this.#msUntil(moment) > 0) this.#wakeAt(moment);
       else this.fireExpired();
     };
-    this.#cancelTimer = this.#clock.setTimer(ms, wake, { isBackground: true });
+    this.#cancelTimer = detached(() => this.#clock.setTimer(ms, wake, { isBackground: true }));
   }
 }
 

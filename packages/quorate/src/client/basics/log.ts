@@ -1,5 +1,7 @@
 /** Where a store reports what it cannot throw: to the application's logger if there is one, and otherwise as process warnings. */
+
 import { inspect } from "node:util";
+import { detached } from "@quorate/raft/internal";
 import { describeError } from "./errors.js";
 
 /** The part of pino's interface that the store uses. `console` fits too. */
@@ -108,7 +110,7 @@ export function logOf(given: Logger | MessageLogger | undefined): Log {
   }
   const logger = createLogger((level, fields, message) => {
     try {
-      write(level, fields, message);
+      detached(() => write(level, fields, message));
     } catch (error) {
       emitWarning(`the logger threw ${String(error)} while logging: ${message}`);
     }

@@ -1,5 +1,5 @@
 /** Publishes calls on `diagnostics_channel`, so that tracing libraries can observe them without patching the store. */
-import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { tracingChannel } from "node:diagnostics_channel";
 
 /** The context of a call on the tracing channel `quorate:call`. Node.js adds `result` or `error` when the call has ended. */
@@ -23,8 +23,6 @@ export type TraceNames = Pick<CallTrace, "lock" | "once" | "job">;
 const calls = tracingChannel<unknown, CallTrace>("quorate:call");
 /** It is only used while the channel has subscribers, because it slows down every promise before Node.js 24. */
 const names = new AsyncLocalStorage<TraceNames>();
-/** It is created with the module and not with a store, because applications often open their store in the first request. */
-const background = new AsyncResource("QuorateBackground");
 const NO_NAMES: TraceNames = {};
 
 /** One trace covers a call and all of its retries. */
@@ -53,9 +51,4 @@ export function commonNames([first = NO_NAMES, ...others]: readonly TraceNames[]
   return Object.fromEntries(
     Object.entries(first).filter(([kind, name]) => others.every((each) => Reflect.get(each, kind) === name)),
   );
-}
-
-/** Starts the store's own work outside the caller's async context, because that work can outlive the caller's request. */
-export function detached<Result>(work: () => Result): Result {
-  return background.runInAsyncScope(work);
 }

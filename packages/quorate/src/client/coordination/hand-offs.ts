@@ -9,12 +9,12 @@
  *   it can continue from a new snapshot of the queue whenever its watch fails.
  */
 
+import { detached } from "@quorate/raft/internal";
 import { Maintenance } from "../../protocol/gen/maintenance_pb.js";
 import { isCandidate, type KeyValue } from "../../protocol/index.js";
 import type { WatchEvent } from "../../protocol/watch-client.js";
 import { StoreError } from "../basics/errors.js";
 import type { Calls } from "../calls/calls.js";
-import { detached } from "../calls/tracing.js";
 import { type KeyRange, keyId } from "../data/keys.js";
 import { type Replica, replicate } from "../data/watch/replica.js";
 import type { WatchStart } from "../data/watch/watcher.js";
@@ -170,7 +170,7 @@ export class HandOffs {
       }
     };
     const stop = (): void => followed.stop.abort();
-    this.#isGapless ??= this.#askIfGapless();
+    this.#isGapless ??= detached(() => this.#askIfGapless());
     this.#isGapless.then((isGapless) => (isGapless ? follow() : undefined)).then(stop, stop);
     return followed;
   }

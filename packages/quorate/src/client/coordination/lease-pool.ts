@@ -3,8 +3,8 @@
  * time. Callers in one process therefore have different keys, and revoking a lease never affects a second lock.
  */
 
+import { detached } from "@quorate/raft/internal";
 import type { Clock } from "../basics/clock.js";
-import { detached } from "../calls/tracing.js";
 import { DEFAULT_TTL_MS, type Lease, type LeaseOptions, type Leases } from "../data/lease.js";
 
 /**

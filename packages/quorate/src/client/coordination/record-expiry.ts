@@ -1,8 +1,8 @@
 /** Attaches a lease to each `once` record with `keepMs` that had to be written without one. */
+import { detached } from "@quorate/raft/internal";
 import { hasValue, putOp } from "../../protocol/index.js";
 import { hasCode, messageOf, StoreError } from "../basics/errors.js";
 import { type Calls, DEFAULT_TIMEOUT_MS } from "../calls/calls.js";
-import { detached } from "../calls/tracing.js";
 import type { ExpiringKeys } from "../data/expiring-keys.js";
 import { keyText } from "../data/keys.js";
 import { txn } from "../data/kv.js";

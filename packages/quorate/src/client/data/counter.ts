@@ -190,7 +190,7 @@ async function totalsOf(
     } else if (Number.isSafeInteger(total + each.by)) {
       try {
         const next = total + each.by;
-        const validated = validateWrite(log, each.codec, name, keyBytes(String(next)), next);
+        const validated = each.context.runInAsyncScope(() => validateWrite(log, each.codec, name, keyBytes(String(next)), next));
         if (validated !== null) await validated;
         total = next;
         totals.set(each, total);

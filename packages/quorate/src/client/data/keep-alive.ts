@@ -1,5 +1,6 @@
 /** Renews leases. All leases of a store share one stream. */
 
+import { detached } from "@quorate/raft/internal";
 import { Lease } from "../../protocol/gen/lease_pb.js";
 import { LeaseRequest, type Validity } from "../../protocol/index.js";
 import { decode, encode, pathOf } from "../../protocol/rpc.js";
@@ -48,7 +49,7 @@ export class KeepAlive {
 
   add(lease: RenewedLease, validFrom: Moment): void {
     const request = new LeaseRequest(() => now(this.#calls.clock));
-    this.#renewals.set(lease.id, { lease, request, timer: this.#later(lease, validFrom) });
+    this.#renewals.set(lease.id, { lease, request, timer: detached(() => this.#later(lease, validFrom)) });
   }
 
   remove({ id }: RenewedLease): void {

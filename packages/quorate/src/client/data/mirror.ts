@@ -1,5 +1,6 @@
 /** A local, read-only copy of a range of keys, which a watch keeps current. */
 import "../basics/dispose-symbols.js";
+import { detached } from "@quorate/raft/internal";
 import { isNamedAfterItsLease, type KeyValue } from "../../protocol/index.js";
 import { nextTurn } from "../basics/clock.js";
 import { type Codec, isPending } from "../basics/codec.js";
@@ -61,7 +62,7 @@ export class MirrorMap<Value> extends Map<string, Value> implements Mirror<Value
     await replica.reset(snapshot);
     const either = link(map.#stopped.signal, signal);
     const start = { revision: snapshot.revision, clusterId: snapshot.clusterId };
-    void replicate({ calls, watches }, range, replica, either.signal, start).then(either[Symbol.dispose]);
+    void detached(() => replicate({ calls, watches }, range, replica, either.signal, start).then(either[Symbol.dispose]));
     return map;
   }
 

@@ -1,4 +1,5 @@
 /** The ticks of a cron pattern, as milliseconds since the epoch. */
+import { detached } from "@quorate/raft/internal";
 import { loadCronParser } from "../../cron/index.js";
 import { describeValue, invalid, messageOf } from "../basics/errors.js";
 
@@ -22,7 +23,7 @@ export async function parseTicks(cron: string, timeZone: string, now = Date.now(
   const example = 'write five fields, like "0 3 * * *", or six to start with seconds';
   // The library would read a string with a colon as a single date.
   if (typeof cron !== "string" || cron.includes(":")) throw invalid(`the cron pattern is ${describeValue(cron)}: ${example}`);
-  const parse = await loadCronParser();
+  const parse = await detached(loadCronParser);
   const ticksOf = (given: Pattern): Ticks => {
     const after = parse(given);
     // The library checks the time zone on first use.

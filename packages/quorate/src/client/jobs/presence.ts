@@ -4,11 +4,11 @@
  */
 
 import { once } from "node:events";
+import { detached } from "@quorate/raft/internal";
 import { deleteOp, JobKey, type JobProcess, putOp, type TxnRequest, wasCreatedAt } from "../../protocol/index.js";
 import { hasCode, isRefusal } from "../basics/errors.js";
 import { link, untilAborted } from "../basics/signals.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
-import { detached } from "../calls/tracing.js";
 import { txn } from "../data/kv.js";
 import type { Lease, Leases } from "../data/lease.js";
 import { emptyTotals } from "./history.js";

@@ -1,7 +1,9 @@
 /** `store.schedule`: validates the arguments, and starts the job's loop. */
+import { detached } from "@quorate/raft/internal";
 import { JOB_KEY_SUFFIX } from "../../protocol/index.js";
 import { StoreError } from "../basics/errors.js";
 import { link } from "../basics/signals.js";
+import { currentNames, withNames } from "../calls/tracing.js";
 import { DEFAULT_TTL_MS } from "../data/lease.js";
 import type { RetryPolicy } from "./attempts.js";
 import type { JobContext } from "./context.js";
@@ -61,7 +63,11 @@ export async function schedule(
     calls.log.warnOnce(`job "${name}" shares its key with the job "${name.replace(JOB_KEY_SUFFIX, "")}": give it another name`);
   const owner = signal !== undefined && context.callers.signals.has(signal) ? signal : undefined;
   const job = { ...limitsOf(limits), name, ticks, catchUp, ttlMs, work, signal: any.signal, owner, reports };
-  const ended = runLoop(context, new JobLoop(context, job, start)).finally(any[Symbol.dispose]);
+  const names = currentNames();
+  // The runs outlive the request that has scheduled the job, and others can request them.
+  const ended = detached(() =>
+    withNames(names, () => runLoop(context, new JobLoop(context, job, start)).finally(any[Symbol.dispose])),
+  );
   const stop = (): Promise<void> => {
     stopped.abort(new StoreError("aborted", `job "${name}" was stopped`, { outcome: "unknown" }));
     return ended;

@@ -1,8 +1,9 @@
 /** Inspects and repairs a running versioned machine through a node's public API. */
 import { randomUUID } from "node:crypto";
+import { bound } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
-import type { Handler } from "../classic/machine.js";
+import { isTerminable } from "../../runtime/api/time-limit.js";
 import type { MachineCodec } from "../values/codec.js";
 import { decodeResult } from "../values/messages.js";
 import type { Applied } from "../versioned/applied.js";
@@ -42,7 +43,8 @@ export function createAdmin(node: WatchedNode, codec: MachineCodec, options: Mac
         { outcome: "not-executed", retry: "elsewhere", leader },
       );
     const token = randomUUID();
-    definition.repairs.set(token, change.bind(definition.repairContext) as Handler);
+    const handler = change.bind(definition.repairContext);
+    definition.repairs.set(token, isTerminable(definition.versioning.timeLimit) ? handler : bound(handler));
     try {
       const { result } = await node.propose(encodeRepair(token), { ...options, onlyInTerm: currentTerm });
       return decodeResult(codec, result) as Result;

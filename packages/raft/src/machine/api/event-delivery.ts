@@ -7,6 +7,7 @@
  */
 import "../../runtime/api/dispose-symbols.js";
 import { setMaxListeners } from "node:events";
+import { detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
 import { DAY_MS, MAX_RETRY_DELAY_MS } from "../../runtime/api/machine-options.js";
@@ -88,7 +89,7 @@ export class EventDelivery implements EventHandling {
         "handle was already called for this node: pass all handlers in one call, or first close the result of the earlier call",
       );
     handledNodes.add(node);
-    void this.#follow(ChangeFeed.of(given));
+    void detached(() => this.#follow(ChangeFeed.of(given)));
   }
 
   async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
@@ -113,7 +114,8 @@ export class EventDelivery implements EventHandling {
   #stop(): void {
     this.#leave("closed");
     this.#stopped.abort();
-    this.#endTerm();
+    // This calls the handlers' abort listeners.
+    detached(() => this.#endTerm());
   }
 
   async #follow(feed: ChangeFeed): Promise<void> {

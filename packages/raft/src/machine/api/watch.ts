@@ -1,5 +1,6 @@
 /** Reads and watches a defined machine's state through a node's public API. */
 import { isDeepStrictEqual } from "node:util";
+import { bound, detached } from "../../platform/process/async-context.js";
 import { RaftError } from "../../runtime/api/errors.js";
 import { invalid, shown } from "../../runtime/api/given-options.js";
 import { DAY_MS } from "../../runtime/api/machine-options.js";
@@ -85,7 +86,7 @@ export class ChangeFeed {
       if (signal?.aborted === true) return resolve();
       signal?.addEventListener("abort", leave);
       this.#waiters.add(wake);
-      if (!this.#isReading) this.#startRead();
+      if (!this.#isReading) detached(() => this.#startRead());
     });
   }
 
@@ -151,11 +152,24 @@ async function readAgain<State, Result>(
   }
 }
 
-export async function* watch<State, Result>(
+/** A generator resumes in the context of whoever asks for its next value, so the reads are bound to the caller of this function. */
+export function watch<State, Result>(
   node: WatchedNode<State>,
   query: (state: State) => Result,
-  { signal }: WatchQueryOptions = {},
+  options: WatchQueryOptions = {},
   readOptions: ReadOptions = {},
+): AsyncGenerator<Result, void> {
+  const read = bound((isFirst: boolean, own: ReadOptions) =>
+    (isFirst ? readState : readAgain)(node, query, { ...readOptions, ...own }),
+  );
+  return results(node, query, read, options);
+}
+
+async function* results<Result>(
+  node: WatchedNode,
+  query: unknown,
+  read: (isFirst: boolean, options: ReadOptions) => Promise<Result>,
+  { signal }: WatchQueryOptions,
 ): AsyncGenerator<Result, void> {
   if (typeof query !== "function") throw invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`);
   const feed = ChangeFeed.of(node);
@@ -164,8 +178,7 @@ export async function* watch<State, Result>(
     // The first read is linearizable. Local reads suffice afterwards, because a member's state never goes back.
     for (let last: { readonly listed: unknown } | null = null; !isAborted(); ) {
       const seen = feed.count;
-      const options = { ...readOptions, ...(signal && { signal }) };
-      const result: Result = await (last === null ? readState(node, query, options) : readAgain(node, query, options));
+      const result: Result = await read(last === null, { ...(signal && { signal }) });
       if (isAborted()) return;
       const listed = inOrder(result);
       if (last === null || !isDeepStrictEqual(listed, last.listed)) {

@@ -1,9 +1,11 @@
 /** Takes the place of a node around a versioned machine and its leader: every batch is committed and applied at once. */
 import { randomInt } from "node:crypto";
+import { detached } from "../../platform/process/async-context.js";
 import { executorOf, type MachineLeader } from "../../runtime/api/executor.js";
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import type { ReadOptions } from "../../runtime/api/node.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
-import type { Stopwatch } from "../../runtime/api/time-limit.js";
+import { isTerminable, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { MachineClient, MachineDefinition } from "../api/definition.js";
 import type { WatchedNode } from "../api/watch.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
@@ -37,7 +39,7 @@ export function createTestMachine<State, Commands, Events>(
   const now = checkStartTime(options.now ?? Date.now());
   const [usualBytes, , maxBytes] = NUMERIC_OPTIONS.maxEntryBytes;
   const maxEntryBytes = checkInteger("maxEntryBytes", options.maxEntryBytes ?? usualBytes, 1024, maxBytes);
-  return new MemoryMachine(definition, { now, maxEntryBytes, snapshot: [], migrate: true });
+  return detached(() => new MemoryMachine(definition, { now, maxEntryBytes, snapshot: [], migrate: true }));
 }
 
 interface Start {
@@ -87,8 +89,10 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     });
     const node = {
       propose: async (command: Uint8Array) => ({ result: this.#execute(command), index: this.#index, term: 1 }),
-      read: async (query: (machine: unknown, stopwatch: Stopwatch) => unknown) =>
-        atTime(this.#now, () => query(machine, TEST_STOPWATCH)),
+      read: async (query: (machine: unknown, stopwatch: Stopwatch) => unknown, { timeLimit }: ReadOptions = {}) => {
+        const run = (): unknown => atTime(this.#now, () => query(machine, TEST_STOPWATCH));
+        return isTerminable(timeLimit) ? detached(run) : run();
+      },
       status: () => ({ id: NAME, role: "leader", currentTerm: 1 }),
     } as unknown as WatchedNode<State>;
     this.client = definition.client(node);
@@ -133,7 +137,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
       if (handler === undefined) throw invalid(`there is no handler for the event ${shown(name)}: pass one to handle`);
       const attempt = (this.#attempts.get(id) ?? 0) + 1;
       this.#attempts.set(id, attempt);
-      await handler(payload as never, { key, attempt, signal: new AbortController().signal });
+      await detached(() => handler(payload as never, { key, attempt, signal: new AbortController().signal }));
       this.#execute(encodeAcknowledgement([id]));
       this.#attempts.delete(id);
     }
@@ -144,9 +148,8 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     options: DeployOptions = {},
   ): TestMachine<NextState, NextCommands, NextEvents> {
     checkOptionNames("deploy", options, ["migrate"], "{ migrate: false }");
-    const snapshot = [...this.#machine.snapshot()];
-    const migrate = options.migrate ?? true;
-    return new MemoryMachine(definition, { now: this.#now, maxEntryBytes: this.#maxEntryBytes, snapshot, migrate });
+    const start = { now: this.#now, maxEntryBytes: this.#maxEntryBytes, migrate: options.migrate ?? true };
+    return detached(() => new MemoryMachine(definition, { ...start, snapshot: [...this.#machine.snapshot()] }));
   }
 
   #idleMs(): number {
@@ -172,7 +175,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
 
   /** Runs and applies one batch. Returns the result of its last entry, which is the command's. */
   #commit(command: Uint8Array | null): Uint8Array | undefined {
-    return atTime(this.#now, () => {
+    const run = (): Uint8Array | undefined => {
       const batch = this.#leader.begin();
       const entries = [...batch.own].filter((entry) => entry !== null);
       if (command !== null)
@@ -181,7 +184,8 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
           return false;
         });
       return this.#machine.apply(entries.map((data) => ({ index: ++this.#index, term: 1, data }))).at(-1);
-    });
+    };
+    return detached(() => atTime(this.#now, run));
   }
 
   /** A leader only warns of a failed migration or timer, which a test would overlook. */

@@ -2,6 +2,7 @@
 import { shown } from "../../runtime/api/given-options.js";
 import { describeDivergence } from "../../runtime/group/divergence/divergence.js";
 import type { Group, GroupHost, NodeEvent, NodeLogger, StateMachine } from "../../runtime/index.js";
+import { detached } from "../process/async-context.js";
 import { EventLog, type WriteLog } from "./event-log.js";
 
 const REQUIRED_METHODS = ["info", "warn", "error"] as const;
@@ -24,7 +25,8 @@ export function writerOf(logger: NodeLogger | undefined): WriteLog | null {
   return (level, fields, message) => {
     try {
       const method: unknown = Reflect.get(logger, level);
-      const returned: unknown = typeof method === "function" && Reflect.apply(method, logger, argumentsOf(fields, message));
+      const returned =
+        typeof method === "function" && detached((): unknown => Reflect.apply(method, logger, argumentsOf(fields, message)));
       if (returned instanceof Promise) returned.catch(failed);
     } catch (error) {
       failed(error);

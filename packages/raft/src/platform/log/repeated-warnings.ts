@@ -1,4 +1,5 @@
 /** Rate-limits warnings, which an overloaded machine may produce several times a second, to one of each kind per minute. */
+import { detached } from "../process/async-context.js";
 import type { EventLine } from "./event-lines.js";
 
 const EVERY_MS = 60_000;
@@ -29,7 +30,7 @@ export class RepeatedWarnings<Line extends EventLine = EventLine> {
     const held = this.#held.get(kind);
     if (held === undefined) {
       this.#write(line);
-      const timer = setInterval(() => this.#flushHeld(kind), EVERY_MS).unref();
+      const timer = detached(() => setInterval(() => this.#flushHeld(kind), EVERY_MS).unref());
       this.#held.set(kind, { timer, line: null, count: 0 });
       return;
     }

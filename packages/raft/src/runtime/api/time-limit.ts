@@ -10,6 +10,15 @@ export interface TimeLimit {
   readonly hasCustomCodec?: boolean;
 }
 
+/**
+ * Whether a function under this limit may ever be terminated. Such a function cannot run in its caller's async context, because
+ * Node.js exits if a termination skips the end of a scope. The rule ignores the size of the cluster, so that a program behaves
+ * the same in a test and in production.
+ */
+export function isTerminable(limit: TimeLimit | undefined): boolean {
+  return limit !== undefined && limit.allowTermination !== false && limit.ms !== Number.POSITIVE_INFINITY;
+}
+
 /** How a piece of work was stopped. */
 export interface Overrun {
   /**

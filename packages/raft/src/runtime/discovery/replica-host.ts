@@ -386,7 +386,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     this.node = node;
     const addressCheck = new DiscoveryAddressCheck(this.#neighbors, clock, options.electionTimeoutMs * 1000);
     (node.hostProcess as ProcessResources).vetting.addressCheck = addressCheck;
-    node.onFailure = (reason) => this.#fail(new RaftError("failed", reason, { outcome: "not-executed", retry: "never" }));
+    node.onFailure = (reason) => this.fail(reason);
     this.#listener.created?.(node);
     this.#isOpeningNode = true;
     node.open((error) => {
@@ -412,6 +412,15 @@ export class ReplicaHost<Machine extends StateMachine> {
   }
 
   // ---- Stopping ----
+
+  get hasStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  fail(reason: string): void {
+    this.node?.fail(reason);
+    this.#fail(new RaftError("failed", reason, { outcome: "not-executed", retry: "never" }));
+  }
 
   #fail(error: Error): void {
     if (this.#isStopped) return;

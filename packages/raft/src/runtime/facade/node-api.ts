@@ -1,6 +1,9 @@
 /**
  * The promise-based API of a node. It submits calls through group/requests.ts, and holds no protocol state. Every promise is
  * eventually settled by the driver, by `timeoutMs`, by the caller's signal or by `close`.
+ *
+ * The node must not inherit a caller's async context. Its clock never passes one on, which suffices for a call that only schedules a
+ * turn. Any other call is detached from its caller here.
  */
 
 import "../api/dispose-symbols.js";
@@ -25,6 +28,7 @@ import type {
 import { NODE_CALL_OPTIONS } from "../api/node-call-options.js";
 import { asNumber, readOptions } from "../api/option-rules.js";
 import type { StateMachine } from "../api/state-machine.js";
+import { isTerminable } from "../api/time-limit.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
 import type { BackupSource } from "../group/online-backup.js";
@@ -44,6 +48,7 @@ import { type ClientSession, openClientSession } from "../group/sessions/client-
 import { relayCommand } from "../group/sessions/relay.js";
 import { metricsOf } from "../group/status/metrics.js";
 import { probeReadiness } from "../group/status/readiness.js";
+import { type AsyncContexts, contextsOf } from "../ports.js";
 
 const NO_OPTIONS: ProposeOptions = {};
 const GROUPS = new WeakMap<object, Group>();
@@ -53,7 +58,8 @@ const LOG_WARNING = Symbol("logWarning");
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
 export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
   let closing: Promise<void> | null = null;
-  const failed = failureOf(node);
+  const contexts = contextsOf(node.clock);
+  const failed = contexts.detached(() => failureOf(node));
 
   function readiness(): NodeReadiness {
     // The check's timer would keep a node alive that the host has not opened.
@@ -68,22 +74,24 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     const onlyInTerm = options.onlyInTerm === undefined ? 0 : asNumber(options.onlyInTerm);
     if (session !== undefined) {
       if (onlyInTerm !== 0) return Promise.reject(invalid("onlyInTerm cannot be combined with session: remove one of them"));
-      return promised(signal, (settle) => relayCommand(node, session, command, timeoutMs, caller, settle));
+      return promised(node, signal, (settle) => relayCommand(node, session, command, timeoutMs, caller, settle));
     }
     if (signal !== undefined)
-      return promised(signal, (settle) => submitProposal(node, command, timeoutMs, settle, caller, onlyInTerm));
+      return promised(node, signal, (settle) => submitProposal(node, command, timeoutMs, settle, caller, onlyInTerm));
     const refusal = refuseProposal(node, command, timeoutMs, caller);
     if (refusal !== null) return Promise.reject(refusal);
     const promise = new Promise<ProposeResult>(keepResolve);
     acceptProposal(node, { command, timeoutMs, settle: settlePromise, caller, waiter: keptResolve, onlyInTerm });
+    // Before Node.js 24, a promise refers to its caller's async context.
+    keptResolve = null;
     return promise;
   }
 
   function openSession(options: OpenSessionOptions = {}): Promise<Session> {
     const request = { ...converted(node, "openSession", options) };
     if (request.resume) request.resume = converted(node, "resume", request.resume);
-    return promised(options.signal, (settle) =>
-      openClientSession(node, request, (error, session) => settle(error, session === null ? null : sessionApi(session))),
+    return promised(node, options.signal, (settle) =>
+      openClientSession(node, request, (error, session) => settle(error, session === null ? null : sessionApi(node, session))),
     );
   }
 
@@ -93,12 +101,16 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   ): Promise<T> {
     if (typeof query !== "function")
       return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
-    return promised(signal, (settle) =>
+    // A query that runs at once is in the caller's context anyway, unless this call is detached.
+    const [submit, run] = isTerminable(timeLimit)
+      ? [contexts.detached, caught(query)]
+      : [directly, contexts.bound(caught(query))];
+    return abortable(submit, signal, (settle) =>
       submitQuery(
         node,
         consistency && typeof consistency === "object" ? converted(node, "consistency", consistency) : consistency,
         asNumber(timeoutMs),
-        caught(query),
+        run,
         (error, response) => {
           if (response === null) settle(error, null);
           else if ("thrown" in response.value) settle(null, Promise.reject(response.value.thrown));
@@ -111,12 +123,12 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   }
 
   function transferLeadership({ to, timeoutMs, signal }: TransferOptions = {}): Promise<string> {
-    return promised(signal, (settle) => submitTransfer(node, to ?? null, asNumber(timeoutMs), settle));
+    return promised(node, signal, (settle) => submitTransfer(node, to ?? null, asNumber(timeoutMs), settle));
   }
 
   function close(options: CloseOptions = {}): Promise<void> {
     const { handOver = true } = converted(node, "close", options);
-    closing ??= new Promise((resolve) => node.close(resolve, handOver));
+    closing ??= new Promise((resolve) => contexts.detached(() => node.close(resolve, handOver)));
     return closing;
   }
 
@@ -214,8 +226,9 @@ export function membershipApi(node: Group, changeMembers: SubmitChange): Members
       waitFor = "done",
       force = false,
     } = converted(node, "change", options);
-    const asked = { expectedIndex, timeoutMs, onProgress, untilCommitted: waitFor === "committed", force };
-    return promised(signal, (settle) => {
+    const report = onProgress && contextsOf(node.clock).bound(onProgress);
+    const asked = { expectedIndex, timeoutMs, onProgress: report, untilCommitted: waitFor === "committed", force };
+    return promised(node, signal, (settle) => {
       const abandon = changeMembers(wanted, asked, settle);
       return () => abandon?.(unknownOutcome("aborted", "the signal was aborted; the change is still in progress"));
     });
@@ -255,7 +268,7 @@ function caught<Machine, T>(
 
 type Resolve = (result: ProposeResult | Promise<never>) => void;
 
-let keptResolve: Resolve = () => undefined;
+let keptResolve: Resolve | null = null;
 
 function keepResolve(resolve: Resolve): void {
   keptResolve = resolve;
@@ -265,14 +278,22 @@ const settlePromise: SettleProposal = (error, result, _reply, waiter) => {
   (waiter as Resolve)(result ?? rejectedLater(error ?? unexplained()));
 };
 
+type Submit<T> = (settle: Settle<T | Promise<T>>) => GiveUp | null;
+
 /**
  * Wraps a callback-based request in a promise, and abandons the request when the signal is aborted. The stack trace of a
  * rejection shows where the caller made or awaits the call.
  */
-export function promised<T>(
-  signal: AbortSignalLike | undefined,
-  submit: (settle: Settle<T | Promise<T>>) => GiveUp | null,
-): Promise<T> {
+export function promised<T>({ clock }: Group, signal: AbortSignalLike | undefined, submit: Submit<T>): Promise<T> {
+  return abortable(contextsOf(clock).detached, signal, submit);
+}
+
+function directly<Result>(body: () => Result): Result {
+  return body();
+}
+
+/** `enter` runs the code that enters the node. */
+function abortable<T>(enter: AsyncContexts["detached"], signal: AbortSignalLike | undefined, submit: Submit<T>): Promise<T> {
   if (signal?.aborted === true)
     return Promise.reject(notExecuted("aborted", "the signal was aborted before the request was made"));
   let isSubmitted = false;
@@ -280,16 +301,17 @@ export function promised<T>(
   const promise = new Promise<T>((resolve) => {
     let isSettled = false;
     let onAbort = null as (() => void) | null;
-    const abandon = submit((error, result) => {
+    const settle: Settle<T | Promise<T>> = (error, result) => {
       isSettled = true;
       if (onAbort !== null) signal?.removeEventListener("abort", onAbort);
       if (result !== null) resolve(result);
       else if (isSubmitted) resolve(rejectedLater(error ?? unexplained()));
       else refusal = error ?? unexplained();
-    });
+    };
+    const abandon = enter(() => submit(settle));
     isSubmitted = true;
     if (signal === undefined || abandon === null || isSettled) return;
-    onAbort = () => abandon("aborted");
+    onAbort = () => enter(() => abandon("aborted"));
     // A callback such as `onProgress` may have aborted the signal while the request was being submitted.
     if (signal.aborted) onAbort();
     else signal.addEventListener("abort", onAbort);
@@ -315,7 +337,7 @@ function withCurrentStack(error: RaftError): RaftError {
   return new RaftError(error.code, error.message, error);
 }
 
-function sessionApi<Machine extends StateMachine>(session: ClientSession<Machine>): Session {
+function sessionApi<Machine extends StateMachine>(node: Group, session: ClientSession<Machine>): Session {
   const done = (settle: Settle<true>) => (error: RaftError | null) => settle(error, error === null ? true : null);
   return {
     id: session.id,
@@ -325,13 +347,13 @@ function sessionApi<Machine extends StateMachine>(session: ClientSession<Machine
       return session.nextSequence;
     },
     propose: (command, { timeoutMs, signal } = {}) =>
-      promised(signal, (settle) => session.propose(command, asNumber(timeoutMs), settle)),
+      promised(node, signal, (settle) => session.propose(command, asNumber(timeoutMs), settle)),
     keepAlive: async ({ timeoutMs, signal } = {}) => {
-      await promised<true>(signal, (settle) => session.keepAlive(asNumber(timeoutMs), done(settle)));
+      await promised<true>(node, signal, (settle) => session.keepAlive(asNumber(timeoutMs), done(settle)));
     },
     detach: () => session.detach(),
     close: async ({ timeoutMs, signal } = {}) => {
-      await promised<true>(signal, (settle) => session.close(asNumber(timeoutMs), done(settle)));
+      await promised<true>(node, signal, (settle) => session.close(asNumber(timeoutMs), done(settle)));
     },
   };
 }
@@ -340,18 +362,21 @@ async function* backup(
   node: Group,
   { takenAt = node.clock.date?.() ?? "", local }: NodeBackupOptions,
 ): AsyncGenerator<Uint8Array> {
-  const source = await new Promise<BackupSource>((resolve, reject) => {
-    node.openBackup(takenAt, (error, opened) => (opened === null ? reject(error ?? unexplained()) : resolve(opened)), local);
-  });
+  const { detached } = contextsOf(node.clock);
+  const source = await new Promise<BackupSource>((resolve, reject) =>
+    detached(() =>
+      node.openBackup(takenAt, (error, opened) => (opened === null ? reject(error ?? unexplained()) : resolve(opened)), local),
+    ),
+  );
   try {
     for (;;) {
       const bytes = await new Promise<Uint8Array | null>((resolve, reject) => {
-        source.next((error, next) => (error === null ? resolve(next) : reject(error)));
+        detached(() => source.next((error, next) => (error === null ? resolve(next) : reject(error))));
       });
       if (bytes === null) return;
       yield bytes;
     }
   } finally {
-    source.close();
+    detached(() => source.close());
   }
 }

@@ -19,7 +19,7 @@ import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
 import type { GroupLocation } from "../host/group-locator.js";
 import type { HostedGroup } from "../host/local-groups.js";
 import { stateInBackup } from "../offline/backup.js";
-import type { Disk, Ports } from "../ports.js";
+import { contextsOf, type Disk, type Ports } from "../ports.js";
 import { runTask, type Task } from "../task.js";
 import { createNodeApi, membershipApi, promised } from "./node-api.js";
 import { ReplicaHook } from "./replica-hook.js";
@@ -228,6 +228,7 @@ export function createHostApi<Machine extends StateMachine>(
   onMistake?: (message: string) => void,
 ): RaftHost<Machine> {
   const root = createNodeApi(host.root);
+  const { detached } = contextsOf(host.root.clock);
   const nodes = new WeakMap<Group<Machine>, RaftNode<Machine>>();
   let closing: Promise<void> | null = null;
 
@@ -245,7 +246,7 @@ export function createHostApi<Machine extends StateMachine>(
   };
 
   function close({ handOver = true }: CloseOptions = {}): Promise<void> {
-    closing ??= closeHost(host, [...hooks], handOver);
+    closing ??= detached(() => closeHost(host, [...hooks], handOver));
     return closing;
   }
 
@@ -293,18 +294,22 @@ export function createHostApi<Machine extends StateMachine>(
           `createGroup: the members of ${shown(name)} (${members.join(", ")}) repeat a name, so the group has only ${new Set(members).size} of ${members.length}: list each host once`,
         );
       return apiOf(
-        await promised<HostedGroup<Machine>>(signal, (settle) => host.create(name, members ?? null, asNumber(timeoutMs), settle)),
+        await promised<HostedGroup<Machine>>(host.root, signal, (settle) =>
+          host.create(name, members ?? null, asNumber(timeoutMs), settle),
+        ),
       );
     },
     restoreGroup: (name, file) =>
       new Promise((resolve, reject) =>
-        runTask(
-          () => restore(name, file),
-          (error, node) => (node === null ? reject(error ?? unexplained()) : resolve(node)),
+        detached(() =>
+          runTask(
+            () => restore(name, file),
+            (error, node) => (node === null ? reject(error ?? unexplained()) : resolve(node)),
+          ),
         ),
       ),
     removeGroup: async (name, { timeoutMs, signal } = {}) => {
-      await promised<true>(signal, (settle) => host.remove(name, asNumber(timeoutMs), settle));
+      await promised<true>(host.root, signal, (settle) => host.remove(name, asNumber(timeoutMs), settle));
     },
     group: (name) => {
       const found = host.find(name);
@@ -330,7 +335,7 @@ async function locateGroup<Machine extends StateMachine>(
 ): Promise<GroupLocation | null> {
   if (typeof name !== "string") throw invalid(`the name is ${shown(name)}: it must be a string`);
   const isFresh = readOption("refresh", BOOLEAN, refresh) === true;
-  const found = await promised<GroupLocation | "absent">(signal, (settle) =>
+  const found = await promised<GroupLocation | "absent">(host.root, signal, (settle) =>
     host.locate(name, isFresh, asNumber(timeoutMs), settle),
   );
   return found === "absent" ? null : found;

@@ -21,6 +21,18 @@ export class NodeHost<Machine extends StateMachine> extends Group<Machine> {
   }
 }
 
+/** Creates a node without opening it. Throws a RaftError if an option is invalid. */
+export function createNodeHost<Machine extends StateMachine>(
+  given: RaftNodeOptions<Machine>,
+  makePorts: (options: NodeOptions) => Ports,
+  clusterId?: string,
+): NodeHost<Machine> {
+  const options = { ...checkNodeOptions(given), clusterId };
+  if (clusterId !== undefined && (options.leases || !/^[0-9a-f]{32}$/.test(clusterId)))
+    throw invalid(`clusterId is ${shown(clusterId)}: it must be 32 hexadecimal digits, and cannot be combined with leases`);
+  return new NodeHost(options, makePorts(options), given.stateMachine);
+}
+
 /** Opens a node. `opened` is called once, with the node or an error. For `clusterId`, see `NodeOptions`. */
 export function openHost<Machine extends StateMachine>(
   given: RaftNodeOptions<Machine>,
@@ -30,10 +42,7 @@ export function openHost<Machine extends StateMachine>(
 ): void {
   let node: NodeHost<Machine>;
   try {
-    const options = { ...checkNodeOptions(given), clusterId };
-    if (clusterId !== undefined && (options.leases || !/^[0-9a-f]{32}$/.test(clusterId)))
-      throw invalid(`clusterId is ${shown(clusterId)}: it must be 32 hexadecimal digits, and cannot be combined with leases`);
-    node = new NodeHost(options, makePorts(options), given.stateMachine);
+    node = createNodeHost(given, makePorts, clusterId);
   } catch (error) {
     return opened(asError(error), null);
   }

@@ -5,9 +5,9 @@
  * A member that reports an older revision may only be lagging, so a linearizable read decides.
  */
 
+import { detached } from "@quorate/raft/internal";
 import type { Log } from "../../basics/log.js";
 import type { Calls } from "../../calls/calls.js";
-import { detached } from "../../calls/tracing.js";
 import { currentHeader } from "../kv.js";
 import type { Watcher } from "./watcher.js";
 

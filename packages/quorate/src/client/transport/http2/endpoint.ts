@@ -4,8 +4,10 @@
  * An address may lead to several members, through a load balancer or a name with several records. So if calls keep failing on a
  * live connection, for example because its member is partitioned, the endpoint replaces the connection.
  */
+
 import type { Socket } from "node:net";
 import type { TlsCredentials } from "@quorate/raft/internal";
+import { detached } from "@quorate/raft/internal";
 import { type Log, PROCESS_LOG } from "../../basics/log.js";
 import { parseAddress, urlOf } from "../address.js";
 import { CallCode, CallError, HttpError, type StreamListener } from "../channel.js";
@@ -195,7 +197,8 @@ export class Endpoint {
   }
 
   #redial(): Promise<void> {
-    this.#dialing ??= this.#dial().finally(() => {
+    // The connection outlives the call that needs it first.
+    this.#dialing ??= detached(() => this.#dial()).finally(() => {
       this.#dialing = null;
       this.onDialed?.();
     });

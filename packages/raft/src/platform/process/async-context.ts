@@ -1,0 +1,37 @@
+/**
+ * Decides which async context, such as the stores of `AsyncLocalStorage`, user code sees. A node serves many callers in one turn,
+ * and a turn would inherit the context of whichever caller woke it. So the node runs in no caller's context, and a function that
+ * it calls for one caller is bound to that caller's.
+ */
+import { AsyncResource } from "node:async_hooks";
+import { overriding } from "../../runtime/overriding.js";
+import type { AsyncContexts, Clock } from "../../runtime/ports.js";
+
+/** It is created with the module and not with a node, because applications often open their node during the first request. */
+const LOADING = new AsyncResource("QuorateBackground");
+
+/** Each call gets a scope of its own. Before Node.js 24, `enterWith` stores its value on the resource, where all later calls would see it. */
+export function detached<Result>(body: () => Result): Result {
+  return LOADING.runInAsyncScope(createScope).runInAsyncScope(body);
+}
+
+function createScope(): AsyncResource {
+  return new AsyncResource("QuorateBackground");
+}
+
+/** Like `AsyncResource.bind`, which costs microseconds because it defines properties on its result. */
+export function bound<Args extends unknown[], Result>(call: (...args: Args) => Result): (...args: Args) => Result {
+  const scope = new AsyncResource("QuorateCaller");
+  return (...args) => scope.runInAsyncScope(call, undefined, ...args);
+}
+
+export const ASYNC_CONTEXTS: AsyncContexts = { detached, bound };
+
+/** Returns a clock whose callbacks neither see nor retain the context of the code that has scheduled them. */
+export function detachedClock(clock: Clock): Clock {
+  return overriding(clock, {
+    contexts: ASYNC_CONTEXTS,
+    setTimer: (at, callback) => detached(() => clock.setTimer(at, callback)),
+    setImmediate: (callback) => detached(() => clock.setImmediate(callback)),
+  });
+}
