@@ -1,5 +1,5 @@
 /**
- * `npm run bench:against -- REVISION`: what a commit costs the leader in CPU time, in this build and in an older one that is built
+ * `npm run bench:against -- REVISION`: what a commit or a read costs the leader in CPU time, in this build and in an older one that is built
  * beside it. Both are loaded in turns, in short pairs, so that whatever else the machine does falls on both; the median of the
  * pairs' ratios is judged. CPU time is the system's own account of the process, which is steady where elapsed time is not.
  */
@@ -18,11 +18,11 @@ import { median } from "./statistics.js";
 
 const HELP = `Usage: npm run bench:against -- [revision] [options]
 
-CPU time of the leader for each commit, of this build and of an older one, in turns.
+CPU time of the leader for each commit or read, of this build and of an older one, in turns.
 
   revision                 a commit, tag or branch, which is built in a temporary directory; or a directory with a built
                            checkout ("." compares this build with itself). Default: the newest commit that is a day old
-  --only <part>            embedded or grpc (default: both)
+  --only <part>            embedded, reads or grpc (default: all)
   --pairs <n>              how often both are measured (default 25; 5 to 1000)
   --tls                    the members of this build speak TLS with each other; for embedded commits alone
   --limit <ratio>          fails when this build costs more than so many times the other
@@ -32,28 +32,42 @@ CPU time of the leader for each commit, of this build and of an older one, in tu
 
 const OUTSTANDING = 256;
 const PAYLOAD_BYTES = 256;
+/** The size of a round in each part. */
+const COMMITS = 20_000;
+const PUTS = 5000;
+const READ_MS = 1000;
 
 interface Loaded {
-  /** Makes so many commits; returns the leader's CPU time for all of them, in microseconds. */
-  commit(count: number): Promise<number>;
+  /** Runs one round of calls. Returns the leader's CPU time for each, in microseconds. */
+  measure(): Promise<number>;
   close(): Promise<void>;
 }
 
 const PARTS = {
   embedded: {
     title: `embedded commit, ${OUTSTANDING} outstanding`,
-    commits: 20_000,
     async open({ library }: Build, directory: string, tls: PeerTlsOptions | null): Promise<Loaded> {
       const cluster = await openCluster(directory, { library, ...(tls !== null && { tls }) });
-      return { commit: (count) => cluster.fill(count, PAYLOAD_BYTES, OUTSTANDING), close: () => cluster.close() };
+      return {
+        measure: async () => (await cluster.fill(COMMITS, PAYLOAD_BYTES, OUTSTANDING)) / COMMITS,
+        close: () => cluster.close(),
+      };
+    },
+  },
+  reads: {
+    title: `linearizable read, ${OUTSTANDING} together`,
+    async open({ library }: Build, directory: string): Promise<Loaded> {
+      const cluster = await openCluster(directory, { library });
+      const order = { consistency: "linearizable", together: OUTSTANDING, warmUpMs: 0, measureMs: READ_MS } as const;
+      const measure = async (): Promise<number> => (await cluster.read("leader", order)).cpuMicrosPerRead[0] ?? Number.NaN;
+      return { measure, close: () => cluster.close() };
     },
   },
   grpc: {
     title: `put through gRPC, ${STREAMS} streams`,
-    commits: 5000,
     async open({ program }: Build, directory: string): Promise<Loaded> {
       const cluster = await openServers("quorate", directory, { program });
-      return { commit: (count) => runPuts(cluster, count, PAYLOAD_BYTES), close: () => cluster.close() };
+      return { measure: async () => (await runPuts(cluster, PUTS, PAYLOAD_BYTES)) / PUTS, close: () => cluster.close() };
     },
   },
 } as const;
@@ -67,7 +81,6 @@ interface Comparison {
 }
 
 async function compare(part: Part, other: Build, pairs: number, parent: string, hasTls: boolean): Promise<Comparison> {
-  const { commits } = PARTS[part];
   const directory = mkdtempSync(join(parent, "against-"));
   const opened: Loaded[] = [];
   const ours: number[] = [];
@@ -77,13 +90,10 @@ async function compare(part: Part, other: Build, pairs: number, parent: string, 
     for (const [index, build] of [thisBuild, other].entries())
       opened.push(await PARTS[part].open(build, join(directory, `${index}`), index === 0 ? tls : null));
     const [we, they] = opened as [Loaded, Loaded];
-    // The first load compiles the code.
-    for (const each of opened) await each.commit(2 * commits);
+    // The first two rounds compile the code.
+    for (const each of [...opened, ...opened]) await each.measure();
     for (let pair = 0; pair < pairs; pair += 1) {
-      const turns = [
-        async () => ours.push((await we.commit(commits)) / commits),
-        async () => theirs.push((await they.commit(commits)) / commits),
-      ];
+      const turns = [async () => ours.push(await we.measure()), async () => theirs.push(await they.measure())];
       // Neither is always the first of its pair.
       for (const turn of pair % 2 === 0 ? turns : turns.reverse()) await turn();
     }
@@ -138,7 +148,7 @@ async function main(words: readonly string[]): Promise<void> {
   if (hasTls && only !== "embedded")
     throw new BenchFailure(`--only is "${only}" and --tls is given, which is for embedded alone`);
   const parts = (Object.keys(PARTS) as Part[]).filter((part) => only === undefined || part === only);
-  if (parts.length === 0) throw new BenchFailure(`--only is "${values.only}": it is embedded or grpc`);
+  if (parts.length === 0) throw new BenchFailure(`--only is "${values.only}": it is embedded, reads or grpc`);
   // Five pairs are too few for a default: on a busy machine, fourteen runs of a build against itself gave ratios from 0.94 to 1.34.
   const pairs = Math.floor(numberOf("pairs", values.pairs, 25, 5, 1000));
   const limit = numberOf("limit", values.limit, Number.POSITIVE_INFINITY, 0.01, Number.POSITIVE_INFINITY);
