@@ -270,8 +270,8 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK35",
       title: "a replica without the option leases reads by lease",
-      find: " && (node.options.leases || node.options.discovered === undefined)",
-      replace: "",
+      find: "mayLease = node.options.leases || node.options.discovered === undefined",
+      replace: "mayLease = true",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/group-surveys.ts", "runtime/host/host-removal", [

@@ -87,7 +87,7 @@ export function defineMachine<
     ]);
     const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
     const read = (query: (state: State) => unknown, own?: ReadOptions): Promise<unknown> =>
-      readState(node, query, { ...readOptions, ...own, ...limitOf(query, timeLimit) });
+      readState(node, query, { ...readOptions, ...own, timeLimit: limitOf(query, timeLimit) });
     return { ...Object.fromEntries(methods), read };
   };
   const handle: Definition["handle"] = (node, handlers, handleOptions) => {
@@ -99,7 +99,7 @@ export function defineMachine<
     return createAdmin(node, codec, adminOptions);
   };
   const watchQuery: Definition["watch"] = (node, query, watchOptions) =>
-    watch(node, query, watchOptions, limitOf(query, timeLimit));
+    watch(node, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
   const create = (): Machine<State> =>
     definition === null ? new Machine(initial, commands, codec, strictness) : new VersionedMachine(definition);
   return Object.assign(create, { client, prepare, operation, watch: watchQuery, handle, admin }) as Definition;
@@ -112,8 +112,12 @@ function encodeInitial(codec: MachineCodec, option: string, state: unknown): Uin
 }
 
 /** Most queries are anonymous, so an error names those by the start of their source. */
-function limitOf(query: (state: never) => unknown, limit: TimeLimit): ReadOptions {
-  return { timeLimit: { ...limit, name: () => query.name || String(query).replaceAll(/\s+/g, " ").slice(0, 80) } };
+function limitOf(
+  query: (state: never) => unknown,
+  { ms, allowTermination = true, hasCustomCodec = false }: TimeLimit,
+): TimeLimit & { name(): string } {
+  const name = (): string => query.name || String(query).replaceAll(/\s+/g, " ").slice(0, 80);
+  return { ms, allowTermination, hasCustomCodec, name };
 }
 
 function checkCodec(codec: MachineCodec): MachineCodec {

@@ -29,9 +29,12 @@ export const ASYNC_CONTEXTS: AsyncContexts = { detached, bound };
 
 /** Returns a clock whose callbacks neither see nor retain the context of the code that has scheduled them. */
 export function detachedClock(clock: Clock): Clock {
-  return overriding(clock, {
+  // The spread gives the engine an object with a fixed layout, which matters for `now`.
+  return {
+    ...overriding(clock, {}),
     contexts: ASYNC_CONTEXTS,
+    now: () => clock.now(),
     setTimer: (at, callback) => detached(() => clock.setTimer(at, callback)),
     setImmediate: (callback) => detached(() => clock.setImmediate(callback)),
-  });
+  };
 }

@@ -28,7 +28,7 @@ import type {
 import { NODE_CALL_OPTIONS } from "../api/node-call-options.js";
 import { asNumber, readOptions } from "../api/option-rules.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { isTerminable } from "../api/time-limit.js";
+import { isTerminable, type Stopwatch } from "../api/time-limit.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
 import type { BackupSource } from "../group/online-backup.js";
@@ -48,7 +48,7 @@ import { type ClientSession, openClientSession } from "../group/sessions/client-
 import { relayCommand } from "../group/sessions/relay.js";
 import { metricsOf } from "../group/status/metrics.js";
 import { probeReadiness } from "../group/status/readiness.js";
-import { type AsyncContexts, contextsOf } from "../ports.js";
+import { contextsOf } from "../ports.js";
 
 const NO_OPTIONS: ProposeOptions = {};
 const GROUPS = new WeakMap<object, Group>();
@@ -101,16 +101,14 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   ): Promise<T> {
     if (typeof query !== "function")
       return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
-    // A query that runs at once is in the caller's context anyway, unless this call is detached.
-    const [submit, run] = isTerminable(timeLimit)
-      ? [contexts.detached, caught(query)]
-      : [directly, contexts.bound(caught(query))];
-    return abortable(submit, signal, (settle) =>
-      submitQuery(
+    const isDetached = isTerminable(timeLimit);
+    let run = query;
+    const submit: Submit<T> = (settle) => {
+      const giveUp = submitQuery(
         node,
         consistency && typeof consistency === "object" ? converted(node, "consistency", consistency) : consistency,
         asNumber(timeoutMs),
-        run,
+        (machine, stopwatch) => caught(run, machine, stopwatch),
         (error, response) => {
           if (response === null) settle(error, null);
           else if ("thrown" in response.value) settle(null, Promise.reject(response.value.thrown));
@@ -118,8 +116,12 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
           else settle(null, response.value.result ?? Promise.resolve(response.value.result));
         },
         timeLimit,
-      ),
-    );
+      );
+      // A query that has run at once was in its caller's context anyway.
+      if (giveUp !== null && !isDetached) run = contexts.bound(query);
+      return giveUp;
+    };
+    return isDetached ? promised(node, signal, submit) : promisedInPlace(signal, submit);
   }
 
   function transferLeadership({ to, timeoutMs, signal }: TransferOptions = {}): Promise<string> {
@@ -253,14 +255,14 @@ export function membershipApi(node: Group, changeMembers: SubmitChange): Members
 /** Catches errors from the caller's query, so that they reject the read instead of failing the node. */
 function caught<Machine, T>(
   query: Query<Machine, T>,
-): (...args: Parameters<Query<Machine, T>>) => { readonly result: T } | { readonly thrown: unknown } {
-  return (...args) => {
-    try {
-      return { result: query(...args) };
-    } catch (thrown) {
-      return { thrown };
-    }
-  };
+  machine: Machine,
+  stopwatch: Stopwatch | undefined,
+): { readonly result: T } | { readonly thrown: unknown } {
+  try {
+    return { result: query(machine, stopwatch) };
+  } catch (thrown) {
+    return { thrown };
+  }
 }
 
 // Thousands of proposals can be pending, and garbage collection accounts for a third of their cost. To avoid a closure per
@@ -285,15 +287,15 @@ type Submit<T> = (settle: Settle<T | Promise<T>>) => GiveUp | null;
  * rejection shows where the caller made or awaits the call.
  */
 export function promised<T>({ clock }: Group, signal: AbortSignalLike | undefined, submit: Submit<T>): Promise<T> {
-  return abortable(contextsOf(clock).detached, signal, submit);
+  const { detached } = contextsOf(clock);
+  return promisedInPlace(signal, (settle) => {
+    const giveUp = detached(() => submit(settle));
+    return giveUp && ((code) => detached(() => giveUp(code)));
+  });
 }
 
-function directly<Result>(body: () => Result): Result {
-  return body();
-}
-
-/** `enter` runs the code that enters the node. */
-function abortable<T>(enter: AsyncContexts["detached"], signal: AbortSignalLike | undefined, submit: Submit<T>): Promise<T> {
+/** Like `promised`, but submits the request in the caller's async context. */
+function promisedInPlace<T>(signal: AbortSignalLike | undefined, submit: Submit<T>): Promise<T> {
   if (signal?.aborted === true)
     return Promise.reject(notExecuted("aborted", "the signal was aborted before the request was made"));
   let isSubmitted = false;
@@ -301,17 +303,16 @@ function abortable<T>(enter: AsyncContexts["detached"], signal: AbortSignalLike 
   const promise = new Promise<T>((resolve) => {
     let isSettled = false;
     let onAbort = null as (() => void) | null;
-    const settle: Settle<T | Promise<T>> = (error, result) => {
+    const abandon = submit((error, result) => {
       isSettled = true;
       if (onAbort !== null) signal?.removeEventListener("abort", onAbort);
       if (result !== null) resolve(result);
       else if (isSubmitted) resolve(rejectedLater(error ?? unexplained()));
       else refusal = error ?? unexplained();
-    };
-    const abandon = enter(() => submit(settle));
+    });
     isSubmitted = true;
     if (signal === undefined || abandon === null || isSettled) return;
-    onAbort = () => enter(() => abandon("aborted"));
+    onAbort = () => abandon("aborted");
     // A callback such as `onProgress` may have aborted the signal while the request was being submitted.
     if (signal.aborted) onAbort();
     else signal.addEventListener("abort", onAbort);

@@ -154,9 +154,10 @@ export class Reads {
     const ready = this.#waiting.filter(isReady);
     if (ready.length === 0) return;
     this.#waiting = this.#waiting.filter((each) => !isReady(each));
-    for (const read of ready.flatMap(({ reads }) => reads))
-      if (read.query === undefined) this.settle(read, null);
-      else this.#runnable.push(read);
+    for (const { reads } of ready)
+      for (const read of reads)
+        if (read.query === undefined) this.settle(read, null);
+        else this.#runnable.push(read);
   }
 
   /** Runs one slice of queries. They are settled afterwards, because the time limit could interrupt that halfway. */

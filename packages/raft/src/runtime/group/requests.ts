@@ -229,24 +229,19 @@ export function submitQuery<Machine extends StateMachine, T>(
   settle: Settle<QueryResult<T>>,
   timeLimit?: ReadOptions["timeLimit"],
 ): (() => void) | null {
-  let giveUp: (() => void) | null = null;
-  const readWithoutLease = (asked: Exclude<Consistency, "lease">, leftMs: number | undefined): void => {
-    giveUp = readAndQuery(node, asked, leftMs, query, settle, timeLimit);
-  };
+  if (consistency !== "lease") return readAndQuery(node, consistency, timeoutMs, query, settle, timeLimit);
   // A replica adopts the cluster ID of a restored directory, so only its own option proves that its peers have the same timeouts.
-  const mayLease = consistency === "lease" && (node.options.leases || node.options.discovered === undefined);
+  const mayLease = node.options.leases || node.options.discovered === undefined;
   const index = mayLease ? (node.running?.driver.readByLease() ?? null) : null;
-  if (index === null) {
-    readWithoutLease(consistency === "lease" ? "linearizable" : consistency, timeoutMs);
-    return giveUp;
-  }
+  if (index === null) return readAndQuery(node, "linearizable", timeoutMs, query, settle, timeLimit);
+  let giveUp: (() => void) | null = null;
   const startedAt = node.clock.now();
   let isOver = false;
   const checkLease: Settle<QueryResult<T>> = (error, result) => {
     isOver = true;
     if (result === null || node.running?.driver.leaseHolds() === true) return settle(error, result);
     const leftMs = (timeoutMs ?? DEFAULT_TIMEOUT_MS) - (node.clock.now() - startedAt) / 1000;
-    readWithoutLease("linearizable", Math.max(1, leftMs));
+    giveUp = readAndQuery(node, "linearizable", Math.max(1, leftMs), query, settle, timeLimit);
   };
   const waiting = readAndQuery(node, { atLeast: index }, timeoutMs, query, checkLease, timeLimit);
   if (!isOver) giveUp = waiting;

@@ -146,5 +146,5 @@ function deadlinesOf(limitMs: number, { electionTimeoutMs, heartbeatIntervalMs }
 export function sliceLimitOf(limit: TimeLimit, raft: Raft | undefined, options: Timing): SliceLimit {
   const isAlone = raft?.configuration.members.length === 1;
   const ms = limit.ms ?? (isAlone ? Number.POSITIVE_INFINITY : Math.ceil(options.electionTimeoutMs / 2));
-  return { ...limit, ms, allowTermination: limit.allowTermination ?? true };
+  return { ms, allowTermination: limit.allowTermination ?? true, hasCustomCodec: limit.hasCustomCodec === true };
 }
