@@ -19,6 +19,13 @@ const OLDEST_NODE = "20.19";
 const OTHER_NODES = [OLDEST_NODE, "22", "26"];
 /** The seeded bugs take hours, so they run in parts, and an interrupted check repeats only one. */
 const MUTANT_PARTS = 12;
+/** The seeded bugs that the simulation of hosts must catch by itself, besides QU19, which has no other test. */
+const CAUGHT_ON_HOSTS = [
+  "EL01,EL03,EL04,EL07,EL11,EL24,EL43",
+  "RC01,RC02,RC03,RC06,RC08,RC12,RC23",
+  "MB02,SN04,SN06,QU01",
+  "RD01,RD02,RD03,RD04,RD05,RD06,RD09,LE09",
+].join();
 
 /** @param {string} words the name and the options of one of the suites that `npm run suite` lists */
 const suite = (words) => `npm run suite --silent -- ${words}`;
@@ -104,5 +111,6 @@ export const RELEASE = [
   ...OTHER_NODES.flatMap((version) => ["platform", "etcdctl"].map((name) => onNode(version, suite(name)))),
 
   ...Array.from({ length: MUTANT_PARTS }, (_, index) => suite(`mutants --part ${index + 1}/${MUTANT_PARTS}`)),
+  suite(`mutants --test sim/groups/random-hosts --only ${CAUGHT_ON_HOSTS}`),
   suite("mutation --min-score 90"),
 ];

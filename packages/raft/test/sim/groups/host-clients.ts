@@ -16,6 +16,7 @@ import { pick } from "./host-plan.js";
 
 const TIMEOUT_MS = 5000;
 const BURST_WRITES = 15;
+const CONSISTENCIES = ["linearizable", "lease"] as const;
 
 type Count = (what: "acknowledged" | "linearizableRead" | "leaseRead") => void;
 
@@ -52,8 +53,7 @@ export class HostClients {
     );
   }
 
-  read(host: string, group: string, random: SeededRandom): void {
-    const consistency = pick(random, ["linearizable", "lease"] as const);
+  read(host: string, group: string, random: SeededRandom, consistency = pick(random, CONSISTENCIES)): void {
     this.#use(host, group, (node) => {
       const after = this.#observedIn(node.number);
       const query = ({ commands }: Ledger) => new Map(commands);

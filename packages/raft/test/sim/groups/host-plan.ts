@@ -32,6 +32,7 @@ const FAULTS = {
   storm: 2,
   cut: 3,
   isolateLeader: 4,
+  pauseLeader: 3,
 };
 const WEIGHTS = { ...WORK, ...FAULTS };
 

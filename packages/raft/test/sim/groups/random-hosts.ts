@@ -170,6 +170,8 @@ export class RandomHosts {
         return this.#addStranger(random);
       case "isolateLeader":
         return this.#isolateLeader(host, group, random);
+      case "pauseLeader":
+        return this.#pauseLeader(group, random);
       case "storm":
         return this.#faults.storm(random);
       case "failGroup":
@@ -197,6 +199,17 @@ export class RandomHosts {
     this.#faults.isolate(name, random);
     if (random.chance(300)) this.#write(name, group, random);
     else this.#clients.burst(group, random);
+  }
+
+  /** When it resumes, it still believes that it leads, and finds reads ahead of its timers. Only the expiry of its lease stops it. */
+  #pauseLeader(group: string, random: SeededRandom): void {
+    const leader = this.#leaderOf(group);
+    if (leader === undefined) return;
+    this.#count("pauseLeader");
+    this.#faults.pause(leader.name, random);
+    for (const each of GROUPS) this.#clients.read(leader.name, each, random, "lease");
+    // By then, the others have usually elected another leader.
+    this.world.scheduler.schedule(2_500_000, () => this.#clients.burst(group, random));
   }
 
   #transfer(group: string, random: SeededRandom): void {

@@ -19,10 +19,10 @@ it("a failing plan is shrunk to the steps that matter, and described", NO_TIMEOU
     return hosts;
   };
   const drawn = drawHostPlan(2);
-  const last = drawn.steps.find(({ kind }) => kind === "losePower") ?? expect.unreachable();
-  const plan = { ...drawn, steps: drawn.steps.slice(0, last.number + 10), endMs: 0 };
+  const loss = { number: 20, atMs: 8000, kind: "losePower", host: "a", group: "red" } as const;
+  const plan = { ...drawn, steps: [...drawn.steps.slice(0, loss.number), loss], endMs: loss.atMs };
   const shrunk = shrinkHosts(plan, failureOf(newHosts(plan)) ?? expect.unreachable(), newHosts);
-  expect(shrunk.steps.length).toBeLessThanOrEqual(5);
+  expect(shrunk.steps.length).toBeLessThanOrEqual(2);
   const timeline = timelineOf(shrunk, newHosts);
   expect(timeline).toContainEqual(expect.stringContaining("loses power"));
   expect(timeline.at(-1)).toMatch(/WRONG: group \d+: the reference model rejects a step: restartKeeps/);
