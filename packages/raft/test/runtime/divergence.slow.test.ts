@@ -144,7 +144,7 @@ describe("detection", () => {
     const early = new ResultChecksums();
     early.add([{ index, term: 1, data: new Uint8Array() }], [Uint8Array.of(99)], 0);
     const run = early.runAfter(index - 1) ?? expect.unreachable();
-    leader?.notes.divergence.received(follower?.raft.id ?? "", { kind: "results", run });
+    leader?.divergence.received(follower?.raft.id ?? "", { kind: "results", run });
     cluster.expectNoAlarm();
     cluster.write(1);
     expect(cluster.node("a").events).toContainEqual({ type: "diverged", index, sides: [["a"], ["c"]] });

@@ -76,7 +76,7 @@ export const HEAP: readonly Mutant[] = [
       replace: "<= MAX_DELAY_MS * 1000",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/peers/peer-notes.ts", "runtime/heap", [
+  ...bugsIn("packages/raft/src/runtime/group/peers/greetings.ts", "runtime/heap", [
     {
       id: "HP21",
       title: "a leader chooses a successor that has no state",

@@ -12,6 +12,7 @@ import { hasQuorum, isJoint, isVoter, majority } from "../../core/membership/quo
 import type { Micros } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
+import { updatePeers } from "../group/peers/needed-peers.js";
 import type { StartedGroup } from "../group/start-group.js";
 import type { Readiness } from "../group/status/readiness.js";
 import type { DiscoveryAddressCheck } from "./address-check.js";
@@ -130,7 +131,7 @@ export class Member {
     if (text === this.#seedAddresses) return;
     this.#seedAddresses = text;
     group.hostProcess.seeds = addresses;
-    running.notes.updatePeers();
+    updatePeers(group, running);
   }
 
   /** Looks for a leader. Probing it announces this replica, and the leader then admits it or records its new address. */

@@ -28,8 +28,12 @@ import { handOver } from "./hand-over.js";
 import { Transfers } from "./leadership/transfers.js";
 import { Lifecycle, type StopCode } from "./lifecycle.js";
 import type { MembershipWork } from "./membership/membership.js";
+import { notifyNonMembers } from "./membership/non-members.js";
 import { type BackupSource, openBackup } from "./online-backup.js";
 import type { ErrorDetail } from "./outcomes.js";
+import { receiveMessage } from "./peers/incoming-messages.js";
+import { updatePeers } from "./peers/needed-peers.js";
+import { receiveNote } from "./peers/peer-notes.js";
 import { Proposals } from "./proposals/proposals.js";
 import { Reads } from "./reads.js";
 import { canLeadAlone, firstRequestOf, type StartedGroup, startGroup } from "./start-group.js";
@@ -161,8 +165,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly onTurn: (() => void) | null;
   /** The callback of `open`, until the group listens. That can be before or after its core starts. */
   #openCallback: ((error: Error | null) => void) | null = null;
-  /** Notes that peers sent before this group started, by peer name. */
-  readonly #earlyNotes = new Map<string, { readonly from: MemberId; readonly note: PeerLog }>();
+  /** The greetings that arrived before this group started, by peer name. */
+  #earlyGreetings: Map<string, { readonly from: MemberId; readonly note: PeerLog }> | null = null;
   /** A listener that sees every event as it happens, for tools that run in the same thread. */
   onEvent: ((event: NodeEvent) => void) | null = null;
   onFailure: ((reason: string) => void) | null = null;
@@ -306,17 +310,17 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     const started = startGroup(this, storage, { ...loaded, snapshot: snapshot ?? loaded.snapshot }, founding);
     this.#started = started;
     this.#lifecycle.transition("running");
-    started.notes.updatePeers();
+    updatePeers(this, started);
     started.driver.start(started.log, started.snapshots);
-    for (const { from, note } of this.#earlyNotes.values()) started.notes.heardLog(from, note);
-    this.#earlyNotes.clear();
+    for (const { from, note } of this.#earlyGreetings?.values() ?? []) started.greetings.heardLog(from, note);
+    this.#earlyGreetings = null;
   }
 
   // ---- Other processes ----
 
   /** @internal A connection to another process has opened, or was already open when this group started. */
   connected(name: string, member: MemberId): void {
-    this.#started?.notes.connected(name, member);
+    this.#started?.greetings.connected(name, member);
   }
 
   /** @internal */
@@ -327,10 +331,17 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   /** @internal */
   received(hello: PeerHello, payload: GroupPayload): void {
-    if (this.#started !== null) return this.#started.notes.received(hello, payload);
-    // This comes from an initial member that was ready before this node.
-    if (payload.kind === "peerLog" && this.options.cluster.some(({ name }) => name === hello.name))
-      this.#earlyNotes.set(hello.name, { from: memberOf(hello), note: payload.peerLog });
+    const started = this.#started;
+    if (started === null) this.#keepEarly(hello, payload);
+    else if (payload.kind === "message") receiveMessage(this, started, hello, payload.message);
+    else receiveNote(this, started, hello, payload);
+  }
+
+  /** Keeps the greeting of an initial member that was ready before this node. */
+  #keepEarly(hello: PeerHello, payload: GroupPayload): void {
+    if (payload.kind !== "peerLog" || !this.options.cluster.some(({ name }) => name === hello.name)) return;
+    this.#earlyGreetings ??= new Map();
+    this.#earlyGreetings.set(hello.name, { from: memberOf(hello), note: payload.peerLog });
   }
 
   // ---- Status ----
@@ -415,24 +426,24 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   }
 
   /** Updates the warnings and the peers, which a listener may read from the status as soon as it sees the event. */
-  #prepareFor(event: NodeEvent, { notes }: StartedGroup<Machine>): void {
+  #prepareFor(event: NodeEvent, started: StartedGroup<Machine>): void {
     switch (event.type) {
       case "recoveryWaits":
         return this.health.reportRecovery();
       case "configurationCommitted":
-        notes.notifyNonMembers();
-        return notes.updatePeers();
+        notifyNonMembers(this, started.raft);
+        return updatePeers(this, started);
       case "configurationChanged":
       case "farewellEnded":
       case "roleChanged":
-        return notes.updatePeers();
+        return updatePeers(this, started);
       default:
     }
   }
 
   /** Reactions can publish further events, so they run after the listeners have seen their cause. */
-  #reactTo(event: NodeEvent, { notes, search, membership, removal }: StartedGroup<Machine>): void {
-    notes.divergence.happened(event);
+  #reactTo(event: NodeEvent, { divergence, catchUp, search, membership, removal }: StartedGroup<Machine>): void {
+    divergence.happened(event);
     switch (event.type) {
       case "commitAdvanced":
         return membership.committed();
@@ -453,7 +464,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       case "roleChanged":
         return membership.consider();
       case "snapshotRestored":
-        notes.snapshotRestored();
+        catchUp.snapshotRestored();
         this.onTurn?.();
         return this.hazards.update();
       case "memberRemoved":

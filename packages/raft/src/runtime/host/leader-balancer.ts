@@ -55,7 +55,7 @@ export class LeaderBalancer {
 
   #review(group: Group): void {
     // A process that a termination may have damaged gives its groups away once, and must not get them back.
-    if (this.#process.slices.damage !== null) return group.running?.notes.declineLeadership();
+    if (this.#process.slices.damage !== null) return group.running?.greetings.declineLeadership();
     const target = this.#targetOf(group);
     if (target === undefined || this.#isPaused(this.#groupBackoffs.get(group), target)) return;
     this.#groupBackoffs.set(group, this.#extended(this.#groupBackoffs.get(group), target));

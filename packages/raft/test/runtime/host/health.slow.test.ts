@@ -75,6 +75,6 @@ test("the followers of an idle leader notice within two election timeouts that i
   const fleet = new Fleet("abc", 1);
   fleet.transfer("a", "g0", "a");
   fleet.until("the group is idle", () => fleet.hosts.every(({ name }) => fleet.awake(name) === 0));
-  fleet.node("a", "g0").running?.notes.suspendCampaigns(true);
+  fleet.node("a", "g0").running?.greetings.suspendCampaigns(true);
   expect(fleet.runUntil(() => fleet.leads("b") + fleet.leads("c") === 1, 2050)).toBe(true);
 });

@@ -15,30 +15,28 @@ import type { Divergence, NodeEvent } from "../../api/node.js";
 import type { CommittedEntry, Results } from "../../api/state-machine.js";
 import { memberName } from "../../member-id.js";
 import type { DivergenceNote, Mismatch, ResultRun } from "../../wire/notes.js";
-import { MAX_MISMATCHES } from "../../wire/payload.js";
+import { encodeNote, MACHINE_NOTES_SINCE, MAX_MISMATCHES } from "../../wire/payload.js";
+import type { GroupContext } from "../context.js";
 import { BLOCK_ENTRIES, REMEMBERED_BLOCKS } from "./applied-checksums.js";
 import { areComparable, ResultChecksums, UNKNOWN } from "./result-checksums.js";
 
 /** How many runs a leader holds until it has applied their entries itself. Further runs are not compared. */
 const MAX_EARLY_RUNS = 4096;
 
-interface DivergenceParts {
-  readonly raft: Raft;
-  /** Returns false if the note was not sent. */
-  readonly send: (to: MemberId, note: DivergenceNote) => boolean;
-  readonly publish: (event: NodeEvent) => void;
-}
+type Context = Pick<GroupContext, "hostProcess" | "number" | "publish">;
 
 export class DivergenceDetection {
-  readonly #parts: DivergenceParts;
+  readonly #group: Context;
+  readonly #raft: Raft;
   readonly #checksums = new ResultChecksums();
   /** The index up to which the current leader has been sent this node's checksums. */
   #sentThrough: Index = 0;
   #early: { readonly from: MemberId; readonly run: ResultRun }[] = [];
   #mismatches: readonly Mismatch[] = [];
 
-  constructor(parts: DivergenceParts) {
-    this.#parts = parts;
+  constructor(group: Context, raft: Raft) {
+    this.#group = group;
+    this.#raft = raft;
   }
 
   get divergences(): readonly Divergence[] {
@@ -47,7 +45,7 @@ export class DivergenceDetection {
 
   /** Called with the results of every batch, before callers can modify them. */
   applied(commands: readonly CommittedEntry[], results: Results): void {
-    this.#checksums.add(commands, results, this.#parts.raft.logStart.index);
+    this.#checksums.add(commands, results, this.#raft.logStart.index);
     if (this.#early.length > 0) for (const { from, run } of this.#early.splice(0)) this.#compare(from, run);
   }
 
@@ -59,13 +57,13 @@ export class DivergenceDetection {
     for (let count = 0; count < REMEMBERED_BLOCKS; count += 1) {
       if (!evenFew && this.#checksums.last - this.#sentThrough < BLOCK_ENTRIES) return;
       const run = this.#checksums.runAfter(this.#sentThrough);
-      if (run === null || !this.#parts.send(leader, { kind: "results", run })) return;
+      if (run === null || !this.#send(leader, { kind: "results", run })) return;
       this.#sentThrough = run.first + run.checksums.length - 1;
     }
   }
 
   received(from: MemberId, note: DivergenceNote): void {
-    const { raft } = this.#parts;
+    const raft = this.#raft;
     if (note.kind === "results") return this.#compare(from, note.run);
     if (raft.role === "leader" || note.term < raft.currentTerm) return;
     this.#adopt(note.mismatches);
@@ -75,13 +73,13 @@ export class DivergenceDetection {
 
   /** Notes may have been lost with an earlier connection to this member. */
   connected(member: MemberId): void {
-    const { raft } = this.#parts;
+    const raft = this.#raft;
     if (raft.role === "leader") this.#announce(member);
     else if (member === raft.leaderId) this.#sentThrough = 0;
   }
 
   happened(event: NodeEvent): void {
-    const { raft } = this.#parts;
+    const raft = this.#raft;
     if (event.type === "leaderChanged") {
       // The new leader may have restarted with another program, so everything is compared again.
       this.#sentThrough = 0;
@@ -100,14 +98,14 @@ export class DivergenceDetection {
   }
 
   #report(leader: MemberId, mismatch: Mismatch, checksum: number): void {
-    if (checksum === UNKNOWN || checksum === checksumOf(mismatch, this.#parts.raft.id)) return;
-    this.#parts.send(leader, { kind: "results", run: { first: mismatch.index, checksums: [checksum] } });
+    if (checksum === UNKNOWN || checksum === checksumOf(mismatch, this.#raft.id)) return;
+    this.#send(leader, { kind: "results", run: { first: mismatch.index, checksums: [checksum] } });
   }
 
   // ---- The leader ----
 
   #compare(from: MemberId, run: ResultRun): void {
-    const { raft } = this.#parts;
+    const raft = this.#raft;
     if (raft.role !== "leader") return;
     if (run.first + run.checksums.length - 1 > Math.max(raft.lastApplied, this.#checksums.last)) {
       if (this.#early.length < MAX_EARLY_RUNS) this.#early.push({ from, run });
@@ -128,7 +126,7 @@ export class DivergenceDetection {
    * returns true.
    */
   #review(mismatches: readonly Mismatch[]): boolean {
-    const { id, configuration } = this.#parts.raft;
+    const { id, configuration } = this.#raft;
     const isMember = (member: MemberId): boolean => configuration.members.some((each) => each.id === member);
     const remaining = mismatches
       .map((each) => withReport(each, id, this.#checksums.at(each.index)))
@@ -141,24 +139,34 @@ export class DivergenceDetection {
   }
 
   #announceToAll(): void {
-    const { configuration, id } = this.#parts.raft;
+    const { configuration, id } = this.#raft;
     for (const member of configuration.members) if (member.id !== id) this.#announce(member.id);
   }
 
   #announce(to: MemberId): void {
-    this.#parts.send(to, { kind: "mismatches", term: this.#parts.raft.currentTerm, mismatches: this.#mismatches });
+    this.#send(to, { kind: "mismatches", term: this.#raft.currentTerm, mismatches: this.#mismatches });
   }
 
   // ---- Every member ----
+
+  /** Returns false if the note was not sent, for example because the member runs an earlier release. */
+  #send(to: MemberId, note: DivergenceNote): boolean {
+    const { hostProcess, number } = this.#group;
+    const { peers } = hostProcess;
+    const connection = peers.connectionTo(to, "main");
+    return (
+      connection !== null && peers.speaks(connection, MACHINE_NOTES_SINCE) && peers.send(connection, encodeNote(number, note))
+    );
+  }
 
   #adopt(mismatches: readonly Mismatch[]): void {
     const before = this.divergences;
     this.#mismatches = mismatches;
     const after = this.divergences;
     for (const { index } of before)
-      if (after.every((each) => each.index !== index)) this.#parts.publish({ type: "divergenceResolved", index });
+      if (after.every((each) => each.index !== index)) this.#group.publish({ type: "divergenceResolved", index });
     for (const divergence of after)
-      if (!before.some((each) => isSame(each, divergence))) this.#parts.publish({ type: "diverged", ...divergence });
+      if (!before.some((each) => isSame(each, divergence))) this.#group.publish({ type: "diverged", ...divergence });
   }
 }
 

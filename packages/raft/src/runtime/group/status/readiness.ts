@@ -70,9 +70,9 @@ export class Readiness {
     if (state === "closed" || state === "failed" || state === "removed") return;
     this.#timer = clock.setTimer(clock.now() + this.#electionMicros, () => this.#tick());
     if (running !== null) {
-      const { raft, notes } = running;
+      const { raft, catchUp } = running;
       if (raft.lastApplied < this.#dueIndex) this.#isInDoubt = true;
-      this.#dueIndex = Math.max(raft.commitIndex, notes.leaderCommit);
+      this.#dueIndex = Math.max(raft.commitIndex, catchUp.leaderCommit);
     }
     this.#warnOfStall();
     this.#check();

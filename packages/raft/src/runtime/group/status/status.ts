@@ -43,7 +43,7 @@ export function statusOf(group: StatusSource): NodeStatus {
   const machineWarnings = [...(executor !== null && isCaughtUp(group) ? executor.warnings() : []), ...(leader?.warnings() ?? [])];
   const recovering = raft === null ? null : recoveringIn(raft);
   const { damage } = group.hostProcess.slices;
-  const divergences = group.running?.notes.divergence.divergences ?? [];
+  const divergences = group.running?.divergence.divergences ?? [];
   return {
     id: options.id,
     incarnation: incarnationText(shared?.incarnation ?? 0n),
@@ -96,9 +96,9 @@ export function statusOf(group: StatusSource): NodeStatus {
 /** A member that is replaying its log has an old state, whose problems may be long gone. */
 function isCaughtUp({ running }: StatusSource): boolean {
   if (running === null) return false;
-  const { raft, notes } = running;
+  const { raft, catchUp } = running;
   if (raft.leaderId === null || raft.termAt(raft.lastApplied) !== raft.currentTerm) return false;
-  return raft.role === "leader" || (notes.leaderCommit > 0 && raft.lastApplied >= notes.leaderCommit);
+  return raft.role === "leader" || (catchUp.leaderCommit > 0 && raft.lastApplied >= catchUp.leaderCommit);
 }
 
 export function roleOf({ running, hasStopped }: StatusSource): NodeStatus["role"] {

@@ -1,0 +1,32 @@
+/** Takes a group's Raft messages from its process to its driver. outgoing-messages.ts is the other direction. */
+import type { Message } from "../../../core/message.js";
+import type { Raft } from "../../../core/raft.js";
+import { memberOf } from "../../member-id.js";
+import type { PeerHello } from "../../ports.js";
+import { isRequestToLeader } from "../../wire/messages.js";
+import type { GroupContext } from "../context.js";
+import type { Driver } from "../driver.js";
+import { notifyNonMember } from "../membership/non-members.js";
+import type { CatchUp } from "./catch-up.js";
+import type { UnsentResponses } from "./unsent-responses.js";
+
+export interface MessageReceivers {
+  readonly raft: Raft;
+  readonly driver: Pick<Driver, "received">;
+  readonly unsent: Pick<UnsentResponses, "requestedBy">;
+  readonly catchUp: CatchUp;
+}
+
+export function receiveMessage(
+  group: Pick<GroupContext, "hostProcess" | "number">,
+  { raft, driver, unsent, catchUp }: MessageReceivers,
+  hello: PeerHello,
+  message: Message,
+): void {
+  const from = memberOf(hello);
+  if (isRequestToLeader(message)) unsent.requestedBy(from, hello);
+  driver.received(from, message);
+  catchUp.received(message);
+  // A member that has missed its removal keeps campaigning.
+  if (message.type === "RequestPreVote" && !raft.reachable.some(({ id }) => id === from)) notifyNonMember(group, raft, from);
+}
