@@ -93,7 +93,7 @@ test("a rejected handshake is reported by every member, for as long as the node 
   const reason = /d:7000 cannot join.*another cluster/;
   expect(() => cluster.change({ add: [at("d")] })).toThrow(reason);
   for (const name of "abc") expect(cluster.warnings(name)).toMatch(reason);
-  cluster.process("b").closed("d:7000", "main", `\u001b[2J\n${"x".repeat(5000)}`, false, true);
+  cluster.process("b").transportEvents.closed("d:7000", "main", `\u001b[2J\n${"x".repeat(5000)}`, false, true);
   expect(cluster.warnings("b")).toMatch(/^[ -~]{600,900}$/);
   cluster.kill("d");
   cluster.run(3000);
@@ -117,8 +117,8 @@ test("a follower that lacks the entry that admitted a node does not call it a fo
   cluster.kill("d");
   cluster.change({ addLearners: [at("d")] });
   const { host } = cluster.node("b");
-  const hello = { ...cluster.process("b").hello(), name: "d", incarnation: 4n, founders: [], version: 12 };
-  cluster.process("b").opened("d:7000", "main", hello);
+  const hello = { ...cluster.process("b").transportEvents.hello(), name: "d", incarnation: 4n, founders: [], version: 12 };
+  cluster.process("b").transportEvents.opened("d:7000", "main", hello);
   const { index } = host.status().configuration;
   host.membership?.recordPastMembership("d#0000000000000004", true, index + 1);
   expect(cluster.warnings("b")).toBe("");

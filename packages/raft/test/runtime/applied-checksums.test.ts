@@ -68,9 +68,13 @@ test("a leader reports once where a follower first diverges, and does not report
   const hostProcess = cluster.nodes.get(leader)?.host.hostProcess as ProcessResources;
   const hello = { clusterId: new Uint8Array(16), name: "x", incarnation: 1n, boot: 1, founders: [], version: 5 };
   for (const checksum of [1, 2])
-    hostProcess.received(hello, "main", encodeNote(0, { kind: "appliedBlock", block: { through: BLOCK_ENTRIES, checksum } }));
+    hostProcess.transportEvents.received(
+      hello,
+      "main",
+      encodeNote(0, { kind: "appliedBlock", block: { through: BLOCK_ENTRIES, checksum } }),
+    );
   // A block that the node has not fully applied is not compared.
-  hostProcess.received(
+  hostProcess.transportEvents.received(
     { ...hello, name: "y" },
     "main",
     encodeNote(0, { kind: "appliedBlock", block: { through: 2 * BLOCK_ENTRIES, checksum: 1 } }),

@@ -175,7 +175,7 @@ export const FLOW: readonly Mutant[] = [
       replace: "now < 0",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/process-resources.ts", "sim/slow/choked", [
+  ...bugsIn("packages/raft/src/runtime/process/router.ts", "sim/slow/choked", [
     {
       id: "CK04",
       title: "only some of the arriving bytes count toward the useful rate",
@@ -183,7 +183,7 @@ export const FLOW: readonly Mutant[] = [
       replace: "total = bytes",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/process/process-resources.ts", "sim/slow/edges", [
+  ...bugsIn("packages/raft/src/runtime/process/running-groups.ts", "sim/slow/edges", [
     {
       id: "FL29",
       title: "the traffic of other groups delays an election",

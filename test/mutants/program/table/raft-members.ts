@@ -171,13 +171,13 @@ export const MEMBERS: readonly Mutant[] = [
       replace: "hasHistory;",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/strangers", [
+  ...bugsIn("packages/raft/src/runtime/group/shutdown.ts", "runtime/strangers", [
     {
       id: "MB45",
       title: "a node that learns of its removal keeps acknowledging commands until it stops",
-      find: `      this.#started?.driver.feed((raft, now) => raft.dismiss(now));
-      if (this.mayReturn) return;`,
-      replace: "      if (this.mayReturn) return this.#started?.driver.feed((raft, now) => raft.dismiss(now));",
+      find: `      group.running?.driver.feed((raft, now) => raft.dismiss(now));
+      if (group.mayReturn) return;`,
+      replace: "      if (group.mayReturn) return group.running?.driver.feed((raft, now) => raft.dismiss(now));",
     },
   ]),
   ...bugsIn("packages/raft/src/core/election/campaign.ts", "core/changes", [

@@ -131,7 +131,7 @@ export const NODE: readonly Mutant[] = [
       replace: "if (isFirstArrival(state.arrivals, from, message.requestId) || message.term >= 0) handle(state, from, message);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/closing", [
+  ...bugsIn("packages/raft/src/runtime/group/shutdown.ts", "runtime/closing", [
     {
       id: "ND26",
       title: "a closing node keeps using a state machine that fails during the leadership transfer",

@@ -346,13 +346,15 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "=== running.raft.id) ?? false",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/group/shutdown.ts", "runtime/host/host-removal", [
     {
       id: "BK47",
       title: "a removed host advises deleting the only copy of a group",
       find: "this.#host?.reasonToKeepData ?? ",
       replace: "",
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/opening.ts", "runtime/host/host-removal", [
     {
       id: "BK48",
       title: "an on-disk state machine leaves no marker",
@@ -360,6 +362,8 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "recordKind(false)",
       caughtBy: { file: "runtime/durable", test: "restarts without reapplying entries, and without a snapshot" },
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/host/host-removal", [
     {
       id: "BK49",
       title: "a failed node still names itself as the leader",

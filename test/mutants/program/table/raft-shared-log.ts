@@ -142,7 +142,7 @@ export const SHARED_LOG: readonly Mutant[] = [
       replace: "{ hardState: { ...hardState, votedFor: null }, logStart: { position: start,",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/group.ts", "runtime/closing", [
+  ...bugsIn("packages/raft/src/runtime/group/shutdown.ts", "runtime/closing", [
     {
       id: "WB22",
       title: "the final commit index covers entries that are not on disk",

@@ -15,6 +15,7 @@ import { invariant } from "../../core/invariants.js";
 
 type Phase = "starting" | "running" | "handingOver" | "stopping" | "stopped";
 export type StopCode = "closed" | "failed" | "removed";
+export type OpenCallback = (error: Error | null) => void;
 
 const NEXT_PHASES: Readonly<Record<Phase, readonly Phase[]>> = {
   starting: ["running", "stopping"],
@@ -28,10 +29,23 @@ export class Lifecycle {
   #phase: Phase = "starting";
   /** What `status().state` reports once a shutdown has begun. Closing a failed or removed group changes it to `closed`. */
   stopCode: StopCode | null = null;
+  /** The callback of `open`, until the group listens. That can be before or after its core starts. */
+  onOpened: OpenCallback | null = null;
   readonly #onStopped: (() => void)[] = [];
 
   get phase(): Phase {
     return this.#phase;
+  }
+
+  get hasStopped(): boolean {
+    return this.#phase === "stopping" || this.#phase === "stopped";
+  }
+
+  /** Whoever takes the callback must call it. */
+  takeOnOpened(): OpenCallback | null {
+    const { onOpened } = this;
+    this.onOpened = null;
+    return onOpened;
   }
 
   transition(next: Phase): void {

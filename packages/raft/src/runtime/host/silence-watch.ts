@@ -6,7 +6,8 @@
 import { MAX_EXCUSED_TIMEOUTS } from "../../core/election/signs-of-life.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { TimerHandle } from "../ports.js";
-import type { PeerWatch, ProcessResources } from "../process/process-resources.js";
+import type { PeerWatch } from "../process/many-groups.js";
+import type { ProcessResources } from "../process/process-resources.js";
 import { encodeNote } from "../wire/payload.js";
 
 /** A leader sends a heartbeat between any two liveness messages. The other two are a margin for late timers. */
@@ -72,7 +73,7 @@ export class SilenceWatch implements PeerWatch {
     if (!peer.isSilent) return;
     peer.isSilent = false;
     peer.upSince = peer.at;
-    this.#process.regained(member);
+    this.#process.groups.regained(member);
   }
 
   /** Call this after `noteActivity` if the message was a liveness message. */
@@ -105,7 +106,7 @@ export class SilenceWatch implements PeerWatch {
       if (!peers.reaches(member)) this.#peers.delete(member);
       if (peer.isSilent || now - Math.max(peer.at, peer.signOfLifeAt) < options.electionTimeoutMs * 1000) continue;
       peer.isSilent = true;
-      this.#process.lost(member);
+      this.#process.groups.lost(member);
     }
     this.#process.afterSilenceCheck();
   }

@@ -21,11 +21,12 @@
 import { hasQuorum } from "../../core/membership/quorum.js";
 import type { Raft } from "../../core/raft.js";
 import type { MemberId, Micros } from "../../core/types.js";
+import type { NodeOptions } from "../api/options.js";
 import { isEveryAddress } from "../api/reachable-address.js";
 import { memberOf } from "../member-id.js";
-import type { Objection, Occupant, PeerHello, Transport } from "../ports.js";
+import type { Clock, Objection, Occupant, PeerHello, Transport } from "../ports.js";
 import { encodeNote } from "../wire/payload.js";
-import type { ProcessResources } from "./process-resources.js";
+import type { Peers } from "./peers.js";
 
 /** For this many election timeouts, doubts about a caller are not reported, and silence does not show that a member has moved. */
 const GRACE_TIMEOUTS = 5;
@@ -48,15 +49,22 @@ interface Inquiry {
   isAsking: boolean;
 }
 
+interface VettingProcess {
+  readonly options: NodeOptions;
+  readonly clock: Clock;
+  readonly peers: Peers;
+  flush(): void;
+}
+
 export class Vetting {
-  readonly #host: ProcessResources;
+  readonly #host: VettingProcess;
   readonly #transport: Transport;
   /** By process ID. */
   readonly #inquiries = new Map<bigint, Inquiry>();
   /** Null in a cluster with a static list of members. */
   addressCheck: AddressCheck | null = null;
 
-  constructor(host: ProcessResources, transport: Transport) {
+  constructor(host: VettingProcess, transport: Transport) {
     this.#host = host;
     this.#transport = transport;
   }

@@ -134,7 +134,9 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
   deliver(from: string, to: string, payload: Uint8Array): boolean {
     const [sender, receiver] = [from, to].map((name) => this.at(name).host.root.hostProcess as ProcessResources);
     if (sender?.firstStorage == null || receiver?.firstStorage == null) return false;
-    this.at(to).clock.asNode(() => receiver.received({ ...sender.hello(), version: PROTOCOL_VERSION }, "main", payload));
+    this.at(to).clock.asNode(() =>
+      receiver.transportEvents.received({ ...sender.transportEvents.hello(), version: PROTOCOL_VERSION }, "main", payload),
+    );
     return true;
   }
 

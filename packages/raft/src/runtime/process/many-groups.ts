@@ -1,0 +1,36 @@
+/** What a host with many groups adds to its process. runtime/host implements it, and a standalone node has none of it. */
+import type { MemberId, Micros } from "../../core/types.js";
+import type { StoredGroup } from "../group/storage.js";
+import type { Task } from "../task.js";
+import type { HostNote } from "../wire/notes.js";
+import type { DirectoryOptions } from "./data-directory.js";
+
+/** host/silence-watch.ts implements and describes it. */
+export interface PeerWatch {
+  begin(): void;
+  end(): void;
+  opened(member: MemberId): void;
+  upSince(member: MemberId): Micros | null;
+  noteActivity(member: MemberId): void;
+  noteAlive(member: MemberId): void;
+  noteSignOfLife(member: MemberId): void;
+  heartbeatsDueSince(member: MemberId): Micros;
+}
+
+export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
+  /** See RaftOptions. Requires that peer processes are monitored. */
+  readonly idleHeartbeatMicros: Micros;
+  /** Lists the groups other than the first. Called once the directory is locked and known to belong to this node. */
+  readonly others: () => Task<readonly StoredGroup[]>;
+  /** The numbers of the groups whose local replica has failed or been closed. */
+  readonly stoppedGroups?: () => readonly number[];
+  readonly onNote?: (from: MemberId, note: HostNote) => void;
+  /** A peer has said that it does not run a group, which may no longer exist here. */
+  readonly onNoSuchGroup?: (from: MemberId, group: number) => void;
+  /** A Raft message has arrived for a group that does not run here, and was dropped. */
+  readonly onStrayMessage?: (group: number) => void;
+  /** A main connection has opened under this name. */
+  readonly onConnected?: (name: string) => void;
+  /** Called once per heartbeat interval. */
+  readonly onTick?: () => void;
+}
