@@ -66,6 +66,6 @@ export const createHostFace = createHostApi;
 export { editDistance } from "./api/given-options.js";
 export { checkSecret } from "./api/secret.js";
 export type { Stopwatch } from "./api/time-limit.js";
-export type { GroupLocation } from "./host/group-locator.js";
+export type { GroupLocation } from "./host/location.js";
 export type { Owner } from "./log/owner-block.js";
 export type { Identity, Joined } from "./process/identity.js";

@@ -88,6 +88,11 @@ export class OneByOne {
     if (!this.isBusy) this.#next();
   }
 
+  /** Calls back once the tasks that have been submitted so far have finished. */
+  whenIdle(done: () => void): void {
+    this.run(function* () {}, done);
+  }
+
   #next(): void {
     const next = this.#waiting.shift();
     this.isBusy = next !== undefined;

@@ -137,7 +137,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "const bytes = encodeMessage(0, message);",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/reconcile.ts", "runtime/host/group-files", [
+  ...bugsIn("packages/raft/src/runtime/host/reconcile-rules.ts", "runtime/host/group-files", [
     {
       id: "GR10",
       title: "a stale group list removes a newer group, along with its votes and its log",
@@ -170,42 +170,28 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "GR11",
       title: "startup discards the log of a group that is still listed, because its group file is missing",
-      find: 'if (!this.#stored.has(group)) this.#stored.set(group, "other");',
-      replace: "this.directory?.forgetGroup(group);",
+      find: "?.unclaimed() ?? []) this.#noteLeftovers(group);",
+      replace: "?.unclaimed() ?? []) this.#parts.directory()?.forgetGroup(group);",
       caughtBy: { file: "runtime/raft-host" },
     },
     {
       id: "RM01",
       title: "a host that installs a snapshot of the group list keeps serving the groups that it lacks",
-      find: "list === reviewed?.list ? [] :",
-      replace: "reviewed !== null ? [] :",
+      find: "isSameList ? [] :",
+      replace: "previous !== null ? [] :",
     },
     {
       id: "RM02",
       title: "the folders that a crash has left are never deleted",
-      find: 'for (const group of folders) this.#stored.set(group, "other");',
-      replace: "void folders;",
+      find: "for (const group of found.folders) this.#noteLeftovers(group);",
+      replace: "",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/group-remover.ts", "runtime/host/removal", [
     {
-      id: "GR42",
-      title: "a removal replayed from a stale group list forgets a higher removal marker from before the restart",
-      find: "Math.max(through, this.marker)",
-      replace: "through",
-      caughtBy: { file: "runtime/host/group-files" },
-    },
-    {
-      id: "RM03",
-      title: "a host without a file of the group confirms its removal without a marker, and starts the group after a crash",
-      find: "files.length > 0 || through > this.#durableMarker",
-      replace: "files.length > 0",
-      caughtBy: { file: "runtime/host/foreign-groups" },
-    },
-    {
       id: "RM04",
       title: "a host confirms a removal although the group's file remains",
-      find: "for (const error of failures.values()) throw error;",
+      find: "if (failure !== undefined) throw failure;",
       replace: "",
     },
   ]),
@@ -221,8 +207,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "RM06",
       title: "a removal counts as confirmed by a host that has announced nothing",
-      find: "(this.#through.get(id) ?? 0) >= index",
-      replace: "(this.#through.get(id) ?? index) >= index",
+      find: "(this.#confirmedThrough.get(id) ?? 0) >= index",
+      replace: "(this.#confirmedThrough.get(id) ?? index) >= index",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/offline/scan-directory.ts", "runtime/host/restore-group", [
@@ -285,13 +271,6 @@ export const GROUPS: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/host/group-files.ts", "runtime/host/group-files", [
     {
-      id: "RM07",
-      title: "a removal is confirmed before its marker is durable",
-      find: "  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));\n  return failures;",
-      replace: "  return failures;",
-      caughtBy: { file: "runtime/host/foreign-groups" },
-    },
-    {
       id: "GR26",
       title: "a group resumes without syncing the directory entry of a group file that a killed process left behind",
       find: `  // A killed process may have left these names only in the cache, and groups are about to write beneath them.
@@ -351,21 +330,15 @@ export const GROUPS: readonly Mutant[] = [
       replace: "raft?.failed === true",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/restore-group.ts", "runtime/host/restore-group", [
+  ...bugsIn("packages/raft/src/runtime/host/fill-group.ts", "runtime/host/restore-group", [
     {
       id: "DR03",
       title: "a restored group keeps the backup's configurations",
       find: 'entry.type === "configuration" ?',
       replace: 'entry.type === "noop" ?',
     },
-    {
-      id: "DR04",
-      title: "any host without the data takes a restored group for unfinished, and removes it",
-      find: 'founding?.voters[0] !== memberId("", storage.incarnation)',
-      replace: 'founding?.voters[0] === memberId("", 0n)',
-    },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-surveys.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/group-reports.ts", "runtime/host/host-removal", [
     {
       id: "DR05",
       title: "a host's removal ignores the old half of a joint configuration",
@@ -373,7 +346,7 @@ export const GROUPS: readonly Mutant[] = [
       replace: "{ ...NO_CONFIGURATION, voters }",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/host-removal.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/host-removal-verdict.ts", "runtime/host/host-removal", [
     {
       id: "DR06",
       title: "a host's removal counts voters that are gone",
@@ -401,6 +374,37 @@ export const GROUPS: readonly Mutant[] = [
       title: "a group that a host opens adopts a database that is ahead of its log",
       find: "isAhead ? new Error",
       replace: "isAhead && number < 0 ? new Error",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/removal-markers.ts", "runtime/host/removal", [
+    {
+      id: "GR42",
+      title: "a removal replayed from a stale group list forgets a higher removal marker from before the restart",
+      find: "Math.max(through, this.highest)",
+      replace: "through",
+      caughtBy: { file: "runtime/host/group-files" },
+    },
+    {
+      id: "RM03",
+      title: "a host without a file of the group confirms its removal without a marker, and starts the group after a crash",
+      find: "groups.length === 0 && through <= this.#durable",
+      replace: "groups.length === 0",
+      caughtBy: { file: "runtime/host/foreign-groups" },
+    },
+    {
+      id: "RM07",
+      title: "a removal is confirmed before its marker is durable",
+      find: "  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));\n  return failures;",
+      replace: "  return failures;",
+      caughtBy: { file: "runtime/host/foreign-groups" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/stand-in.ts", "runtime/host/restore-group", [
+    {
+      id: "DR04",
+      title: "any host without the data takes a restored group for unfinished, and removes it",
+      find: "founding?.voters[0] !== standInId(storage.incarnation)",
+      replace: "founding?.voters[0] === standInId(0n)",
     },
   ]),
 ];

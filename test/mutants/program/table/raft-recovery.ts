@@ -50,29 +50,9 @@ export const RECOVERY: readonly Mutant[] = [
     },
   ]),
   ...bugsIn(
-    "packages/raft/src/runtime/host/restore-group.ts",
+    "packages/raft/src/runtime/host/fill-group.ts",
     { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
     [
-      {
-        id: "BK08",
-        title: "a repeated restore removes a group whose restore has finished",
-        find: "recovering === null && isUntouched && (lastLogIndex === 0 || hasStandIn(configuration))",
-        replace: "recovering === null",
-      },
-      {
-        id: "BK09",
-        title: "a restored group that has lost its log passes for unfinished",
-        find: "recovering === null && isUntouched && ",
-        replace: "",
-        caughtBy: { file: "runtime/host/restore-group", test: "counts as unfinished only if the group is untouched: it" },
-      },
-      {
-        id: "BK10",
-        title: "a compacted group passes for an unfinished restore",
-        find: " && (lastLogIndex === 0 || hasStandIn(configuration))",
-        replace: "",
-        caughtBy: { file: "runtime/host/restore-group", test: "does not overwrite a restored group whose whole log" },
-      },
       {
         id: "BK11",
         title: "a partly restored group can elect its host",
@@ -276,12 +256,6 @@ export const RECOVERY: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/runtime/host/group-surveys.ts", "runtime/host/host-removal", [
     {
-      id: "BK37",
-      title: "a host's removal trusts the longest log instead of the latest",
-      find: "report.lastTerm - known.lastTerm || ",
-      replace: "",
-    },
-    {
       id: "BK40",
       title: "a host's removal checks only the first page of another host's groups",
       find: "if (response.remaining > 0) return;",
@@ -290,41 +264,23 @@ export const RECOVERY: readonly Mutant[] = [
     {
       id: "BK41",
       title: "a host's removal accepts the response to an earlier check",
-      find: "this.#onResponse.get(note.requestId)",
-      replace: "[...this.#onResponse.values()][0]",
-    },
-    {
-      id: "BK42",
-      title: "a failed group is reported as running",
-      find: "isRunning: !hasStopped",
-      replace: "isRunning: true",
+      find: "this.#runs.get(response.requestId)",
+      replace: "[...this.#runs.values()][0]",
     },
     {
       id: "BK43",
       title: "a host's removal checks only the local groups",
-      find: "else if (peers.send(connection, encodeNote(0, note))) awaited.set(id, []);",
-      replace: "else survey.set(id, []);",
+      find: "else if (peers.send(connection, encodeNote(0, note))) partial.set(id, []);",
+      replace: "else complete.set(id, []);",
     },
     {
       id: "BK44",
       title: "a host's removal is judged before the connections are open",
-      find: "if (isComplete() || clock.now() >= deadline) return finish();",
-      replace: "if (awaited.size === 0 || clock.now() >= deadline) return finish();",
-    },
-    {
-      id: "BK45",
-      title: "a host's removal trusts the shortest log of a term",
-      find: "report.lastIndex - known.lastIndex",
-      replace: "known.lastIndex - report.lastIndex",
+      find: "if (isComplete(run) || clock.now() >= deadline) return this.#end(run);",
+      replace: "if (partial.size === 0 || clock.now() >= deadline) return this.#end(run);",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/host-removal.ts", "runtime/host/host-removal", [
-    {
-      id: "BK36",
-      title: "a host's removal counts voters whose group has failed",
-      find: "if (!report.isRunning) stopped",
-      replace: "if (report.group < 0) stopped",
-    },
     {
       id: "BK38",
       title: "a host's removal counts a host that was removed during the check",
@@ -338,7 +294,7 @@ export const RECOVERY: readonly Mutant[] = [
       replace: "abandon =",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/host/group-placement.ts", "runtime/host/host-removal", [
+  ...bugsIn("packages/raft/src/runtime/host/host-warnings.ts", "runtime/host/host-removal", [
     {
       id: "BK46",
       title: "a removed host advises deleting a group that it could not open",
@@ -442,7 +398,7 @@ export const RECOVERY: readonly Mutant[] = [
     ],
   ),
   ...bugsIn(
-    "packages/raft/src/runtime/host/reconcile.ts",
+    "packages/raft/src/runtime/host/reconcile-rules.ts",
     { file: "runtime/host/removal", test: "keeps the folder of a listed" },
     [
       {
@@ -486,6 +442,60 @@ export const RECOVERY: readonly Mutant[] = [
       title: "a backup fails because the state was dropped during its snapshot",
       find: "error instanceof StateDropped ?",
       replace: "error === undefined ?",
+    },
+  ]),
+  ...bugsIn(
+    "packages/raft/src/runtime/host/stand-in.ts",
+    { file: "runtime/host/restore-group", test: "after a power loss, a restored group is complete, or has no" },
+    [
+      {
+        id: "BK08",
+        title: "a repeated restore removes a group whose restore has finished",
+        find: "recovering === null && isUntouched && (lastLogIndex === 0 || hasStandIn(configuration))",
+        replace: "recovering === null",
+      },
+      {
+        id: "BK09",
+        title: "a restored group that has lost its log passes for unfinished",
+        find: "recovering === null && isUntouched && ",
+        replace: "",
+        caughtBy: { file: "runtime/host/restore-group", test: "counts as unfinished only if the group is untouched: it" },
+      },
+      {
+        id: "BK10",
+        title: "a compacted group passes for an unfinished restore",
+        find: " && (lastLogIndex === 0 || hasStandIn(configuration))",
+        replace: "",
+        caughtBy: { file: "runtime/host/restore-group", test: "does not overwrite a restored group whose whole log" },
+      },
+    ],
+  ),
+  ...bugsIn("packages/raft/src/runtime/host/group-reports.ts", "runtime/host/host-removal", [
+    {
+      id: "BK37",
+      title: "a host's removal trusts the longest log instead of the latest",
+      find: "report.lastTerm - known.lastTerm || ",
+      replace: "",
+    },
+    {
+      id: "BK42",
+      title: "a failed group is reported as running",
+      find: "isRunning: !hasStopped",
+      replace: "isRunning: true",
+    },
+    {
+      id: "BK45",
+      title: "a host's removal trusts the shortest log of a term",
+      find: "report.lastIndex - known.lastIndex",
+      replace: "known.lastIndex - report.lastIndex",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/host-removal-verdict.ts", "runtime/host/host-removal", [
+    {
+      id: "BK36",
+      title: "a host's removal counts voters whose group has failed",
+      find: "if (!report.isRunning) stopped",
+      replace: "if (report.group < 0) stopped",
     },
   ]),
 ];

@@ -5,7 +5,8 @@ import type { NodeReadiness } from "../../runtime/api/node.js";
 import { checkReadinessOnce, hostWarningsOf } from "../../runtime/facade/node-api.js";
 import { SLICE_MICROS } from "../../runtime/group/shared/time-slices.js";
 import type { GroupRecord } from "../../runtime/host/group-files.js";
-import type { GroupLocation } from "../../runtime/host/group-locator.js";
+import { listOf } from "../../runtime/host/host-view.js";
+import type { GroupLocation } from "../../runtime/host/location.js";
 import {
   type GroupHost,
   RaftError,
@@ -80,7 +81,8 @@ async function describeGroups(host: RaftHost, inner: GroupHost<StateMachine>, lo
     if (group.state !== "joining") descriptions.push(describeReplica(host, group));
     else {
       // What a former member remembers of a group is out of date, so it is never shown.
-      const record = inner.root.running?.runner.machine.find(group.name) ?? null;
+      const list = listOf(inner.root);
+      const record = list === "notStarted" ? null : list.find(group.name);
       const voters = record === null ? undefined : locationOf(record)?.voters;
       descriptions.push({ ...group, leader: null, voters: voters ?? [], warnings: voters?.length === 0 ? [NO_HOSTS] : [] });
     }

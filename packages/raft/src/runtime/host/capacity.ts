@@ -5,15 +5,15 @@
 import type { MemberId, Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
 import { notExecuted } from "../group/outcomes.js";
-import { memberName } from "../member-id.js";
 import type { GroupSurveys } from "./group-surveys.js";
-import { type HostView, olderHostsOf } from "./host-view.js";
+import { electionTimeouts, hostsText, listOf, olderHostsOf, ownIdOf, type Root } from "./host-view.js";
 
 export const MAX_GROUPS = 100_000;
 /** Beyond this, a host that loses a peer can no longer hold its elections in time. Older releases have a replica of every group. */
 export const MAX_REPLICAS = 10_000;
 
-interface Subject extends Pick<HostView, "root"> {
+interface Subject {
+  readonly root: Root;
   readonly surveys: GroupSurveys;
   readonly replicaCount: number;
 }
@@ -33,25 +33,25 @@ export class Capacity {
 
   #refusalOf(members: readonly MemberId[]): RaftError | null {
     const { root, surveys, replicaCount } = this.#host;
-    const list = root.running?.runner.machine;
-    if (list === undefined) return null;
+    const list = listOf(root);
+    if (list === "notStarted") return null;
     if (list.size >= this.#maxGroups)
       return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
-    const older = list.size >= MAX_REPLICAS ? olderHostsOf(this.#host) : [];
+    const older = list.size >= MAX_REPLICAS ? olderHostsOf(root) : [];
     if (older.length > 0)
       return notExecuted(
         "overloaded",
-        `more than ${MAX_REPLICAS} groups need release 0.12.0 on every host: upgrade ${namesOf(older)}`,
+        `more than ${MAX_REPLICAS} groups need release 0.12.0 on every host: upgrade ${hostsText(older)}`,
       );
     if (this.#maxGroups <= MAX_REPLICAS) return null;
     this.#refreshCounts();
     const countOf = (id: MemberId): number =>
-      (id === root.running?.raft.id ? replicaCount : (surveys.replicaCounts.get(id) ?? 0)) + (this.#proposed.get(id) ?? 0);
+      (id === ownIdOf(root) ? replicaCount : (surveys.replicaCounts.get(id) ?? 0)) + (this.#proposed.get(id) ?? 0);
     const full = members.filter((id) => countOf(id) >= MAX_REPLICAS);
     if (full.length === 0) return null;
     return notExecuted(
       "overloaded",
-      `${namesOf(full)} already ${full.length === 1 ? "has" : "have"} ${MAX_REPLICAS} replicas, the limit of a host: pass other hosts in members, add hosts, or move or remove groups`,
+      `${hostsText(full)} already ${full.length === 1 ? "has" : "have"} ${MAX_REPLICAS} replicas, the limit of a host: pass other hosts in members, add hosts, or move or remove groups`,
     );
   }
 
@@ -79,19 +79,16 @@ export class Capacity {
   #refreshCounts(): void {
     const { root, surveys } = this.#host;
     const now = root.clock.now();
-    if (!root.isUp || now - this.#surveyedAt < root.options.electionTimeoutMs * 1000) return;
+    if (!root.isUp || now - this.#surveyedAt < electionTimeouts(root, 1)) return;
     this.#surveyedAt = now;
-    surveys.run(() => undefined, undefined, []);
+    surveys.run({ groups: [] });
   }
 }
 
 /** A host that was down when the limit was passed, or has been downgraded, is found only afterwards. */
-export function warningOfOlderHosts(host: Pick<HostView, "root">): string | null {
-  const older = (host.root.running?.runner.machine.size ?? 0) > MAX_REPLICAS ? olderHostsOf(host) : [];
+export function warningOfOlderHosts(root: Root): string | null {
+  const list = listOf(root);
+  const older = list !== "notStarted" && list.size > MAX_REPLICAS ? olderHostsOf(root) : [];
   if (older.length === 0) return null;
-  return `there are more than ${MAX_REPLICAS} groups, and a release before 0.12.0 opens all of them, which overloads its host: upgrade ${namesOf(older)}`;
-}
-
-function namesOf(hosts: readonly MemberId[]): string {
-  return hosts.map(memberName).sort().join(", ");
+  return `there are more than ${MAX_REPLICAS} groups, and a release before 0.12.0 opens all of them, which overloads its host: upgrade ${hostsText(older)}`;
 }

@@ -33,6 +33,7 @@ export class ForeignNodes<Machine extends StateMachine> {
     return [...this.#nodes.values()].flatMap((held) => held.deref() ?? []);
   }
 
+  /** Returns the node of a group, and creates one if there is none. */
   get(record: GroupRecord): Group<Machine> {
     const known = this.#usable(record.group);
     if (known !== undefined) return known;
@@ -41,19 +42,20 @@ export class ForeignNodes<Machine extends StateMachine> {
     return node;
   }
 
+  /** Holds a node strongly from now on. */
   keep(node: Group): void {
     const known = this.#usable(node.number);
     if (known === node) this.#nodes.set(node.number, holdStrongly(known));
   }
 
-  /** The group is about to be opened, or was removed. */
+  /** Hands over the node of a group that is about to be opened, or was removed. */
   take(group: number): Group<Machine> | undefined {
     const node = this.#usable(group);
     this.#nodes.delete(group);
     return node;
   }
 
-  /** The group was removed. */
+  /** Fails the calls and watches of a group that was removed. */
   end(group: number): void {
     const node = this.take(group);
     node?.discard(groupRemoved(node.name ?? ""));

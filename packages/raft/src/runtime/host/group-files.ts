@@ -1,13 +1,9 @@
 /**
- * Records which groups a data directory holds. Each group that the host has opened has a small checksummed file, such as `groups/0000002a.group`, with its
- * name and initial members. The file is durable before the group sends its first message, and is the first thing to go when the
- * group is removed. Startup therefore knows every group whose votes are in the log, without asking any peer. Snapshots are in
- * `groups/0000002a/snapshots`.
+ * Records which groups a data directory holds. Each group that the host has opened has a small checksummed file, such as
+ * `groups/0000002a.group`, with its name and initial members. Its snapshots are in `groups/0000002a/snapshots`.
  *
- * A removed group's file is renamed to a marker, such as `groups/000000000000002f.removed`, which records how far this node has
- * applied the group list. After a restart, the list is replayed from an earlier index at which the group still exists. Without
- * the marker, the node would recreate the group having forgotten its vote. Only the name of the highest marker matters, so all
- * files of a batch, and the previous marker, are renamed to the same name. The folder is deleted later (sweeper.ts).
+ * The file is durable before the group sends its first message, and is the first thing to go when the group is removed
+ * (removal-markers.ts). Startup therefore knows every group whose votes are in the log, without asking any peer.
  *
  * File: magic u32, format u16, length u32, crc32c u32, then name text, configuration blob.
  */
@@ -19,14 +15,15 @@ import type { Index } from "../../core/types.js";
 import { crc32c } from "../crc32c.js";
 import { encodeChecked, PREFIX_BYTES } from "../log/checked-fields.js";
 import { GROUP } from "../log/group-log.js";
-import { ifThere, listFolder, readWhole, withFile } from "../log/read.js";
+import { listFolder, readWhole } from "../log/read.js";
 import { REMEDY } from "../log/remedy.js";
 import { writeSynced } from "../log/replace-file.js";
 import type { Disk } from "../ports.js";
 import { folderOf, GROUPS_FOLDER, groupsIn } from "../process/group-folders.js";
-import { asError, perform, type Task, together } from "../task.js";
+import { perform, type Task, together } from "../task.js";
 
 export interface GroupRecord {
+  /** The number of the group, which is never reused. */
   readonly group: number;
   /** A unique name of 1 to 64 bytes. */
   readonly name: string;
@@ -49,13 +46,13 @@ export function readGroup(reader: ByteReader, group: number, decode = decodeConf
 
 const MAGIC = 0x50555247;
 const FORMAT = 1;
-/** Renames in one folder wait for each other anyway. More of them would only occupy the threads that other groups need. */
-const MAX_RENAMES = 2;
 
-export const markOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
+export const groupFileOf = (group: number): string => `${folderOf(group)}.group`;
+export const markerFileOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
 
 export interface GroupFiles {
   readonly records: readonly GroupRecord[];
+  /** The indexes in the names of the removal markers. */
   readonly markers: readonly Index[];
   /** The groups that have a folder or an unfinished file, whether or not they have a record. */
   readonly folders: readonly number[];
@@ -77,7 +74,7 @@ export function* readGroupFiles(disk: Disk): Task<GroupFiles> {
 }
 
 export function* readGroupFile(disk: Disk, group: number): Task<GroupRecord> {
-  const path = `${folderOf(group)}.group`;
+  const path = groupFileOf(group);
   const bytes = yield* readWhole(disk, path);
   const decoded = decoding(() => {
     const reader = new ByteReader(bytes);
@@ -101,50 +98,10 @@ export function* writeGroupFiles(disk: Disk, records: readonly GroupRecord[]): T
 function* writeGroupFile(disk: Disk, record: GroupRecord): Task<void> {
   const content = encodeChecked(MAGIC, FORMAT, (fields) => writeGroup(fields, record));
   const folder = folderOf(record.group);
-  const path = `${folder}.group`;
+  const path = groupFileOf(record.group);
   const temporary = `${path}.tmp`;
   yield* perform((done) => disk.makeDirectory(`${folder}/snapshots`, done));
   yield* perform((done) => disk.syncDirectory(folder, done));
   yield* writeSynced(disk, temporary, content);
   yield* perform((done) => disk.rename(temporary, path, done));
-}
-
-/**
- * Durably replaces the files of these groups, and the `older` markers, by one marker. Returns the errors of the groups whose files
- * remain. Any of the files may be missing, because an earlier attempt renamed it and then failed.
- */
-export function* markRemoved(
-  disk: Disk,
-  marker: Index,
-  older: readonly Index[],
-  groups: readonly number[],
-): Task<ReadonlyMap<number, Error>> {
-  const failures = new Map<number, Error>();
-  let renamed = 0;
-  const rename = function* (path: string): Task<void> {
-    if ((yield* ifThere(perform((done) => disk.rename(path, markOf(marker), done)))) !== null) renamed += 1;
-  };
-  const renameFileOf = function* (group: number): Task<void> {
-    try {
-      yield* rename(`${folderOf(group)}.group`);
-    } catch (error) {
-      failures.set(group, asError(error));
-    }
-  };
-  for (const index of older) yield* rename(markOf(index));
-  yield* together(
-    groups.map((group) => () => renameFileOf(group)),
-    MAX_RENAMES,
-  );
-  if (renamed === 0) yield* createMarker(disk, marker);
-  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
-  return failures;
-}
-
-/** A marker that exists is never replaced, because it would be missing for a moment. */
-function* createMarker(disk: Disk, marker: Index): Task<void> {
-  if ((yield* ifThere(withFile(disk, markOf(marker), function* () {}))) !== null) return;
-  yield* perform((done) => disk.makeDirectory(GROUPS_FOLDER, done));
-  yield* writeSynced(disk, markOf(marker), function* () {});
-  yield* perform((done) => disk.syncDirectory("", done));
 }

@@ -3,9 +3,11 @@
  * log, leader and members, but they share one directory, write-ahead log, transport and clock (process-resources.ts). Simultaneous
  * writes from a hundred groups therefore need one sync, and an idle group costs almost nothing (core/replication/quiescence.ts).
  *
- * Group 0 always exists, and every host is a member of it. Its state machine is the registry of the other groups (group-list.ts),
- * so creating or removing a group takes effect on all hosts. A host opens only the groups that it has a part in
- * (reconcile.ts), so adding hosts adds capacity.
+ * Group 0, the *root*, always exists, and every host is a member of it. Its state machine is the list of the other groups
+ * (group-list.ts), so creating or removing a group takes effect on all hosts. A host opens only the groups that it has a part in
+ * (reconcile-rules.ts), so adding hosts adds capacity.
+ *
+ * This file only creates the host's parts, and connects them. docs/internals/architecture.md lists them, and explains their terms.
  */
 
 import type { Raft } from "../../core/raft.js";
@@ -14,12 +16,14 @@ import type { Index, Micros } from "../../core/types.js";
 import type { NodeEvent } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { Group } from "../group/group.js";
+import { Group, type HostServices } from "../group/group.js";
+import type { GiveUp, Settle } from "../group/outcomes.js";
 import { submitRead } from "../group/requests.js";
 import { GROUP } from "../log/group-log.js";
 import type { Ports } from "../ports.js";
-import { ProcessResources } from "../process/process-resources.js";
-import { perform, runTask, together } from "../task.js";
+import type { Directory } from "../process/data-directory.js";
+import { type HostParts, ProcessResources } from "../process/process-resources.js";
+import { perform, runTask, type Task, together } from "../task.js";
 import { Capacity } from "./capacity.js";
 import { type HoldWeakly, holdStrongly } from "./foreign-nodes.js";
 import { GroupCalls } from "./group-calls.js";
@@ -27,15 +31,19 @@ import { GroupCensus } from "./group-census.js";
 import type { GroupRecord } from "./group-files.js";
 import { GroupList } from "./group-list.js";
 import { GroupLocator } from "./group-locator.js";
-import { GroupPlacement } from "./group-placement.js";
 import { GroupRestorer } from "./group-restorer.js";
 import { GroupSurveys } from "./group-surveys.js";
 import { HostReadiness } from "./host-readiness.js";
 import { HostRemoval } from "./host-removal.js";
+import { type HostView, listOf, type Root } from "./host-view.js";
+import { HostWarnings } from "./host-warnings.js";
 import { LeaderBalancer } from "./leader-balancer.js";
 import { type HostedGroup, LocalGroups } from "./local-groups.js";
+import { locateByName } from "./locate-call.js";
+import type { GroupLocation } from "./location.js";
 import { Reconciler } from "./reconciler.js";
 import { RemovalConfirmations } from "./removal-confirmations.js";
+import { RemovalMarkers } from "./removal-markers.js";
 import { SilenceWatch } from "./silence-watch.js";
 
 /** Groups open and close a few at a time, or the host would fall silent, and its peers would take it for dead. */
@@ -57,80 +65,128 @@ export interface GroupHostOptions<Machine extends StateMachine> {
 }
 
 /** @internal A process that hosts multiple groups, with a callback interface. */
-export class GroupHost<Machine extends StateMachine> {
+export class GroupHost<Machine extends StateMachine> implements HostView {
+  /** Group 0. */
+  readonly root: Root;
+  readonly census = new GroupCensus();
+  readonly surveys: GroupSurveys;
+  readonly locator: GroupLocator;
+  /** Changes the set of hosts. */
+  readonly removal: HostRemoval;
+  /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
+  onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
   readonly #options: GroupHostOptions<Machine>;
   readonly #ports: Ports;
   readonly #process: ProcessResources;
-  /** Group 0. */
-  readonly root: Group<GroupList>;
+  /** Shared by all nodes of this host. */
+  readonly #services: HostServices;
   readonly #local: LocalGroups<Machine>;
+  readonly #confirmations: RemovalConfirmations;
   readonly #reconciler: Reconciler<Machine>;
   readonly #calls: GroupCalls<Machine>;
   readonly #restorer: GroupRestorer<Machine>;
-  readonly census = new GroupCensus();
-  readonly #placement: GroupPlacement = new GroupPlacement(this, {
-    reviewList: () => this.#reconciler.review(),
-    keep: (node) => this.#local.foreign.keep(node),
-  });
-  readonly #confirmations: RemovalConfirmations = new RemovalConfirmations(this);
-  readonly surveys: GroupSurveys = new GroupSurveys(this);
-  readonly removal: HostRemoval = new HostRemoval(this, this.surveys);
-  readonly locator: GroupLocator = new GroupLocator(this);
+  readonly #warnings: HostWarnings;
+  readonly #balancer: LeaderBalancer | null;
+  /** Null until its first use. */
   #readiness: HostReadiness | null = null;
-  /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
-  onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
 
+  /** Each part is created after those that it is given. The callbacks of the process and the groups do not run before `open`. */
   constructor(options: GroupHostOptions<Machine>, ports: Ports) {
     this.#options = options;
     this.#ports = ports;
-    this.#process = new ProcessResources(options.node, ports, {
-      ...options,
+    this.#process = new ProcessResources(options.node, ports, this.#processCallbacks());
+    this.#services = this.#groupCallbacks();
+    const root = this.#newRoot();
+    this.root = root;
+
+    const { clock, disk } = ports;
+    const directory = (): Directory | null => this.#process.directory;
+    const markers = new RemovalMarkers(disk);
+    const local = new LocalGroups({
+      root,
+      census: this.census,
+      markers,
+      newNode: (record, isForeign) => this.#newNode(record, isForeign),
+      holdWeakly: options.holdWeakly ?? holdStrongly,
+    });
+    const confirmations = new RemovalConfirmations(root);
+    const onRemoved = (through: Index): void => confirmations.confirm(through);
+    this.#local = local;
+    this.#confirmations = confirmations;
+    this.#reconciler = new Reconciler({ root, local, markers, directory, clock, disk, onRemoved });
+
+    this.surveys = new GroupSurveys(this);
+    this.locator = new GroupLocator(this, this.surveys);
+    this.removal = new HostRemoval(root, this.surveys);
+    this.#calls = new GroupCalls({ root, local, confirmations, capacity: new Capacity(this, options.maxGroups) });
+    this.#restorer = new GroupRestorer({ root, local, calls: this.#calls, reconciler: this.#reconciler, directory });
+    this.#warnings = new HostWarnings(this);
+    this.#balancer = options.balanceLeaders === true ? new LeaderBalancer(this, this.#process) : null;
+  }
+
+  /** What the shared directory and connections report to the host. */
+  #processCallbacks(): HostParts {
+    return {
+      idleHeartbeatMicros: this.#options.idleHeartbeatMicros,
       newWatch: (hostProcess) => new SilenceWatch(hostProcess),
       others: () => this.#reconciler.readGroups(),
       stoppedGroups: () => [...this.groups].filter(({ node }) => node.hasStopped).map(({ node }) => node.number),
       onNote: (from, note) =>
         note.kind === "removedThrough" ? this.#confirmations.received(from, note.index) : this.surveys.received(from, note),
       onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
-      onStrayMessage: (group) => this.#reconciler.summon(group),
+      onStrayMessage: (group) => this.#reconciler.onMessageFor(group),
       onConnected: (name) => this.#confirmations.announceTo(name),
-      onTick: () => {
-        if (this.#local.isClosed) return;
-        balancer?.tick();
-        this.#confirmations.tick();
-        this.locator.tick();
-        this.#readiness?.tick();
+      onTick: () => this.#tick(),
+      onPinned: (group, bytes, why) => this.#warnings.logIsPinned(group, bytes, why),
+    };
+  }
+
+  /** What each group, including group 0, reports to the host or asks of it. */
+  #groupCallbacks(): HostServices {
+    const warnings = (): HostWarnings => this.#warnings;
+    return {
+      update: (group) => this.#afterTurn(group),
+      keep: (group) => this.#local.foreign.keep(group),
+      membersChanged: () => warnings().membersChanged(),
+      warningsOf: (group) => warnings().of(group),
+      get reasonToKeepData() {
+        return warnings().reasonToKeepData;
       },
-      onPinned: (group, bytes, why) =>
-        this.root.warning(
-          `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the stopped group "${this.#local.get(group)?.record.name ?? group}" cannot be read (${why}): fix the group's state machine and restart this host, or call host.removeGroup`,
-        ),
-    });
-    const balancer: LeaderBalancer | null = options.balanceLeaders === true ? new LeaderBalancer(this, this.#process) : null;
-    this.root = new Group(this.#process, {
-      newMachine: () => new GroupList(),
-      newRaft: options.newRaft?.bind(null, GROUP),
-      host: this.#placement,
-    });
-    // The first group owns the log and the transport, so the other groups cannot outlive it.
-    this.root.onFailure = (reason) => {
+    };
+  }
+
+  /** Called after each turn of a group, and when it stops. */
+  #afterTurn(group: Group): void {
+    if (group === this.root) return this.#reconciler.review();
+    this.census.update(group);
+    group.hazards.checkHold();
+  }
+
+  /** Called once per heartbeat interval. */
+  #tick(): void {
+    if (this.#local.isClosed) return;
+    this.#balancer?.tick();
+    this.#confirmations.tick();
+    this.locator.tick();
+    this.#readiness?.tick();
+  }
+
+  #newRoot(): Root {
+    const newRaft = this.#options.newRaft?.bind(null, GROUP);
+    const root = new Group(this.#process, { newMachine: () => new GroupList(), newRaft, host: this.#services });
+    // Group 0 owns the log and the transport, so the other groups cannot outlive it.
+    root.onFailure = (reason) => {
       for (const { node } of this.groups) node.fail(reason);
       for (const node of this.#local.foreign.all) node.fail(reason);
     };
-    const { root, locator } = this;
-    const local = new LocalGroups(this, (...group) => this.#newNode(...group), options.holdWeakly ?? holdStrongly);
-    const [confirmations, capacity] = [this.#confirmations, new Capacity(this, options.maxGroups)];
-    const onRemoved = (through: Index): void => confirmations.confirm(through);
-    this.#local = local;
-    this.#reconciler = new Reconciler({ root, local, hostProcess: this.#process, ports, onRemoved });
-    this.#calls = new GroupCalls({ root, local, locator, confirmations, capacity });
-    this.#restorer = new GroupRestorer(root, local, this.#calls, this.#reconciler);
+    return root;
   }
 
   #newNode(record: GroupRecord, isForeign: boolean): Group<Machine> {
     const { group: number, name, founding } = record;
     const newMachine = (): Machine => this.#options.newMachine(name, number);
     const newRaft = this.#options.newRaft?.bind(null, number);
-    const host = this.#placement;
+    const host = this.#services;
     const node = new Group<Machine>(this.#process, { number, name, founding, newMachine, newRaft, isForeign, host });
     node.proposals.meters.totals = this.census.commands;
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
@@ -140,6 +196,7 @@ export class GroupHost<Machine extends StateMachine> {
     return node;
   }
 
+  /** Opens group 0, which reads the directory and creates a node for each group in it, and then opens those nodes. */
   open(done: (error: Error | null) => void): void {
     this.root.open((error) => {
       const known = [...this.groups];
@@ -166,15 +223,18 @@ export class GroupHost<Machine extends StateMachine> {
 
   /** The number of groups that this host knows. After a restart, the list can lag behind the open groups. */
   get size(): number {
-    return Math.max(this.census.size, this.root.running?.runner.machine.size ?? 0);
+    const list = listOf(this.root);
+    return list === "notStarted" ? this.census.size : Math.max(this.census.size, list.size);
   }
 
+  /** The replicas that this host runs, or is about to open. */
   get replicaCount(): number {
     return this.census.replicas.size + this.#reconciler.backlog;
   }
 
+  /** The groups that this host keeps failing to start. */
   get unstarted(): Iterable<GroupRecord> {
-    return this.#reconciler.unstarted.values();
+    return this.#reconciler.unstarted();
   }
 
   nodeOf(group: number): Group<Machine> | undefined {
@@ -195,34 +255,49 @@ export class GroupHost<Machine extends StateMachine> {
     return this.#readiness;
   }
 
+  /** Whether the readiness check has started. */
   get isChecked(): boolean {
     return this.#readiness !== null;
   }
 
   readonly create: GroupCalls<Machine>["create"] = (...request) => this.#calls.create(...request);
   readonly remove: GroupCalls<Machine>["remove"] = (...request) => this.#calls.remove(...request);
-  readonly locate: GroupCalls<Machine>["locate"] = (...request) => this.#calls.locate(...request);
+  readonly locate = (
+    name: string,
+    refresh: boolean,
+    timeoutMs: number | undefined,
+    settle: Settle<GroupLocation | "absent">,
+  ): GiveUp | null =>
+    locateByName({ root: this.root, local: this.#local, locator: this.locator }, { name, refresh, timeoutMs }, settle);
   readonly restore: GroupRestorer<Machine>["restore"] = (...request) => this.#restorer.restore(...request);
 
   /** Closes all groups, transferring leadership first if requested, and then closes the shared resources. */
   close(done: () => void, handsOver = false): void {
+    // Closing must not wait for a file descriptor, which may never come.
     this.#ports.disk.waitForDescriptors?.(false);
     this.#local.close();
-    let left = 2;
-    const ended = (): void => {
-      left -= 1;
-      if (left === 0) this.root.close(done, handsOver);
-    };
-    const { clock } = this.#ports;
-    for (const { node } of this.groups) node.isHostClosing = true;
-    const until = clock.now() + HAND_OVERS_MICROS;
-    const closings = [...this.groups].map(
-      ({ node }) =>
-        () =>
-          perform((closed) => node.close(() => clock.setImmediate(() => closed(null)), handsOver && clock.now() < until)),
+    const closeGroups = (): Task<unknown> => this.#closeGroups(handsOver);
+    const finishWrites = (): Task<void> => perform((finished) => this.#reconciler.close(() => finished(null)));
+    // Group 0 comes last, because it unlocks the directory.
+    runTask(
+      () => together([closeGroups, finishWrites]),
+      () => this.root.close(done, handsOver),
     );
-    runTask(() => together(closings, handsOver ? MAX_CONCURRENT : closings.length), ended);
-    // Unlock the directory only after all pending writes have finished.
-    this.#reconciler.close(ended);
+  }
+
+  #closeGroups(handsOver: boolean): Task<unknown> {
+    const { clock } = this.#ports;
+    const nodes = Array.from(this.groups, ({ node }) => node);
+    for (const node of nodes) node.isHostClosing = true;
+    const handsOverUntil = clock.now() + HAND_OVERS_MICROS;
+    const close = function* (node: Group): Task<void> {
+      yield* perform((closed) => node.close(() => closed(null), handsOver && clock.now() < handsOverUntil));
+      // The next group gets a turn of its own, so that the host keeps responding to its peers.
+      yield* perform((resume) => clock.setImmediate(() => resume(null)));
+    };
+    return together(
+      nodes.map((node) => () => close(node)),
+      handsOver ? MAX_CONCURRENT : nodes.length,
+    );
   }
 }

@@ -20,6 +20,7 @@ const GROUPS_PER_CHUNK = 500;
 const MAX_SHARED_CONFIGURATIONS = 4096;
 const MAX_GROUP = 2 ** 32 - 1;
 
+/** Results store the position in this array, so it may only grow at its end. */
 const OUTCOMES = ["made", "exists", "removed", "unknown", "tooMany", "malformed"] as const;
 export type ListOutcome = (typeof OUTCOMES)[number];
 
@@ -72,10 +73,12 @@ export class GroupList implements StateMachine {
     return this.#byNumber.get(group);
   }
 
+  /** Returns the groups that were added or removed since the last call. Only the reconciler may call it. */
   takeChanges(): readonly number[] {
     return this.#changes.splice(0);
   }
 
+  /** Decodes a configuration, or returns the shared object for the same bytes. */
   readonly #decode = (bytes: Uint8Array): Configuration | null => {
     const key = bytes.join();
     const configuration = this.#configurations.get(key) ?? decodeConfiguration(bytes);
@@ -145,6 +148,7 @@ export class GroupList implements StateMachine {
   }
 }
 
+/** An empty list has one chunk too, which carries its index. */
 function* chunksOf(groups: readonly GroupRecord[], knownThrough: Index): Iterable<Uint8Array> {
   for (let from = 0; from === 0 || from < groups.length; from += GROUPS_PER_CHUNK) {
     const some = groups.slice(from, from + GROUPS_PER_CHUNK);

@@ -1,18 +1,23 @@
 /**
- * Makes the removal of groups permanent, in batches that share one marker and one sync (group-files.ts). The groups have already
- * stopped serving. It runs beside the creation of other groups, which never waits for it.
+ * Makes the removal of groups permanent. The groups have already stopped serving. They are removed in batches, each of which:
  *
- * A marker is written even if this host has no file of a removed group. Otherwise it could start that group after a crash, while it
- * replays the group list, although it had confirmed the removal.
+ * 1. waits until none of its groups is being started, or a file could appear after its removal;
+ * 2. closes the groups' state machines;
+ * 3. replaces their files by one removal marker, with one sync (removal-markers.ts);
+ * 4. drops them from the shared log, which is safe only now, and leaves their folders to sweeper.ts;
+ * 5. reports the removals as durable.
+ *
+ * A batch that fails is repeated. Starting other groups never waits for a batch.
  */
 import type { Index } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { SLICE_MICROS } from "../group/shared/time-slices.js";
-import type { Ports, TimerHandle } from "../ports.js";
+import type { Ports } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
 import { OneByOne, perform, type Task } from "../task.js";
-import { markRemoved } from "./group-files.js";
+import { type Timer, Timers } from "../timers.js";
 import { groupsText, RETRY_MICROS } from "./host-view.js";
+import type { RemovalMarkers } from "./removal-markers.js";
 import { Sweeper } from "./sweeper.js";
 
 /** What is left of a removed group. */
@@ -22,10 +27,11 @@ export interface Remains {
 }
 
 interface Parts extends Pick<Ports, "clock" | "disk"> {
+  readonly markers: RemovalMarkers;
   readonly directory: () => Directory | null;
   readonly isStopped: () => boolean;
-  /** Returns once none of these groups is still being created, which writes its file and adds it to the directory. */
-  readonly awaitCreation: (groups: readonly number[]) => Task<void>;
+  /** Returns once none of these groups is still being started, which writes its file and adds it to the directory. */
+  readonly awaitStart: (groups: readonly number[]) => Task<void>;
   readonly warn: (message: string) => void;
   /** Every removal up to this index of the group list is now permanent. */
   readonly onRemoved: (through: Index) => void;
@@ -35,45 +41,40 @@ export class GroupRemover {
   readonly #parts: Parts;
   readonly #sweeper: Sweeper;
   readonly #pending = new Map<number, Remains>();
-  readonly #batches = new OneByOne();
-  /** The markers that may exist, in ascending order. */
-  #markers: readonly Index[] = [];
-  #durableMarker: Index = 0;
+  /** The index of the latest removal in the group list. */
   #lastRemoval: Index = 0;
-  #isQueued = false;
-  #retry: TimerHandle | null = null;
+  readonly #batches = new OneByOne();
+  /** True while a batch has yet to take the pending groups. Further removals join that batch. */
+  #isBatchOpen = false;
+  readonly #timers: Timers;
+  readonly #retry: Timer;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#sweeper = new Sweeper(parts.disk, parts.isStopped, parts.warn);
+    this.#timers = new Timers(parts.clock);
+    this.#retry = this.#timers.create();
   }
 
-  /** Takes the durable markers that startup has found. */
-  begin(markers: readonly Index[]): void {
-    this.#markers = markers.toSorted((a, b) => a - b);
-    this.#durableMarker = this.marker;
-  }
-
-  get marker(): Index {
-    return this.#markers.at(-1) ?? 0;
-  }
-
-  /** `groups` must complete those that were removed up to `lastRemoval`, and of which this host has anything. */
+  /**
+   * Every removal up to the index `lastRemoval` will be reported as durable. `groups` must therefore have all groups that were removed
+   * up to that index, except those of earlier calls, and those of which this host has nothing.
+   */
   remove(groups: ReadonlyMap<number, Remains>, lastRemoval: Index): void {
     if (groups.size === 0 && lastRemoval <= this.#lastRemoval) return;
     for (const [group, remains] of groups) this.#pending.set(group, remains);
     this.#lastRemoval = Math.max(this.#lastRemoval, lastRemoval);
-    this.#queueBatch();
+    this.#openBatch();
   }
 
   /** Closes the state machine of a removed group now, because a new group with its name may need the same resources. */
-  release(name: string): void {
+  freeName(name: string): void {
     for (const { node } of this.#pending.values()) if (node?.name === name) node.close(() => undefined);
   }
 
   /** Calls back once nothing uses the disk any more. */
   close(done: () => void): void {
-    if (this.#retry !== null) this.#parts.clock.clearTimer(this.#retry);
+    this.#timers.stop();
     const nodes = Array.from(this.#pending.values(), ({ node }) => node);
     this.#batches.run(
       function* () {
@@ -83,50 +84,43 @@ export class GroupRemover {
     );
   }
 
-  #queueBatch(): void {
-    if (this.#isQueued) return;
-    this.#isQueued = true;
-    const { clock, isStopped, warn } = this.#parts;
+  #openBatch(): void {
+    if (this.#isBatchOpen) return;
+    this.#isBatchOpen = true;
     this.#batches.run(
       () => this.#removeBatch(),
       (error) => {
-        if (error === null || isStopped()) return;
-        const names = [...this.#pending].map(([group, { node }]) => node?.name ?? `#${group}`);
-        const what = names.length === 0 ? "a removed group" : groupsText(names);
-        warn(`the files of ${what} cannot be removed from this node: ${error.message}; retrying`);
-        this.#retry ??= clock.setTimer(clock.now() + RETRY_MICROS, () => {
-          this.#retry = null;
-          this.#queueBatch();
-        });
+        if (error !== null && !this.#parts.isStopped()) this.#retryLater(error);
       },
     );
   }
 
+  #retryLater({ message }: Error): void {
+    const names = [...this.#pending].map(([group, { node }]) => node?.name ?? `#${group}`);
+    const what = names.length === 0 ? "a removed group" : groupsText(names);
+    this.#parts.warn(`the files of ${what} cannot be removed from this node: ${message}; retrying`);
+    this.#retry.startIfIdle(RETRY_MICROS, () => this.#openBatch());
+  }
+
   *#removeBatch(): Task<void> {
-    const { clock, disk, isStopped, awaitCreation, onRemoved } = this.#parts;
+    const { clock, markers, isStopped, awaitStart, onRemoved } = this.#parts;
     // Leave the turn that applied the removal.
     yield* perform((done) => clock.setImmediate(() => done(null)));
-    this.#isQueued = false;
-    const [batch, through] = [[...this.#pending], this.#lastRemoval];
-    yield* awaitCreation(batch.map(([group]) => group));
+    this.#isBatchOpen = false;
+    const batch = [...this.#pending];
+    const through = this.#lastRemoval;
+    yield* awaitStart(batch.map(([group]) => group));
     yield* this.#closeNodes(batch.map(([, { node }]) => node));
     if (isStopped()) return;
-    const files = batch.filter(([, { mayHaveFile }]) => mayHaveFile).map(([group]) => group);
-    let failures: ReadonlyMap<number, Error> = new Map();
-    if (files.length > 0 || through > this.#durableMarker) {
-      // A higher marker from before a restart stays. The new one may exist even if the attempt fails.
-      const marker = Math.max(through, this.marker);
-      const older = this.#markers.filter((index) => index < marker);
-      this.#markers = [...older, marker];
-      failures = yield* markRemoved(disk, marker, older, files);
-      this.#markers = [marker];
-      this.#durableMarker = marker;
-    }
+    const withFile = batch.filter(([, { mayHaveFile }]) => mayHaveFile).map(([group]) => group);
+    const failures = yield* markers.record(through, withFile);
     for (const [group, { node }] of batch) if (!failures.has(group)) this.#forget(group, node);
-    for (const error of failures.values()) throw error;
+    const [failure] = failures.values();
+    if (failure !== undefined) throw failure;
     onRemoved(through);
   }
 
+  /** Closing a state machine can be slow, so this yields the thread after each time slice. */
   *#closeNodes(nodes: readonly (Group | null)[]): Task<void> {
     const { clock } = this.#parts;
     let sliceEnd = clock.now() + SLICE_MICROS;

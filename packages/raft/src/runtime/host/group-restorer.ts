@@ -1,38 +1,42 @@
-/** Takes `restoreGroup` through its steps: creating an empty group, filling it (restore-group.ts), and opening it again. */
+/** Takes `restoreGroup` through its steps: creating an empty group, filling it (fill-group.ts), and opening it again. */
 import type { MemberRecord } from "../../core/membership/configuration.js";
 import { RaftError } from "../api/errors.js";
 import { checkName } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
-import type { Group } from "../group/group.js";
 import { deadline, submitRead } from "../group/requests.js";
 import type { SavedState } from "../group/snapshots/backup-file.js";
-import { call, type Task } from "../task.js";
+import type { Directory } from "../process/data-directory.js";
+import { asError, call, type Task } from "../task.js";
+import { fillGroup, interruption } from "./fill-group.js";
 import { type GroupCalls, type Listed, refused } from "./group-calls.js";
-import type { GroupList } from "./group-list.js";
+import { isRemoved, type Root } from "./host-view.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import type { Reconciler } from "./reconciler.js";
-import { awaitsRestore, fillGroup, restoreFailure, standInFor } from "./restore-group.js";
+import { awaitsRestore, standInFor } from "./stand-in.js";
 
 /** Loading a restored state takes as long as its size requires. */
 const LOAD_TIMEOUT_MS = 86_400_000;
 
+interface Parts<Machine extends StateMachine> {
+  readonly root: Root;
+  readonly local: LocalGroups<Machine>;
+  readonly calls: GroupCalls<Machine>;
+  readonly reconciler: Reconciler<Machine>;
+  readonly directory: () => Directory | null;
+}
+
 export class GroupRestorer<Machine extends StateMachine> {
-  readonly #root: Group<GroupList>;
-  readonly #local: LocalGroups<Machine>;
-  readonly #calls: GroupCalls<Machine>;
-  readonly #reconciler: Reconciler<Machine>;
+  readonly #parts: Parts<Machine>;
   /** The names of the groups that are being restored. */
   readonly #restoring = new Set<string>();
 
-  constructor(root: Group<GroupList>, local: LocalGroups<Machine>, calls: GroupCalls<Machine>, reconciler: Reconciler<Machine>) {
-    this.#root = root;
-    this.#local = local;
-    this.#calls = calls;
-    this.#reconciler = reconciler;
+  constructor(parts: Parts<Machine>) {
+    this.#parts = parts;
   }
 
   /** Creates a group from a backup, with this host as its only voter. Returns once the group serves. */
   *restore(name: string, state: SavedState): Task<HostedGroup<Machine>> {
+    const { root, local, reconciler } = this.#parts;
     checkName("group", name);
     if (this.#restoring.has(name))
       throw refused("invalidArgument", `the group "${name}" is already being restored: await that call`);
@@ -40,22 +44,24 @@ export class GroupRestorer<Machine extends StateMachine> {
     /** The number of the group, once the list has it. */
     let created: number | undefined;
     try {
-      yield* call((done) => submitRead(this.#root, "linearizable", undefined, done));
-      const raft = this.#root.running?.raft;
+      // The read brings the members of the cluster and the list up to date.
+      yield* call((done) => submitRead(root, "linearizable", undefined, done));
+      const raft = root.running?.raft;
       const own = raft?.configuration.members.find(({ id }) => id === raft.id);
-      const { directory } = this.#reconciler;
+      const directory = this.#parts.directory();
       if (own === undefined || directory === null) throw refused("unknownMember", "this host is not a member: add it first");
       const group = yield* this.#createEmpty(name, own);
       created = group;
       const empty = yield* this.#opened(group);
       directory.setRecovered(group, yield* fillGroup(empty.node, own, state));
-      yield* this.#reconciler.reopen(empty);
+      yield* reconciler.reopen(empty);
       const restored = yield* this.#opened(group, LOAD_TIMEOUT_MS);
+      // The read completes once the group has elected this host, and applied the backup's entries.
       yield* call((done) => submitRead(restored.node, "linearizable", LOAD_TIMEOUT_MS, done));
       return restored;
     } catch (thrown) {
       if (created === undefined) throw thrown;
-      throw restoreFailure(name, thrown, this.#local.isClosed || this.#local.isRemoved(created));
+      throw restoreFailure(name, thrown, local.isClosed || isRemoved(root, created));
     } finally {
       this.#restoring.delete(name);
     }
@@ -63,7 +69,8 @@ export class GroupRestorer<Machine extends StateMachine> {
 
   /** Replaces the group of an interrupted restore, which may hold a part of another backup. */
   *#createEmpty(name: string, own: MemberRecord): Task<number> {
-    const { group, isNew } = yield* call<Listed>((done) => this.#calls.list(name, standInFor(own), [own.id], undefined, done));
+    const { calls } = this.#parts;
+    const { group, isNew } = yield* call<Listed>((done) => calls.addToList(name, standInFor(own), [own.id], undefined, done));
     if (isNew) return group;
     const hosted = yield* this.#opened(group);
     if (!awaitsRestore(hosted.node))
@@ -72,11 +79,26 @@ export class GroupRestorer<Machine extends StateMachine> {
         `the group "${name}" exists, and a restore never overwrites data: choose another name, or call removeGroup first`,
         { outcome: "not-executed", retry: "never", reason: "groupExists", value: name },
       );
-    yield* call((done) => this.#calls.remove(name, undefined, (error) => done(error, null)));
+    yield* call((done) => calls.remove(name, undefined, (error) => done(error, null)));
     return yield* this.#createEmpty(name, own);
   }
 
   #opened(group: number, timeoutMs?: number): Task<HostedGroup<Machine>> {
-    return call((done) => this.#local.whenOpen(group, deadline(this.#root, timeoutMs), "not-executed", done));
+    const { root, local } = this.#parts;
+    return call((done) => local.waiters.whenOpen(group, deadline(root, timeoutMs), "not-executed", done));
   }
+}
+
+/**
+ * The error of a restore whose group has been created. The outcome of the step that failed says nothing about the whole restore.
+ * `isInterrupted` means that its group was removed, or its host was closed.
+ */
+export function restoreFailure(name: string, thrown: unknown, isInterrupted: boolean): RaftError {
+  if (isInterrupted) return interruption(name, thrown);
+  const message = `the group "${name}" could not be restored: ${asError(thrown).message}. Fix the cause, and call restoreGroup again on this host`;
+  return new RaftError(thrown instanceof RaftError ? thrown.code : "failed", message, {
+    outcome: "unknown",
+    retry: thrown instanceof RaftError ? thrown.retry : "elsewhere",
+    cause: thrown,
+  });
 }

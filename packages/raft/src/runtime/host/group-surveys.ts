@@ -1,22 +1,42 @@
-/** Asks the hosts for the current voters of their groups, because group 0 knows only the initial ones. */
-import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
-import { hasQuorum } from "../../core/membership/quorum.js";
-import type { MemberId } from "../../core/types.js";
-import type { Group } from "../group/group.js";
-import type { TimerHandle } from "../ports.js";
+/**
+ * A survey asks all hosts for the current voters of their groups, because group 0 knows only the initial ones. This file runs this
+ * host's surveys, and responds to those of the others. Each response also carries the number of replicas on its host.
+ */
+import type { MemberId, Micros } from "../../core/types.js";
+import { type Timer, Timers } from "../timers.js";
 import type { GroupReport, SurveyNote } from "../wire/notes.js";
 import { encodeNote, LIFECYCLE_SINCE, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
 import type { GroupRecord } from "./group-files.js";
-import { type HostView, hostsOf } from "./host-view.js";
+import { reportOf, reportOfUnstarted } from "./group-reports.js";
+import { electionTimeouts, type HostView, hostsOf, ownIdOf } from "./host-view.js";
 
 /** The reports of each host that is known to be running. Null for a host whose release cannot report. */
 export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
 
-type OnReports = (host: MemberId, reports: readonly GroupReport[]) => void;
+/** The groups that a survey asks for. A host of an older release always reports all. */
+export type Scope = readonly number[] | "all";
+
+interface Request {
+  readonly groups: Scope;
+  /** Called for each other host, once its response is complete. */
+  readonly onResponse?: (host: MemberId, reports: readonly GroupReport[]) => void;
+  /** Called once all hosts have responded, an election timeout has passed, or this host stops. */
+  readonly onEnd?: (survey: Survey) => void;
+}
+
+/** A survey in progress. */
+interface Run extends Request {
+  readonly requestId: number;
+  readonly hosts: readonly MemberId[];
+  readonly deadline: Micros;
+  readonly complete: Map<MemberId, readonly GroupReport[] | null>;
+  /** The hosts that have been asked, with the reports that have arrived so far. A long response takes several notes. */
+  readonly partial: Map<MemberId, GroupReport[]>;
+  readonly nextRound: Timer;
+}
 
 interface Subject extends HostView {
-  nodeOf(group: number): Group | undefined;
-  /** The groups that this host keeps failing to start. Without a report, it would count as running them. */
+  /** The groups that this host keeps failing to start. */
   readonly unstarted: Iterable<GroupRecord>;
   /** The replicas that this host runs, or is about to open. */
   readonly replicaCount: number;
@@ -26,106 +46,108 @@ export class GroupSurveys {
   readonly #host: Subject;
   /** The number of replicas that each other host last reported. */
   readonly replicaCounts = new Map<MemberId, number>();
-  /** The surveys in progress, by request ID. */
-  readonly #onResponse = new Map<number, (from: MemberId, note: Extract<SurveyNote, { kind: "groupsResponse" }>) => void>();
+  /** By request ID. */
+  readonly #runs = new Map<number, Run>();
+  readonly #timers: Timers;
 
   constructor(host: Subject) {
     this.#host = host;
+    this.#timers = new Timers(host.root.clock);
+    host.root.whenStopped.add(() => {
+      for (const run of this.#runs.values()) this.#end(run);
+    });
   }
 
-  /**
-   * Asks for these `groups`, or by default for all. An older host always reports all. Waits at most an election timeout, after which a
-   * host counts as down for its groups too.
-   */
-  run(done: (survey: Survey) => void, onReports?: OnReports, groups: readonly number[] | null = null): void {
-    const hosts = hostsOf(this.#host);
-    const { running, clock, options, hostProcess, whenStopped } = this.#host.root;
-    const { peers } = hostProcess;
-    const requestId = running?.driver.newRequestId() ?? 0;
-    const survey = new Map<MemberId, readonly GroupReport[] | null>([[running?.raft.id ?? "", this.#reports(groups)]]);
-    const awaited = new Map<MemberId, GroupReport[]>();
-    const deadline = clock.now() + options.electionTimeoutMs * 1000;
-    const isComplete = (): boolean => hosts.every((id) => survey.has(id));
-    let timer: TimerHandle | null = null;
-    const finish = (): void => {
-      if (timer !== null) clock.clearTimer(timer);
-      whenStopped.delete(finish);
-      this.#onResponse.delete(requestId);
-      done(survey);
-    };
-    // This repeats, because just after a start, the connection for the request or the one for the response may not be open yet.
-    const ask = (): void => {
-      for (const id of hosts) {
-        const connection = peers.connectionTo(id, "main");
-        if (connection === null || survey.has(id) || (awaited.get(id)?.length ?? 0) > 0) continue;
-        const note: SurveyNote =
-          groups !== null && peers.speaks(connection, LIFECYCLE_SINCE)
-            ? { kind: "groupsQuery", requestId, groups }
-            : { kind: "groupsRequest", requestId };
-        if (!peers.speaks(connection, SURVEY_SINCE)) survey.set(id, null);
-        else if (peers.send(connection, encodeNote(0, note))) awaited.set(id, []);
-      }
-      if (isComplete() || clock.now() >= deadline) return finish();
-      timer = clock.setTimer(Math.min(deadline, clock.now() + options.heartbeatIntervalMs * 1000), ask);
-      hostProcess.flush();
-    };
+  /** Starts a survey, which may end before this returns. Group 0 must be running. */
+  run(request: Request): void {
+    const { root } = this.#host;
+    const hosts = hostsOf(root);
     for (const id of this.replicaCounts.keys()) if (!hosts.includes(id)) this.replicaCounts.delete(id);
-    whenStopped.add(finish);
-    this.#onResponse.set(requestId, (from, response) => {
-      const reports = awaited.get(from);
-      if (reports === undefined) return;
-      reports.push(...response.reports);
-      if (response.remaining > 0) return;
-      survey.set(from, reports);
-      awaited.delete(from);
-      onReports?.(from, reports);
-      if (isComplete()) finish();
-    });
-    ask();
+    const run: Run = {
+      ...request,
+      requestId: root.running?.driver.newRequestId() ?? 0,
+      hosts,
+      // After this time, a silent host counts as down for its groups too.
+      deadline: root.clock.now() + electionTimeouts(root, 1),
+      complete: new Map([[ownIdOf(root) ?? "", this.#ownReports(request.groups)]]),
+      partial: new Map(),
+      nextRound: this.#timers.create(),
+    };
+    this.#runs.set(run.requestId, run);
+    this.#ask(run);
   }
 
   received(from: MemberId, note: SurveyNote): void {
-    if (note.kind === "groupsResponse") return this.#onResponse.get(note.requestId)?.(from, note);
-    if (note.kind === "replicaCount") return void this.replicaCounts.set(from, note.count);
+    if (note.kind === "groupsResponse") this.#collect(from, note);
+    else if (note.kind === "replicaCount") this.replicaCounts.set(from, note.count);
+    else this.#respond(from, note.requestId, note.kind === "groupsQuery" ? note.groups : "all");
+  }
+
+  /** Repeats, because just after a start, the connection for the request or the one for the response may not be open yet. */
+  #ask(run: Run): void {
+    const { clock, options, hostProcess } = this.#host.root;
+    const { peers } = hostProcess;
+    const { groups, requestId, complete, partial, deadline } = run;
+    for (const id of run.hosts) {
+      const connection = peers.connectionTo(id, "main");
+      const isResponding = (partial.get(id)?.length ?? 0) > 0;
+      if (connection === null || complete.has(id) || isResponding) continue;
+      const note: SurveyNote =
+        groups !== "all" && peers.speaks(connection, LIFECYCLE_SINCE)
+          ? { kind: "groupsQuery", requestId, groups }
+          : { kind: "groupsRequest", requestId };
+      if (!peers.speaks(connection, SURVEY_SINCE)) complete.set(id, null);
+      else if (peers.send(connection, encodeNote(0, note))) partial.set(id, []);
+    }
+    if (isComplete(run) || clock.now() >= deadline) return this.#end(run);
+    run.nextRound.startAt(Math.min(deadline, clock.now() + options.heartbeatIntervalMs * 1000), () => this.#ask(run));
+    hostProcess.flush();
+  }
+
+  #collect(from: MemberId, response: Extract<SurveyNote, { kind: "groupsResponse" }>): void {
+    const run = this.#runs.get(response.requestId);
+    const reports = run?.partial.get(from);
+    if (run === undefined || reports === undefined) return;
+    reports.push(...response.reports);
+    if (response.remaining > 0) return;
+    run.partial.delete(from);
+    run.complete.set(from, reports);
+    run.onResponse?.(from, reports);
+    if (isComplete(run)) this.#end(run);
+  }
+
+  #end(run: Run): void {
+    run.nextRound.cancel();
+    if (this.#runs.delete(run.requestId)) run.onEnd?.(run.complete);
+  }
+
+  #respond(to: MemberId, requestId: number, groups: Scope): void {
     const { hostProcess } = this.#host.root;
-    const connection = hostProcess.peers.connectionTo(from, "main");
+    const { peers } = hostProcess;
+    const connection = peers.connectionTo(to, "main");
     if (connection === null) return;
-    if (hostProcess.peers.speaks(connection, LIFECYCLE_SINCE))
-      hostProcess.peers.send(connection, encodeNote(0, { kind: "replicaCount", count: this.#host.replicaCount }));
-    const left = this.#reports(note.kind === "groupsQuery" ? note.groups : null);
+    if (peers.speaks(connection, LIFECYCLE_SINCE))
+      peers.send(connection, encodeNote(0, { kind: "replicaCount", count: this.#host.replicaCount }));
+    const left = this.#ownReports(groups);
+    // A host without any of the groups responds too.
     do {
       const reports = left.splice(0, MAX_REPORTS);
-      const response = { kind: "groupsResponse", requestId: note.requestId, remaining: left.length, reports } as const;
-      if (!hostProcess.peers.send(connection, encodeNote(0, response))) break;
+      if (!peers.send(connection, encodeNote(0, { kind: "groupsResponse", requestId, remaining: left.length, reports }))) break;
     } while (left.length > 0);
     hostProcess.flush();
   }
 
-  #reports(groups: readonly number[] | null): GroupReport[] {
-    const reports = groups?.flatMap((group) => this.#host.nodeOf(group) ?? []).map(reportOf) ?? [
-      ...Array.from(this.#host.groups, ({ node }) => reportOf(node)),
-      ...Array.from(this.#host.unstarted, reportOfUnstarted),
-    ];
+  /** A node that has not been added to its group yet knows no voters, and is left out. */
+  #ownReports(groups: Scope): GroupReport[] {
+    const host = this.#host;
+    const reports =
+      groups === "all"
+        ? [...Array.from(host.groups, ({ node }) => reportOf(node)), ...Array.from(host.unstarted, reportOfUnstarted)]
+        : groups.flatMap((group) => host.nodeOf(group) ?? []).map(reportOf);
     return reports.filter(({ voters }) => voters.length > 0);
   }
 }
 
-function reportOfUnstarted({ group, founding: { voters, votersOutgoing } }: GroupRecord): GroupReport {
-  return { group, isRunning: false, lastIndex: 0, lastTerm: 0, voters, votersOutgoing };
-}
-
-export function reportOf({ number, running, founding, hasStopped }: Group): GroupReport {
-  const raft = running?.raft;
-  const { voters, votersOutgoing } = raft?.configuration ?? founding ?? NO_CONFIGURATION;
-  const lastIndex = raft?.lastLogIndex ?? 0;
-  return { group: number, isRunning: !hasStopped, lastIndex, lastTerm: raft?.termAt(lastIndex) ?? 0, voters, votersOutgoing };
-}
-
-/** The report from the more up-to-date log. */
-export function laterOf(known: GroupReport | undefined, report: GroupReport): GroupReport {
-  return known === undefined || (report.lastTerm - known.lastTerm || report.lastIndex - known.lastIndex) >= 0 ? report : known;
-}
-
-export function isQuorumOf({ voters, votersOutgoing }: GroupReport, counts: (id: MemberId) => boolean): boolean {
-  return hasQuorum({ ...NO_CONFIGURATION, voters, votersOutgoing }, counts);
+function isComplete({ hosts, complete }: Run): boolean {
+  return hosts.every((id) => complete.has(id));
 }

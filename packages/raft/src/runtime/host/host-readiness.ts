@@ -4,10 +4,10 @@
  *
  * A replica quiesces only if it has its leader's whole log, so an idle group needs no check. An awake one proves the same with a read.
  */
-import type { Micros } from "../../core/types.js";
+import type { Index, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { submitRead } from "../group/requests.js";
-import { groupsText, type HostView, hostsOf } from "./host-view.js";
+import { electionTimeouts, groupsText, type HostView, hostsOf } from "./host-view.js";
 
 /** Replicas that stay without a leader are given up on once no other has caught up for this many election timeouts. */
 const PATIENCE_TIMEOUTS = 10;
@@ -21,15 +21,22 @@ interface Subject extends HostView {
   isOpening(through: number): boolean;
 }
 
+/** The check goes through these stages once. After the last replica has caught up, only group 0 and broken replicas matter. */
+type Stage =
+  | { readonly is: "waitingForList" }
+  /** `through` is the index of the list when group 0 first served. Later groups do not count. */
+  | { readonly is: "opening"; readonly through: Index }
+  /** `pending` has the replicas that have yet to catch up. */
+  | { readonly is: "catchingUp"; readonly pending: Set<Group> };
+
 export class HostReadiness {
   readonly #host: Subject;
-  /** The index of the group list when group 0 first served. */
-  #listedThrough: number | null = null;
-  /** The replicas that have yet to catch up. Null until all of them are open. */
-  #pending: Set<Group> | null = null;
-  readonly #reading = new Set<Group>();
-  #progressAt: Micros = 0;
   readonly #startedAt: Micros;
+  #stage: Stage = { is: "waitingForList" };
+  /** The pending replicas that have a read in flight. */
+  readonly #reading = new Set<Group>();
+  /** When a pending replica last had a leader or caught up. Time in which group 0 does not serve counts as progress. */
+  #progressAt: Micros = 0;
 
   constructor(host: Subject) {
     this.#host = host;
@@ -42,63 +49,76 @@ export class HostReadiness {
     if (!root.readiness.isReady) return root.readiness.blocker;
     if (this.#isMostlyBroken)
       return `most replicas on this host have stopped or run outdated code (${namesOf(census.broken)}): find the cause with quorate status, fix it, and restart this host`;
-    if (this.#pending === null) return "the host is opening its groups";
-    return this.#pending.size === 0 ? null : `waiting for ${namesOf(this.#pending)} to find a leader and catch up`;
+    if (this.#stage.is !== "catchingUp") return "the host is opening its groups";
+    const { pending } = this.#stage;
+    return pending.size === 0 ? null : `waiting for ${namesOf(pending)} to find a leader and catch up`;
   }
 
-  /** This is a bad release or a bad host, not a bad tenant. */
+  /** If most replicas are broken, and more than one, the cause is the release or the host, not a tenant. */
   get #isMostlyBroken(): boolean {
     const { broken, replicas } = this.#host.census;
     return broken.size > Math.max(1, replicas.size / 2);
   }
 
-  /** A check that has just started says no. Calls back once that is more than its default, or it has run for `timeoutMs`. */
+  /**
+   * A check that has just started reports not ready, even on a healthy host. This calls back once the host is ready or clearly
+   * faulty, or the check has run for `timeoutMs`.
+   */
   whenDecided(timeoutMs: number, done: () => void): void {
     const { clock, health, hasStopped, readiness } = this.#host.root;
     const isFaulty = hasStopped || health.stall !== null || (readiness.isReady && this.#isMostlyBroken);
-    if (this.blocker === null || isFaulty || !(clock.now() < this.#startedAt + timeoutMs * 1000)) return done();
+    const hasTimeLeft = clock.now() < this.#startedAt + timeoutMs * 1000;
+    if (this.blocker === null || isFaulty || !hasTimeLeft) return done();
     clock.setTimer(clock.now() + POLL_MICROS, () => this.whenDecided(timeoutMs, done));
   }
 
-  /** Called once per heartbeat interval. It has nothing to do once the replicas have caught up. */
+  /** Called once per heartbeat interval. */
   tick(): void {
     const { root, census } = this.#host;
-    const now = root.clock.now();
-    if (this.#pending?.size === 0) return;
-    if (this.#pending === null || !root.readiness.isReady) this.#progressAt = now;
-    if (!root.readiness.isReady) return;
-    this.#listedThrough ??= root.running?.raft.lastApplied ?? 0;
-    if (this.#pending === null && this.#host.isOpening(this.#listedThrough)) return;
-    this.#pending ??= new Set(census.replicas);
-    for (const group of this.#pending) {
-      if (!census.awake.has(group) || census.broken.has(group)) this.#finish(group);
-      else if (!census.leaderless.has(group)) this.#read(group);
+    if (this.#stage.is === "catchingUp" && this.#stage.pending.size === 0) return;
+    if (this.#stage.is !== "catchingUp" || !root.readiness.isReady) this.#progressAt = root.clock.now();
+    if (!root.readiness.isReady || root.running === null) return;
+    if (this.#stage.is === "waitingForList") this.#stage = { is: "opening", through: root.running.raft.lastApplied };
+    if (this.#stage.is === "opening") {
+      if (this.#host.isOpening(this.#stage.through)) return;
+      this.#stage = { is: "catchingUp", pending: new Set(census.replicas) };
     }
-    const timeouts = (now - this.#progressAt) / (root.options.electionTimeoutMs * 1000);
-    if (timeouts <= PATIENCE_TIMEOUTS) return;
-    for (const group of this.#pending)
-      if (timeouts > LONG_PATIENCE_TIMEOUTS || !this.#mayMissLeader(group)) this.#pending.delete(group);
+    const { pending } = this.#stage;
+    for (const group of pending) {
+      if (!census.awake.has(group) || census.broken.has(group)) this.#finish(group, pending);
+      else if (!census.leaderless.has(group)) this.#read(group, pending);
+    }
+    this.#skipLeaderless(pending);
+  }
+
+  /** A group without a quorum must not hold up a deploy for good. */
+  #skipLeaderless(pending: Set<Group>): void {
+    const { root } = this.#host;
+    const waited = root.clock.now() - this.#progressAt;
+    if (waited <= electionTimeouts(root, PATIENCE_TIMEOUTS)) return;
+    const skipsAll = waited > electionTimeouts(root, LONG_PATIENCE_TIMEOUTS);
+    for (const group of pending) if (skipsAll || !this.#mayMissLeader(group)) pending.delete(group);
   }
 
   /** If a connected quorum elects no leader, the other members may follow one that only this host cannot reach. */
   #mayMissLeader({ running, hostProcess }: Group): boolean {
     if (running === null || running.search.lacksQuorum) return false;
     const { id: own, configuration } = running.raft;
-    return hostsOf(this.#host).some((id) => id !== own && configuration.voters.includes(id) && hostProcess.isDown(id));
+    return hostsOf(this.#host.root).some((id) => id !== own && configuration.voters.includes(id) && hostProcess.isDown(id));
   }
 
-  #read(group: Group): void {
+  #read(group: Group, pending: Set<Group>): void {
     this.#progressAt = group.clock.now();
     if (this.#reading.has(group) || this.#reading.size >= MAX_READS) return;
     this.#reading.add(group);
     submitRead(group, "linearizable", undefined, (error) => {
       this.#reading.delete(group);
-      if (error === null && group.running?.raft.recovering === null) this.#finish(group);
+      if (error === null && group.running?.raft.recovering === null) this.#finish(group, pending);
     });
   }
 
-  #finish(group: Group): void {
-    this.#pending?.delete(group);
+  #finish(group: Group, pending: Set<Group>): void {
+    pending.delete(group);
     this.#progressAt = group.clock.now();
   }
 }

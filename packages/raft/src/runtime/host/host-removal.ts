@@ -2,9 +2,8 @@
  * Keeps the removal of a host from costing a group its quorum. A removed host stops all its groups and never returns, so such a
  * group could not even replace it.
  *
- * A group can still change between this check and the removal, which group-placement.ts then warns of.
+ * A group can still change between this check and the removal, which host-warnings.ts then warns of.
  */
-import type { MemberId } from "../../core/types.js";
 import { RaftError } from "../api/errors.js";
 import { invalid } from "../api/given-options.js";
 import type { WantedChange } from "../group/membership/membership.js";
@@ -12,102 +11,62 @@ import { notExecuted } from "../group/outcomes.js";
 import { checkTimeout, type SubmitChange, submitChange } from "../group/requests.js";
 import { memberName } from "../member-id.js";
 import { call, OneByOne, type Task } from "../task.js";
-import type { GroupReport } from "../wire/notes.js";
-import { type GroupSurveys, isQuorumOf, laterOf, type Survey } from "./group-surveys.js";
-import { groupsText, type HostView, hostsOf } from "./host-view.js";
-
-/** The groups that a removal affects. */
-export interface RemovalVerdict {
-  /** Groups that would lose the quorum that they have now, or the one that they can regain when the hosts that are down return. */
-  readonly stranded: number[];
-  /** Groups whose quorum depends on a departing host that does not respond. That host may be dead, so its removal is allowed. */
-  readonly writtenOff: number[];
-  /** Groups that have no voter that remains, so nobody is left waiting for them. */
-  readonly abandoned: number[];
-  /** The other groups in which a departing host votes. They tolerate fewer failures until that voter is replaced. */
-  readonly weakened: number[];
-}
-
-export function judgeRemoval(survey: Survey, hosts: readonly MemberId[], leaving: readonly MemberId[]): RemovalVerdict {
-  const latest = new Map<number, GroupReport>();
-  const stopped = new Set<string>();
-  for (const [host, reports] of survey)
-    for (const report of reports ?? []) {
-      latest.set(report.group, laterOf(latest.get(report.group), report));
-      if (!report.isRunning) stopped.add(`${report.group} ${host}`);
-    }
-  const verdict: RemovalVerdict = { stranded: [], writtenOff: [], abandoned: [], weakened: [] };
-  const silentLeaving = leaving.filter((id) => !survey.has(id));
-  for (const report of latest.values()) {
-    const { group, voters, votersOutgoing } = report;
-    const voting = [...voters, ...votersOutgoing];
-    // This runs in one turn, and most of a large cluster's groups are not affected.
-    if (!voting.some((id) => leaving.includes(id))) continue;
-    const present = hosts.filter((id) => voting.includes(id));
-    const isQuorum = (ids: readonly MemberId[]): boolean => isQuorumOf(report, (id) => ids.includes(id));
-    const losesQuorum = (ids: readonly MemberId[]): boolean =>
-      isQuorum(ids) && !isQuorum(ids.filter((id) => !leaving.includes(id)));
-    const running = present.filter((id) => survey.has(id) && !stopped.has(`${group} ${id}`));
-    const expected = present.filter((id) => !silentLeaving.includes(id));
-    if (voting.every((id) => leaving.includes(id))) verdict.abandoned.push(group);
-    else if (losesQuorum(running) || losesQuorum(expected)) verdict.stranded.push(group);
-    else if (losesQuorum(hosts)) verdict.writtenOff.push(group);
-    else verdict.weakened.push(group);
-  }
-  return verdict;
-}
+import type { GroupSurveys, Survey } from "./group-surveys.js";
+import { judgeRemoval } from "./host-removal-verdict.js";
+import { groupsText, hostsOf, listOf, type Root } from "./host-view.js";
 
 export class HostRemoval {
-  readonly #host: HostView;
+  readonly #root: Root;
+  readonly #surveys: GroupSurveys;
   /** Keeps the calls in order, so that `wait` and `cancel` apply to a removal that is still being checked. */
   readonly #calls = new OneByOne();
-  readonly #surveys: GroupSurveys;
 
-  constructor(host: HostView, surveys: GroupSurveys) {
-    this.#host = host;
+  constructor(root: Root, surveys: GroupSurveys) {
+    this.#root = root;
     this.#surveys = surveys;
   }
 
+  /** Takes the place of `submitChange` for every change of the hosts. It checks the change first, and then passes it to group 0. */
   readonly submit: SubmitChange = (wanted, options, settle) => {
-    const { root } = this.#host;
+    const root = this.#root;
     let isAborted = false;
+    // Until the change is submitted, an abort only has to prevent that. Afterwards, it is up to group 0.
     let abandon: ReturnType<SubmitChange> = () => {
       isAborted = true;
       settle(notExecuted("aborted", "the signal was aborted before the change was requested"), null);
     };
-    const check = this.#check(wanted, options.force === true, options.timeoutMs);
-    this.#calls.run(
-      function* () {
-        const warnings = yield* check;
-        for (const warning of warnings) root.warning(warning);
-        const finish: typeof settle = (error, result) =>
-          settle(error, result && { ...result, ...(warnings.length > 0 && { warnings }) });
-        // A malformed change throws. Outside the task, that would crash the process, or block all later calls.
-        if (!isAborted) abandon = submitChange(root, wanted, options, finish);
-      },
-      (error) => {
-        if (error === null || isAborted) return;
-        abandon = null;
-        settle(error instanceof RaftError ? error : malformed(error), null);
-      },
-    );
-    return (error) => abandon?.(error);
+    const check = (): Task<readonly string[]> => this.#check(wanted, options.force === true, options.timeoutMs);
+    const checkAndSubmit = function* (): Task<void> {
+      const warnings = yield* check();
+      for (const warning of warnings) root.warning(warning);
+      const finish: typeof settle = (error, result) =>
+        settle(error, result === null || warnings.length === 0 ? result : { ...result, warnings });
+      // A malformed change throws. Outside the task, that would crash the process, or block all later calls.
+      if (!isAborted) abandon = submitChange(root, wanted, options, finish);
+    };
+    this.#calls.run(checkAndSubmit, (error) => {
+      if (error === null || isAborted) return;
+      abandon = null;
+      settle(error instanceof RaftError ? error : malformed(error), null);
+    });
+    return (code) => abandon?.(code);
   };
 
   /** Returns warnings about the change, or throws a RaftError to refuse it. */
   *#check(wanted: WantedChange, isForced: boolean, timeoutMs: number | undefined): Task<readonly string[]> {
-    const { root } = this.#host;
-    const hosts = hostsOf(this.#host);
+    const root = this.#root;
+    const hosts = hostsOf(root);
     const leaving = hosts.filter((id) => wanted.kind === "members" && wanted.remove?.includes(memberName(id)) === true);
+    // `submitChange` refuses the call itself if the host has stopped, or the timeout is invalid.
     if (leaving.length === 0 || isForced || !root.isUp || checkTimeout(timeoutMs) !== null) return [];
-    const survey = yield* call<Survey>((done) => this.#surveys.run((result) => done(null, result)));
-    if (!root.isUp) return [];
+    const survey = yield* call<Survey>((done) => this.#surveys.run({ groups: "all", onEnd: (result) => done(null, result) }));
+    const list = listOf(root);
+    if (!root.isUp || list === "notStarted") return [];
     // Another change may have removed a host after it responded.
-    const currentHosts = hostsOf(this.#host);
+    const currentHosts = hostsOf(root);
     const remaining = new Map([...survey].filter(([id]) => currentHosts.includes(id)));
     const { stranded, writtenOff, abandoned, weakened } = judgeRemoval(remaining, currentHosts, leaving);
-    const list = root.running?.runner.machine;
-    const namesOf = (groups: readonly number[]): string[] => groups.map((group) => list?.get(group)?.name ?? `#${group}`);
+    const namesOf = (groups: readonly number[]): string[] => groups.map((group) => list.get(group)?.name ?? `#${group}`);
     const removing = `removing ${leaving.map(memberName).join(", ")}`;
     if (stranded.length > 0)
       throw new RaftError(

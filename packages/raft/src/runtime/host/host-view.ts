@@ -1,27 +1,63 @@
-/** What the parts of a host share: their view of it, their pace, and how they name its groups in messages. */
-import type { MemberId } from "../../core/types.js";
+/** What the parts of a host may read of it, and how they name its groups and hosts in messages. */
+import type { MemberId, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
+import { memberName } from "../member-id.js";
 import { LIFECYCLE_SINCE } from "../wire/payload.js";
 import type { GroupCensus } from "./group-census.js";
 import type { GroupList } from "./group-list.js";
 
-/** group-host.ts implements and describes it. */
+/** This host's replica of group 0, which holds the group list. Its members are the hosts of the cluster. */
+export type Root = Group<GroupList>;
+
+/** `GroupHost` implements it. */
 export interface HostView {
-  readonly root: Group<GroupList>;
+  readonly root: Root;
   /** The groups that this host has opened. */
   readonly groups: Iterable<{ readonly node: Group }>;
   readonly census: GroupCensus;
+  /** The node of a group that this host has opened. */
+  nodeOf(group: number): Group | undefined;
 }
 
-/** The current hosts of the cluster. */
-export function hostsOf({ root }: Pick<HostView, "root">): readonly MemberId[] {
+/**
+ * The only way to the group list. There is no list until group 0 has started, and the result is then a string instead of null, so
+ * that `?.` and `??` cannot turn it into an empty list. Do not keep the list, because installing a snapshot replaces it.
+ */
+export function listOf(root: Root): GroupList | "notStarted" {
+  return root.running === null ? "notStarted" : root.running.runner.machine;
+}
+
+/** Whether the list shows that a group was removed. Without a list, or before it has reached the group, that is not known. */
+export function isRemoved(root: Root, group: number): boolean {
+  const list = listOf(root);
+  return list !== "notStarted" && list.hasRemoved(group);
+}
+
+/** This host's member ID, which is the same in all groups. Null until group 0 has started. */
+export function ownIdOf(root: Root): MemberId | null {
+  return root.running?.raft.id ?? null;
+}
+
+/** The current hosts of the cluster. None are known until group 0 has started. */
+export function hostsOf(root: Root): readonly MemberId[] {
   return root.running?.raft.configuration.members.map(({ id }) => id) ?? [];
 }
 
-/** The connected hosts whose release opens every group, and can only report all of them together. */
-export function olderHostsOf(host: Pick<HostView, "root">): readonly MemberId[] {
-  const { peers } = host.root.hostProcess;
-  return hostsOf(host).filter((id) => (peers.helloOf(id)?.version ?? LIFECYCLE_SINCE) < LIFECYCLE_SINCE);
+/**
+ * Whether a host is connected, and runs a release before 0.12.0. Such a host opens every group, reports only all of them together,
+ * and confirms no removals.
+ */
+export function isOlderHost(root: Root, id: MemberId): boolean {
+  return (root.hostProcess.peers.helloOf(id)?.version ?? LIFECYCLE_SINCE) < LIFECYCLE_SINCE;
+}
+
+export function olderHostsOf(root: Root): readonly MemberId[] {
+  return hostsOf(root).filter((id) => isOlderHost(root, id));
+}
+
+/** The duration of `count` election timeouts. */
+export function electionTimeouts(root: Root, count: number): Micros {
+  return count * root.options.electionTimeoutMs * 1000;
 }
 
 /** The delay before retrying a change to the directory that failed, for example for lack of space. */
@@ -33,4 +69,8 @@ export function groupsText(names: readonly (string | null)[]): string {
   const listed = names.slice(0, MAX_NAMED).map((name) => JSON.stringify(name));
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
   return `${names.length === 1 ? "group" : "groups"} ${listed.join(", ")}${more}`;
+}
+
+export function hostsText(hosts: Iterable<MemberId>): string {
+  return Array.from(hosts, memberName).sort().join(", ");
 }

@@ -12,14 +12,16 @@ import type { HostView } from "./host-view.js";
 
 /** A host attracts leaders once it has been up for this many election timeouts, so that a crash loop attracts none. */
 const STABLE_TIMEOUTS = 20;
-/** The limit of a backoff, as a multiple of that time. */
+/** A backoff starts at that time too, and doubles up to this multiple of it. */
 const MAX_BACKOFF = 128;
+/** The timeout of a transfer, in election timeouts. */
 const TRANSFER_TIMEOUTS = 5;
 const MAX_TRANSFERS = 8;
 const GROUPS_PER_TICK = 100;
 
 /** An exponential backoff. It is reset when the target's host reconnects or ends a silence. */
 interface Backoff {
+  /** Since when the target's host had been up. The backoff applies only while that time is unchanged. */
   readonly upSince: Micros | null;
   readonly factor: number;
   readonly until: Micros;
@@ -29,8 +31,9 @@ export class LeaderBalancer {
   readonly #host: HostView;
   readonly #process: ProcessResources;
   readonly #stableMicros: Micros;
+  /** The position in the current pass over the groups, which spans several ticks. Null between passes. */
   #sweep: Iterator<{ readonly node: Group }> | null = null;
-  #transfers = 0;
+  #transfersInProgress = 0;
   /** Follows every transfer, because a voter may keep giving the group back, for example if its disk is slow. */
   readonly #groupBackoffs = new WeakMap<Group, Backoff>();
   /** Follows a failed transfer, because each failure stops a group's writes for an election timeout. */
@@ -46,7 +49,11 @@ export class LeaderBalancer {
   tick(): void {
     for (const id of this.#hostBackoffs.keys()) if (this.#process.isDown(id)) this.#hostBackoffs.delete(id);
     this.#sweep ??= this.#host.groups[Symbol.iterator]();
-    for (let count = 0; this.#sweep !== null && count < GROUPS_PER_TICK && this.#transfers < MAX_TRANSFERS; count += 1) {
+    for (
+      let count = 0;
+      this.#sweep !== null && count < GROUPS_PER_TICK && this.#transfersInProgress < MAX_TRANSFERS;
+      count += 1
+    ) {
       const next = this.#sweep.next();
       if (next.done === true) this.#sweep = null;
       else if (next.value.node.isUp) this.#review(next.value.node);
@@ -54,21 +61,24 @@ export class LeaderBalancer {
   }
 
   #review(group: Group): void {
-    // A process that a termination may have damaged gives its groups away once, and must not get them back.
+    // Terminating user code at its time limit may have damaged this process (group/shared/time-slices.ts). It then gives its
+    // groups away, and must not get them back.
     if (this.#process.slices.damage !== null) return group.running?.greetings.declineLeadership();
     const target = this.#targetOf(group);
-    if (target === undefined || this.#isPaused(this.#groupBackoffs.get(group), target)) return;
+    if (target === undefined || this.#isBackingOff(this.#groupBackoffs.get(group), target)) return;
     this.#groupBackoffs.set(group, this.#extended(this.#groupBackoffs.get(group), target));
-    this.#transfers += 1;
+    this.#transfersInProgress += 1;
     submitTransfer(group, memberName(target), TRANSFER_TIMEOUTS * group.options.electionTimeoutMs, (error) => {
-      this.#transfers -= 1;
+      this.#transfersInProgress -= 1;
       const backoff = this.#hostBackoffs.get(target);
-      if (this.#isPaused(backoff, target)) return;
+      // Concurrent transfers to one host fail together, and count as one failure.
+      if (this.#isBackingOff(backoff, target)) return;
       if (error === null) this.#hostBackoffs.delete(target);
       else this.#hostBackoffs.set(target, this.#extended(backoff, target));
     });
   }
 
+  /** The voter that should lead instead of this host. Undefined if there is none, or a transfer or a change is in progress. */
   #targetOf({ running, clock }: Group): MemberId | undefined {
     if (running?.raft.role !== "leader") return undefined;
     const { raft, execution } = running;
@@ -77,7 +87,7 @@ export class LeaderBalancer {
       return undefined;
     const now = clock.now();
     const isHealthy = (id: MemberId): boolean =>
-      now - (this.#process.upSince(id) ?? now) >= this.#stableMicros && !this.#isPaused(this.#hostBackoffs.get(id), id);
+      now - (this.#process.upSince(id) ?? now) >= this.#stableMicros && !this.#isBackingOff(this.#hostBackoffs.get(id), id);
     return raft
       .successors(now)
       .find(
@@ -85,7 +95,7 @@ export class LeaderBalancer {
       )?.id;
   }
 
-  #isPaused(backoff: Backoff | undefined, target: MemberId): boolean {
+  #isBackingOff(backoff: Backoff | undefined, target: MemberId): boolean {
     return backoff?.upSince === this.#process.upSince(target) && this.#process.clock.now() < backoff.until;
   }
 

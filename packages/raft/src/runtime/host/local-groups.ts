@@ -1,14 +1,19 @@
-/** The groups that a host has opened, the nodes of the others, and the callers that wait for a group to open. */
-import type { Index, Micros } from "../../core/types.js";
-import { type Outcome, RaftError } from "../api/errors.js";
+/**
+ * The groups that a host has opened, by number and by name. A listed group that it neither has opened nor must open is *foreign*,
+ * and gets a node only if a program asks for it (foreign-nodes.ts).
+ */
+import type { MemberId } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
-import { type GiveUp, groupRemoved, type Settle, settleNow } from "../group/outcomes.js";
-import { memberId } from "../member-id.js";
+import { groupRemoved } from "../group/outcomes.js";
 import { perform, type Task } from "../task.js";
 import { ForeignNodes, type HoldWeakly } from "./foreign-nodes.js";
-import { type GroupRecord, markOf } from "./group-files.js";
-import type { HostView } from "./host-view.js";
+import type { GroupCensus } from "./group-census.js";
+import { type GroupRecord, markerFileOf } from "./group-files.js";
+import { listOf, ownIdOf, type Root } from "./host-view.js";
+import { OpenWaiters } from "./open-waiters.js";
+import type { RemovalMarkers } from "./removal-markers.js";
+import { standInId } from "./stand-in.js";
 
 /** @internal The local replica of a group. */
 export interface HostedGroup<Machine extends StateMachine> {
@@ -20,42 +25,41 @@ export interface HostedGroup<Machine extends StateMachine> {
   refusal: string | null;
 }
 
-export type SettleGroup<Machine extends StateMachine> = Settle<HostedGroup<Machine>>;
-
+/** `isForeign` means that this host is not an initial member of the group. */
 type NewNode<Machine extends StateMachine> = (record: GroupRecord, isForeign: boolean) => Group<Machine>;
 
-/** Why a caller's group did not open. Only the caller knows whether its own call has taken effect. */
-type Failure = (outcome: Outcome) => RaftError;
-type Waiter<Machine extends StateMachine> = (result: HostedGroup<Machine> | Failure) => void;
-
-const failure =
-  (code: RaftError["code"], message: string, retry: RaftError["retry"], subject = {}): Failure =>
-  (outcome) =>
-    new RaftError(code, message, { outcome, retry, ...subject });
-
-const CLOSED = failure("closed", "the host was closed before it had started the group", "elsewhere");
-const ABORTED = failure("aborted", "the group exists, but the signal was aborted before this host had started it", "now");
-const REMOVED = failure("failed", "the group was created, but has since been removed", "never", { reason: "groupNotFound" });
+interface Parts<Machine extends StateMachine> {
+  readonly root: Root;
+  readonly census: GroupCensus;
+  readonly markers: RemovalMarkers;
+  readonly newNode: NewNode<Machine>;
+  readonly holdWeakly: HoldWeakly;
+}
 
 export class LocalGroups<Machine extends StateMachine> {
-  readonly #host: Pick<HostView, "census" | "root">;
-  readonly #newNode: NewNode<Machine>;
+  readonly #parts: Parts<Machine>;
   readonly foreign: ForeignNodes<Machine>;
+  readonly waiters: OpenWaiters<Machine>;
   readonly #byNumber = new Map<number, HostedGroup<Machine>>();
   /** After a restart, a removed group and its successor can both be open until the list has caught up. The newer one has the name. */
   readonly #byName = new Map<string, HostedGroup<Machine>>();
-  readonly #waiting = new Map<number, Set<Waiter<Machine>>>();
-  #standIn: string | undefined;
-  /** Why the last attempt to start a group failed, while a caller waits for it. */
-  readonly #obstacles = new Map<number, string>();
-  /** The removal marker that startup has found. */
-  startupMarker: Index = 0;
-  isClosed = false;
+  /** Computed on first use, because the directory's incarnation is not known before. */
+  #ownStandIn: MemberId | undefined;
+  #isClosed = false;
 
-  constructor(host: Pick<HostView, "census" | "root">, newNode: NewNode<Machine>, holdWeakly: HoldWeakly) {
-    this.#host = host;
-    this.#newNode = newNode;
-    this.foreign = new ForeignNodes((record) => newNode(record, true), holdWeakly);
+  constructor(parts: Parts<Machine>) {
+    this.#parts = parts;
+    this.foreign = new ForeignNodes((record) => parts.newNode(record, true), parts.holdWeakly);
+    this.waiters = new OpenWaiters({
+      root: parts.root,
+      opened: (group) => this.#opened(group),
+      isClosed: () => this.#isClosed,
+      reasonForDelay: () => this.#reasonForDelay(),
+    });
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   get all(): Iterable<HostedGroup<Machine>> {
@@ -70,30 +74,42 @@ export class LocalGroups<Machine extends StateMachine> {
   find(name: string): HostedGroup<Machine> | null {
     const hosted = this.#byName.get(name);
     if (hosted !== undefined) return hosted;
-    const record = this.#host.root.running?.runner.machine.find(name) ?? null;
+    const list = listOf(this.#parts.root);
+    const record = list === "notStarted" ? null : list.find(name);
     return record !== null && this.isForeign(record) ? this.#foreignGroup(record) : null;
   }
 
   /** The listed groups of which this host has only the record. */
   *foreignRecords(): Iterable<GroupRecord> {
-    for (const record of this.#host.root.running?.runner.machine.groups ?? [])
-      if (this.isForeign(record) && !this.#byName.has(record.name)) yield record;
+    const list = listOf(this.#parts.root);
+    if (list === "notStarted") return;
+    for (const record of list.groups) if (this.isForeign(record) && !this.#byName.has(record.name)) yield record;
   }
 
   isForeign(record: GroupRecord): boolean {
     return !this.#byNumber.has(record.group) && !this.isInitialMember(record);
   }
 
-  /** The host that restores a group counts too. Its stand-in has its incarnation (restore-group.ts). */
+  /** The host that restores a group counts too, although the group lists only its stand-in (stand-in.ts). */
   isInitialMember({ founding }: GroupRecord): boolean {
-    const { running, storage } = this.#host.root;
-    this.#standIn ??= memberId("", storage?.incarnation ?? 0n);
-    return founding.members.some(({ id }) => id === running?.raft.id || id === this.#standIn);
+    const { root } = this.#parts;
+    if (root.storage !== null) this.#ownStandIn ??= standInId(root.storage.incarnation);
+    return founding.members.some(({ id }) => id === ownIdOf(root) || id === this.#ownStandIn);
   }
 
+  /** The group as `whenOpen` reports it, or null if the caller has to wait. A foreign group needs no opening. */
+  #opened(group: number): HostedGroup<Machine> | null {
+    const hosted = this.#byNumber.get(group);
+    if (hosted !== undefined) return hosted.state === "open" ? hosted : null;
+    const list = listOf(this.#parts.root);
+    const record = list === "notStarted" ? undefined : list.get(group);
+    return record !== undefined && this.isForeign(record) ? this.#foreignGroup(record) : null;
+  }
+
+  /** The node of a foreign group shares the fate of its host, even if it is created afterwards. */
   #foreignGroup(record: GroupRecord): HostedGroup<Machine> {
     const node = this.foreign.get(record);
-    const { failure: hostFailure } = this.#host.root;
+    const { failure: hostFailure } = this.#parts.root;
     if (this.isClosed) node.close(() => undefined);
     else if (hostFailure !== null) node.fail(hostFailure);
     return { record, node, state: "open", refusal: null };
@@ -101,32 +117,36 @@ export class LocalGroups<Machine extends StateMachine> {
 
   /** True after a restart, while the list may still have groups whose removal this host has confirmed. */
   get isListStale(): boolean {
-    return this.startupMarker > (this.#host.root.running?.runner.machine.knownThrough ?? 0);
+    const { root, markers } = this.#parts;
+    const list = listOf(root);
+    return list === "notStarted" ? markers.atStartup > 0 : markers.atStartup > list.knownThrough;
   }
 
-  isRemoved(group: number): boolean {
-    return this.#host.root.running?.runner.machine.hasRemoved(group) === true;
+  #reasonForDelay(): string {
+    if (!this.isListStale) return "see its warnings";
+    return `its list of groups has not reached the removal marker ${markerFileOf(this.#parts.markers.atStartup)}. If that marker was copied from another directory, stop the host and move it aside`;
   }
 
-  /** Adds a node that is not open yet. */
+  /** Gives a group a node that is not open yet. If a program holds its foreign node, that one becomes the replica. */
   add(record: GroupRecord, isForeign = false): HostedGroup<Machine> {
     const { group, name } = record;
-    const node = this.foreign.take(group) ?? this.#newNode(record, isForeign);
+    const node = this.foreign.take(group) ?? this.#parts.newNode(record, isForeign);
     const hosted: HostedGroup<Machine> = { record, node, state: "opening", refusal: null };
     // A restored group is opened a second time.
     const previous = this.#byNumber.get(group);
     if (previous !== undefined) this.forget(previous);
-    this.#host.census.add(hosted.node);
+    this.#parts.census.add(hosted.node);
     this.#byNumber.set(group, hosted);
     if (group > (this.#byName.get(name)?.record.group ?? 0)) this.#byName.set(name, hosted);
     return hosted;
   }
 
+  /** Unlists a node, without stopping it. */
   forget(hosted: HostedGroup<Machine>): void {
     const { group, name } = hosted.record;
     if (this.#byName.get(name) === hosted) this.#byName.delete(name);
     this.#byNumber.delete(group);
-    this.#host.census.delete(hosted.node);
+    this.#parts.census.delete(hosted.node);
   }
 
   /** Hides and stops a group that was removed. Returns its node, which must still be closed. */
@@ -139,7 +159,7 @@ export class LocalGroups<Machine extends StateMachine> {
     return hosted.node;
   }
 
-  /** A group that fails to open does not affect the others. */
+  /** Never throws: a group that fails to open keeps its node with a `refusal`, and does not affect the others. */
   *open(hosted: HostedGroup<Machine>): Task<void> {
     const { node, record } = hosted;
     if (this.isClosed || hosted.state === "ending") return;
@@ -148,72 +168,18 @@ export class LocalGroups<Machine extends StateMachine> {
         if (hosted.state === "opening") {
           hosted.state = "open";
           hosted.refusal = error?.message ?? null;
-          if (error !== null) this.#host.root.warning(`group "${record.name}" cannot be opened on this node: ${error.message}`);
-          this.settleWaiting(hosted);
+          if (error !== null) this.#parts.root.warning(`group "${record.name}" cannot be opened on this node: ${error.message}`);
+          this.waiters.settleOpened(hosted);
         }
         done(null);
       }),
     );
   }
 
-  /** `outcome` is that of the caller's call, if the group does not open. */
-  whenOpen(group: number, expiresAt: Micros, outcome: Outcome, settle: SettleGroup<Machine>): GiveUp | null {
-    const finish: Waiter<Machine> = (result) =>
-      typeof result === "function" ? settleNow(settle, result(outcome)) : settle(null, result);
-    const hosted = this.#byNumber.get(group);
-    const record = this.#host.root.running?.runner.machine.get(group);
-    const foreign = record !== undefined && this.isForeign(record) ? this.#foreignGroup(record) : null;
-    const opened = hosted?.state === "open" ? resultOf(hosted) : foreign;
-    const known = this.isClosed ? CLOSED : this.isRemoved(group) ? REMOVED : opened;
-    if (known !== null) {
-      finish(known);
-      return null;
-    }
-    const { clock } = this.#host.root;
-    const waiters = this.#waiting.get(group) ?? new Set();
-    const waiter: Waiter<Machine> = (result) => {
-      if (!waiters.delete(waiter)) return;
-      if (waiters.size === 0) for (const byGroup of [this.#waiting, this.#obstacles]) byGroup.delete(group);
-      clock.clearTimer(timer);
-      finish(result);
-    };
-    const timer = clock.setTimer(expiresAt, () => waiter(this.#timedOut(group)));
-    this.#waiting.set(group, waiters.add(waiter));
-    return () => waiter(ABORTED);
-  }
-
-  explain(records: readonly GroupRecord[], obstacle: string): void {
-    for (const { group } of records) if (this.#waiting.has(group)) this.#obstacles.set(group, obstacle);
-  }
-
-  #timedOut(group: number): Failure {
-    const stale = `its list of groups has not reached the removal marker ${markOf(this.startupMarker)}. If that marker was copied from another directory, stop the host and move it aside`;
-    const why = this.#obstacles.get(group) ?? (this.isListStale ? stale : "see its warnings");
-    return failure("timeout", `the group exists, but this host has not been able to start it yet: ${why}`, "now");
-  }
-
-  settleWaiting(hosted: HostedGroup<Machine>): void {
-    this.#settle(hosted.record.group, resultOf(hosted));
-  }
-
-  /** Fails the callers whose groups were removed before they could start here. */
-  settleRemoved(): void {
-    for (const group of this.#waiting.keys()) if (this.isRemoved(group)) this.#settle(group, REMOVED);
-  }
-
+  /** Closes the foreign nodes, and fails the waiting callers. The host closes the other nodes itself. */
   close(): void {
-    this.isClosed = true;
+    this.#isClosed = true;
     for (const node of this.foreign.all) node.close(() => undefined);
-    for (const group of this.#waiting.keys()) this.#settle(group, CLOSED);
+    this.waiters.settleClosed();
   }
-
-  #settle(group: number, result: HostedGroup<Machine> | Failure): void {
-    for (const waiter of [...(this.#waiting.get(group) ?? [])]) waiter(result);
-  }
-}
-
-function resultOf<Machine extends StateMachine>(hosted: HostedGroup<Machine>): HostedGroup<Machine> | Failure {
-  const { refusal, record } = hosted;
-  if (refusal === null) return hosted;
-  return failure("failed", `the group "${record.name}" exists, but cannot be opened on this node: ${refusal}`, "elsewhere");
 }

@@ -7,14 +7,22 @@
 import type { MemberId } from "../../core/types.js";
 import { memberName } from "../member-id.js";
 import type { GroupReport } from "../wire/notes.js";
-import { isQuorumOf } from "./group-surveys.js";
-import { hasStandIn } from "./restore-group.js";
+import { isQuorumOf } from "./group-reports.js";
+import { hasStandIn } from "./stand-in.js";
+
+/** Where a group runs. It is a hint, because the group can move at any time. */
+export interface GroupLocation {
+  /** The names of the hosts that vote in the group, sorted. It is empty if all of them have been removed from the cluster. */
+  readonly voters: readonly string[];
+  /** Whether this host is one of them, and its replica has not failed or been closed. */
+  readonly local: boolean;
+}
 
 export interface Evidence {
   /** The report from the most up-to-date log. */
   readonly report: GroupReport;
-  /** Whether any of its voters can still serve. */
-  readonly hasVoters: boolean;
+  /** Those of its voters that can still serve. */
+  readonly location: GroupLocation;
   readonly hosts: readonly MemberId[];
   readonly hasReported: (host: MemberId) => boolean;
   readonly hasSurveyEnded: boolean;
@@ -22,15 +30,22 @@ export interface Evidence {
   readonly isSurveyFresh: boolean;
 }
 
-/** Without voters, `found` means that the group has no hosts. `unknown` says why that is not certain. */
-export type Verdict = "found" | "wait" | "surveyAgain" | { readonly unknown: string };
+export type Verdict =
+  /** A location without voters means that the group has no hosts. */
+  | { readonly is: "found"; readonly location: GroupLocation }
+  /** No voter is known, but it is not certain that there is none. */
+  | { readonly is: "unknown"; readonly reason: string }
+  /** Judge again after the survey's next response. */
+  | { readonly is: "wait" }
+  | { readonly is: "needsSurvey" };
 
-export function judgeLocation({ report, hasVoters, hosts, hasReported, hasSurveyEnded, isSurveyFresh }: Evidence): Verdict {
-  if (hasVoters) return hasSurveyEnded || isQuorumOf(report, hasReported) ? "found" : "wait";
+export function judgeLocation({ report, location, hosts, hasReported, hasSurveyEnded, isSurveyFresh }: Evidence): Verdict {
+  if (location.voters.length > 0)
+    return hasSurveyEnded || isQuorumOf(report, hasReported) ? { is: "found", location } : { is: "wait" };
   // Operators restore a group that has no hosts, so that verdict needs fresh reports from every host.
-  if (!isSurveyFresh) return "surveyAgain";
-  if (!hasSurveyEnded) return "wait";
-  const silent = hosts.filter((id) => !hasReported(id));
-  if (silent.length > 0) return { unknown: `${silent.map(memberName).join(", ")} did not respond or could not open it` };
-  return hasStandIn(report) ? { unknown: "its restore has not finished" } : "found";
+  if (!isSurveyFresh) return { is: "needsSurvey" };
+  if (!hasSurveyEnded) return { is: "wait" };
+  const silent = hosts.filter((id) => !hasReported(id)).map(memberName);
+  if (silent.length > 0) return { is: "unknown", reason: `${silent.join(", ")} did not respond or could not open it` };
+  return hasStandIn(report) ? { is: "unknown", reason: "its restore has not finished" } : { is: "found", location };
 }

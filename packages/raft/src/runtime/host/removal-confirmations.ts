@@ -8,9 +8,9 @@
 import { isPlaceholder } from "../../core/membership/configuration.js";
 import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { GiveUp } from "../group/outcomes.js";
-import { memberName } from "../member-id.js";
+import { type Timer, Timers } from "../timers.js";
 import { encodeNote, LIFECYCLE_SINCE } from "../wire/payload.js";
-import { groupsText, type HostView, hostsOf } from "./host-view.js";
+import { electionTimeouts, groupsText, hostsOf, hostsText, isOlderHost, ownIdOf, type Root } from "./host-view.js";
 
 export interface Removal {
   readonly name: string;
@@ -24,111 +24,118 @@ export interface Removal {
 interface Wait extends Removal {
   /** The hosts that have not confirmed. */
   readonly missing: Set<MemberId>;
-  readonly end: () => void;
+  readonly timeout: Timer;
+  readonly done: (unconfirmed: readonly MemberId[]) => void;
 }
 
 export class RemovalConfirmations {
-  readonly #host: Pick<HostView, "root">;
-  /** What each host has announced, including this one. */
-  readonly #through = new Map<MemberId, Index>();
-  /** When a host of an older release recently said that it does not run a group. It may say so before the removal is applied here. */
+  readonly #root: Root;
+  /** The index up to which each host has confirmed its removals, including this host. */
+  readonly #confirmedThrough = new Map<MemberId, Index>();
+  /**
+   * When a host of an older release last said that it does not run a group, by "group host". It may say so before the removal is
+   * applied here, so the times are kept for an election timeout.
+   */
   readonly #stoppedAt = new Map<string, Micros>();
   readonly #waits = new Set<Wait>();
-  /** The removals that the next warning is about. A cleanup while a host is down causes one warning per election timeout. */
-  readonly #unconfirmed = { names: [] as string[], hosts: new Set<MemberId>(), warnsFrom: 0 };
+  readonly #timers: Timers;
+  /** What the next warning is about. Many removals while a host is down cause one warning per election timeout. */
+  readonly #unconfirmed = { groups: [] as string[], hosts: new Set<MemberId>() };
+  #nextWarningAt: Micros = 0;
 
-  constructor(host: Pick<HostView, "root">) {
-    this.#host = host;
-  }
-
-  get #ownId(): MemberId {
-    return this.#host.root.running?.raft.id ?? "";
-  }
-
-  get #electionMicros(): Micros {
-    return this.#host.root.options.electionTimeoutMs * 1000;
+  constructor(root: Root) {
+    this.#root = root;
+    this.#timers = new Timers(root.clock);
+    root.whenStopped.add(() => {
+      for (const wait of this.#waits) this.#end(wait);
+    });
   }
 
   /** This host's removals are durable up to `index`. */
   confirm(index: Index): void {
-    const { hostProcess } = this.#host.root;
-    this.received(this.#ownId, index);
+    const { hostProcess } = this.#root;
+    const own = ownIdOf(this.#root);
+    if (own !== null) this.received(own, index);
     for (const { name } of hostProcess.peers.connected) this.announceTo(name);
     hostProcess.flush();
   }
 
   announceTo(connection: string): void {
-    const { peers } = this.#host.root.hostProcess;
-    const index = this.#through.get(this.#ownId);
+    const { peers } = this.#root.hostProcess;
+    const own = ownIdOf(this.#root);
+    const index = own === null ? undefined : this.#confirmedThrough.get(own);
     if (index !== undefined && peers.speaks(connection, LIFECYCLE_SINCE))
       peers.send(connection, encodeNote(0, { kind: "removedThrough", index }));
   }
 
+  /** A host has confirmed its removals up to `index`. */
   received(from: MemberId, index: Index): void {
-    this.#through.set(from, Math.max(index, this.#through.get(from) ?? 0));
-    this.#review();
+    this.#confirmedThrough.set(from, Math.max(index, this.#confirmedThrough.get(from) ?? 0));
+    this.#checkAll();
   }
 
   /** An older release sends no confirmation. Its replica has stopped, but a crash could still bring it back for a moment. */
   noSuchGroup(from: MemberId, group: number): void {
-    const { hostProcess, clock } = this.#host.root;
-    if ((hostProcess.peers.helloOf(from)?.version ?? LIFECYCLE_SINCE) >= LIFECYCLE_SINCE) return;
-    this.#stoppedAt.set(`${group} ${from}`, clock.now());
-    this.#review();
+    if (!isOlderHost(this.#root, from)) return;
+    this.#stoppedAt.set(`${group} ${from}`, this.#root.clock.now());
+    this.#checkAll();
   }
 
   /** Calls back with the hosts that have not confirmed, once all connected ones have, or the time is up. */
-  wait(removal: Removal, done: (unconfirmed: readonly MemberId[]) => void): GiveUp {
-    const { clock, whenStopped } = this.#host.root;
-    const missing = new Set(hostsOf(this.#host).filter((id) => !isPlaceholder(id)));
-    const end = (): void => {
-      if (!this.#waits.delete(wait)) return;
-      clock.clearTimer(timer);
-      whenStopped.delete(end);
-      if (missing.size > 0) this.#unconfirmed.names.push(removal.name);
-      for (const id of missing) this.#unconfirmed.hosts.add(id);
-      this.#warn();
-      done([...missing]);
-    };
-    const wait = { ...removal, missing, end };
-    const timer = clock.setTimer(Math.min(removal.expiresAt, clock.now() + this.#electionMicros), end);
-    whenStopped.add(end);
+  wait(removal: Removal, done: Wait["done"]): GiveUp {
+    const root = this.#root;
+    const missing = new Set(hostsOf(root).filter((id) => !isPlaceholder(id)));
+    const wait: Wait = { ...removal, missing, timeout: this.#timers.create(), done };
+    wait.timeout.startAt(Math.min(removal.expiresAt, root.clock.now() + electionTimeouts(root, 1)), () => this.#end(wait));
     this.#waits.add(wait);
     this.#check(wait);
-    return end;
+    return () => this.#end(wait);
   }
 
-  /** Called once per heartbeat interval. */
+  /** Called once per heartbeat interval. It notices hosts that have gone down, and forgets what is no longer needed. */
   tick(): void {
-    this.#review();
-    this.#warn();
-    const hosts = hostsOf(this.#host);
-    for (const id of this.#through.keys()) if (id !== this.#ownId && !hosts.includes(id)) this.#through.delete(id);
-    const since = this.#host.root.clock.now() - this.#electionMicros;
+    const root = this.#root;
+    this.#checkAll();
+    this.#warnIfDue();
+    const hosts = hostsOf(root);
+    for (const id of this.#confirmedThrough.keys())
+      if (id !== ownIdOf(root) && !hosts.includes(id)) this.#confirmedThrough.delete(id);
+    const since = root.clock.now() - electionTimeouts(root, 1);
     for (const [key, at] of this.#stoppedAt) if (at < since) this.#stoppedAt.delete(key);
   }
 
-  #review(): void {
+  #checkAll(): void {
     for (const wait of this.#waits) this.#check(wait);
   }
 
-  #check({ group, index, calledAt, missing, end }: Wait): void {
+  #check(wait: Wait): void {
+    const { group, index, calledAt, missing } = wait;
     const hasConfirmed = (id: MemberId): boolean =>
-      (this.#through.get(id) ?? 0) >= index || (this.#stoppedAt.get(`${group} ${id}`) ?? -1) >= calledAt;
+      (this.#confirmedThrough.get(id) ?? 0) >= index || (this.#stoppedAt.get(`${group} ${id}`) ?? -1) >= calledAt;
     for (const id of missing) if (hasConfirmed(id)) missing.delete(id);
-    if ([...missing].every((id) => id !== this.#ownId && this.#host.root.hostProcess.isDown(id))) end();
+    const isDown = (id: MemberId): boolean => id !== ownIdOf(this.#root) && this.#root.hostProcess.isDown(id);
+    if ([...missing].every(isDown)) this.#end(wait);
   }
 
-  #warn(): void {
-    const { root } = this.#host;
-    const { names, hosts, warnsFrom } = this.#unconfirmed;
-    // A host that stops warns once, when its last wait has ended.
-    if (names.length === 0 || (root.isUp ? root.clock.now() < warnsFrom : this.#waits.size > 0)) return;
-    this.#unconfirmed.warnsFrom = root.clock.now() + this.#electionMicros;
-    const [who, what] = [[...hosts].map(memberName).sort().join(", "), groupsText(names.splice(0))];
+  #end(wait: Wait): void {
+    if (!this.#waits.delete(wait)) return;
+    wait.timeout.cancel();
+    if (wait.missing.size > 0) this.#unconfirmed.groups.push(wait.name);
+    for (const id of wait.missing) this.#unconfirmed.hosts.add(id);
+    this.#warnIfDue();
+    wait.done([...wait.missing]);
+  }
+
+  #warnIfDue(): void {
+    const root = this.#root;
+    const { groups, hosts } = this.#unconfirmed;
+    // A host that is stopping has no later tick, so it warns as soon as its last wait has ended.
+    const isDue = root.isUp ? root.clock.now() >= this.#nextWarningAt : this.#waits.size === 0;
+    if (groups.length === 0 || !isDue) return;
+    this.#nextWarningAt = root.clock.now() + electionTimeouts(root, 1);
+    const message = `${hostsText(hosts)} did not confirm the removal of ${groupsText(groups)} in time. A host keeps serving a removed group until it learns of the removal: if it is running, check its connections and its disk`;
+    groups.length = 0;
     hosts.clear();
-    root.warning(
-      `${who} did not confirm the removal of ${what} in time. A host keeps serving a removed group until it learns of the removal: if it is running, check its connections and its disk`,
-    );
+    root.warning(message);
   }
 }

@@ -7,6 +7,7 @@ import { remove } from "../log/replace-file.js";
 import type { Disk } from "../ports.js";
 import { folderOf, snapshotFolderOf } from "../process/group-folders.js";
 import { asError, OneByOne, perform, type Task } from "../task.js";
+import { groupFileOf } from "./group-files.js";
 
 const MAX_NAMED = 3;
 
@@ -25,6 +26,7 @@ export class Sweeper {
 
   /** The group's file must be durably gone, and its snapshot store closed. */
   add(group: number): void {
+    // A sweep in progress also visits the groups that are added meanwhile.
     const isRunning = this.#groups.size > 0;
     this.#groups.add(group);
     if (!isRunning)
@@ -35,7 +37,7 @@ export class Sweeper {
   }
 
   whenIdle(done: () => void): void {
-    this.#runs.run(function* () {}, done);
+    this.#runs.whenIdle(done);
   }
 
   *#sweep(): Task<void> {
@@ -62,7 +64,7 @@ export class Sweeper {
     if (this.#isStopped()) return;
     const files = (yield* listFolder(disk, snapshots)).map((name) => `${snapshots}/${name}`);
     let failure: Error | null = null;
-    for (const path of [...files, `${folder}.group.tmp`]) {
+    for (const path of [...files, `${groupFileOf(group)}.tmp`]) {
       try {
         if (!this.#isStopped()) yield* remove(disk, path);
       } catch (error) {

@@ -5,7 +5,7 @@ import { shown } from "../api/given-options.js";
 import { NUMERIC_OPTIONS } from "../api/options.js";
 import { clusterIdOf } from "../cluster-id.js";
 import { eachChunk, positionOf } from "../group/snapshots/snapshot-file.js";
-import { hasStandIn } from "../host/restore-group.js";
+import { hasStandIn } from "../host/stand-in.js";
 import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
 import { listFolder } from "../log/read.js";

@@ -1,7 +1,7 @@
 /** When a new group is refused because the cluster or a host is full. */
 import { expect, test } from "vitest";
 import { Capacity, warningOfOlderHosts } from "../../../src/runtime/host/capacity.js";
-import { memberId } from "../../../src/runtime/index.js";
+import { type GroupHost, memberId, type StateMachine } from "../../../src/runtime/index.js";
 import { Fleet } from "./fleet.js";
 
 const [A = "", B = "", C = ""] = ["a", "b", "c"].map((name) => memberId(name, 1n));
@@ -13,7 +13,7 @@ function hostWith({ groups = 20_000, own = 0, surveyed = 0, versionOfC = 13 }) {
     hostProcess: { peers: { helloOf: (id: string) => ({ version: id === C ? versionOfC : 13 }) } },
     clock: { now: () => 0 },
   };
-  return { root, replicaCount: own, surveys: { replicaCounts: new Map([[B, surveyed]]) } } as never;
+  return { root, replicaCount: own, surveys: { replicaCounts: new Map([[B, surveyed]]) } } as unknown as GroupHost<StateMachine>;
 }
 
 test.each([
@@ -39,8 +39,8 @@ test("a full host does not matter to a group without it, and each pending name c
 });
 
 test("an older host is reported once there are more groups than it can open", () => {
-  expect(warningOfOlderHosts(hostWith({ groups: 10_000, versionOfC: 12 }))).toBeNull();
-  expect(warningOfOlderHosts(hostWith({ groups: 10_001, versionOfC: 12 }))).toMatch(/upgrade c$/);
+  expect(warningOfOlderHosts(hostWith({ groups: 10_000, versionOfC: 12 }).root)).toBeNull();
+  expect(warningOfOlderHosts(hostWith({ groups: 10_001, versionOfC: 12 }).root)).toMatch(/upgrade c$/);
 });
 
 test("a host that only creates groups learns that another is full, and that it no longer is", () => {

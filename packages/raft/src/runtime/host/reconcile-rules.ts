@@ -3,8 +3,8 @@
  *
  * 1. A group is removed only if the list has reached its number and lacks it. A name can be reused, a file can be lost, and a marker
  *    says nothing about any one group, so none of them decides.
- * 2. No group is opened while a removal marker is ahead of the list. After a restart, the list is replayed from an older state,
- *    which may include groups whose votes this host has already forgotten.
+ * 2. No group is opened while a removal marker (removal-markers.ts) is ahead of the list. After a restart, the list is replayed from
+ *    an older state, which may include groups whose votes this host has already forgotten.
  * 3. A listed group is opened if the disk has anything of it, because a former member must not forget its log, term or vote. So is
  *    one that needs this host. Of any other group, the host keeps only the list's record.
  */

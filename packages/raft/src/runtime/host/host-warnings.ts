@@ -1,0 +1,80 @@
+/** The warnings that need a view of the whole host, such as a group whose voters are no longer hosts of the cluster. */
+import type { Group } from "../group/group.js";
+import { memberName } from "../member-id.js";
+import { type Timer, Timers } from "../timers.js";
+import { warningOfOlderHosts } from "./capacity.js";
+import { electionTimeouts, groupsText, type HostView, hostsOf } from "./host-view.js";
+
+export class HostWarnings {
+  readonly #host: HostView;
+  readonly #nextCheck: Timer;
+  /** The result of the last check for former hosts. The same warning is not published twice in a row. */
+  #published: string | null = null;
+
+  constructor(host: HostView) {
+    this.#host = host;
+    const timers = new Timers(host.root.clock);
+    this.#nextCheck = timers.create();
+    host.root.whenStopped.add(() => timers.stop());
+  }
+
+  /** The current warnings for a group's status. Group 0 reports those of all groups. */
+  of(subject: Group): readonly string[] {
+    const { root } = this.#host;
+    const ofHost = subject === root ? [warningOfOlderHosts(root)] : [];
+    return [this.#formerHostsIn(subject), this.#unfinishedRestoresIn(subject), ...ofHost].filter((warning) => warning !== null);
+  }
+
+  /** Checks for former hosts after an election timeout, so that the changes of many groups cause one warning. */
+  membersChanged(): void {
+    const { root } = this.#host;
+    if (!root.isUp) return;
+    this.#nextCheck.startIfIdle(electionTimeouts(root, 1), () => {
+      const warning = this.#formerHostsIn(root);
+      if (warning !== null && warning !== this.#published) root.warning(warning);
+      this.#published = warning;
+    });
+  }
+
+  /** The shared log cannot drop old segments, because it cannot copy a stopped group's entries out of them. */
+  logIsPinned(group: number, bytes: number, why: string): void {
+    this.#host.root.warning(
+      `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the stopped group "${this.#host.nodeOf(group)?.name ?? group}" cannot be read (${why}): fix the group's state machine and restart this host, or call host.removeGroup`,
+    );
+  }
+
+  /** Why this host's directory is still needed after its removal, or null. A group that is not open may list this host too. */
+  get reasonToKeepData(): string | null {
+    const listing = [...this.#host.groups].filter(
+      ({ node: { running } }) => running?.raft.reachable.some(({ id }) => id === running.raft.id) ?? true,
+    );
+    if (listing.length === 0) return null;
+    return `keep its data directory until it has been replaced in ${groupsText(listing.map(({ node }) => node.name))}, because it may hold the only copy (docs/guides/disaster.md)`;
+  }
+
+  /** Those of `groups` whose warnings `subject` reports. */
+  #reportedBy(subject: Group, groups: ReadonlySet<Group>): readonly Group[] {
+    return subject === this.#host.root ? [...groups] : [subject].filter((group) => groups.has(group));
+  }
+
+  #unfinishedRestoresIn(subject: Group): string | null {
+    const names = this.#reportedBy(subject, this.#host.census.restoring).map(({ name }) => name);
+    if (names.length === 0) return null;
+    return `the restore of ${groupsText(names)} has not finished: if it was interrupted, repeat host.restoreGroup on this host`;
+  }
+
+  #formerHostsIn(subject: Group): string | null {
+    const { root, census } = this.#host;
+    // A host that is not a member itself may not know the current hosts.
+    if (root.state !== "running") return null;
+    const hosts = hostsOf(root);
+    const listings = [...census.byVoter]
+      .filter(([id]) => !hosts.includes(id))
+      .flatMap(([id, groups]) => this.#reportedBy(subject, groups).map((group) => ({ id, group })));
+    if (listings.length === 0) return null;
+    const affected = [...new Set(listings.map(({ group }) => group))].sort((a, b) => a.number - b.number);
+    // A host can have been removed twice, under two IDs with the same name.
+    const former = [...new Set(listings.map(({ id }) => memberName(id)))].sort().join(", ");
+    return `the voters of ${groupsText(affected.map(({ name }) => name))} include hosts that were removed (${former}): remove them with quorate member remove --group or host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
+  }
+}
