@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { type Configuration, encodeConfiguration, type MembershipChange, type Raft } from "../../src/core/index.js";
 import { MembershipWork, placeholderId } from "../../src/runtime/group/membership/membership.js";
+import { Timers } from "../../src/runtime/timers.js";
 import { becomeLeader, settle, startCore } from "../core/one-core.js";
 import { StillClock } from "./log/log-harness.js";
 
@@ -38,7 +39,7 @@ function alone(connected: () => string) {
     group: {
       number: 0,
       blocker: null,
-      clock: new StillClock(),
+      timers: new Timers(new StillClock()),
       leader: () => null,
       mayReturn: false,
       warning: (message) => warnings.push(message),

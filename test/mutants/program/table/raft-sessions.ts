@@ -145,9 +145,9 @@ export const SESSIONS: readonly Mutant[] = [
     {
       id: "SE20",
       title: "a retry gets a new sequence number",
-      find: "    timer = clock.setTimer(again, attempt);",
+      find: "    timer.startAt(again, attempt);",
       replace: `    if (request[0] === 2) request[9] = ((request[9] ?? 0) + 1) & 255;
-    timer = clock.setTimer(again, attempt);`,
+    timer.startAt(again, attempt);`,
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/sessions/client-session.ts", "runtime/group/sessions/client-session", [

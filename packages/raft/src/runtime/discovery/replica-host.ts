@@ -16,12 +16,13 @@ import { asOpeningError } from "../api/given-options.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { newIncarnation } from "../member-id.js";
 import { overriding } from "../overriding.js";
-import type { Disk, Ports, TimerHandle, Transport } from "../ports.js";
+import type { Disk, Ports, Transport } from "../ports.js";
 import { blockCopy } from "../process/block.js";
 import { NodeHost } from "../process/node-host.js";
 import type { ProcessResources } from "../process/process-resources.js";
 import { bootstrapConfiguration } from "../process/static-bootstrap.js";
 import { asError, OneByOne, perform, runTask, type Task } from "../task.js";
+import { type Timer, Timers } from "../timers.js";
 import { DiscoveryAddressCheck } from "./address-check.js";
 import { Applicant } from "./applicant.js";
 import { afterStep, UNPROMISED } from "./bootstrap.js";
@@ -107,7 +108,7 @@ export class ReplicaHost<Machine extends StateMachine> {
   #isOpeningNode = false;
   #member: Member | null = null;
   #wasReady = false;
-  #timer: TimerHandle | null = null;
+  readonly #nextTick: Timer;
   #failure: string | null = null;
   #isStopped = false;
   /** The callbacks of `close`. Null before the first call, and empty once the replica has closed. */
@@ -125,6 +126,7 @@ export class ReplicaHost<Machine extends StateMachine> {
     this.#settings = settings;
     this.#ports = ports;
     this.#listener = listener;
+    this.#nextTick = new Timers(ports.clock).create();
     this.#newNode = (options, nodePorts) =>
       new NodeHost(options, ports.wrapNodePorts?.(nodePorts) ?? nodePorts, newMachine, newRaft);
     const electionMicros = settings.node.electionTimeoutMs * 1000;
@@ -213,14 +215,13 @@ export class ReplicaHost<Machine extends StateMachine> {
 
   #tick(): void {
     if (this.#isStopped) return;
-    const { clock, disk } = this.#ports;
+    const { disk } = this.#ports;
     // A node watches the directory itself.
     const lost = this.node === null ? (disk.checkLock?.() ?? null) : null;
     if (lost !== null) return this.#fail(asOpeningError("dataDirectory", lost));
     const electionMicros = this.#settings.node.electionTimeoutMs * 1000;
-    if (this.#timer !== null) clock.clearTimer(this.#timer);
     const interval = Math.ceil(electionMicros / (this.#member?.isLeaving === true ? LEAVING_TICKS : TICKS));
-    this.#timer = clock.setTimer(clock.now() + interval, () => this.#tick());
+    this.#nextTick.start(interval, () => this.#tick());
 
     if (this.#port === null) this.#neighbors.lookUp(electionMicros);
     this.#applicant?.tick();
@@ -433,7 +434,7 @@ export class ReplicaHost<Machine extends StateMachine> {
 
   #stop(): void {
     this.#isStopped = true;
-    if (this.#timer !== null) this.#ports.clock.clearTimer(this.#timer);
+    this.#nextTick.cancel();
   }
 
   /** With `leave`, a running member first waits a bounded time to be relieved of its vote. Call it only after `open` is done. */

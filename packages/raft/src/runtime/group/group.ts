@@ -4,6 +4,7 @@
  * on the core's events, and shutdown.ts ends it. The data directory, connections and clock belong to the host process
  * (process/process-resources.ts), and may be shared with other groups.
  */
+
 import type { Configuration } from "../../core/membership/configuration.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import { Raft } from "../../core/raft.js";
@@ -20,6 +21,7 @@ import { GROUP } from "../log/group-log.js";
 import { memberName, memberOf } from "../member-id.js";
 import type { Clock, PeerAddress, PeerHello } from "../ports.js";
 import type { Task } from "../task.js";
+import { Timers } from "../timers.js";
 import type { GroupPayload, PeerLog } from "../wire/payload.js";
 import type { GroupContext, ProcessServices } from "./context.js";
 import { Transfers } from "./leadership/transfers.js";
@@ -120,6 +122,8 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly hazards: Hazards = new Hazards(this);
   /** @internal */
   readonly health: Health = new Health(this);
+  /** @internal The timers of all its parts, except the driver. They are cancelled when the node closes or fails. */
+  readonly timers: Timers;
   /** Callbacks that run once, when the node closes or fails. */
   readonly whenStopped = new Set<() => void>();
   /** @internal */
@@ -155,6 +159,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     { number = GROUP, name, founding = null, newMachine, newRaft, isForeign = false, host }: GroupParts<Machine>,
   ) {
     this.hostProcess = hostProcess;
+    this.timers = new Timers(hostProcess.clock);
     this.number = number;
     this.name = name ?? null;
     this.founding = founding;

@@ -16,7 +16,7 @@ const MAX_MICROS = 5_000_000;
  * or null if it has already finished.
  */
 export function handOver(
-  { clock, options }: Pick<GroupContext, "clock" | "options">,
+  { options, timers }: Pick<GroupContext, "options" | "timers">,
   proposals: Pick<Proposals, "count" | "hasInFlight">,
   { raft, driver }: { readonly raft: Raft; readonly driver: Pick<Driver, "afterTurn" | "feed"> },
   done: () => void,
@@ -38,11 +38,11 @@ export function handOver(
   const end = (): void => {
     if (over) return;
     over = true;
-    clock.clearTimer(timer);
+    timer.cancel();
     driver.afterTurn = null;
     done();
   };
-  const timer = clock.setTimer(clock.now() + Math.min(options.electionTimeoutMs * 1000, MAX_MICROS), end);
+  const timer = timers.after(Math.min(options.electionTimeoutMs * 1000, MAX_MICROS), end);
   driver.afterTurn = () => {
     if (isFinished()) end();
   };

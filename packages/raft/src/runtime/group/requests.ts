@@ -45,7 +45,7 @@ const MAX_CALLER_LENGTH = 256;
 
 /** What a request needs of the group that serves it. */
 export interface RequestTarget<Machine extends StateMachine = StateMachine>
-  extends Pick<GroupContext, "blocker" | "clock" | "isOutsider" | "leader" | "options"> {
+  extends Pick<GroupContext, "blocker" | "clock" | "isOutsider" | "leader" | "options" | "timers"> {
   readonly running: StartedGroup<Machine> | null;
   readonly executor: Executor | null;
   readonly proposals: Proposals;
@@ -374,18 +374,15 @@ function checkChange(wanted: WantedChange): RaftError | null {
 
 /** Enforces a deadline while there is no driver: during bootstrap, or in a group that a host has not opened. Returns its cancellation. */
 function expireWithoutDriver(node: RequestTarget, at: Micros): () => void {
-  const { clock, proposals, reads, whenStopped } = node;
-  const timer = clock.setTimer(at, () => {
-    whenStopped.delete(stop);
+  const { clock, proposals, reads, timers } = node;
+  const timer = timers.create();
+  timer.startAt(at, () => {
     const now = clock.now();
     if (node.running === null && node.isOutsider) proposals.refuseOtherTerms(0);
     proposals.expire(now);
     reads.expire(now, () => readTimedOut(node.blocker));
   });
-  // A pending timer would keep the process alive after the node has closed.
-  const stop = (): void => void (whenStopped.delete(stop) && clock.clearTimer(timer));
-  whenStopped.add(stop);
-  return stop;
+  return () => timer.cancel();
 }
 
 /** Why this node cannot accept requests, or null if it can. */

@@ -80,7 +80,7 @@ export class Shutdown {
       group.running?.driver.feed((raft, now) => raft.dismiss(now));
       if (group.mayReturn) return;
       const lingerMicros = FINAL_HEARTBEATS * group.options.heartbeatIntervalMs * 1000;
-      group.clock.setTimer(group.clock.now() + lingerMicros, () => this.#left(configurationIndex));
+      group.timers.after(lingerMicros, () => this.#left(configurationIndex));
     });
   }
 
@@ -178,6 +178,7 @@ export class Shutdown {
     if (code !== "failed" && started !== null) storeCommitIndex(started);
     started?.snapshots.stop();
     started?.search.end();
+    group.timers.stop();
     for (const stop of [...group.whenStopped]) stop();
     group.proposals.settleAll(code, reason, detail);
     group.transfers.settleAll(code, reason, detail);

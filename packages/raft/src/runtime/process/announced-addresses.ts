@@ -2,10 +2,12 @@
  * Finds peers that announce an address at which this node cannot reach them, although it reaches them at another. An announced
  * address that leads to the same member, as with an alias or a proxy, is correct. group/status/hazards.ts warns of the others.
  */
+
 import { isLocalhost, isLoopback, parseAddress } from "../api/address.js";
 import { isEveryAddress } from "../api/reachable-address.js";
 import { memberOf } from "../member-id.js";
-import type { Clock, Hello, Occupant, TimerHandle, Transport } from "../ports.js";
+import type { Hello, Occupant, Transport } from "../ports.js";
+import type { Timers } from "../timers.js";
 
 /** In election timeouts. The first wait lets a member that has moved say so. The check repeats, so that a warning can end. */
 const FIRST_CHECK_TIMEOUTS = 1;
@@ -21,14 +23,13 @@ export interface Announcement {
 }
 
 export class AnnouncedAddresses {
-  readonly #clock: Clock;
+  readonly #timers: Timers;
   readonly #transport: Transport;
   readonly #electionMicros: number;
   readonly #unreachable = new WeakSet<Hello>();
-  readonly #timers = new Set<TimerHandle>();
 
-  constructor(clock: Clock, transport: Transport, electionTimeoutMs: number) {
-    this.#clock = clock;
+  constructor(timers: Timers, transport: Transport, electionTimeoutMs: number) {
+    this.#timers = timers;
     this.#transport = transport;
     this.#electionMicros = electionTimeoutMs * 1000;
   }
@@ -50,17 +51,9 @@ export class AnnouncedAddresses {
     else this.#checkAfter(FIRST_CHECK_TIMEOUTS, announcement);
   }
 
-  end(): void {
-    for (const timer of this.#timers) this.#clock.clearTimer(timer);
-  }
-
   #checkAfter(timeouts: number, announcement: Announcement): void {
     if (!announcement.isConnected()) return;
-    const timer = this.#clock.setTimer(this.#clock.now() + timeouts * this.#electionMicros, () => {
-      this.#timers.delete(timer);
-      this.#check(announcement);
-    });
-    this.#timers.add(timer);
+    this.#timers.after(timeouts * this.#electionMicros, () => this.#check(announcement));
   }
 
   #check(announcement: Announcement): void {

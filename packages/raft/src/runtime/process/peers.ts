@@ -16,13 +16,15 @@
  * The longest silent is evicted first, and silent ones expire. Members are always kept, whatever their address, because a moved
  * learner only waits to be contacted, and the configuration with its address may be rolled back.
  */
+
 import type { MemberRecord } from "../../core/membership/configuration.js";
 import type { MemberId, Micros } from "../../core/types.js";
 import type { NodeOptions } from "../api/options.js";
 import { isEveryAddress } from "../api/reachable-address.js";
 import type { Handshake } from "../group/context.js";
 import { memberName, memberOf } from "../member-id.js";
-import type { Channel, Clock, Hello, PeerAddress, PeerHello, TimerHandle, Transport } from "../ports.js";
+import type { Channel, Clock, Hello, PeerAddress, PeerHello, Transport } from "../ports.js";
+import { type Timer, Timers } from "../timers.js";
 import { printable } from "../wire/handshake.js";
 import { AnnouncedAddresses, isSameMember } from "./announced-addresses.js";
 
@@ -84,10 +86,11 @@ export class Peers {
   /** The latest attempt at each dialed address. */
   readonly #dials = new Map<string, Dial>();
   readonly #announcements: AnnouncedAddresses;
-  #isRenewing = false;
   #isEnded = false;
   readonly #lost: (member: MemberId) => void;
-  #pruning: TimerHandle | null = null;
+  readonly #timers: Timers;
+  readonly #renewal: Timer;
+  readonly #pruning: Timer;
 
   /** `lost` is called when the connection to a member is dropped, because it is dialed differently or no longer needed. */
   constructor(options: NodeOptions, clock: Clock, transport: Transport, lost: (member: MemberId) => void) {
@@ -96,13 +99,15 @@ export class Peers {
     this.#transport = transport;
     this.dialed = options.cluster;
     this.#lost = lost;
-    this.#announcements = new AnnouncedAddresses(clock, transport, options.electionTimeoutMs);
+    this.#timers = new Timers(clock);
+    this.#renewal = this.#timers.create();
+    this.#pruning = this.#timers.create();
+    this.#announcements = new AnnouncedAddresses(this.#timers, transport, options.electionTimeoutMs);
   }
 
   end(): void {
     this.#isEnded = true;
-    this.#announcements.end();
-    if (this.#pruning !== null) this.#clock.clearTimer(this.#pruning);
+    this.#timers.stop();
   }
 
   // ---- Selecting peers ----
@@ -138,12 +143,7 @@ export class Peers {
 
   /** Schedules one `renew` for all changes in this turn. */
   renewSoon(): void {
-    if (this.#isRenewing) return;
-    this.#isRenewing = true;
-    this.#clock.setImmediate(() => {
-      this.#isRenewing = false;
-      if (!this.#isEnded) this.renew();
-    });
+    this.#renewal.nextTurnIfIdle(() => this.renew());
   }
 
   /** Updates the transport's peer list to exactly the peers that are needed. */
@@ -246,10 +246,9 @@ export class Peers {
   }
 
   #pruneLater(): void {
-    if (this.#pruning !== null || this.#nonMembers.length === 0) return;
+    if (this.#pruning.isPending || this.#nonMembers.length === 0) return;
     const idleMicros = NON_MEMBER_TIMEOUTS * this.#options.electionTimeoutMs * 1000;
-    this.#pruning = this.#clock.setTimer(this.#clock.now() + idleMicros, () => {
-      this.#pruning = null;
+    this.#pruning.start(idleMicros, () => {
       const since = this.#clock.now() - idleMicros;
       const silent = this.#nonMembers.filter(({ activeAt }) => activeAt <= since);
       for (const { name } of silent) this.#callers.delete(name);

@@ -3,10 +3,12 @@
  * leader, a group also tries the initial members' addresses from the options, and addresses that other members report
  * (membership/moved-members.ts).
  */
+
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
-import type { PeerAddress, TimerHandle } from "../../ports.js";
+import type { PeerAddress } from "../../ports.js";
+import type { Timer } from "../../timers.js";
 import type { GroupContext, GroupPeers } from "../context.js";
 import { IF_QUORUM_LOST } from "../outcomes.js";
 
@@ -15,7 +17,7 @@ const SEARCH_TIMEOUTS = 2;
 /** The number of election timeouts without a leader before a warning is emitted. */
 const REPORT_TIMEOUTS = 5;
 
-type Context = Pick<GroupContext, "clock" | "hostProcess" | "options" | "warning">;
+type Context = Pick<GroupContext, "hostProcess" | "options" | "timers" | "warning">;
 
 export class LeaderSearch {
   readonly #group: Context;
@@ -23,23 +25,22 @@ export class LeaderSearch {
   /** Called when the search starts, and when it ends because a leader is known. */
   readonly #onChange: () => void;
   isSearching = false;
-  #isEnded = false;
-  #timer: TimerHandle | null = null;
+  readonly #timer: Timer;
 
   constructor(group: Context, raft: Raft, onChange: () => void) {
     this.#group = group;
     this.#raft = raft;
     this.#onChange = onChange;
+    this.#timer = group.timers.create();
     this.leaderChanged();
   }
 
   leaderChanged(): void {
-    if (this.#isEnded) return;
     if (this.#raft.leaderId !== null) {
       const wasSearching = this.isSearching;
       this.#stop();
       if (wasSearching) this.#onChange();
-    } else if (this.#timer === null && !this.isSearching) {
+    } else if (!this.#timer.isPending && !this.isSearching) {
       this.#after(SEARCH_TIMEOUTS, () => {
         this.isSearching = true;
         this.#onChange();
@@ -49,7 +50,6 @@ export class LeaderSearch {
   }
 
   end(): void {
-    this.#isEnded = true;
     this.#stop();
   }
 
@@ -65,16 +65,11 @@ export class LeaderSearch {
 
   #stop(): void {
     this.isSearching = false;
-    if (this.#timer !== null) this.#group.clock.clearTimer(this.#timer);
-    this.#timer = null;
+    this.#timer.cancel();
   }
 
   #after(timeouts: number, then: () => void): void {
-    const { clock, options } = this.#group;
-    this.#timer = clock.setTimer(clock.now() + timeouts * options.electionTimeoutMs * 1000, () => {
-      this.#timer = null;
-      then();
-    });
+    this.#timer.start(timeouts * this.#group.options.electionTimeoutMs * 1000, then);
   }
 
   /**

@@ -3,6 +3,7 @@
  * core performs the steps (core/membership/membership.ts). This file tracks the waiting callers, and supplies two facts that the
  * core cannot know: the identity of a member that was added only by address, and whether this node was removed while it was down.
  */
+
 import {
   type Configuration,
   isPlaceholder,
@@ -20,7 +21,7 @@ import { type LeaderHint, RaftError } from "../../api/errors.js";
 import type { MembershipProgress, MembershipResult, NewMember } from "../../api/node.js";
 import { GROUP } from "../../log/group-log.js";
 import { memberId, memberName } from "../../member-id.js";
-import type { TimerHandle } from "../../ports.js";
+import type { Timer } from "../../timers.js";
 import type { Moved } from "../../wire/notes.js";
 import type { GroupContext, GroupPeers } from "../context.js";
 import type { Driver } from "../driver.js";
@@ -49,7 +50,7 @@ interface Pending {
   readonly onProgress: ((progress: MembershipProgress) => void) | null;
   /** If true, the request completes once the change's first configuration is committed. */
   readonly untilCommitted: boolean;
-  readonly timer: TimerHandle;
+  readonly timer: Timer;
   /** The ID under which the change was forwarded to the leader, until it responds. */
   requestId: number | null;
   /** The leader and term that the change was sent to. */
@@ -62,7 +63,7 @@ interface Pending {
 }
 
 export interface MembershipParts {
-  readonly group: Pick<GroupContext, "blocker" | "clock" | "leader" | "mayReturn" | "number" | "warning">;
+  readonly group: Pick<GroupContext, "blocker" | "leader" | "mayReturn" | "number" | "timers" | "warning">;
   readonly raft: Raft;
   readonly electionMicros: Micros;
   readonly driver: Pick<Driver, "leadership" | "newRequestId" | "feed">;
@@ -89,8 +90,8 @@ export function refusalWithoutCore(wanted: WantedChange): RaftError {
 export class MembershipWork {
   readonly #parts: MembershipParts;
   readonly #pending = new Set<Pending>();
-  #progressTimer: TimerHandle | null = null;
-  #leaderTimer: TimerHandle | null = null;
+  readonly #progressTimer: Timer;
+  readonly #leaderTimer: Timer;
   /** Whether each peer last reported having been a member before, and where its log ended. */
   readonly #wereMembers = new Map<MemberId, { readonly wasMember: boolean; readonly lastIndex: Index }>();
   readonly #warned = new Set<MemberId>();
@@ -99,6 +100,8 @@ export class MembershipWork {
 
   constructor(parts: MembershipParts) {
     this.#parts = parts;
+    this.#progressTimer = parts.group.timers.create();
+    this.#leaderTimer = parts.group.timers.create();
   }
 
   /** Returns a function that stops waiting without cancelling the change, or null if the change was refused immediately. */
@@ -115,8 +118,7 @@ export class MembershipWork {
     if (typeof change === "string") return settleNow(settle, refusalError(change, group.leader()));
     const clash = wanted.kind === "members" ? nameClashIn(this.#view, wanted.add ?? [], wanted.remove ?? []) : null;
     if (clash !== null) return settleNow(settle, refusalError("alreadyMember", group.leader(), clash));
-    const { clock } = group;
-    const timer = clock.setTimer(clock.now() + Math.round(timeoutMs * 1000), () =>
+    const timer = group.timers.after(Math.round(timeoutMs * 1000), () =>
       this.#finish(pending, timedOut(timeoutMs, this.#delays)),
     );
     const asked = { requestId: null, askedOf: "", index: 0, term: 0, isCommitted: false };
@@ -167,16 +169,14 @@ export class MembershipWork {
 
   /** A follower that was paused loses its leader until they reconnect. As with commands, a response is awaited a little longer. */
   leaderLost(): void {
-    const { group, raft, electionMicros } = this.#parts;
-    const { clock } = group;
+    const { raft, electionMicros } = this.#parts;
     if (raft.leaderId !== null || this.#pending.size === 0) this.#failForwarded();
-    else this.#leaderTimer ??= clock.setTimer(clock.now() + electionMicros / 2, () => this.#failForwarded());
+    else this.#leaderTimer.startIfIdle(electionMicros / 2, () => this.#failForwarded());
   }
 
   /** A change that was forwarded to a lost leader may or may not be in its log. */
   #failForwarded(): void {
-    if (this.#leaderTimer !== null) this.#parts.group.clock.clearTimer(this.#leaderTimer);
-    this.#leaderTimer = null;
+    this.#leaderTimer.cancel();
     const { leadership } = this.#parts.driver;
     for (const pending of this.#pending)
       if (pending.requestId !== null && pending.askedOf !== leadership)
@@ -370,11 +370,8 @@ export class MembershipWork {
   // ---- Progress ----
 
   #setProgressTimer(): void {
-    const { clock } = this.#parts.group;
-    const wants = [...this.#pending].some(({ onProgress }) => onProgress !== null);
-    if (!wants || this.#progressTimer !== null) return;
-    this.#progressTimer = clock.setTimer(clock.now() + PROGRESS_MICROS, () => {
-      this.#progressTimer = null;
+    if (![...this.#pending].some(({ onProgress }) => onProgress !== null)) return;
+    this.#progressTimer.startIfIdle(PROGRESS_MICROS, () => {
       this.#reportProgress();
       this.#setProgressTimer();
     });
@@ -390,12 +387,11 @@ export class MembershipWork {
 
   #finish(pending: Pending, error: RaftError | null, result: MembershipResult | null = null): void {
     if (!this.#pending.delete(pending)) return;
-    this.#parts.group.clock.clearTimer(pending.timer);
+    pending.timer.cancel();
     pending.settle(error, result);
   }
 
   settleAll(error: () => RaftError): void {
-    for (const timer of [this.#progressTimer, this.#leaderTimer]) if (timer !== null) this.#parts.group.clock.clearTimer(timer);
     for (const pending of this.#pending) this.#finish(pending, error());
   }
 

@@ -2,12 +2,13 @@
  * The client side of a session. It numbers commands, retries each until its outcome is known, and keeps the session alive.
  * table.ts is the replicated side.
  */
+
 import type { Index, Micros } from "../../../core/types.js";
 import { RaftError } from "../../api/errors.js";
 import { invalid, shown } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { StateMachine } from "../../api/state-machine.js";
-import type { TimerHandle } from "../../ports.js";
+import type { Timer } from "../../timers.js";
 import { type GiveUp, notExecuted, type Settle, settleNow } from "../outcomes.js";
 import { checkTimeout, type RequestTarget, recordRefusal, refuseSize } from "../requests.js";
 import type { SessionRequest } from "../session-table/request.js";
@@ -64,7 +65,7 @@ export class ClientSession<Machine extends StateMachine> {
   #endError: RaftError | null = null;
   /** True if a command has reached the session table since the timer was set. One that was refused or shed renews nothing. */
   #wasRenewed = true;
-  #timer: TimerHandle | null = null;
+  readonly #timer: Timer;
 
   /** `resumedAt` is the next sequence number of a resumed session, or null for a new one. */
   constructor(
@@ -79,9 +80,8 @@ export class ClientSession<Machine extends StateMachine> {
     this.maxRequests = maxRequests;
     this.#nextSequence = resumedAt ?? 1;
     this.#inDoubtBelow = resumedAt === null ? 0 : resumedAt + maxRequests;
-    if (!keepAlive) return;
-    node.whenStopped.add(this.#stopTimer);
-    this.#setTimer();
+    this.#timer = node.timers.create();
+    if (keepAlive) this.#setTimer();
   }
 
   /** The number that the next command gets. */
@@ -131,7 +131,7 @@ export class ClientSession<Machine extends StateMachine> {
 
   /** Stops keeping the session alive. Unless another client resumes it, it expires. */
   detach(): void {
-    this.#stopTimer();
+    this.#timer.cancel();
   }
 
   /** Closes the session. Succeeds even if the session has already ended. */
@@ -164,10 +164,7 @@ export class ClientSession<Machine extends StateMachine> {
 
   /** Checks four times per session timeout, to tolerate a lost message and clock drift. */
   #setTimer(): void {
-    const { clock } = this.#node;
-    this.#timer = clock.setTimer(clock.now() + Math.max(1000, Math.floor(this.expireAfter / 4)), () => {
-      this.#timer = null;
-      if (this.#endError !== null) return;
+    this.#timer.start(Math.max(1000, Math.floor(this.expireAfter / 4)), () => {
       const idle = !this.#wasRenewed;
       this.#setTimer();
       // Bypass `keepAlive`, which rejects timeouts longer than a day.
@@ -178,14 +175,8 @@ export class ClientSession<Machine extends StateMachine> {
 
   #end(reason: RaftError): void {
     this.#endError ??= reason;
-    this.#stopTimer();
+    this.#timer.cancel();
   }
-
-  readonly #stopTimer = (): void => {
-    this.#node.whenStopped.delete(this.#stopTimer);
-    if (this.#timer !== null) this.#node.clock.clearTimer(this.#timer);
-    this.#timer = null;
-  };
 }
 
 function ignore(): void {}

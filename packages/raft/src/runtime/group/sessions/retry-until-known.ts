@@ -3,7 +3,6 @@
  * permanent errors are reported immediately.
  */
 import { RaftError } from "../../api/errors.js";
-import type { TimerHandle } from "../../ports.js";
 import { type GiveUp, notExecuted, unexplained, unknownOutcome } from "../outcomes.js";
 import { KEEP_ALIVE_CALLER, type Moment, type SettleProposal } from "../proposals/proposal.js";
 import { micros, type RequestTarget, submitSessionRequest } from "../requests.js";
@@ -32,7 +31,7 @@ export function retryUntilKnown(
   let attemptMicros = 2 * options.electionTimeoutMs * 1000;
   let inDoubt = false;
   let settled = false;
-  let timer: TimerHandle | null = null;
+  const timer = node.timers.create();
   let abandon: GiveUp | null = null;
 
   const finish = (error: RaftError | null, reply: SessionReply | null): void => {
@@ -42,8 +41,7 @@ export function retryUntilKnown(
   };
 
   const attempt = (): void => {
-    timer = null;
-    node.whenStopped.delete(resume);
+    node.whenStopped.delete(attempt);
     const startedAt = clock.now();
     const until: Moment = {
       time: Math.min(expiresAt, startedAt + attemptMicros),
@@ -70,21 +68,16 @@ export function retryUntilKnown(
     if (error.outcome !== "not-executed") inDoubt = true;
     const again = clock.now() + pause;
     if (!isRetryable(error, inDoubt) || again >= expiresAt) return finish(error, null);
-    timer = clock.setTimer(again, attempt);
-    node.whenStopped.add(resume);
-  };
-
-  /** If the node stops during the pause, run the next attempt immediately so that it reports the error. */
-  const resume = (): void => {
-    if (timer !== null) clock.clearTimer(timer);
-    attempt();
+    timer.startAt(again, attempt);
+    // If the node stops during the pause, the next attempt runs immediately, and reports the error.
+    node.whenStopped.add(attempt);
   };
 
   attempt();
   return (code) => {
-    if (timer !== null) {
-      clock.clearTimer(timer);
-      node.whenStopped.delete(resume);
+    if (timer.isPending) {
+      timer.cancel();
+      node.whenStopped.delete(attempt);
       finish(notExecuted(code, "the signal was aborted; the request was not executed"), null);
     } else {
       abandon?.(code);

@@ -8,9 +8,11 @@
  *
  * The budget never delays a write, so a host that writes faster than it can take snapshots exceeds it for that time.
  */
+
 import type { Micros } from "../../../core/types.js";
 import { asksForLongLog, type NodeOptions } from "../../api/options.js";
-import type { Clock, TimerHandle } from "../../ports.js";
+import type { Clock } from "../../ports.js";
+import { type Timer, Timers } from "../../timers.js";
 
 const REVIEW_MICROS: Micros = 50_000;
 /** Each reduction holds descriptors, and its syncs compete with those of the log. */
@@ -48,16 +50,15 @@ export function createLogBudgets(clock: Clock, options: NodeOptions): LogBudgets
 }
 
 class LogBudget {
-  readonly #clock: Clock;
   readonly #limit: number;
   /** The excess that each holder last reported. */
   readonly #holders = new Map<LogHolder, number>();
   #total = 0;
   readonly #reducing = new Set<LogHolder>();
-  #timer: TimerHandle | null = null;
+  readonly #timer: Timer;
 
   constructor(clock: Clock, limit: number) {
-    this.#clock = clock;
+    this.#timer = new Timers(clock).create();
     this.#limit = limit;
   }
 
@@ -77,17 +78,14 @@ class LogBudget {
     this.#total -= this.#holders.get(holder) ?? 0;
     this.#holders.delete(holder);
     this.#reducing.delete(holder);
-    if (this.#total > this.#limit || this.#timer === null) return;
-    this.#clock.clearTimer(this.#timer);
-    this.#timer = null;
+    if (this.#total <= this.#limit) this.#timer.cancel();
   }
 
   #schedule(): void {
-    if (this.#total > this.#limit) this.#timer ??= this.#clock.setTimer(this.#clock.now() + REVIEW_MICROS, () => this.#review());
+    if (this.#total > this.#limit) this.#timer.startIfIdle(REVIEW_MICROS, () => this.#review());
   }
 
   #review(): void {
-    this.#timer = null;
     this.#schedule();
     let surplus = this.#total - this.#limit;
     for (const holder of this.#reducing) surplus -= this.#holders.get(holder) ?? 0;

@@ -7,10 +7,11 @@
  */
 import type { Micros } from "../../../core/types.js";
 import type { Clock, TimerHandle } from "../../ports.js";
+import type { Scheduler } from "../../timers.js";
 import { SLICE_MICROS } from "./time-slices.js";
 
 /** What a driver needs in order to run later. */
-export type TurnScheduler = Pick<Clock, "clearTimer" | "setImmediate" | "setTimer">;
+export type TurnScheduler = Scheduler;
 
 /** A deadline is rounded up by at most this part of its distance. */
 const MAX_SLACK = 1 / 16;

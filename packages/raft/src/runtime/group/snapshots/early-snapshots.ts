@@ -9,11 +9,12 @@
  * being throttled if the log grows by another 50%, and is never throttled on a nearly full volume. The store requests a trim
  * for etcd's `Defragment` call if it has shrunk, regardless of the load and the options.
  */
+
 import type { Micros } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
 import { asksForLongLog } from "../../api/options.js";
 import { Pace } from "../../pace.js";
-import type { TimerHandle } from "../../ports.js";
+import type { Timer } from "../../timers.js";
 import type { LogCompaction } from "./log-compaction.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import {
@@ -47,7 +48,7 @@ export class EarlySnapshots {
   readonly #copyPace: Pace;
   readonly #isEnabled: boolean;
   #isTrimming = false;
-  #timer: TimerHandle | null = null;
+  readonly #watchTimer: Timer;
   /** While the log is too long: the size at which the snapshot in progress is hurried. */
   #overdueBytes: number | null = null;
   /** The last reading, or null if the disk does not report its free space. */
@@ -58,10 +59,12 @@ export class EarlySnapshots {
   #busyAt: Micros = Number.NEGATIVE_INFINITY;
   /** The applied index when the last attempt began. */
   #trimmedIndex = -1;
-  #requestTimer: TimerHandle | null = null;
+  readonly #requestTimer: Timer;
 
   constructor(parts: Parts, work: Work, compaction: LogCompaction) {
-    const { options, clock, hostProcess } = parts.group;
+    const { options, clock, hostProcess, timers } = parts.group;
+    this.#watchTimer = timers.create();
+    this.#requestTimer = timers.create();
     this.#parts = parts;
     this.#work = work;
     this.#compaction = compaction;
@@ -73,17 +76,14 @@ export class EarlySnapshots {
 
   /** Called whenever the log has gained a segment. */
   review(): void {
-    const { group, files } = this.#parts;
+    const { files } = this.#parts;
     if (this.#isOverdue) this.#work.hurry();
-    if (this.#timer !== null || !this.#mayBeTooLong()) return;
+    if (this.#watchTimer.isPending || !this.#mayBeTooLong()) return;
     const before = this.#work.observe();
     files.freeBytes((bytes) => {
       this.#freeBytes = bytes;
     });
-    this.#timer = group.clock.setTimer(group.clock.now() + WATCH_MICROS, () => {
-      this.#timer = null;
-      this.#decide(before);
-    });
+    this.#watchTimer.start(WATCH_MICROS, () => this.#decide(before));
   }
 
   get #isOverdue(): boolean {
@@ -120,14 +120,12 @@ export class EarlySnapshots {
   /** Trims if the state, which has about `stateBytes`, is below half of the newest snapshot. It waits for work that is in the way. */
   request(stateBytes: number): void {
     const work = this.#work;
-    const { clock } = this.#parts.group;
-    if (this.#requestTimer !== null) clock.clearTimer(this.#requestTimer);
-    this.#requestTimer = null;
+    this.#requestTimer.cancel();
     if (work.isStopped) return;
     // A snapshot in progress may have captured the state before it shrank.
     const isBusy = this.#isTrimming || work.isWriting();
     if (!isBusy && (2 * stateBytes >= work.observe().snapshotBytes || this.#begin())) return;
-    this.#requestTimer = clock.setTimer(clock.now() + WATCH_MICROS, () => this.request(stateBytes));
+    this.#requestTimer.start(WATCH_MICROS, () => this.request(stateBytes));
   }
 
   /** A cluster looks idle while its leader computes a migration. A snapshot would prolong that outage, and be outdated after it. */
@@ -170,8 +168,5 @@ export class EarlySnapshots {
 
   stop(): void {
     this.#copyPace.hurry();
-    for (const timer of [this.#timer, this.#requestTimer]) if (timer !== null) this.#parts.group.clock.clearTimer(timer);
-    this.#timer = null;
-    this.#requestTimer = null;
   }
 }

@@ -57,10 +57,10 @@ export class SnapshotWriter implements Writing {
     const share = rank / raft.configuration.voters.length;
     if (!mayWait(group.options, work.observe(), share)) return begin();
     const endWait = (): void => {
-      group.clock.clearTimer(timer);
+      timer.cancel();
       begin();
     };
-    const timer = group.clock.setTimer(group.clock.now() + rank * micros, endWait);
+    const timer = group.timers.after(rank * micros, endWait);
     this.#turn = { share, begin: endWait };
   }
 

@@ -9,7 +9,6 @@
  */
 import type { Index, Micros } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
-import type { TimerHandle } from "../../ports.js";
 import type { GroupContext } from "../context.js";
 import { dialFailures } from "../leadership/leader-search.js";
 import { IF_QUORUM_LOST, NO_REPLICA } from "../outcomes.js";
@@ -29,7 +28,6 @@ type Context = StatusSource & Pick<GroupContext, "warning"> & { readonly health:
 export class Readiness {
   readonly #group: Context;
   readonly #electionMicros: Micros;
-  #timer: TimerHandle | null = null;
   /** When a read last succeeded, or null if none has. */
   #readAt: Micros | null = null;
   /** When the node last showed no sign of trouble. */
@@ -45,7 +43,6 @@ export class Readiness {
     this.#group = group;
     this.#electionMicros = group.options.electionTimeoutMs * 1000;
     this.#healthyAt = group.clock.now();
-    group.whenStopped.add(() => this.#timer !== null && group.clock.clearTimer(this.#timer));
     this.#tick();
   }
 
@@ -66,9 +63,9 @@ export class Readiness {
   }
 
   #tick(): void {
-    const { clock, running, state } = this.#group;
+    const { timers, running, state } = this.#group;
     if (state === "closed" || state === "failed" || state === "removed") return;
-    this.#timer = clock.setTimer(clock.now() + this.#electionMicros, () => this.#tick());
+    timers.after(this.#electionMicros, () => this.#tick());
     if (running !== null) {
       const { raft, catchUp } = running;
       if (raft.lastApplied < this.#dueIndex) this.#isInDoubt = true;

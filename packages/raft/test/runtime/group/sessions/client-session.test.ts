@@ -332,10 +332,12 @@ describe("a session", () => {
     expect(follower.harness.host.status().sessions.open).toBe(0);
     follower.advance(3000);
     expect(follower.takeForwarded()).toEqual([]);
+    const { clock } = follower.harness;
+    const before = clock.timers;
     follower.openSession({ expireAfterMs: 2000, keepAlive: true });
-    expect(follower.harness.host.whenStopped.size).toBe(1);
+    expect(clock.timers).toBe(before + 1);
     follower.harness.close();
-    expect(follower.harness.host.whenStopped.size).toBe(0);
+    expect(clock.timers).toBe(0);
   });
 
   test("keeps itself alive whatever its expiry time", () => {
