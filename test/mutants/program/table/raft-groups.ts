@@ -407,4 +407,18 @@ export const GROUPS: readonly Mutant[] = [
       replace: "founding?.voters[0] === standInId(0n)",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/group/leadership/leader-search.ts", "runtime/host/former-members", [
+    {
+      id: "GR60",
+      title: "a host stops looking for a leader before its removal is committed",
+      find: "!raft.reachable.some(",
+      replace: "!raft.configuration.members.some(",
+    },
+    {
+      id: "GR61",
+      title: "a host that has missed its removal keeps looking for a leader after it is told",
+      find: "raft.isDismissed || ",
+      replace: "",
+    },
+  ]),
 ];

@@ -176,8 +176,9 @@ export const MEMBERS: readonly Mutant[] = [
       id: "MB45",
       title: "a node that learns of its removal keeps acknowledging commands until it stops",
       find: `      group.running?.driver.feed((raft, now) => raft.dismiss(now));
-      if (group.mayReturn) return;`,
-      replace: "      if (group.mayReturn) return group.running?.driver.feed((raft, now) => raft.dismiss(now));",
+      if (group.mayReturn) return this.#awaitReturn();`,
+      replace: `      if (group.mayReturn) group.running?.driver.feed((raft, now) => raft.dismiss(now));
+      if (group.mayReturn) return this.#awaitReturn();`,
     },
   ]),
   ...bugsIn("packages/raft/src/core/election/campaign.ts", "core/changes", [

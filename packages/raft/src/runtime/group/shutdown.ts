@@ -15,6 +15,7 @@ import type { RequestTarget } from "./requests.js";
 import type { StartedGroup } from "./start-group.js";
 import type { StateLoader } from "./state-loader.js";
 import type { Hazards } from "./status/hazards.js";
+import type { Health } from "./status/health.js";
 import type { NodeStorage } from "./storage.js";
 
 /** How long a removed node keeps running, so that its last messages are delivered. */
@@ -42,6 +43,7 @@ interface StoppingGroup extends DirectoryUser, RequestTarget, Pick<GroupContext,
   readonly hostProcess: DirectoryUser["hostProcess"] & { end(group: Pick<GroupContext, "number">, done: () => void): void };
   readonly events: EventStream;
   readonly hazards: Hazards;
+  readonly health: Health;
   readonly onTurn: (() => void) | null;
   readonly onFailure: ((reason: string) => void) | null;
   removal: RaftError | null;
@@ -78,10 +80,18 @@ export class Shutdown {
       // Do this immediately. Otherwise a sole initial member that restarted with an empty disk would keep acknowledging commands
       // that no other member has.
       group.running?.driver.feed((raft, now) => raft.dismiss(now));
-      if (group.mayReturn) return;
+      if (group.mayReturn) return this.#awaitReturn();
       const lingerMicros = FINAL_HEARTBEATS * group.options.heartbeatIntervalMs * 1000;
       group.timers.after(lingerMicros, () => this.#left(configurationIndex));
     });
+  }
+
+  /** The node may have searched for a leader, and warned of its absence, before it learned of its removal. */
+  #awaitReturn(): void {
+    const { running, health } = this.#group;
+    if (running === null || running.search.expectsNoLeader) return;
+    running.search.leaderChanged();
+    if (running.search.expectsNoLeader) health.forgetWarnings();
   }
 
   #left(configurationIndex: number): void {

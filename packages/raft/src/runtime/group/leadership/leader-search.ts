@@ -2,11 +2,15 @@
  * Searches for peers when the addresses in the log may all be stale, because every member has moved. After some time without a
  * leader, a group also tries the initial members' addresses from the options, and addresses that other members report
  * (membership/moved-members.ts).
+ *
+ * A host that knows that it is not a member of a group does not search. The addresses in its log only get older, and no leader will
+ * contact it until it is added again.
  */
 
 import { hasQuorum } from "../../../core/membership/quorum.js";
 import type { Raft } from "../../../core/raft.js";
 import type { MemberId } from "../../../core/types.js";
+import { GROUP } from "../../log/group-log.js";
 import type { PeerAddress } from "../../ports.js";
 import type { Timer } from "../../timers.js";
 import type { GroupContext, GroupPeers } from "../context.js";
@@ -17,14 +21,16 @@ const SEARCH_TIMEOUTS = 2;
 /** The number of election timeouts without a leader before a warning is emitted. */
 const REPORT_TIMEOUTS = 5;
 
-type Context = Pick<GroupContext, "hostProcess" | "options" | "timers" | "warning">;
+type Context = Pick<GroupContext, "hostProcess" | "number" | "options" | "timers" | "warning">;
 
 export class LeaderSearch {
   readonly #group: Context;
   readonly #raft: Raft;
-  /** Called when the search starts, and when it ends because a leader is known. */
+  /** Called when `isSearching` or `expectsNoLeader` has changed. */
   readonly #onChange: () => void;
   isSearching = false;
+  /** True while a host has no leader in this group, and knows that it is not a member. */
+  expectsNoLeader = false;
   readonly #timer: Timer;
 
   constructor(group: Context, raft: Raft, onChange: () => void) {
@@ -32,14 +38,16 @@ export class LeaderSearch {
     this.#raft = raft;
     this.#onChange = onChange;
     this.#timer = group.timers.create();
+    this.expectsNoLeader = this.#isLeftOut;
     this.leaderChanged();
   }
 
+  /** Also call this when the core has been dismissed. Its membership cannot otherwise change without a leader. */
   leaderChanged(): void {
-    if (this.#raft.leaderId !== null) {
-      const wasSearching = this.isSearching;
+    const { isSearching, expectsNoLeader } = this;
+    this.expectsNoLeader = this.#isLeftOut;
+    if (this.#raft.leaderId !== null || this.expectsNoLeader) {
       this.#stop();
-      if (wasSearching) this.#onChange();
     } else if (!this.#timer.isPending && !this.isSearching) {
       this.#after(SEARCH_TIMEOUTS, () => {
         this.isSearching = true;
@@ -47,6 +55,7 @@ export class LeaderSearch {
         this.#after(REPORT_TIMEOUTS - SEARCH_TIMEOUTS, () => this.#reportMissing());
       });
     }
+    if (this.isSearching !== isSearching || this.expectsNoLeader !== expectsNoLeader) this.#onChange();
   }
 
   end(): void {
@@ -57,6 +66,16 @@ export class LeaderSearch {
   get lacksQuorum(): boolean {
     const { configuration } = this.#raft;
     return configuration.voters.length > 0 && !hasQuorum(configuration, (id) => this.#reaches(id));
+  }
+
+  /**
+   * Only a committed removal counts. Until then, `reachable` includes this node, because the others may need it to campaign
+   * (dissertation 4.2.2). The first group is exempt, because its connections are those through which a leader adds the host again.
+   */
+  get #isLeftOut(): boolean {
+    const raft = this.#raft;
+    if (this.#group.number === GROUP || raft.leaderId !== null) return false;
+    return raft.isDismissed || !raft.reachable.some(({ id }) => id === raft.id);
   }
 
   #reaches(id: MemberId): boolean {

@@ -7,7 +7,7 @@ import type { MovedMembers } from "../membership/moved-members.js";
 
 export interface PeerSources {
   readonly raft: Raft;
-  readonly search: { readonly isSearching: boolean };
+  readonly search: { readonly isSearching: boolean; readonly expectsNoLeader: boolean };
   readonly moved: MovedMembers;
 }
 
@@ -16,7 +16,9 @@ export function updatePeers(
   group: Pick<GroupContext, "hostProcess" | "number" | "options">,
   { raft, search, moved }: PeerSources,
 ): void {
-  const { reachable } = raft;
+  // Such a node only responds, as when a candidate needs its vote or a leader adds it again. The first group connects it to the other
+  // hosts, and the process dials back any caller that it does not know.
+  const reachable = search.expectsNoLeader ? [] : raft.reachable;
   // A node that is no member yet waits until a leader finds it.
   const isLost = search.isSearching && reachable.length > 0;
   // Standbys exchange no messages with each other, and a discovered cluster can have dozens of them.

@@ -29,7 +29,12 @@ export class Health {
   record(event: NodeEvent): void {
     if (event.type === "warning" && this.#group.leader() === null)
       this.#warnings = [...this.#warnings.filter((each) => each !== event.message), event.message].slice(-MAX_OBSTACLES);
-    if (event.type === "leaderChanged" && event.leader !== null) this.#warnings = [];
+    if (event.type === "leaderChanged" && event.leader !== null) this.forgetWarnings();
+  }
+
+  /** Call this when the absence of a leader no longer needs an explanation. */
+  forgetWarnings(): void {
+    this.#warnings = [];
   }
 
   /** Emits a warning if the recovery status has changed. */
