@@ -111,6 +111,44 @@ test.each([[["a"]], [THREE]])(
 test("a leader is never said to be catching up with the leader", () => {
   const nodes = new VirtualNodes(THREE);
   const leader = nodes.lead();
+  const { readiness } = nodes.node(leader).host;
+  nodes.until("it is ready", () => readiness.isReady);
   for (const name of THREE) if (name !== leader) nodes.kill(name);
-  expect(nodes.node(leader).host.readiness.blocker).toMatch(/^the member leads, but its reads do not complete/);
+  expect(readiness.blocker).toMatch(/^the member leads, but its reads do not complete/);
+});
+
+describe("a readiness check that has just started", () => {
+  test("says so on a healthy leader and on its followers", () => {
+    const nodes = new VirtualNodes(THREE);
+    nodes.lead();
+    nodes.run(1000);
+    for (const name of THREE) {
+      const { readiness } = nodes.node(name).host;
+      expect([readiness.isReady, readiness.blocker]).toEqual([false, expect.stringContaining("has just started")]);
+      nodes.until("it is ready", () => readiness.isReady);
+    }
+  });
+
+  test("gives a known reason instead", () => {
+    const nodes = new VirtualNodes(THREE);
+    const leader = nodes.lead();
+    for (const name of THREE) if (name !== leader) nodes.kill(name);
+    nodes.run(5000);
+    expect(nodes.node(leader).host.readiness.blocker).toMatch(/^no connection to/);
+  });
+
+  test("stops saying so once its read is overdue", () => {
+    const nodes = new VirtualNodes(THREE);
+    const leader = nodes.lead();
+    const { host, virtualDisk } = nodes.node(leader === "a" ? "b" : "a");
+    const { electionTimeoutMs } = host.options;
+    nodes.run(1000);
+    // A follower applies only what is on its own disk, so its read waits for this write.
+    virtualDisk.faults.extraSyncMicros = 10_000_000;
+    nodes.propose(leader, 20_000);
+    nodes.run(100);
+    expect(host.readiness.blocker).toContain("has just started");
+    nodes.run(electionTimeoutMs);
+    expect([host.readiness.isReady, host.readiness.blocker]).toEqual([false, "the member is catching up with the leader"]);
+  });
 });

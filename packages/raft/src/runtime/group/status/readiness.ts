@@ -23,11 +23,14 @@ const READ_TIMEOUTS = 5;
 /** The interval between reads without a sign of trouble. In a large cluster, it is one timeout per member. */
 const ROUTINE_TIMEOUTS = 5;
 
+const JUST_STARTED = "the readiness check has just started, and its first read has not completed yet";
+
 type Context = StatusSource & Pick<GroupContext, "warning"> & { readonly health: Health };
 
 export class Readiness {
   readonly #group: Context;
   readonly #electionMicros: Micros;
+  readonly #startedAt: Micros;
   /** When a read last succeeded, or null if none has. */
   #readAt: Micros | null = null;
   /** When the node last showed no sign of trouble. */
@@ -42,7 +45,8 @@ export class Readiness {
   constructor(group: Context) {
     this.#group = group;
     this.#electionMicros = group.options.electionTimeoutMs * 1000;
-    this.#healthyAt = group.clock.now();
+    this.#startedAt = group.clock.now();
+    this.#healthyAt = this.#startedAt;
     this.#tick();
   }
 
@@ -59,7 +63,9 @@ export class Readiness {
 
   /** Why a node that is not ready cannot serve. */
   get blocker(): string {
-    return blockerOf(this.#group);
+    // A read that is still young is no evidence of overload or lag.
+    const isNew = !this.hasServed && this.#isReading && this.#group.clock.now() - this.#startedAt < this.#electionMicros;
+    return blockerOf(this.#group, isNew ? JUST_STARTED : undefined);
   }
 
   #tick(): void {
@@ -133,14 +139,17 @@ function canServe(group: Context): boolean {
   return group.isUp && (group.executor?.refusal ?? null) === null && group.health.stall === null;
 }
 
-function blockerOf(group: Context): string {
-  const { state, failure, running, health } = group;
+/** Returns `guess` if no reason is known. */
+function blockerOf(group: Context, guess = whyReadsAreSlow(group)): string {
+  const { state, failure, health } = group;
   if (state === "closed" || failure !== null) return group.removal?.message ?? failure ?? "the member is closed";
-  const guess =
-    running?.raft.role === "leader"
-      ? "the member leads, but its reads do not complete: it is overloaded, is applying its log, or has no quorum"
-      : "the member is catching up with the leader";
   return health.stall ?? knownBlockerOf(group) ?? guess;
+}
+
+function whyReadsAreSlow({ running }: Context): string {
+  return running?.raft.role === "leader"
+    ? "the member leads, but its reads do not complete: it is overloaded, is applying its log, or has no quorum"
+    : "the member is catching up with the leader";
 }
 
 /** The reason that both `readiness()` and the errors of requests give. Null for a sound member that reaches its leader. */
