@@ -245,16 +245,22 @@ export class Peers {
     return [...this.#callers.values()].filter(({ id }) => !this.#isMember(id));
   }
 
+  get #nonMemberMicros(): Micros {
+    return NON_MEMBER_TIMEOUTS * this.#options.electionTimeoutMs * 1000;
+  }
+
+  /** The first wait is a whole one, because a peer's activity is not recorded while it is a member. */
   #pruneLater(): void {
-    if (this.#pruning.isPending || this.#nonMembers.length === 0) return;
-    const idleMicros = NON_MEMBER_TIMEOUTS * this.#options.electionTimeoutMs * 1000;
-    this.#pruning.start(idleMicros, () => {
-      const since = this.#clock.now() - idleMicros;
-      const silent = this.#nonMembers.filter(({ activeAt }) => activeAt <= since);
-      for (const { name } of silent) this.#callers.delete(name);
-      if (silent.length > 0) this.renew();
-      else this.#pruneLater();
-    });
+    if (this.#nonMembers.length > 0) this.#pruning.startIfIdle(this.#nonMemberMicros, () => this.#prune());
+  }
+
+  #prune(): void {
+    const since = this.#clock.now() - this.#nonMemberMicros;
+    const silent = this.#nonMembers.filter(({ activeAt }) => activeAt <= since);
+    for (const { name } of silent) this.#callers.delete(name);
+    const [next] = this.#nonMembers;
+    if (next !== undefined) this.#pruning.startAt(next.activeAt + this.#nonMemberMicros, () => this.#prune());
+    if (silent.length > 0) this.renew();
   }
 
   // ---- Connections ----

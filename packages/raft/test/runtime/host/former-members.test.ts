@@ -33,9 +33,17 @@ function move(world: RecoveryWorld, from: string, to: string): void {
 function retire(world: RecoveryWorld, name: string, through: string): void {
   const wanted: WantedChange = { kind: "members", remove: [name] };
   world.result((done) => submitChange(world.at(through).host.root, wanted, CHANGE, done));
+  world.run(100);
   world.kill(name);
-  world.run(60_000);
+  world.run(21 * world.at(through).host.root.options.electionTimeoutMs);
 }
+
+test("a retired host is no longer dialed twenty election timeouts after its last message", () => {
+  const world = new RecoveryWorld("abc");
+  world.fill("a", "g", 1, ["a"]);
+  retire(world, "b", "a");
+  for (const name of "ac") expect(dialedBy(world, name)).toEqual(["a", "c"]);
+});
 
 test.each([false, true])("a former member leaves a retired host alone, and can be added again (restarted: %s)", (restarts) => {
   const { world, warningsOf } = watched("abcd");
