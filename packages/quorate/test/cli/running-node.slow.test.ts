@@ -1,9 +1,10 @@
 /** `status`, `member` and `backup` on running nodes, replicas and hosts. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { defineMachine, loadBackup, openRaftHost, openRaftNode, openReplica, type RaftNode } from "@quorate/raft";
+import { defineMachine, loadBackup, openRaftHost, openRaftNode, openReplica, RaftError, type RaftNode } from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { NodeClient } from "../../src/cli/calls/node-client.js";
 import { memberCommand } from "../../src/cli/member/member.js";
 import { memberSettings, replaceChange } from "../../src/cli/member/settings.js";
 import { openStore } from "../../src/index.js";
@@ -21,6 +22,7 @@ const stateMachine = defineMachine({
 const add = (node: RaftNode<ReturnType<typeof stateMachine>>) => stateMachine.client(node, { timeoutMs: GENEROUS_MS }).add();
 const ODD = "x\u001b[2J\u009b";
 const ODD_ESCAPED = "x\\u001b[2J\\u009b";
+const NOT_EXECUTED = { outcome: "not-executed", retry: "never" } as const;
 const PATIENT = "--timeout-ms 30000";
 const logger = { debug() {}, info() {}, warn() {}, error() {} };
 
@@ -226,7 +228,8 @@ test("without --add, each group moves to the host with the fewest replicas that 
     );
   expect(await run("member list --group one --data a")).toMatch(/^0 NAME /);
   expect(await run("member remove b --group full --data a")).toMatch(/^0 .*voters a, c, d$/s);
-  expect(await replace()).toMatch(/^0 /);
+  expect(await replace()).toBe("0 no local group lists b, so nothing was changed");
+  expect(await run("member remove b --group full --data a")).toMatch(/^1 .*run quorate member list --group full /);
 });
 
 test("the advice of a removal's warning repairs the groups, and spreads them over the hosts", async () => {
@@ -266,11 +269,104 @@ test("a second pass changes the groups that were created meanwhile, and later on
   await create("third", "ab");
   await host("a").removeGroup("another");
   expect(await ended).toBe(1);
-  expect(lines.slice(-3)).toEqual([
-    "[4/4] another: skipped",
-    "replaced b in 2 of 3 local groups (moved 2 to c)",
+  expect(lines).toEqual([
+    "[1/2] first: changed",
+    "[2/2] blocker: skipped (removed while this command ran)",
+    "found b in 2 more groups",
+    "[3/4] second: changed",
+    "[4/4] another: skipped (removed while this command ran)",
+    "found b in 1 more group",
+    "[5/5] third: not changed",
+    "replaced b in 2 of 5 local groups (moved 2 to c)",
+    "skipped groups another, blocker: removed while this command ran",
     "could not change group third: created or changed while this command ran, with b as a member: repeat the command",
   ]);
+});
+
+/** Opens hosts a to e, with a group in which c votes, and one in which it is a learner. */
+async function setUpReplacement() {
+  const setup = await setUpHosts("abcde", { voting: "abc", learning: "ab" });
+  const group = (name: string) => present(setup.host("a").group(name) ?? undefined, name);
+  await group("learning").membership.add({ name: "c", address: setup.addressOf("c") }, { learner: true });
+  await until(
+    () =>
+      ["a", "b", "c"].every((name) => setup.host(name).group("learning")?.status().learners.includes("c")) &&
+      setup.host("c").group("learning")?.status().state === "running",
+    () => "the learner to start",
+  );
+  async function replace(on: string, to?: string): Promise<string> {
+    const added = to === undefined ? {} : { add: setup.addressOf(to) };
+    const args = { endpoints: "127.0.0.1:1", data: join(setup.cwd, on), remove: "c", allGroups: true, ...added } as const;
+    const lines: string[] = [];
+    const output = { print: (line: string) => void lines.push(line), redraw: () => {}, nowMs: () => performance.now() };
+    return `${await memberCommand(memberSettings(args, replaceChange(args)), output)} ${lines.join("\n")}`;
+  }
+  return { group, replace };
+}
+
+type Call = NodeClient["call"];
+
+/** Passes the command's calls through `intercept`. A host of release 0.12.0 differs only in not offering to replace learners. */
+function interceptCalls(release: string, intercept: (method: string, send: () => Promise<unknown>) => Promise<unknown>): void {
+  const call: Call = Reflect.get(NodeClient.prototype, "call");
+  const spy = vi.spyOn(NodeClient.prototype, "call").mockImplementation(async function (this: NodeClient, ...args) {
+    const result = await intercept(args[0].method, () => call.apply(this, args));
+    return release === "0.12.0" && args[0].method === "describe"
+      ? { ...(result as object), replacesLearners: undefined }
+      : result;
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
+test.each(["this release", "0.12.0"])("concurrent replacements add one member to each group, on hosts of %s", async (release) => {
+  const { group, replace } = await setUpReplacement();
+  // Both commands plan both groups before any change is sent.
+  let planned = 0;
+  interceptCalls(release, async (method, send) => {
+    if (method === "describe") return send();
+    planned += 1;
+    await until(
+      () => planned >= 4,
+      () => "four planned changes",
+    );
+    return send();
+  });
+  const outputs = await Promise.all([replace("a"), replace("b")]);
+  await replace("a");
+  await group("voting").membership.wait();
+  expect(group("voting").status()).toMatchObject({ voters: ["a", "b", expect.stringMatching(/^[de]$/)], learners: [] });
+  expect(group("learning").status()).toMatchObject({ voters: ["a", "b"], learners: [expect.stringMatching(/^[de]$/)] });
+  // On an earlier release, the slower command may report the faster one's learner.
+  if (release === "0.12.0") return;
+  for (const output of outputs) expect(output).toMatch(/^0 replaced c in 2 of 2 local groups/);
+  const meanwhile = outputs.map((output) => Number(/(\d) changed by an earlier or concurrent/.exec(output)?.[1] ?? 0));
+  expect(meanwhile.reduce((sum, count) => sum + count)).toBe(2);
+});
+
+test("a learner is replaced in one request, so an interruption cannot leave two", async () => {
+  const { group, replace } = await setUpReplacement();
+  const changes: string[] = [];
+  interceptCalls("this release", (method, send) => {
+    if (method !== "describe") changes.push(method);
+    return send();
+  });
+  expect(await replace("c")).toBe("0 replaced c in 2 of 2 local groups (moved 1 to d, 1 to e)");
+  expect(changes).toEqual(["replace", "replace"]);
+  expect(group("learning").status()).toMatchObject({ voters: ["a", "b"], learners: [expect.stringMatching(/^[de]$/)] });
+});
+
+test("on a host of release 0.12.0, a rerun adds no second learner after an interruption between the two changes", async () => {
+  const { group, replace } = await setUpReplacement();
+  let isInterrupted = true;
+  interceptCalls("0.12.0", (method, send) =>
+    method === "remove" && isInterrupted ? Promise.reject(new RaftError("aborted", "interrupted", NOT_EXECUTED)) : send(),
+  );
+  expect(await replace("a", "d")).toMatch(/^1 replaced c with d in 1 of 2 local groups\n.*learning: interrupted$/);
+  isInterrupted = false;
+  expect(await replace("a")).toMatch(/^1 .*learning: this host runs an earlier release.*--add$/s);
+  expect(group("learning").status().learners).toEqual(["c", "d"]);
+  expect(await replace("a", "d")).toBe("0 replaced c in 1 of 1 local groups (1 already had d, and only lost the learner c)");
+  expect(group("learning").status().learners).toEqual(["d"]);
 });
 
 test("a replica says what it waits for, and is not recovered while it has a leader", async () => {

@@ -13,6 +13,7 @@ import { CommandFailure, type ExitCode } from "../failure.js";
 import { printable, printableJson } from "../output/table.js";
 import { MemberAccess } from "./access.js";
 import { replaceInAllGroups, surveyHost } from "./all-groups.js";
+import type { RunChange } from "./group-replacement.js";
 import { nodeRequests } from "./node-requests.js";
 import { addressesIn, type ChangeEnd, type Found, type MemberRequests, storeRequests } from "./requests.js";
 import type { MemberSettings } from "./settings.js";
@@ -40,9 +41,8 @@ export async function memberCommand(settings: MemberSettings, { print, redraw, n
   };
   if (settings.allGroups === true && change?.kind === "replace") {
     const quiet = { print: () => {}, redraw: null, nowMs };
-    return replaceInAllGroups(settings, change, host, (wanted, requests) =>
-      new ChangeRun(settings, wanted, quiet, requests).run(),
-    );
+    const run: RunChange = (wanted, requests) => new ChangeRun(settings, wanted, quiet, requests).run();
+    return replaceInAllGroups(settings, change, host, run, nowMs);
   }
   const requests = await requestsFor(settings);
   if (change !== null) return new ChangeRun(settings, change, host, requests).run();
@@ -64,7 +64,7 @@ async function requestsFor(settings: MemberSettings): Promise<MemberRequests> {
   const node = await NodeClient.find(settings, "http").catch((error: unknown) => {
     throw noEndpoint(settings, `${directory}: ${describeCallFailure(error)}`);
   });
-  return node === null ? storeRequests(new MemberAccess(settings)) : nodeRequests(node, directory, force);
+  return node === null ? storeRequests(new MemberAccess(settings)) : nodeRequests(node, directory, { force });
 }
 
 const NOTHING_HEARD = "no response yet";
@@ -140,8 +140,9 @@ class ChangeRun {
     const { code, message, outcome, retry } = end.error;
     if (code === "timeout") throw this.#tooLate();
     if (outcome === "unknown" || code === "removed") this.#asked = true;
-    else if (retry === "never" && !TRANSIENT.has(code)) throw this.#failure(refusalSentence(this.#wanted, code, message, view));
-    return this.#pause(inCommandWords(code, message, view));
+    else if (retry === "never" && !TRANSIENT.has(code))
+      throw this.#failure(refusalSentence(this.#wanted, code, message, view, this.#settings));
+    return this.#pause(inCommandWords(code, message, view, this.#settings));
   }
 
   #learn({ endpoint, view }: Found): void {
@@ -214,19 +215,31 @@ class ChangeRun {
     const { timeoutMs } = this.#settings;
     return this.#failure(
       this.#continues
-        ? `timed out after ${timeoutMs} ms: ${this.#why}; the change may still be in progress: run quorate member wait to wait for it, or quorate member cancel to cancel it`
+        ? `timed out after ${timeoutMs} ms: ${this.#why}; the change may still be in progress: run ${command("wait", this.#settings)} to wait for it, or ${command("cancel", this.#settings)} to cancel it`
         : `timed out after ${timeoutMs} ms: ${this.#why}`,
     );
   }
 }
 
+/** Without `--group`, a command on a host would concern the hosts instead of the group. */
+function command(verb: string, { group, allGroups }: MemberSettings): string {
+  const name = allGroups === true ? "NAME" : group;
+  return `quorate member ${verb}${name === undefined ? "" : ` --group ${name}`}`;
+}
+
 /** Rephrases the node's generic error for the requested change. */
-function refusalSentence(wanted: WantedMemberChange, code: string, message: string, { members }: MembersView): string {
+function refusalSentence(
+  wanted: WantedMemberChange,
+  code: string,
+  message: string,
+  { members }: MembersView,
+  settings: MemberSettings,
+): string {
   if (code === "unknownMember" && ("names" in wanted || wanted.kind === "replace")) {
     const named = wanted.kind === "replace" ? wanted.remove : wanted.names;
     const unknown = named.filter((name) => !members.some((member) => member.name === name));
     const who = unknown.length > 1 ? `${unknown.join(", ")} are not members` : `${unknown[0] ?? oneOf(named)} is not a member`;
-    return `${who}: run quorate member list to see the members`;
+    return `${who}: run ${command("list", settings)} to see the members`;
   }
   if (code === "nothingToDo" && wanted.kind === "cancel")
     return "no membership change is in progress, so there is nothing to cancel";
@@ -240,9 +253,8 @@ function oneOf(names: readonly string[]): string {
 }
 
 /** The library's message for a pending change names its methods, and not the commands. */
-function inCommandWords(code: string, message: string, { members }: MembersView): string {
+function inCommandWords(code: string, message: string, { members }: MembersView, settings: MemberSettings): string {
   if (code !== "changePending") return message;
-  const pending =
-    "another membership change is in progress: wait for it (quorate member wait) or cancel it (quorate member cancel)";
+  const pending = `another membership change is in progress: wait for it (${command("wait", settings)}) or cancel it (${command("cancel", settings)})`;
   return [pending, ...obstaclesIn(members)].join("; ");
 }

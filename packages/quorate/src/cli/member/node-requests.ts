@@ -1,16 +1,22 @@
 /** The requests of `quorate member` to a node, replica or host. The command applies the checks that a server applies itself. */
-import { type MembershipProgress, RaftError } from "@quorate/raft";
+import { type ChangeOptions, type MembershipProgress, RaftError } from "@quorate/raft";
 import { CallError } from "../../client/index.js";
 import { remoteMembership } from "../../embedded/control/remote-membership.js";
 import { makeChange, objectionTo, viewOf, withSnapshots } from "../../server/http/members/changes.js";
 import { describeCallFailure } from "../calls/call-failure.js";
 import type { NodeClient } from "../calls/node-client.js";
+import type { NewHost } from "./new-hosts.js";
 import type { MemberRequests } from "./requests.js";
 
 /** The node enforces the timeout of a change. The longer local timeout only guards against an unresponsive process. */
 const GRACE_MS = 3000;
 
-export function nodeRequests(node: NodeClient, directory: string, force: boolean): MemberRequests {
+export interface NodeChangeOptions extends Pick<ChangeOptions, "expectedIndex" | "force"> {
+  /** A learner that a removal adds in the same configuration change. The node must report `replacesLearners`. */
+  readonly newLearner?: NewHost;
+}
+
+export function nodeRequests(node: NodeClient, directory: string, { newLearner, ...given }: NodeChangeOptions): MemberRequests {
   return {
     howToJoin: "with join: true",
     async find(_endpoints, timeoutMs) {
@@ -30,10 +36,15 @@ export function nodeRequests(node: NodeClient, directory: string, force: boolean
       );
       try {
         const { status, peerTls } = await node.describe(timeoutMs);
-        const objection = objectionTo(change, status, peerTls, "the option tls");
+        const check = (part: typeof change): string | null => objectionTo(part, status, peerTls, "the option tls");
+        const learners = newLearner === undefined ? [] : [newLearner];
+        const objection = check(change) ?? check({ kind: "add", members: learners, learner: true });
         if (objection !== null) return { refused: objection };
         isSent = true;
-        return { done: await makeChange(membership, change, { timeoutMs, force }) };
+        const options = { ...given, timeoutMs };
+        if (change.kind !== "remove" || newLearner === undefined) return { done: await makeChange(membership, change, options) };
+        const swap = { remove: change.names, add: [], addLearners: [{ name: newLearner.name, address: newLearner.address }] };
+        return { done: await membership.replace(swap, options) };
       } catch (error) {
         if (error instanceof CallError) return { broken: error.message, arrived: isSent && error.reachedServer };
         if (!(error instanceof RaftError)) throw error;

@@ -101,8 +101,10 @@ async function execute(
   call: ControlCall,
 ): Promise<unknown> {
   const { method, args } = request;
-  if (method === "describe")
-    return { status: target.node.status(), peerTls, ...(await target.details?.(Number(args?.[0] ?? 0))) } satisfies Description;
+  if (method === "describe") {
+    const description: Description = { status: target.node.status(), peerTls, replacesLearners: true };
+    return { ...description, ...(await target.details?.(Number(args?.[0] ?? 0))) } satisfies Description;
+  }
   if (method === "readiness") return target.readiness(Number(args?.[0]));
   return callNode(target.node, request, call, () =>
     invalid(`the application's version of @quorate/raft does not support ${shown(method)}: upgrade it`),

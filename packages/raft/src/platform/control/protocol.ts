@@ -50,6 +50,8 @@ export interface Description {
   readonly status: NodeStatus;
   /** Absent unless the members use certificates. */
   readonly peerTls?: { readonly optional: boolean } | undefined;
+  /** Whether `replace` accepts `addLearners`. Releases up to 0.12.0 would ignore that list. */
+  readonly replacesLearners?: true;
   /** The messages of a replica's alarms. */
   readonly alarms?: readonly string[];
   /** Only for a host. */

@@ -217,6 +217,10 @@ function converted<Options extends object>(node: Group, call: keyof typeof NODE_
   return readOptions(NODE_CALL_OPTIONS[call], options, (message) => node.warning(`${call}: ${message}`));
 }
 
+/** `addLearners` is not public. It lets `quorate member replace --all-groups` replace a learner with a learner in one change. */
+type Replacement = Parameters<Membership["replace"]>[0] &
+  Pick<Extract<WantedChange, { readonly kind: "members" }>, "addLearners">;
+
 /** A host passes its own `changeMembers`, which checks its groups first. */
 export function membershipApi(node: Group, changeMembers: SubmitChange): Membership {
   function change(wanted: WantedChange, options: ChangeOptions = {}): Promise<MembershipResult> {
@@ -243,7 +247,8 @@ export function membershipApi(node: Group, changeMembers: SubmitChange): Members
       return change({ kind: "members", ...(options.learner === true ? { addLearners: listed } : { add: listed }) }, options);
     },
     remove: (names, options) => change({ kind: "members", remove: [names].flat() }, options),
-    replace: ({ remove, add }, options) => change({ kind: "members", remove, add }, options),
+    replace: ({ remove, add, addLearners = [] }: Replacement, options) =>
+      change({ kind: "members", remove, add, addLearners }, options),
     promote: (names, options) => change({ kind: "members", promote: [names].flat() }, options),
     demote: (names, options) => change({ kind: "members", demote: [names].flat() }, options),
     readdress: (name, address, options) => change({ kind: "readdress", name, address }, options),
