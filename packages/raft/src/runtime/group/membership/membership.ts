@@ -94,7 +94,8 @@ export class MembershipWork {
   readonly #leaderTimer: Timer;
   /** Whether each peer last reported having been a member before, and where its log ended. */
   readonly #wereMembers = new Map<MemberId, { readonly wasMember: boolean; readonly lastIndex: Index }>();
-  readonly #warned = new Set<MemberId>();
+  /** An array, because it is nearly always empty, and an empty set in each of thousands of groups takes much more memory. */
+  readonly #warned: MemberId[] = [];
   /** The nodes that the core has refused as former members, although they did not report that themselves. */
   readonly #refusedAsFormer = new Set<MemberId>();
 
@@ -360,10 +361,10 @@ export class MembershipWork {
   }
 
   #warnOnce(member: MemberRecord, about: MemberId): void {
-    if (this.#warned.has(about) || this.#warned.size >= MAX_PEERS) return;
+    if (this.#warned.includes(about) || this.#warned.length >= MAX_PEERS) return;
     const message = obstacleTo(this.#view, member);
     if (message === null) return;
-    this.#warned.add(about);
+    this.#warned.push(about);
     this.#parts.group.warning(message);
   }
 
