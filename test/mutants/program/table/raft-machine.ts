@@ -167,8 +167,8 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD07",
       title: "a large migration drops the properties of a Map",
-      find: "placementOf(migrated, checkShape);",
-      replace: "placementOf(migrated);",
+      find: "storedTreeOf(migrated, checkShape);",
+      replace: "storedTreeOf(migrated);",
     },
   ]),
 ];

@@ -9,8 +9,8 @@ import type { PayloadArena } from "../../runtime/log/record.js";
 import { type Handler, NOT_A_COMMAND, RETURNED_PROMISE } from "../classic/machine.js";
 import { AFTER_ITS_CALL, callWithDrafts } from "../drafts/call.js";
 import type { DraftChange } from "../drafts/draft.js";
-import { Placement } from "../drafts/placement.js";
 import type { DraftScope } from "../drafts/scope.js";
+import { StoredTree } from "../drafts/stored-tree.js";
 import { LONG_ARRAY } from "../values/arrays.js";
 import { Rejection } from "../values/errors.js";
 import {
@@ -242,7 +242,7 @@ export class CommandBatch {
   #succeeded({ title, name }: Work, result: unknown, drafts: DraftScope, steps: readonly Step[]): Uint8Array | Failure {
     if (isPromise(result)) throw new InvalidValue(RETURNED_PROMISE);
     const changes = drafts.changes();
-    const alias = Placement.check(drafts);
+    const alias = StoredTree.check(drafts);
     if (alias !== null) this.#listener.warned(title, `after ${title}, ${alias}`);
     return this.#entry(name, encodeResult(this.#applied.definition.codec, result), changes, steps);
   }

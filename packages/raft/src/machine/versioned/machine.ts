@@ -18,7 +18,7 @@ import { Backlog } from "./backlog.js";
 import type { CommandScope, VersionedDefinition } from "./definition.js";
 import { decodeChanges, decodeEffects, decodePart, type Effects, type Link, type Part, type Step } from "./entries.js";
 import { Leader } from "./leader.js";
-import { placementOf, writableCopy } from "./migration.js";
+import { storedTreeOf, writableCopy } from "./migration.js";
 import { runQuery } from "./query.js";
 import { type Header, IncomingState, RecordReader, stateRecords, writeSnapshot } from "./snapshot.js";
 
@@ -164,7 +164,7 @@ export class VersionedMachine<State extends object> extends Machine<State> imple
     this.tree = new StateTree(finished(writableCopy(this.codec, this.tree)), false);
     if (isPromise(change())) throw new Refusal("change returned a promise: it must be synchronous");
     try {
-      finished(placementOf(this.tree.root, checkShape));
+      finished(storedTreeOf(this.tree.root, checkShape));
       // The values are checked like those of a command, and become read-only.
       const reader = new RecordReader(this.codec, "state");
       for (const record of stateRecords(this.codec, this.tree.capture(), true)) reader.push(record, false);

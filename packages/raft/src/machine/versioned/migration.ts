@@ -7,7 +7,7 @@
 import { cut } from "../classic/snapshot.js";
 import { MODIFIED_BUILT_IN, saveBuiltIns } from "../drafts/built-ins.js";
 import type { DraftChange } from "../drafts/draft.js";
-import { Placement, walk } from "../drafts/placement.js";
+import { StoredTree, walk } from "../drafts/stored-tree.js";
 import { emptyLike, type SliceListener, TOO_LARGE } from "../values/capture.js";
 import type { MachineCodec } from "../values/codec.js";
 import { copyLeaf } from "../values/leaves.js";
@@ -51,13 +51,13 @@ export function* runMigration(
       throw new InvalidValue(`it ${what}: ${RETURN_REMEDY}`);
     };
     if (found?.length !== 0) refuse("both modified the state and returned another");
-    if ((yield* placementOf(root)).containers.has(result as object)) refuse("returned a part of the state");
+    if ((yield* storedTreeOf(root)).containers.has(result as object)) refuse("returned a part of the state");
     if (Array.isArray(migrated) && !Array.isArray(decode(codec, initial))) refuse("returned an array, but initial is not one");
     if (entriesOf(migrated).length === 0 && entriesOf(root).length > 0) refuse("returned an empty container");
   }
   if (returned === "a member" && found?.length === 0)
     migrator.warn(`the state is unchanged, because the migration only returned a part of it: ${RETURN_REMEDY}`);
-  const { alias } = yield* placementOf(migrated, checkShape);
+  const { alias } = yield* storedTreeOf(migrated, checkShape);
   if (alias !== null) migrator.warn(alias);
   const next = new StateTree(migrated, false);
   return { tree: next, changes: found === null || migrated !== root ? null : checkedIfSmall(codec, next, found) };
@@ -110,14 +110,14 @@ function meaningOf(result: unknown, state: object): "nothing" | "a member" | "a 
   return (state instanceof Map ? [...state.values()] : Object.values(state)).includes(result) ? "a member" : "a container";
 }
 
-export function* placementOf(root: object, check?: typeof checkShape): Generator<null, Placement> {
-  const placement = new Placement();
+export function* storedTreeOf(root: object, check?: typeof checkShape): Generator<null, StoredTree> {
+  const tree = new StoredTree();
   const visit = (container: object, path: () => string): boolean => {
     check?.(localized(container), path);
-    return placement.add(container, path);
+    return tree.add(container, path);
   };
   yield* walk(root, () => "state", visit);
-  return placement;
+  return tree;
 }
 
 /** Yields the state in chunks of at most `maxBytes`. Throws InvalidValue for a value that the codec would change. */

@@ -58,7 +58,7 @@ function nextObject(stack: Frame[]): object | null {
 }
 
 /** Collects the containers of a new state. Throws InvalidValue for one that cannot be stored whole. */
-export class Placement {
+export class StoredTree {
   readonly containers = new Set<object>();
   /** Describes the first container that is in two places, if any. */
   alias: string | null = null;
@@ -74,17 +74,17 @@ export class Placement {
   /** Checks what a command has stored, and returns the `alias`. Call this after `drafts.changes()`. */
   static check(drafts: DraftScope): string | null {
     if (drafts.placed === null || drafts.placed.length === 0) return null;
-    const placement = new Placement();
+    const tree = new StoredTree();
     const visit = (container: object, path: () => string): boolean => {
       const draft = drafts.draftOf(container);
       if (draft === undefined) checkShape(localized(container), path);
-      else if (isInState(draft)) return placement.add(container, path, true);
-      return placement.add(container, path) && draft?.isChanged !== false;
+      else if (isInState(draft)) return tree.add(container, path, true);
+      return tree.add(container, path) && draft?.isChanged !== false;
     };
     for (const { draft, members } of drafts.placed)
       for (const member of members)
         if (isObject(member[1])) for (const _ of walk(member[1], () => pathTo(draft.path, draft.kind, member[0]), visit));
-    return placement.alias;
+    return tree.alias;
   }
 }
 
