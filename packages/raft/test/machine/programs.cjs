@@ -129,6 +129,70 @@ function objectOperations({ target, value, key, index }) {
   };
 }
 
+const entriesOf = (container) => (isCollection(container) ? [...container.entries()] : Object.entries(container));
+
+/** Returns a shallow copy with a few edits. Some of its members are copies too. */
+function edited(original, scene, depth = 0) {
+  const { below, pick } = scene;
+  let entries = entriesOf(original);
+  const isNested = ([, member]) => !isLeaf(member) && depth < 3;
+  const copied = ([key, member]) => [key, edited(member, scene, depth + 1)];
+  for (let count = below(4); count > 0; count -= 1) {
+    const at = below(entries.length);
+    const some = entries.slice(at, at + 1);
+    const key = pick([...KEYS, "__proto__", "0", "4294967295", ...(isCollection(original) ? [7, Number.NaN] : [])]);
+    // The long text makes a container large enough to be compared.
+    const value = pick([scene.value, pick(LEAVES), "long ".repeat(30)]);
+    pick([
+      () => entries.push([key, value]),
+      () => entries.unshift([key, value]),
+      () => entries.splice(at, 1, ...some.map(([own]) => [own, value])),
+      () => entries.splice(at, pick([1, 1, 3, entries.length])),
+      () => entries.push(...entries.splice(at, 1)),
+      () => entries.unshift(...entries.splice(at, 1)),
+      () => entries.reverse(),
+      () => entries.push(...some.filter(([, member]) => fits(member)).map(([, member]) => [key, member])),
+      () => fits(original) && entries.push([key, original]),
+      () => entries.splice(at, 1, ...some.map((entry) => (isNested(entry) ? copied(entry) : entry))),
+      () => entries.splice(at, 0, ...some.filter((entry) => isNested(entry) && fits(entry[1])).map(copied)),
+      () => (entries = entries.map((entry, index) => (isNested(entry) && index < 70 ? copied(entry) : entry))),
+    ])();
+  }
+  if (original instanceof Set) return new Set(entries.map(([key]) => key));
+  if (original instanceof Map) return new Map(entries);
+  return Array.isArray(original) ? entries.map(([, member]) => member) : Object.fromEntries(entries);
+}
+
+/** Changes a container in place, and one somewhere inside it. */
+function touch(container, { pick }) {
+  const inner = pick(entriesOf(container))?.[1];
+  if (!isLeaf(inner)) touch(inner, { pick });
+  if (Array.isArray(container)) container.push(1);
+  else if (container instanceof Map) container.set(pick(KEYS), 1);
+  else if (container instanceof Set) container.add(pick(KEYS));
+  else container[pick(KEYS)] = 1;
+}
+
+/** These replace a member of the target with a copy of that member. */
+function copyOperations(scene) {
+  const { target, pick } = scene;
+  const [key, member] = pick(entriesOf(target).filter(([, each]) => !isLeaf(each))) ?? [];
+  if (member === undefined) return { nothingToCopy: () => null };
+  const store = (at, value) => (target instanceof Map ? target.set(at, value) : (target[at] = value)) && value;
+  const spare = Array.isArray(target) ? target.length : "old";
+  const replace = (original = member) => store(key, edited(original, scene));
+  return {
+    copy: () => replace(),
+    copyTwice: () => replace(replace()),
+    copyChanged: () => [touch(member, scene), replace()],
+    changeOriginal: () => [replace(), touch(member, scene), member],
+    changeCopy: () => [touch(replace(), scene), member],
+    keepOriginal: () => [replace(), fits(member) && store(spare, member)],
+    shareCopy: () => ((copy) => fits(copy) && store(spare, copy))(replace()),
+    deepCopy: () => replace(structuredClone(member)),
+  };
+}
+
 function libraryOperations({ target, other, key }) {
   const store = (copy) => (fits(target) && target instanceof Map ? target.set(key, copy).size : copy);
   return {
@@ -181,6 +245,8 @@ exports.run = function run(state, seed, isUnstorable) {
       other,
       value,
       key: pick(KEYS),
+      below,
+      pick,
       index: Array.isArray(target) ? Math.min(index, target.length) : index,
     };
     const [name, operation] = pick(Object.entries(operationsOf(scene)));
@@ -188,6 +254,7 @@ exports.run = function run(state, seed, isUnstorable) {
   };
   const ordinary = (scene) => {
     const { target } = scene;
+    if (below(4) === 0) return copyOperations(scene);
     if (below(6) === 0) return libraryOperations(scene);
     if (isCollection(target)) return target instanceof Map ? mapOperations(scene) : setOperations(scene);
     return Array.isArray(target) ? arrayOperations(scene) : objectOperations(scene);

@@ -100,8 +100,36 @@ export const MACHINE: readonly Mutant[] = [
     {
       id: "PD03",
       title: "an object that appears twice in an array is not copied, so both indexes share it",
-      find: " || (kept[from] === 1 && isObject(original.at(from)))",
+      find: " || (kept[from] === KEPT && isObject(original.at(from)))",
       replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/draft.ts", "machine/copies", [
+    {
+      id: "PD18",
+      title: "a copy is compared with the applied state instead of the result of earlier commands",
+      find: "earlier ?? new Overlay(unguarded(this.base));",
+      replace: "new Overlay(unguarded(this.base));",
+    },
+    {
+      id: "PD19",
+      title: "a change inside a container that a copy has kept is lost",
+      find: "kept.add(value);",
+      replace: "",
+    },
+    {
+      id: "PD20",
+      title: "a key that has moved in a copy is deleted, but not set again",
+      find: "displaced?.has(key) === true || ",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/machine/drafts/array-draft.ts", "machine/copies", [
+    {
+      id: "PD21",
+      title: "a change to an element reaches the copy that has replaced it",
+      find: "patch === null ? KEPT : PATCHED;",
+      replace: "KEPT;",
     },
   ]),
   ...bugsIn("packages/raft/src/machine/values/arrays.ts", "machine/differential", [

@@ -100,7 +100,7 @@ export const OUTCOMES: readonly Mutant[] = [
     {
       id: "OU14",
       title: "a change's path through a long array ignores its head",
-      find: "if (Array.isArray(container)) overlay ??= new ArrayOverlay(container);",
+      find: " ?? (Array.isArray(container) ? new ArrayOverlay(container) : undefined)",
       replace: "",
     },
     {

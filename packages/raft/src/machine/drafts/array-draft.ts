@@ -7,15 +7,31 @@ import { LONG_ARRAY } from "../values/arrays.js";
 import { type Move, NONE } from "../values/change.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import type { Member } from "../values/round-trip.js";
-import { arrayIndex, checkShape, hasGaps, InvalidValue, isObject, kindOf, withLength } from "../values/values.js";
+import {
+  arrayIndex,
+  checkShape,
+  hasGaps,
+  InvalidValue,
+  isObject,
+  keysIn,
+  kindOf,
+  memberOf,
+  withLength,
+} from "../values/values.js";
 import { FROZEN_STEPS_PER_COUNT } from "./cursor.js";
 import { Draft, type DraftChange, extended } from "./draft.js";
 import { ArrayOverlay } from "./overlay.js";
+import { type Patch, SMALL_BYTES, takesAtLeast } from "./patch.js";
 
 /** The index of an original element, a value that the command stored, or a hole. `from` is the index that the value may equal. */
 type Slot = number | { readonly value: unknown; readonly from?: number } | undefined;
 
+type GrowingMove = [to: number, from: number, count: number];
+
 type Edits = { readonly members: readonly Member[]; readonly length: number; readonly moves: readonly Move[] };
+
+/** How a list of slots derives from the original elements. `kept` says for each of those what has become of it. */
+type Arrangement = Edits & { readonly kept: Uint8Array; readonly nested: readonly Patch[] };
 
 /** After this many overwrites or failed searches, one pass over the whole array is worth its cost. */
 const FEW = 64;
@@ -23,6 +39,9 @@ const FEW = 64;
 const LOOKAHEAD = 16;
 const TIMED_STEPS = 4096;
 const NOWHERE = -1;
+/** An original element stays in the array, either with its own changes or as the base of a copy. */
+const KEPT = 1;
+const PATCHED = 2;
 
 export class ArrayDraft extends Draft {
   readonly mayChangeInPlace = this.scope.purpose === "query" && Object.isExtensible(this.base);
@@ -39,7 +58,6 @@ export class ArrayDraft extends Draft {
   #slots: Slot[] | null = null;
   /** Marks the original elements that the final array contains. */
   #kept: Uint8Array | null = null;
-  #isReused = false;
 
   override get length(): number {
     this.scope.count(this);
@@ -205,31 +223,23 @@ export class ArrayDraft extends Draft {
 
   // ---- After the command ----
 
-  override holds(child: Draft): boolean {
-    return this.#kept === null ? super.holds(child) : this.#kept[child.key as number] === 1;
-  }
-
   protected override isInPlace({ key, view }: Draft): boolean {
+    if (this.#kept !== null) return this.#kept[key as number] === KEPT;
     const index = (key as number) - this.#shifted;
     const slot = index < 0 ? undefined : this.#slotAt(index);
     return typeof slot === "number" || slot?.value === view;
   }
 
-  protected override get isReused(): boolean {
-    return this.#isReused;
-  }
-
-  /** Handles `state.list = state.list.filter(...)`. This draft keeps its contents, because the command may have stored it elsewhere. */
-  protected override reuseFor(value: unknown, changes: DraftChange[], path: readonly unknown[]): boolean {
-    if (!this.scope.mayMove || kindOf(value) !== "array" || this.scope.draftOf(value) !== undefined) return false;
-    checkShape(value as unknown[], () => this.path);
-    this.#isReused = true;
-    this.#collectSlots(
-      (value as unknown[]).map((each) => ({ value: each })),
-      changes,
-      path,
-    );
-    return true;
+  /** Handles `state.list = state.list.filter(...)`. */
+  protected override patchFor(copy: object, contents: object, path: readonly unknown[]): Patch {
+    checkShape(contents, () => this.path);
+    const slots = (contents as unknown[]).map((value) => ({ value }));
+    const { members, length, moves, kept, nested } = this.#arrange(slots, path);
+    const change = { path, deleted: NONE, members, length, moves };
+    const isSame = (from: number): boolean => from !== NOWHERE && kept[from] === KEPT;
+    const same = (): unknown[] => originsOf(change).flatMap((from, to) => (isSame(from) ? [slots[to]?.value] : []));
+    const keeps = (child: Draft): boolean => isSame(child.key as number);
+    return { draft: this, copy, change, lengthBefore: this.#original.length, nested, same, keeps };
   }
 
   override collect(changes: DraftChange[], path: readonly unknown[]): void {
@@ -263,37 +273,89 @@ export class ArrayDraft extends Draft {
   }
 
   #collectSlots(slots: Slot[], changes: DraftChange[], path: readonly unknown[]): void {
+    const arrangement = this.#arrange(slots, path);
+    this.#kept = arrangement.kept;
+    this.#collectChildren(changes, path);
+    for (const patch of arrangement.nested) this.collectPatch(patch, changes);
+    this.#addChange(changes, path, arrangement);
+  }
+
+  /** Changes nothing. */
+  #arrange(slots: readonly Slot[], path: readonly unknown[]): Arrangement {
     const original = this.#original;
     const { mayMove } = this.scope;
     const primitives = new PrimitiveFinder(original);
     const kept = new Uint8Array(original.length);
     const members: Member[] = [];
-    const moves: [to: number, from: number, count: number][] = [];
+    const moves: GrowingMove[] = [];
     let expected = 0;
     for (let to = 0; to < slots.length; to += 1) {
       const slot = slots[to];
       if (slot === undefined) throw new InvalidValue(hasGaps(this.path));
       const from = typeof slot === "number" ? slot : this.#originOf(slot, primitives, mayMove ? expected : to);
       // A container that appears twice must be copied, because the state is a tree.
-      if (from === NOWHERE || (from !== to && !mayMove) || (kept[from] === 1 && isObject(original.at(from)))) {
+      if (from === NOWHERE || (from !== to && !mayMove) || (kept[from] === KEPT && isObject(original.at(from)))) {
         members.push([String(to), this.#valueOf(slot)]);
         continue;
       }
-      kept[from] = 1;
+      kept[from] = KEPT;
       expected = from + 1;
-      if (from === to) continue;
-      const last = moves[moves.length - 1];
-      if (last !== undefined && last[0] + last[2] === to && last[1] + last[2] === from) last[2] += 1;
-      else moves.push([to, from, 1]);
+      addMove(moves, to, from);
     }
-    this.#kept = kept;
-    this.#collectChildren(changes, path);
-    this.#addChange(changes, path, { members, length: slots.length, moves });
+    const arrangement = { members, length: slots.length, moves, kept, nested: NONE };
+    const mayHaveCopies = members.some((member) => isObject(member[1])) && takesAtLeast(this, members, SMALL_BYTES);
+    return mayHaveCopies ? this.#withCopies(arrangement, path) : arrangement;
+  }
+
+  /** Finds the members that are copies of left-over elements. This comes last, because an element itself has the first claim. */
+  #withCopies(arrangement: Arrangement, path: readonly unknown[]): Arrangement {
+    const { members, length, kept } = arrangement;
+    const { mayMove } = this.scope;
+    const origins = originsOf(arrangement);
+    const objects = members.filter(([, value]) => isObject(value)).map(([to, value]) => [Number(to), value as object] as const);
+    const patches: Patch[] = [];
+    const isLeft = (index: number): boolean => index >= 0 && kept[index] === 0;
+    const match = (to: number, value: object, from: number): void => {
+      if (!isLeft(from)) return;
+      const patch = this.patchOfChild(String(from), value, path);
+      if (patch !== null) patches.push(patch);
+      else if (!isSameLeaf(value, this.#original.at(from))) return;
+      origins[to] = from;
+      kept[from] = patch === null ? KEPT : PATCHED;
+    };
+    // A value that has parts of an element is almost certainly its copy, so it comes before the guesses below.
+    if (mayMove && this.#children.length > 0) for (const [to, value] of objects) match(to, value, this.#ownerOfParts(value));
+    // These guesses need no further move, so a wrong one cannot make the entry larger.
+    for (const [to, value] of objects) {
+      if (origins[to] !== NOWHERE) continue;
+      const [previous = NOWHERE, next = NOWHERE] = mayMove ? [origins[to - 1], origins[to + 1]] : [];
+      if (previous !== NOWHERE && isLeft(previous + 1)) match(to, value, previous + 1);
+      else match(to, value, isLeft(next - 1) ? next - 1 : to);
+    }
+    const moves: GrowingMove[] = [];
+    for (let to = 0; to < length; to += 1) if (origins[to] !== NOWHERE) addMove(moves, to, origins[to] as number);
+    return { members: members.filter(([to]) => origins[Number(to)] === NOWHERE), length, moves, kept, nested: patches };
+  }
+
+  /** Searches the first few containers in a value for a part of an original element, and returns that element's index. */
+  #ownerOfParts(value: object): number {
+    const queue = [value];
+    for (const container of queue) {
+      let draft = this.scope.draftOf(container) ?? null;
+      if (draft === null && queue.length < FEW && kindOf(container) !== null)
+        for (const key of keysIn(container)) {
+          const member = memberOf(container, key);
+          if (isObject(member) && queue.push(member) >= FEW) break;
+        }
+      for (; draft !== null; draft = draft.parent) if (draft.parent === this) return draft.key as number;
+    }
+    return NOWHERE;
   }
 
   /** The changes inside an element come first, so their path has its original index. */
   #collectChildren(changes: DraftChange[], path: readonly unknown[]): void {
-    for (const child of this.changedChildren()) if (this.holds(child)) child.collect(changes, extended(path, String(child.key)));
+    for (const child of this.changedChildren())
+      if (this.isInPlace(child)) child.collect(changes, extended(path, String(child.key)));
   }
 
   #addChange(changes: DraftChange[], path: readonly unknown[], { members, length, moves }: Edits): void {
@@ -309,6 +371,22 @@ export class ArrayDraft extends Draft {
     if (draft?.parent === this) return draft.key as number;
     return isSameLeaf(value, this.#original.at(from)) ? from : NOWHERE;
   }
+}
+
+function addMove(moves: GrowingMove[], to: number, from: number): void {
+  if (from === to) return;
+  const last = moves[moves.length - 1];
+  if (last !== undefined && last[0] + last[2] === to && last[1] + last[2] === from) last[2] += 1;
+  else moves.push([to, from, 1]);
+}
+
+/** The original index of each element, or NOWHERE for one that is set. */
+function originsOf({ members, length, moves }: Edits): number[] {
+  const origins = withLength<number>(length);
+  for (let to = 0; to < length; to += 1) origins[to] = to;
+  for (const [to, from, count] of moves) for (let index = 0; index < count; index += 1) origins[to + index] = from + index;
+  for (const [to] of members) origins[Number(to)] = NOWHERE;
+  return origins;
 }
 
 /** Finds an original element that equals a primitive. Any one will do, but the one that continues a move gives a smaller entry. */

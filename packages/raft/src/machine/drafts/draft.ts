@@ -8,9 +8,24 @@ import { type Change, NONE } from "../values/change.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
 import { copyLeaf, isSameLeaf } from "../values/leaves.js";
 import { unguarded } from "../values/read-only.js";
+import { localized } from "../values/realms.js";
 import { checkedMembers, isPrimitiveMember, type Member } from "../values/round-trip.js";
-import { hasGaps, hasMember, InvalidValue, isObject, type Kind, kindOf, memberOf, pathTo, withLength } from "../values/values.js";
+import {
+  checkShape,
+  hasGaps,
+  hasMember,
+  haveOneType,
+  InvalidValue,
+  isObject,
+  type Kind,
+  keysIn,
+  kindOf,
+  memberOf,
+  pathTo,
+  withLength,
+} from "../values/values.js";
 import { Overlay, type Overlays } from "./overlay.js";
+import { displacedKeys, isEmpty, isUnrelated, type Patch, SMALL_BYTES, savesSpace, takesAtLeast } from "./patch.js";
 
 /** A change, and the container that it belongs to. */
 export interface DraftChange extends Change {
@@ -31,8 +46,8 @@ export interface Scope {
   readonly overlays: Overlays | undefined;
   /** Whether changes may contain moves. */
   readonly mayMove: boolean;
-  /** The members that the function has stored, by container, unless all are primitives. Filled by `collect`. */
-  readonly placed: { readonly draft: Draft; readonly members: readonly Member[] }[] | null;
+  /** The members that the function has stored in a container, unless all are primitives, or its copy. Filled by `collect`. */
+  readonly placed: { readonly draft: Draft; readonly members: readonly Member[]; readonly copy?: object }[] | null;
   /** Whether a running query gets immutable values without proxies. */
   readonly sharesFrozen: boolean;
   /** Creates what the function sees instead of an object in the state. It is the object itself if that is immutable. */
@@ -69,6 +84,8 @@ export class Draft {
   #scannedKeys: unknown[] | null = null;
   /** The children that have changed, or null if nothing has changed in this container or inside it. */
   protected changed: Draft[] | null = null;
+  /** What was logged instead of this draft's own changes, because a copy has replaced it. */
+  #patch: Patch | null = null;
 
   constructor(view: object, base: object, scope: Scope, parent: Draft | null, key: unknown) {
     this.kind = kindOf(base) ?? "object";
@@ -239,7 +256,12 @@ export class Draft {
 
   /** Whether a child is still a part of this container. Valid after `collect`. */
   holds(child: Draft): boolean {
-    return this.isInPlace(child) || child.isReused;
+    return child.isPatched || (this.#patch?.keeps(child) ?? this.isInPlace(child));
+  }
+
+  /** Whether the container stays in the state, but with the contents of a copy instead of this draft's. Valid after `collect`. */
+  get isPatched(): boolean {
+    return this.#patch !== null;
   }
 
   protected isInPlace(child: Draft): boolean {
@@ -251,18 +273,75 @@ export class Draft {
     return this.kind === "array" ? String(key) : key;
   }
 
-  /** Whether `reuseFor` has succeeded. */
-  protected get isReused(): boolean {
-    return false;
-  }
-
-  /** Expresses the value that replaces this container as changes to it, if it can. */
-  protected reuseFor(_value: unknown, _changes: DraftChange[], _path: readonly unknown[]): boolean {
-    return false;
-  }
-
+  /** Adds the changes that turn a child into the value that the function has put in its place. Returns false if it is not a copy. */
   protected reuseChild(key: unknown, value: unknown, changes: DraftChange[], path: readonly unknown[]): boolean {
-    return Array.isArray(value) && this.scope.draftOf(this.childAt(key))?.reuseFor(value, changes, extended(path, key)) === true;
+    if (this.scope.purpose !== "command" || this.childAt(key) === undefined) return false;
+    // The leader learns from the change to an array that it has become long, and must allow moves.
+    const isRequired = Array.isArray(value) && this.scope.mayMove;
+    if (!isRequired && !takesAtLeast(this, value, SMALL_BYTES)) return false;
+    const patch = this.patchOfChild(key, value, path, isRequired);
+    if (patch !== null) this.collectPatch(patch, changes);
+    return patch !== null;
+  }
+
+  /** Returns null unless the value is a new container of the child's type, and is worth patching. It changes nothing. */
+  protected patchOfChild(key: unknown, value: unknown, path: readonly unknown[], isRequired = false): Patch | null {
+    // A function cannot have copied a child that it has not read.
+    const view = this.childAt(key);
+    const child = view === undefined || this.scope.draftOf(value) !== undefined ? undefined : this.scope.draftOf(view);
+    const contents = localized(value) as object;
+    if (child === undefined || !haveOneType(child.base, contents)) return null;
+    const patch = child.patchFor(value as object, contents, extended(path, key));
+    return patch !== null && (isRequired || savesSpace(patch)) ? patch : null;
+  }
+
+  /** Compares a copy with the container as it was before this command. `contents` is the copy as data of this realm. */
+  protected patchFor(copy: object, contents: object, path: readonly unknown[]): Patch | null {
+    const earlier = this.scope.overlays?.get(this.base) as Overlay | undefined;
+    if (isUnrelated(contents, this.base, earlier)) return null;
+    checkShape(contents, () => this.path);
+    const original = earlier ?? new Overlay(unguarded(this.base));
+    const keys = keysIn(contents);
+    const listed = this.kind === "object" ? original.allKeys() : null;
+    // Dropping most of a large container must not take the time to list what is deleted.
+    const dropped = (listed?.length ?? original.size) - keys.length;
+    if (dropped > 0 && !takesAtLeast(this, contents, 2 * dropped)) return null;
+    const deleted = displacedKeys(this.kind, listed ?? original.allKeys(), keys);
+    const displaced = deleted.length === 0 ? null : new Set(deleted);
+    const members: Member[] = [];
+    const nested: Patch[] = [];
+    const same: unknown[] = [];
+    const kept = new Set<object>();
+    for (const key of keys) {
+      const value = memberOf(contents, key);
+      if (displaced?.has(key) === true || !original.has(key)) members.push([key, value]);
+      else if (isObject(value) && value === this.childAt(key)) {
+        kept.add(value);
+        same.push(key, value);
+      } else if (isObject(value) ? isSameLeaf(value, original.get(key)) : Object.is(value, original.get(key))) {
+        same.push(key);
+        if (this.kind !== "set") same.push(value);
+      } else {
+        const patch = isObject(value) ? this.patchOfChild(key, value, path) : null;
+        if (patch === null) members.push([key, value]);
+        else nested.push(patch);
+      }
+    }
+    const change = { path, deleted, members, length: 0, moves: NONE };
+    return { draft: this, copy, change, lengthBefore: 0, nested, same: () => same, keeps: (child) => kept.has(child.view) };
+  }
+
+  /** Like `collect`, for the patch of a child. */
+  protected collectPatch(patch: Patch, changes: DraftChange[]): void {
+    const { draft, copy, change } = patch;
+    const { path, deleted, members, length, moves } = change;
+    draft.#patch = patch;
+    this.scope.placed?.push({ draft, members: NONE, copy });
+    for (const child of draft.changedChildren())
+      if (patch.keeps(child)) child.collect(changes, extended(path, draft.#keyOf(child)));
+    for (const each of patch.nested) draft.collectPatch(each, changes);
+    if (!isEmpty(patch))
+      changes.push({ container: draft.base, path, deleted, members: draft.checked(members, path), length, moves });
   }
 
   /** Adds the changes to this container and those inside it, without changing the state. Throws InvalidValue. */

@@ -2,7 +2,7 @@
 import { invariant } from "../../core/invariants.js";
 import { headOf, rearrange, shiftOf } from "../values/arrays.js";
 import type { Change } from "../values/change.js";
-import { hasMember, isObject, memberOf, withLength } from "../values/values.js";
+import { hasMember, isObject, keysIn, memberOf, withLength } from "../values/values.js";
 
 /** The changes of the commands that a leader has run but not applied, by container. */
 export type Overlays = Map<object, Overlay | ArrayOverlay>;
@@ -78,6 +78,11 @@ export class Overlay {
     if (this.added !== undefined) yield* this.added.keys();
   }
 
+  /** Like `keys`, but several times faster for an unchanged container. */
+  allKeys(): readonly unknown[] {
+    return (this.#below ?? this.deleted ?? this.added) === undefined ? keysIn(this.#base) : [...this.keys()];
+  }
+
   /** Whether the key is an original one and has not been deleted. */
   #isInPlace(key: unknown): boolean {
     if (this.deleted?.has(key) === true) return false;
@@ -130,17 +135,21 @@ export class ArrayOverlay {
   }
 }
 
+/** A member of a container of the state, after the changes in the overlays. */
+export function memberAfter(overlays: Overlays, container: object, key: unknown): unknown {
+  const overlay = overlays.get(container) ?? (Array.isArray(container) ? new ArrayOverlay(container) : undefined);
+  return overlay === undefined ? memberOf(container, key) : overlay.get(key);
+}
+
 /** Makes a change visible to later commands. Like `StateTree.apply`, it follows the path through the earlier changes. */
 export function addToOverlays(overlays: Overlays, root: object, change: Change): void {
   let container = root;
-  let overlay = overlays.get(root);
   for (const key of change.path) {
-    if (Array.isArray(container)) overlay ??= new ArrayOverlay(container);
-    const member = overlay === undefined ? memberOf(container, key) : overlay.get(key);
+    const member = memberAfter(overlays, container, key);
     if (!isObject(member)) invariant(false, "an unapplied change has a container", `at a depth of ${change.path.length}`);
     container = member;
-    overlay = overlays.get(container);
   }
+  let overlay = overlays.get(container);
   if (overlay === undefined) {
     overlay = Array.isArray(container) ? new ArrayOverlay(container) : new Overlay(container);
     overlays.set(container, overlay);

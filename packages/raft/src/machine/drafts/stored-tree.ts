@@ -78,9 +78,11 @@ export class StoredTree {
     const visit = (container: object, path: () => string): boolean => {
       const draft = drafts.draftOf(container);
       if (draft === undefined) checkShape(localized(container), path);
-      else if (isInState(draft)) return tree.add(container, path, true);
-      return tree.add(container, path) && draft?.isChanged !== false;
+      else if (!draft.isPatched && isInState(draft)) return tree.add(container, path, true);
+      // An array that was replaced may share elements with its replacement.
+      return tree.add(container, path) && (draft?.isChanged !== false || (draft.isPatched && draft.kind === "array"));
     };
+    for (const { draft, copy } of drafts.placed) if (copy !== undefined) tree.add(copy, () => draft.path);
     for (const { draft, members } of drafts.placed)
       for (const member of members)
         if (isObject(member[1])) for (const _ of walk(member[1], () => pathTo(draft.path, draft.kind, member[0]), visit));
@@ -88,6 +90,7 @@ export class StoredTree {
   }
 }
 
+/** Whether the state still has the container, or the copy that it was patched into. */
 function isInState(draft: Draft): boolean {
   return draft.parent === null || (draft.parent.holds(draft) && isInState(draft.parent));
 }

@@ -39,6 +39,11 @@ export function isObject(value: unknown): value is object {
   return typeof value === "object" && value !== null;
 }
 
+export function haveOneType(one: unknown, other: unknown): boolean {
+  if (!isObject(one) || !isObject(other) || Array.isArray(one) !== Array.isArray(other)) return false;
+  return Reflect.getPrototypeOf(one) === Reflect.getPrototypeOf(other);
+}
+
 /** The expression for a member of a container, such as `state.users.get("ada")`. */
 export function pathTo(path: string, kind: Kind | null, key: unknown): string {
   if (kind === "map") return `${path}.get(${shown(key)})`;

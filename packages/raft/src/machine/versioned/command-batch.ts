@@ -36,6 +36,7 @@ import {
   type Step,
 } from "./entries.js";
 import { describeFailure } from "./location.js";
+import { describeOversize } from "./oversize.js";
 import type { Pipeline } from "./pipeline.js";
 import { BacklogFull, type Scope } from "./staged-backlog.js";
 
@@ -260,10 +261,13 @@ export class CommandBatch {
     };
     const entry = encodeEffects(this.#pipeline.link, effects, this.#arena);
     const { maxEntryBytes } = this.#context;
-    if (entry.length > maxEntryBytes)
+    if (entry.length > maxEntryBytes) {
+      const { definition, tree } = this.#applied;
+      const origin = { codec: definition.codec, root: tree.draftBase, overlays: this.#pipeline.overlays };
       return {
-        message: `its changes and result take ${entry.length} bytes, more than maxEntryBytes (${maxEntryBytes}): split the work into several commands`,
+        message: `its changes and result take ${entry.length} bytes, more than maxEntryBytes (${maxEntryBytes}): ${describeOversize(origin, effects, changes)}`,
       };
+    }
     this.#running = null;
     return this.#pipeline.add(entry, changes, steps);
   }

@@ -63,6 +63,6 @@ function literal(value: unknown, { valueLength, depth }: Limits): string {
   return shortened(escaped, valueLength);
 }
 
-function shortened(text: string, maxLength: number): string {
+export function shortened(text: string, maxLength: number): string {
   return text.length <= maxLength ? text : `${text.slice(0, maxLength - 1).replace(/\p{Surrogate}$/u, "")}…`;
 }

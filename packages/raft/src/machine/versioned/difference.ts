@@ -5,7 +5,7 @@ import type { MachineCodec } from "../values/codec.js";
 import { copyDateOrBytes, isSameLeaf } from "../values/leaves.js";
 import { unguarded } from "../values/read-only.js";
 import type { Member } from "../values/round-trip.js";
-import { isObject, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
+import { haveOneType, isObject, keysIn, kindOf, memberOf, pathTo } from "../values/values.js";
 
 /** Comparing this many members takes a few milliseconds. */
 const MEMBERS_PER_STEP = 8192;
@@ -65,11 +65,6 @@ function isSameRecord(old: unknown, value: unknown): boolean {
   for (const key in one)
     if (key !== keys[index++] || !(Object.is(one[key], other[key]) || isSameLeaf(other[key], one[key]))) return false;
   return index === keys.length;
-}
-
-function haveOneType(one: unknown, other: unknown): boolean {
-  if (!isObject(one) || !isObject(other) || Array.isArray(one) !== Array.isArray(other)) return false;
-  return Reflect.getPrototypeOf(one) === Reflect.getPrototypeOf(other);
 }
 
 /** Only the codec can see the private fields of a class instance, but it may overlook a property that was added. */
