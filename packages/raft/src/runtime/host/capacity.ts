@@ -1,12 +1,17 @@
 /**
  * Refuses a new group if the cluster or one of its members is full. Only `createGroup` and `restoreGroup` are refused, and only for a
  * new name: a replica that exists is always opened, because its group may need it for a quorum.
+ *
+ * A creation counts from when this host proposes it (pending-creations.ts). Other hosts count it only once they have applied it, so
+ * creations through several hosts at once can exceed a limit. The list cannot enforce the limits itself, because all releases must
+ * apply its commands alike.
  */
 import type { MemberId, Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
 import { notExecuted } from "../group/outcomes.js";
 import type { GroupSurveys } from "./group-surveys.js";
 import { electionTimeouts, hostsText, listOf, olderHostsOf, ownIdOf, type Root } from "./host-view.js";
+import { type EndCreation, PendingCreations } from "./pending-creations.js";
 
 export const MAX_GROUPS = 100_000;
 /** Beyond this, a host that loses a peer can no longer hold its elections in time. Older releases have a replica of every group. */
@@ -21,33 +26,56 @@ interface Subject {
 export class Capacity {
   readonly #host: Subject;
   readonly #maxGroups: number;
-  /** The creations that this host has proposed, and that are not applied yet, by initial member. */
-  readonly #proposed = new Map<MemberId, number>();
-  readonly #proposedNames = new Set<string>();
+  readonly #pending: PendingCreations;
   #surveyedAt: Micros = Number.NEGATIVE_INFINITY;
 
   constructor(host: Subject, maxGroups: number) {
     this.#host = host;
     this.#maxGroups = maxGroups;
+    this.#pending = new PendingCreations(host.root, (members) => this.#countReplicasOn(members));
   }
 
-  #refusalOf(members: readonly MemberId[]): RaftError | null {
-    const { root, surveys, replicaCount } = this.#host;
+  /** Refuses a new name, or counts its creation. Pass the result of the proposal to the returned function. */
+  reserve(name: string, members: readonly MemberId[]): RaftError | EndCreation {
+    if (this.#pending.has(name)) return this.#pending.add(name, members);
+    return this.#refusalOfCluster() ?? this.#refusalOfHosts(members) ?? this.#pending.add(name, members);
+  }
+
+  /** A name that exists is never refused. Its creation still counts if a removal overtakes it. */
+  reserveExisting(name: string): EndCreation {
+    return this.#pending.add(name, []);
+  }
+
+  #refusalOfCluster(): RaftError | null {
+    const { root } = this.#host;
     const list = listOf(root);
     if (list === "notStarted") return null;
-    if (list.size >= this.#maxGroups)
-      return notExecuted("overloaded", `there are already ${list.size} groups (maxGroups): remove one, or raise the limit`);
-    const older = list.size >= MAX_REPLICAS ? olderHostsOf(root) : [];
-    if (older.length > 0)
+    // The exact number visits all pending creations, so it is computed only near a limit.
+    const upperBound = list.size + this.#pending.size;
+    const older = upperBound >= MAX_REPLICAS ? olderHostsOf(root) : [];
+    if (upperBound < this.#maxGroups && older.length === 0) return null;
+    const unlisted = this.#pending.countMissingFrom(list);
+    const total = list.size + unlisted;
+    if (total >= this.#maxGroups) {
+      const including = unlisted === 0 ? "" : `, including ${unlisted} whose creation is in progress`;
       return notExecuted(
         "overloaded",
-        `more than ${MAX_REPLICAS} groups need release 0.12.0 on every host: upgrade ${hostsText(older)}`,
+        `there are already ${total} groups (maxGroups)${including}: remove one, or raise the limit`,
       );
+    }
+    if (total < MAX_REPLICAS || older.length === 0) return null;
+    return notExecuted(
+      "overloaded",
+      `more than ${MAX_REPLICAS} groups need release 0.12.0 on every host: upgrade ${hostsText(older)}`,
+    );
+  }
+
+  #refusalOfHosts(members: readonly MemberId[]): RaftError | null {
+    const { root, surveys, replicaCount } = this.#host;
     if (this.#maxGroups <= MAX_REPLICAS) return null;
     this.#refreshCounts();
-    const countOf = (id: MemberId): number =>
-      (id === ownIdOf(root) ? replicaCount : (surveys.replicaCounts.get(id) ?? 0)) + (this.#proposed.get(id) ?? 0);
-    const full = members.filter((id) => countOf(id) >= MAX_REPLICAS);
+    const existingOn = (id: MemberId): number => (id === ownIdOf(root) ? replicaCount : (surveys.replicaCounts.get(id) ?? 0));
+    const full = members.filter((id) => existingOn(id) + this.#pending.countOn(id) >= MAX_REPLICAS);
     if (full.length === 0) return null;
     return notExecuted(
       "overloaded",
@@ -55,24 +83,10 @@ export class Capacity {
     );
   }
 
-  /** Refuses a new name, or counts its creation until the returned function is called. Concurrent calls for one name count once. */
-  reserve(name: string, members: readonly MemberId[]): RaftError | (() => void) {
-    if (this.#proposedNames.has(name)) return () => undefined;
-    const refusal = this.#refusalOf(members);
-    if (refusal !== null) return refusal;
-    const add = (count: number): void => {
-      for (const id of members) {
-        const total = (this.#proposed.get(id) ?? 0) + count;
-        if (total > 0) this.#proposed.set(id, total);
-        else this.#proposed.delete(id);
-      }
-    };
-    add(1);
-    this.#proposedNames.add(name);
-    return () => {
-      add(-1);
-      this.#proposedNames.delete(name);
-    };
+  /** A new group counts against the other hosts until they next report their own numbers. */
+  #countReplicasOn(members: readonly MemberId[]): void {
+    const { root, surveys } = this.#host;
+    for (const id of members) if (id !== ownIdOf(root)) surveys.replicaCounts.set(id, (surveys.replicaCounts.get(id) ?? 0) + 1);
   }
 
   /** A program that never locates a group causes no survey. Nobody waits for this one, which asks for no group. */

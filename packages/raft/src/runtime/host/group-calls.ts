@@ -97,10 +97,10 @@ export class GroupCalls<Machine extends StateMachine> {
     const list = listOf(this.#root);
     // After a restart, a group can be open before the list has it.
     const isKnown = (list !== "notStarted" && list.find(name) !== null) || local.find(name) !== null;
-    const release = isKnown ? () => undefined : capacity.reserve(name, hosts);
-    if (release instanceof RaftError) return settleNow(settle, release);
+    const endCreation = isKnown ? capacity.reserveExisting(name) : capacity.reserve(name, hosts);
+    if (endCreation instanceof RaftError) return settleNow(settle, endCreation);
     return this.#propose(encodeCreate(name, initial), timeoutMs, (error, applied) => {
-      release();
+      endCreation(error);
       if (applied?.outcome === "made" || applied?.outcome === "exists")
         settle(null, { group: applied.group, isNew: applied.outcome === "made" });
       else settle(error ?? numbersUsedUp(name), null);

@@ -38,6 +38,11 @@ export function encodeRemove(name: string): Uint8Array {
   return writer.finish();
 }
 
+/** A command that changes nothing in any release, because no group can have an empty name. */
+export function encodeNoChange(): Uint8Array {
+  return encodeRemove("");
+}
+
 export function decodeOutcome(result: Uint8Array): { readonly outcome: ListOutcome; readonly group: number } {
   const reader = new ByteReader(result);
   return { outcome: OUTCOMES[reader.u8()] ?? "malformed", group: reader.u32() };

@@ -1,16 +1,20 @@
 /** When a new group is refused because the cluster or a host is full. */
 import { expect, test } from "vitest";
+import { notExecuted } from "../../../src/runtime/group/outcomes.js";
 import { Capacity, warningOfOlderHosts } from "../../../src/runtime/host/capacity.js";
-import { type GroupHost, memberId, type StateMachine } from "../../../src/runtime/index.js";
+import type { EndCreation } from "../../../src/runtime/host/pending-creations.js";
+import { type GroupHost, memberId, type RaftError, type StateMachine } from "../../../src/runtime/index.js";
 import { Fleet } from "./fleet.js";
+import { upTo } from "./recovery-world.js";
 
 const [A = "", B = "", C = ""] = ["a", "b", "c"].map((name) => memberId(name, 1n));
 
 function hostWith({ groups = 20_000, own = 0, surveyed = 0, versionOfC = 13 }) {
-  const machine = { size: groups };
+  const machine = { size: groups, find: () => null };
   const root = {
     running: { runner: { machine }, raft: { id: A, configuration: { members: [A, B, C].map((id) => ({ id })) } } },
     hostProcess: { peers: { helloOf: (id: string) => ({ version: id === C ? versionOfC : 13 }) } },
+    whenStopped: new Set(),
     clock: { now: () => 0 },
   };
   return { root, replicaCount: own, surveys: { replicaCounts: new Map([[B, surveyed]]) } } as unknown as GroupHost<StateMachine>;
@@ -31,10 +35,11 @@ test.each([
 
 test("a full host does not matter to a group without it, and each pending name counts once", () => {
   const capacity = new Capacity(hostWith({ own: 10_000, surveyed: 9999 }), 100_000);
-  const release = capacity.reserve("first", [B, C]) as () => void;
-  expect(capacity.reserve("first", [B, C])).toBeTypeOf("function");
-  expect(capacity.reserve("second", [B, C])).toMatchObject({ message: expect.stringMatching(/^b already has/) });
-  release();
+  const ends = [capacity.reserve("first", [B, C]), capacity.reserve("first", [B, C])] as EndCreation[];
+  for (const end of ends) {
+    expect(capacity.reserve("second", [B, C])).toMatchObject({ message: expect.stringMatching(/^b already has/) });
+    end(notExecuted("timeout", "no leader"));
+  }
   expect(capacity.reserve("second", [B, C])).toBeTypeOf("function");
 });
 
@@ -56,4 +61,75 @@ test("a host that only creates groups learns that another is full, and that it n
   fleet.create("a", "second", ["b"]);
   fleet.write("b", "second", 1);
   expect([fleet.at("c").host.replicaCount, fleet.at("a").host.replicaCount]).toEqual([1, 0]);
+});
+
+/** Starts a creation through `via`. Its `error` is undefined until it has ended. */
+function begin(fleet: Fleet, via: string, name: string, members: readonly string[] | null = null) {
+  const call: { error?: RaftError | null; abort?: () => void } = {};
+  const giveUp = fleet.at(via).host.create(name, members, 20_000, (error) => {
+    call.error = error;
+  });
+  return Object.assign(call, { abort: () => giveUp?.("aborted") });
+}
+
+test("concurrent creations count against maxGroups, and a name that exists is still found", () => {
+  const fleet = new Fleet("abc", 1, { options: { maxGroups: 5 } });
+  const calls = ["g0", "new1", ...upTo(20).map((number) => `new${number}`), "g0"].map((name) => begin(fleet, "b", name));
+  fleet.run(2000);
+  expect(calls.map(({ error }) => error?.code ?? error)).toEqual([...Array(6).fill(null), ...Array(16).fill("overloaded"), null]);
+  expect(calls[6]?.error?.message).toContain("there are already 5 groups (maxGroups), including 4 whose creation is in progress");
+  expect(fleet.at("c").host.size).toBe(5);
+});
+
+test.each(["commits", "is lost"])("an aborted creation counts until it %s", (fate) => {
+  const fleet = new Fleet("abc", 0, { options: { maxGroups: 1 } });
+  const leader = fleet.at("a").host.root.leader()?.name ?? "";
+  const { root } = fleet.at(leader).host;
+  const followers = ["a", "b", "c"].filter((name) => name !== leader);
+  const before = root.running?.raft.lastLogIndex ?? 0;
+  for (const name of followers) fleet.kill(name);
+  const first = begin(fleet, leader, "first");
+  fleet.until("the leader has appended it", () => root.running?.raft.lastLogIndex === before + 1);
+  first.abort();
+  expect(first.error).toMatchObject({ code: "aborted", outcome: "unknown" });
+  fleet.run(20_000);
+  expect(begin(fleet, leader, "second").error).toMatchObject({ code: "overloaded" });
+
+  // With one follower, only the old leader can win, because its log is longer. Two followers elect a leader without it.
+  const links =
+    fate === "is lost"
+      ? followers.flatMap(
+          (name) =>
+            [
+              [leader, name],
+              [name, leader],
+            ] as const,
+        )
+      : [];
+  const heals = links.map(([from, to]) => fleet.network.cut(fleet.at(from).address, fleet.at(to).address));
+  for (const name of fate === "commits" ? followers.slice(1) : followers) fleet.start(name);
+  fleet.run(10_000);
+  for (const heal of heals) heal();
+  fleet.run(10_000);
+  const second = begin(fleet, leader, "second");
+  fleet.run(10_000);
+  expect(second.error?.code ?? second.error).toBe(fate === "commits" ? "overloaded" : null);
+  expect(
+    fleet
+      .api(leader)
+      .status()
+      .groups.map(({ name }) => name),
+  ).toEqual([fate === "commits" ? "first" : "second"]);
+});
+
+test("a group counts against another host before that host has reported it", () => {
+  const fleet = new Fleet("abc", 0, { options: { maxGroups: 100_000 } });
+  Object.defineProperty(fleet.at("b").host, "replicaCount", { get: () => 9998 });
+  for (const [name, member] of [
+    ["survey", "c"],
+    ["first", "b"],
+    ["second", "b"],
+  ] as const)
+    fleet.create("a", name, [member]);
+  expect(() => fleet.create("a", "third", ["b"])).toThrow("b already has 10000 replicas");
 });
