@@ -97,5 +97,9 @@ export function logHost(host: GroupHost<StateMachine>, write: WriteLog | null): 
   }
   for (const { record, node } of host.groups)
     for (const message of node.status().warnings) log.log({ type: "warning", message }, record.name);
-  host.onGroupEvent = ({ name }, event) => log.log(event, name);
+  host.onGroupEvent = ({ name }, event) => {
+    // A host that has failed or was removed stops all its groups. Its own line gives the reason once.
+    const stopsWithHost = event.type === "failed" && event.reason === host.root.failure;
+    if (!stopsWithHost) log.log(event, name);
+  };
 }

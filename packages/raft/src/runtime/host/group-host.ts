@@ -31,6 +31,7 @@ import { GroupCensus } from "./group-census.js";
 import type { GroupRecord } from "./group-files.js";
 import { GroupList } from "./group-list.js";
 import { GroupLocator } from "./group-locator.js";
+import { GroupPhases } from "./group-phases.js";
 import { GroupRestorer } from "./group-restorer.js";
 import { GroupSurveys } from "./group-surveys.js";
 import { HostReadiness } from "./host-readiness.js";
@@ -101,10 +102,12 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
     const { clock, disk } = ports;
     const directory = (): Directory | null => this.#process.directory;
+    const phases = new GroupPhases();
     const markers = new RemovalMarkers(disk);
     const local = new LocalGroups({
       root,
       census: this.census,
+      phases,
       markers,
       newNode: (record, isForeign) => this.#newNode(record, isForeign),
       holdWeakly: options.holdWeakly ?? holdStrongly,
@@ -113,7 +116,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const onRemoved = (through: Index): void => confirmations.confirm(through);
     this.#local = local;
     this.#confirmations = confirmations;
-    this.#reconciler = new Reconciler({ root, local, markers, directory, clock, disk, onRemoved });
+    this.#reconciler = new Reconciler({ root, local, phases, markers, directory, clock, disk, onRemoved });
 
     this.surveys = new GroupSurveys(this);
     this.locator = new GroupLocator(this, this.surveys);
@@ -191,7 +194,9 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     node.proposals.meters.totals = this.census.commands;
     node.onEvent = (event) => this.onGroupEvent?.(record, event);
     node.onFailure = (reason) => {
-      if (this.nodeOf(number) === node) this.root.warning(`group "${name}" has stopped on this node: ${reason}`);
+      // A host that has failed or was removed stops all its groups, and has already reported why.
+      if (this.nodeOf(number) === node && this.root.failure === null)
+        this.root.warning(`group "${name}" has stopped on this node: ${reason}`);
     };
     return node;
   }

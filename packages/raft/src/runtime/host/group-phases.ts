@@ -82,6 +82,12 @@ export class GroupPhases {
     if (next.is !== "open") this.#indexes.set(next.is, (this.#indexes.get(next.is) ?? new Set<number>()).add(group));
   }
 
+  /** Null unless the last attempt to start the group has failed. */
+  failedStartOf(group: number): Start | null {
+    const phase = this.of(group);
+    return "record" in phase && phase.failure !== null ? phase : null;
+  }
+
   /** The groups that are not absent. */
   get all(): Iterable<number> {
     return this.#phases.keys();

@@ -156,11 +156,10 @@ export class GroupStarter<Machine extends StateMachine> {
 
   /** Postpones those groups of a failed batch that have neither opened nor been removed. */
   #retryLater(batch: readonly GroupRecord[], failure: string): void {
-    const { phases, local, warn } = this.#parts;
+    const { phases, warn } = this.#parts;
     const failed = batch.filter(({ group }) => "record" in phases.of(group));
     if (failed.length === 0) return;
     for (const record of failed) phases.enter(record.group, { is: "retrying", record, onDisk: "file", failure });
-    local.waiters.explain(failed, failure);
     this.#retry.startIfIdle(RETRY_MICROS, () => {
       for (const start of phases.startsIn("retrying")) phases.enter(start.record.group, { ...start, is: "queued" });
       this.schedule();

@@ -10,6 +10,7 @@ import { perform, type Task } from "../task.js";
 import { ForeignNodes, type HoldWeakly } from "./foreign-nodes.js";
 import type { GroupCensus } from "./group-census.js";
 import { type GroupRecord, markerFileOf } from "./group-files.js";
+import type { GroupPhases } from "./group-phases.js";
 import { listOf, ownIdOf, type Root } from "./host-view.js";
 import { OpenWaiters } from "./open-waiters.js";
 import type { RemovalMarkers } from "./removal-markers.js";
@@ -31,6 +32,7 @@ type NewNode<Machine extends StateMachine> = (record: GroupRecord, isForeign: bo
 interface Parts<Machine extends StateMachine> {
   readonly root: Root;
   readonly census: GroupCensus;
+  readonly phases: GroupPhases;
   readonly markers: RemovalMarkers;
   readonly newNode: NewNode<Machine>;
   readonly holdWeakly: HoldWeakly;
@@ -54,7 +56,7 @@ export class LocalGroups<Machine extends StateMachine> {
       root: parts.root,
       opened: (group) => this.#opened(group),
       isClosed: () => this.#isClosed,
-      reasonForDelay: () => this.#reasonForDelay(),
+      reasonForDelay: (group) => this.#reasonForDelay(group),
     });
   }
 
@@ -122,9 +124,14 @@ export class LocalGroups<Machine extends StateMachine> {
     return list === "notStarted" ? markers.atStartup > 0 : markers.atStartup > list.knownThrough;
   }
 
-  #reasonForDelay(): string {
-    if (!this.isListStale) return "see its warnings";
-    return `its list of groups has not reached the removal marker ${markerFileOf(this.#parts.markers.atStartup)}. If that marker was copied from another directory, stop the host and move it aside`;
+  #reasonForDelay(group: number): string {
+    const { root, phases, markers } = this.#parts;
+    const staleList = `its list of groups has not reached the removal marker ${markerFileOf(markers.atStartup)}. If that marker was copied from another directory, stop the host and move it aside`;
+    const cause = phases.failedStartOf(group)?.failure ?? (this.isListStale ? staleList : root.health.stall);
+    if (cause !== null) return `this host has not been able to start it yet: ${cause}`;
+    const starting = phases.count("queued", "writingFile", "loading");
+    const busy = starting > 1 ? `, because it is busy starting ${starting} groups` : "";
+    return `this host has not finished starting it${busy}: repeat the call, or raise timeoutMs`;
   }
 
   /** Gives a group a node that is not open yet. If a program holds its foreign node, that one becomes the replica. */

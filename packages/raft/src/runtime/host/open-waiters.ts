@@ -4,7 +4,6 @@ import { type Outcome, RaftError } from "../api/errors.js";
 import type { StateMachine } from "../api/state-machine.js";
 import { type GiveUp, type Settle, settleNow } from "../group/outcomes.js";
 import { type Timer, Timers } from "../timers.js";
-import type { GroupRecord } from "./group-files.js";
 import { isRemoved, type Root } from "./host-view.js";
 import type { HostedGroup } from "./local-groups.js";
 
@@ -38,15 +37,14 @@ interface Parts<Machine extends StateMachine> {
   /** The group, if opening it has ended, even with a refusal. */
   readonly opened: (group: number) => HostedGroup<Machine> | null;
   readonly isClosed: () => boolean;
-  readonly reasonForDelay: () => string;
+  /** Why a group is not open yet, phrased to follow "the group exists, but". */
+  readonly reasonForDelay: (group: number) => string;
 }
 
 export class OpenWaiters<Machine extends StateMachine> {
   readonly #parts: Parts<Machine>;
   readonly #timers: Timers;
   readonly #byGroup = new Map<number, Set<Waiter<Machine>>>();
-  /** Why the last attempt to start a group failed, while a caller waits for it. */
-  readonly #failures = new Map<number, string>();
 
   constructor(parts: Parts<Machine>) {
     this.#parts = parts;
@@ -69,10 +67,6 @@ export class OpenWaiters<Machine extends StateMachine> {
     return () => this.#settle(waiter, ABORTED);
   }
 
-  explain(records: readonly GroupRecord[], failure: string): void {
-    for (const { group } of records) if (this.#byGroup.has(group)) this.#failures.set(group, failure);
-  }
-
   /** A group has opened, or has a `refusal`. */
   settleOpened(hosted: HostedGroup<Machine>): void {
     this.#settleAll(hosted.record.group, resultOf(hosted));
@@ -88,12 +82,7 @@ export class OpenWaiters<Machine extends StateMachine> {
   }
 
   #timedOut(group: number): Failure {
-    const reason = this.#failures.get(group) ?? this.#parts.reasonForDelay();
-    return {
-      code: "timeout",
-      message: `the group exists, but this host has not been able to start it yet: ${reason}`,
-      retry: "now",
-    };
+    return { code: "timeout", message: `the group exists, but ${this.#parts.reasonForDelay(group)}`, retry: "now" };
   }
 
   #settleAll(group: number, result: HostedGroup<Machine> | Failure): void {
@@ -106,7 +95,6 @@ export class OpenWaiters<Machine extends StateMachine> {
     const waiters = this.#byGroup.get(group);
     if (waiters?.delete(waiter) !== true) return;
     if (waiters.size === 0) this.#byGroup.delete(group);
-    if (waiters.size === 0) this.#failures.delete(group);
     timeout.cancel();
     if ("node" in result) settle(null, result);
     else settle(errorOf(result, outcome), null);

@@ -11,7 +11,7 @@ import type { Directory } from "../process/data-directory.js";
 import type { Task } from "../task.js";
 import { type GroupRecord, readGroupFiles } from "./group-files.js";
 import type { GroupList } from "./group-list.js";
-import { ABSENT, GroupPhases, hasNode, OPEN, onDiskIn, type Phase } from "./group-phases.js";
+import { ABSENT, type GroupPhases, hasNode, OPEN, onDiskIn, type Phase } from "./group-phases.js";
 import { GroupRemover, type Remains } from "./group-remover.js";
 import { GroupStarter } from "./group-starter.js";
 import { listOf, type Root } from "./host-view.js";
@@ -25,6 +25,7 @@ const MAX_NEEDED = 10_000;
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
   readonly root: Root;
   readonly local: LocalGroups<Machine>;
+  readonly phases: GroupPhases;
   readonly markers: RemovalMarkers;
   /** Null until group 0 has opened it. */
   readonly directory: () => Directory | null;
@@ -34,7 +35,7 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
 
 export class Reconciler<Machine extends StateMachine> {
   readonly #parts: Parts<Machine>;
-  readonly #phases = new GroupPhases();
+  readonly #phases: GroupPhases;
   readonly #starter: GroupStarter<Machine>;
   readonly #remover: GroupRemover;
   /** The list at the last review, and how far it had been applied. Null before the first review. */
@@ -42,11 +43,12 @@ export class Reconciler<Machine extends StateMachine> {
 
   constructor(parts: Parts<Machine>) {
     this.#parts = parts;
+    this.#phases = parts.phases;
     const { root, local } = parts;
     // Group 0 holds the lock of the directory, so nothing may be written once it has stopped.
     const isStopped = (): boolean => local.isClosed || root.hasStopped;
     const shared = { ...parts, isStopped, warn: (message: string) => root.warning(message) };
-    this.#starter = new GroupStarter({ ...shared, phases: this.#phases, freeName: (name) => this.#remover.freeName(name) });
+    this.#starter = new GroupStarter({ ...shared, freeName: (name) => this.#remover.freeName(name) });
     this.#remover = new GroupRemover({ ...shared, awaitStart: (groups) => this.#starter.awaitBatchOf(groups) });
   }
 

@@ -70,6 +70,15 @@ describe("while a host cannot start a new group", () => {
     ]);
   });
 
+  test("a later caller is told the cause too", async () => {
+    const { fleet, host } = start();
+    fleet.create("a", "g");
+    await fleet.pass(200);
+    await expect(fleet.settled(host.createGroup("g", { timeoutMs: 100 }))).rejects.toThrow(
+      /not been able to start it yet: .*ENOSPC/,
+    );
+  });
+
   test("a lookup finds the group absent once it is removed", async () => {
     const { fleet, host } = start();
     fleet.create("a", "g");
@@ -86,4 +95,17 @@ describe("while a host cannot start a new group", () => {
     world.at("a").virtualDisk.before = (kind, path) => (kind === "open" && path.endsWith(".group.tmp") ? "ENOSPC" : null);
     expect(() => world.restore("a", "copy", backup)).toThrow(expect.objectContaining({ code: "timeout", outcome: "unknown" }));
   });
+});
+
+test("a creation that times out on a busy host says so, and its group starts later", () => {
+  const fleet = new Fleet("a", 0);
+  const { host } = fleet.at("a");
+  const late: string[] = [];
+  // The timeouts are spread, so that some elapse after the group is listed, and before it has started.
+  for (const number of upTo(200))
+    host.create(`g${number}`, null, 1 + number / 10, (error) => void (error?.outcome === "executed" && late.push(error.message)));
+  fleet.run(5000);
+  expect(late[0]).toMatch(/because it is busy starting \d+ groups/);
+  for (const message of late) expect(message).toMatch(/^the group exists, but this host has not finished starting it/);
+  expect(host.census.present.size).toBe(host.size);
 });

@@ -1,9 +1,11 @@
 /** Removing a host must not cost a group its quorum, and hosts must report their groups' real health. */
 import { expect, test, vi } from "vitest";
+import { logHost } from "../../../src/platform/log/logger.js";
 import { unknownOutcome } from "../../../src/runtime/group/outcomes.js";
 import { metricsOf } from "../../../src/runtime/group/status/metrics.js";
 import { judgeRemoval } from "../../../src/runtime/host/host-removal-verdict.js";
 import { MAX_REPORTS } from "../../../src/runtime/wire/payload.js";
+import { Fleet } from "./fleet.js";
 import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
 
 const report = (voters: string, rest = {}) => [
@@ -220,4 +222,19 @@ test("a removed host advises keeping the data of a group that it could not open"
   world.run(5000);
   world.removeHost("c", true);
   expect(world.at("c").host.root.failure).toContain("keep its data directory");
+});
+
+test("a removed host logs its removal once, and nothing for the groups that stop with it", () => {
+  const fleet = new Fleet("abcd", 0);
+  for (const group of ["one", "two"]) fleet.create("a", group, ["a", "b", "c", "d"]);
+  for (const group of ["one", "two"]) fleet.move("a", group, { remove: "d" });
+  const lines: string[] = [];
+  logHost(fleet.at("d").host, (level, _fields, message) => void (/warn|error/.test(level) && lines.push(message)));
+  fleet.result((done) => fleet.at("a").host.removal.submit({ kind: "members", remove: ["d"] }, CHANGE, done));
+  fleet.until("its groups have stopped", () => fleet.node("d", "two").hasStopped);
+  fleet.run(1000);
+  expect(lines.filter((line) => /removed from the cluster|stopped|failed/.test(line))).toEqual([
+    expect.stringMatching(/^member d: removed: this member was removed from the cluster/),
+  ]);
+  expect(fleet.node("d", "one").failure).toMatch(/^this member was removed from the cluster/);
 });
