@@ -148,6 +148,8 @@ export interface Disk {
    * has started and off when it stops, so that neither opening nor closing can wait forever.
    */
   waitForDescriptors?(isOn: boolean): void;
+  /** @internal Whether the process could open this many more file descriptors. If it is absent, there is no limit. */
+  hasFreeDescriptors?(count: number): boolean;
   /** Describes a shortage in this process that is delaying operations, and the remedy. Null if none is known. */
   shortage?(): string | null;
   /** Reports the space that is available on the volume. Without it, a small state keeps a shorter log, and takes more snapshots. */

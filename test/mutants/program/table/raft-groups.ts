@@ -421,4 +421,18 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/host/group-starter.ts", "runtime/host/descriptors", [
+    {
+      id: "FD01",
+      title: "a group that startup has refused is started again once there are enough descriptors",
+      find: "directory()?.refuses(group) === true",
+      replace: "directory() === null",
+    },
+    {
+      id: "FD02",
+      title: "after a restart, a group that has never run takes the descriptors of one that has",
+      find: 'if (start.hadOnDisk !== "file")',
+      replace: "if (start.record.group < 0)",
+    },
+  ]),
 ];

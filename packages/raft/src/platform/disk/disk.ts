@@ -18,7 +18,7 @@ import {
   type DiskResult,
 } from "../../runtime/ports.js";
 import { createSimdFolder } from "../crc32c-simd.js";
-import { lacksDescriptors } from "../process/descriptors.js";
+import { hasFreeDescriptors, lacksDescriptors } from "../process/descriptors.js";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.js";
 import { canBypassPool, type Done, fileCalls, realTimers } from "./file-calls.js";
 import { flushDirectory, retryWhileInUse } from "./windows.js";
@@ -189,6 +189,7 @@ function openAgain(path: string, mode: keyof typeof FLAGS): number | null {
   }
 }
 
+const LOCK_TAKEN = "another process uses this data directory: stop it first, or choose another directory";
 const LOCK_LOST =
   "the data directory, or its lock file, was deleted, renamed or replaced while in use. Put the directory back and restart, or treat it as a lost disk";
 
@@ -239,6 +240,7 @@ export function createDisk(directory: string): Disk {
     waitForDescriptors(isOn) {
       waitsForDescriptors = isOn;
     },
+    hasFreeDescriptors,
     shortage: () => (starved > 0 ? NO_DESCRIPTORS : fileCalls.isPoolFull ? POOL_FULL : null),
     freeBytes: (callback) => readFreeBytes(location, callback),
     open(path, mode, callback) {
@@ -288,8 +290,7 @@ export function createDisk(directory: string): Disk {
         lockDirectory(location).then(
           (taken) => {
             lock = taken;
-            const remedy = "another process uses this data directory: stop it first, or choose another directory";
-            callback(taken === null ? new DiskError("EEXIST", "lock", location, remedy, "directoryLocked") : null);
+            callback(taken === null ? new DiskError("EEXIST", "lock", location, LOCK_TAKEN, "directoryLocked") : null);
           },
           ended("lock", location, callback),
         );

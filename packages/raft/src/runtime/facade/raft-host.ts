@@ -81,7 +81,7 @@ export interface RaftHostStatus {
     readonly role: NodeStatus["role"];
     /** Whether the group is idle and has suspended its regular heartbeats. */
     readonly quiescent: boolean;
-    /** Why the group could not be opened on this host, or has failed. Null otherwise. */
+    /** Why the group could not be started on this host, or has failed. Null otherwise. */
     readonly failure: string | null;
   }[];
 }
@@ -360,11 +360,16 @@ async function closeHost<Machine extends StateMachine>(
 function describeGroups<Machine extends StateMachine>(host: GroupHost<Machine>, isClosed: boolean): RaftHostStatus["groups"] {
   const { failure } = host.root;
   const state = isClosed ? "closed" : failure === null ? "joining" : "failed";
-  const foreign = Array.from(
-    host.foreignGroups,
-    ({ name }) => ({ name, state, role: "follower", quiescent: false, failure }) as const,
+  const withoutNode = { role: "follower", quiescent: false } as const;
+  const foreign = [...host.foreignGroups]
+    .filter(({ group }) => host.startFailureOf(group) === null)
+    .map(({ name }) => ({ name, state, ...withoutNode, failure }) as const);
+  // An unstarted group is shown like one that could not be opened, even while another attempt is in progress.
+  const unstarted = [...host.unstarted].map(
+    ({ name, group }) => ({ name, state: "closed", ...withoutNode, failure: host.startFailureOf(group) }) as const,
   );
-  return [...Array.from(host.groups, describe), ...foreign].sort((a, b) => (a.name < b.name ? -1 : 1));
+  const opened = [...host.groups].filter(({ record }) => host.startFailureOf(record.group) === null).map(describe);
+  return [...opened, ...foreign, ...unstarted].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 function describe<Machine extends StateMachine>({

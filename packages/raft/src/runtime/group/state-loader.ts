@@ -57,6 +57,11 @@ export class StateLoader<Machine extends StateMachine> implements StoredGroup {
     this.#group = group;
   }
 
+  /** Whether the state machine has been created, and has storage that is not closed. */
+  get isOnDisk(): boolean {
+    return this.#durable !== null;
+  }
+
   /** Creates the state machine. `openMachine` calls this too, because an exception in user code must fail only this group. */
   makeMachine(): Machine {
     // Storage opened after the close would never be closed, and the log cannot be validated without it.

@@ -25,6 +25,7 @@ import type { Directory } from "../process/data-directory.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
 import { perform, runTask, type Task, together } from "../task.js";
 import { Capacity } from "./capacity.js";
+import { DescriptorReserve } from "./descriptor-reserve.js";
 import { type HoldWeakly, holdStrongly } from "./foreign-nodes.js";
 import { GroupCalls } from "./group-calls.js";
 import { GroupCensus } from "./group-census.js";
@@ -81,6 +82,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly #process: ProcessResources;
   /** Shared by all nodes of this host. */
   readonly #services: HostServices;
+  readonly #phases = new GroupPhases();
   readonly #local: LocalGroups<Machine>;
   readonly #confirmations: RemovalConfirmations;
   readonly #reconciler: Reconciler<Machine>;
@@ -102,7 +104,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
     const { clock, disk } = ports;
     const directory = (): Directory | null => this.#process.directory;
-    const phases = new GroupPhases();
+    const phases = this.#phases;
     const markers = new RemovalMarkers(disk);
     const local = new LocalGroups({
       root,
@@ -116,7 +118,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     const onRemoved = (through: Index): void => confirmations.confirm(through);
     this.#local = local;
     this.#confirmations = confirmations;
-    this.#reconciler = new Reconciler({ root, local, phases, markers, directory, clock, disk, onRemoved });
+    const reserve = new DescriptorReserve(root, disk);
+    this.#reconciler = new Reconciler({ root, local, phases, reserve, markers, directory, clock, disk, onRemoved });
 
     this.surveys = new GroupSurveys(this);
     this.locator = new GroupLocator(this, this.surveys);
@@ -132,8 +135,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     return {
       idleHeartbeatMicros: this.#options.idleHeartbeatMicros,
       newWatch: (hostProcess) => new SilenceWatch(hostProcess),
-      others: () => this.#reconciler.readGroups(),
-      stoppedGroups: () => [...this.groups].filter(({ node }) => node.hasStopped).map(({ node }) => node.number),
+      others: (find) => this.#reconciler.findGroups(find),
+      stoppedGroups: () => this.#stoppedGroups(),
       onNote: (from, note) =>
         note.kind === "removedThrough" ? this.#confirmations.received(from, note.index) : this.surveys.received(from, note),
       onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
@@ -156,6 +159,11 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
         return warnings().reasonToKeepData;
       },
     };
+  }
+
+  #stoppedGroups(): readonly number[] {
+    const stopped = [...this.groups].filter(({ node }) => node.hasStopped).map(({ record }) => record);
+    return [...stopped, ...this.unstarted].map(({ group }) => group);
   }
 
   /** Called after each turn of a group, and when it stops. */
@@ -204,6 +212,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   /** Opens group 0, which reads the directory and creates a node for each group in it, and then opens those nodes. */
   open(done: (error: Error | null) => void): void {
     this.root.open((error) => {
+      if (error === null) this.#reconciler.postponeClosedGroups();
       const known = [...this.groups];
       if (error !== null) {
         for (const { node } of known) node.close(() => undefined);
@@ -240,6 +249,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   /** The groups that this host keeps failing to start. */
   get unstarted(): Iterable<GroupRecord> {
     return this.#reconciler.unstarted();
+  }
+
+  startFailureOf(group: number): string | null {
+    return this.#phases.failureOf(group);
   }
 
   nodeOf(group: number): Group<Machine> | undefined {

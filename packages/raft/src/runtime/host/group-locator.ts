@@ -148,7 +148,7 @@ export class GroupLocator {
     // A host that has never held the group knows only its initial voters. The index -1 lets any real report win.
     const initial = { group, isRunning: true, lastIndex: -1, lastTerm: 0, voters: founding.voters, votersOutgoing: [] };
     const report = laterOf(this.#cache.reportOn(group), own !== null && own.voters.length > 0 ? own : initial);
-    const hasUnloadedLog = node !== undefined && node.running === null;
+    const hasUnloadedLog = node === undefined ? this.#host.startFailureOf(group) !== null : node.running === null;
     return judgeLocation({
       report,
       location: this.#locationIn(report, node),

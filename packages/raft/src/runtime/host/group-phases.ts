@@ -1,9 +1,10 @@
 /**
  * The phase of each group on this host, and the legal transitions between phases.
  *
- *     absent ──► needed ──► queued ──► writingFile ──► loading ──► open
- *                stored ──►   ▲             │             │         ▲
- *                             └─ retrying ◄─┴─────────────┘    openUnlisted
+ *     absent ──► needed ──► queued ──► writingFile ──► loading ──► open ◄── openUnlisted
+ *                stored ──►  ▲  ▲           │           │   │
+ *                            │  └─ retrying ◄───────────┘   │
+ *                            └──── lacksDescriptors ◄───────┘
  *
  * The diagram shows the usual paths, and `NEXT_PHASES` has all of them. reconciler.ts moves a group up to `queued`, and
  * group-starter.ts from there to `open`. A group that is removed from the list returns to `absent` from any phase.
@@ -17,7 +18,8 @@ export type OnDisk = "nothing" | "leftovers" | "file";
 /** A listed group that this host has to start. */
 export interface Start {
   readonly record: GroupRecord;
-  readonly onDisk: OnDisk;
+  /** What the directory had before the first attempt. Once there has been one, the file may exist too. */
+  readonly hadOnDisk: OnDisk;
   /** Why the last attempt failed. Null if there was none. */
   readonly failure: string | null;
 }
@@ -37,6 +39,8 @@ export type Phase =
   | ({ readonly is: "loading" } & Start)
   /** An attempt has failed, and the group waits for the retry timer. The other groups proceed meanwhile. */
   | ({ readonly is: "retrying" } & Start)
+  /** Its on-disk state machine was closed again, and waits for file descriptors (descriptor-reserve.ts). */
+  | ({ readonly is: "lacksDescriptors" } & Start)
   /** Startup has found its file and given it a node, but the list has not reached it yet. */
   | { readonly is: "openUnlisted" }
   /** It has a node, which follows its own lifecycle from now on (group/lifecycle.ts), even if it fails. */
@@ -50,11 +54,12 @@ const NEXT_PHASES: Readonly<Record<PhaseName, readonly PhaseName[]>> = {
   stored: ["queued", "absent"],
   queued: ["writingFile", "retrying", "absent"],
   writingFile: ["loading", "retrying", "absent"],
-  loading: ["open", "queued", "absent"],
+  loading: ["open", "queued", "lacksDescriptors", "absent"],
   retrying: ["queued", "absent"],
-  openUnlisted: ["open", "loading", "absent"],
-  // A restore loads its group a second time.
-  open: ["loading", "absent"],
+  lacksDescriptors: ["queued", "absent"],
+  // A restore loads its group a second time. Startup gives every stored group a node before it knows which lack descriptors.
+  openUnlisted: ["open", "loading", "lacksDescriptors", "absent"],
+  open: ["loading", "lacksDescriptors", "absent"],
 };
 
 export const ABSENT: Phase = { is: "absent" };
@@ -82,10 +87,10 @@ export class GroupPhases {
     if (next.is !== "open") this.#indexes.set(next.is, (this.#indexes.get(next.is) ?? new Set<number>()).add(group));
   }
 
-  /** Null unless the last attempt to start the group has failed. */
-  failedStartOf(group: number): Start | null {
+  /** Why the last attempt to start a group has failed. Null if there was none, or the group has started. */
+  failureOf(group: number): string | null {
     const phase = this.of(group);
-    return "record" in phase && phase.failure !== null ? phase : null;
+    return "record" in phase ? phase.failure : null;
   }
 
   /** The groups that are not absent. */
@@ -110,7 +115,7 @@ export class GroupPhases {
 }
 
 export function onDiskIn(phase: Phase): OnDisk {
-  if ("onDisk" in phase) return phase.onDisk;
+  if (phase.is === "queued" && phase.failure === null) return phase.hadOnDisk;
   if (phase.is === "absent" || phase.is === "needed") return "nothing";
   return phase.is === "stored" ? "leftovers" : "file";
 }

@@ -1,6 +1,7 @@
 /**
  * Starts the groups that the reconciler has queued, one batch at a time. A batch first makes the groups' files durable, with shared
- * syncs. Each group then gets a node, which loads its state machine and opens. A group that fails is queued again after a delay.
+ * syncs. Each group then gets a node, which loads its state machine and opens. A group that fails is queued again after a delay,
+ * and one that lacks file descriptors goes to descriptor-waitlist.ts.
  *
  * A group can be removed, or the host closed, whenever a task waits for the disk. Each step therefore reads the group's phase again.
  */
@@ -10,9 +11,11 @@ import type { Directory } from "../process/data-directory.js";
 import { GROUPS_FOLDER } from "../process/group-folders.js";
 import { asError, OneByOne, perform, runTask, type Task, together } from "../task.js";
 import { type Timer, Timers } from "../timers.js";
-import { type GroupRecord, writeGroupFiles } from "./group-files.js";
-import { type GroupPhases, OPEN, type Start } from "./group-phases.js";
-import { groupsText, RETRY_MICROS } from "./host-view.js";
+import { type DescriptorReserve, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
+import { DescriptorWaitlist } from "./descriptor-waitlist.js";
+import { type GroupRecord, groupFileOf, writeGroupFiles } from "./group-files.js";
+import { type GroupPhases, type OnDisk, OPEN, type Start } from "./group-phases.js";
+import { cannotStartText, RETRY_MICROS } from "./host-view.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import { hasStandIn } from "./stand-in.js";
 
@@ -21,6 +24,7 @@ const MAX_BATCH = 64;
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
   readonly phases: GroupPhases;
   readonly local: LocalGroups<Machine>;
+  readonly reserve: DescriptorReserve;
   readonly directory: () => Directory | null;
   readonly isStopped: () => boolean;
   /** Closes the state machine of a removed group with this name. */
@@ -36,12 +40,14 @@ export class GroupStarter<Machine extends StateMachine> {
   readonly #timers: Timers;
   readonly #nextBatch: Timer;
   readonly #retry: Timer;
+  readonly #waitlist: DescriptorWaitlist;
 
   constructor(parts: Parts<Machine>) {
     this.#parts = parts;
     this.#timers = new Timers(parts.clock);
     this.#nextBatch = this.#timers.create();
     this.#retry = this.#timers.create();
+    this.#waitlist = new DescriptorWaitlist({ ...parts, onQueued: () => this.schedule() });
   }
 
   /** Call this after queueing groups. The batch starts in a later turn, so that it includes all groups of this one. */
@@ -56,14 +62,20 @@ export class GroupStarter<Machine extends StateMachine> {
     if (!isStopped()) this.#runBatch([], make, () => undefined);
   }
 
-  /** Closes a group's node, and loads a new one from the same storage. */
-  *reopen({ node, record }: HostedGroup<Machine>): Task<void> {
-    const load = (): Task<void> => this.#load({ record, onDisk: "file", failure: null });
-    const closeAndLoad = function* (): Task<void> {
-      yield* perform((done) => node.close(() => done(null)));
-      yield* load();
-    };
-    yield* perform((done) => this.#runBatch([record], closeAndLoad, done));
+  /** Closes a group's node, and loads a new one from the same storage. That needs no further descriptors. */
+  *reopen(hosted: HostedGroup<Machine>): Task<void> {
+    yield* perform((done) => this.#runBatch([hosted.record], () => this.#reload(hosted), done));
+  }
+
+  /** Takes away the node of a group whose state machine startup had to close again, for lack of descriptors. */
+  postponeAtStartup(group: number): void {
+    const { local, directory } = this.#parts;
+    const hosted = local.get(group);
+    // It may have been removed already.
+    if (hosted === undefined) return;
+    // A group that cannot be recovered must never start. It gets a new node, which reports why it cannot be opened.
+    if (directory()?.refuses(group) === true) local.add(hosted.record);
+    else this.#postpone(hosted, "file");
   }
 
   /** Returns once none of these groups is in a batch, which writes its file and adds it to the directory. */
@@ -75,6 +87,7 @@ export class GroupStarter<Machine extends StateMachine> {
   /** Calls back once the batch in progress has ended. */
   close(done: () => void): void {
     this.#timers.stop();
+    this.#waitlist.close();
     this.#batches.whenIdle(done);
   }
 
@@ -96,33 +109,52 @@ export class GroupStarter<Machine extends StateMachine> {
     if (this.#batches.isBusy || isStopped()) return;
     const starts: Start[] = [];
     for (const start of phases.startsIn("queued")) {
-      // The file may exist even if writing it fails.
-      starts.push({ ...start, onDisk: "file" });
+      starts.push(start);
       if (starts.length === MAX_BATCH) break;
     }
     if (starts.length === 0) return;
     for (const start of starts) phases.enter(start.record.group, { ...start, is: "writingFile" });
-    const records = starts.map(({ record }) => record);
     const ended = (error: Error | null): void => {
-      if (error !== null && !isStopped()) this.#retryLater(records, error.message);
+      if (isStopped()) return;
+      if (error !== null) this.#retryLater(starts, error.message);
+      this.#waitlist.afterBatch(starts);
     };
-    this.#runBatch(records, () => this.#writeAndLoad(starts), ended);
+    this.#runBatch(recordsOf(starts), () => this.#writeAndStart(starts), ended);
   }
 
-  *#writeAndLoad(starts: readonly Start[]): Task<void> {
-    const records = starts.map(({ record }) => record);
-    yield* writeGroupFiles(this.#parts.disk, records);
-    const loads = starts.map((start) => () => this.#load(start));
-    yield* together(loads, loads.length);
+  *#writeAndStart(starts: readonly Start[]): Task<void> {
+    yield* writeGroupFiles(this.#parts.disk, recordsOf(starts));
+    const tasks = starts.map((start) => () => this.#start(start));
+    yield* together(tasks, tasks.length);
   }
 
-  /** Gives a group a node, and opens its state machine. If that fails, the group is queued again, and the error is thrown. */
-  *#load(start: Start): Task<void> {
+  *#start(start: Start): Task<void> {
+    const { disk, reserve } = this.#parts;
+    const hosted = yield* this.#load(start);
+    if (hosted === null) return;
+    if (reserve.allows(hosted.node)) return this.#open(hosted);
+    this.#postpone(hosted, start.hadOnDisk);
+    // The next startup opens the groups with a file first, and one that has never run must not take the place of one that has.
+    // Safety does not depend on this, so an error is ignored.
+    if (start.hadOnDisk !== "file") yield* perform((done) => disk.remove(groupFileOf(start.record.group), () => done(null)));
+  }
+
+  *#reload({ node, record }: HostedGroup<Machine>): Task<void> {
+    yield* perform((done) => node.close(() => done(null)));
+    const hosted = yield* this.#load({ record, hadOnDisk: "file", failure: null });
+    if (hosted !== null) this.#open(hosted);
+  }
+
+  /**
+   * Gives a group a node, and opens its state machine. Returns null if the group was removed, or the host has stopped. After a
+   * failure, the group is queued again, and the error is thrown.
+   */
+  *#load(start: Start): Task<HostedGroup<Machine> | null> {
     const { phases, local, isStopped, freeName } = this.#parts;
     const { record } = start;
     const directory = this.#parts.directory();
     const isRemoved = (): boolean => phases.of(record.group).is === "absent";
-    if (directory === null || isStopped() || isRemoved()) return;
+    if (directory === null || isStopped() || isRemoved()) return null;
     freeName(record.name);
     phases.enter(record.group, { ...start, is: "loading" });
     const hosted = local.add(record, !local.isInitialMember(record));
@@ -130,14 +162,19 @@ export class GroupStarter<Machine extends StateMachine> {
       yield* perform((done) => directory.addGroup(hosted.node.loader, done));
       if (local.isClosed) throw new Error("the process was closed");
     } catch (error) {
-      if (isRemoved()) return;
-      phases.enter(record.group, { ...start, is: "queued" });
-      this.#dropNode(hosted, asError(error).message);
+      if (isRemoved()) return null;
+      const failure = asError(error).message;
+      phases.enter(record.group, { ...start, is: "queued", failure });
+      this.#dropNode(hosted, failure);
       throw error;
     }
-    if (isRemoved()) return;
-    phases.enter(record.group, OPEN);
-    // The batch does not wait, because restoring a snapshot can take long.
+    return isRemoved() ? null : hosted;
+  }
+
+  /** The batch does not wait for this, because restoring a snapshot can take long. */
+  #open(hosted: HostedGroup<Machine>): void {
+    const { phases, local } = this.#parts;
+    phases.enter(hosted.record.group, OPEN);
     runTask(
       () => local.open(hosted),
       () => undefined,
@@ -154,16 +191,25 @@ export class GroupStarter<Machine extends StateMachine> {
     if (hasStandIn(hosted.record.founding)) local.waiters.settleOpened(hosted);
   }
 
-  /** Postpones those groups of a failed batch that have neither opened nor been removed. */
-  #retryLater(batch: readonly GroupRecord[], failure: string): void {
+  /** Delays those groups of a failed batch that it has left unfinished. */
+  #retryLater(batch: readonly Start[], failure: string): void {
     const { phases, warn } = this.#parts;
-    const failed = batch.filter(({ group }) => "record" in phases.of(group));
+    const failed = batch.filter(({ record }) => ["writingFile", "queued"].includes(phases.of(record.group).is));
     if (failed.length === 0) return;
-    for (const record of failed) phases.enter(record.group, { is: "retrying", record, onDisk: "file", failure });
+    for (const start of failed) phases.enter(start.record.group, { ...start, is: "retrying", failure });
     this.#retry.startIfIdle(RETRY_MICROS, () => {
       for (const start of phases.startsIn("retrying")) phases.enter(start.record.group, { ...start, is: "queued" });
       this.schedule();
     });
-    warn(`${groupsText(failed.map(({ name }) => name))} cannot be started on this node: ${failure}; retrying`);
+    warn(`${cannotStartText(recordsOf(failed), failure)}; retrying`);
   }
+
+  #postpone(hosted: HostedGroup<Machine>, hadOnDisk: OnDisk): void {
+    this.#waitlist.add(hosted.record, hadOnDisk);
+    this.#dropNode(hosted, LACKS_DESCRIPTORS);
+  }
+}
+
+function recordsOf(starts: readonly Start[]): readonly GroupRecord[] {
+  return starts.map(({ record }) => record);
 }

@@ -6,9 +6,8 @@ import type { MemberId, Micros } from "../../core/types.js";
 import { type Timer, Timers } from "../timers.js";
 import type { GroupReport, SurveyNote } from "../wire/notes.js";
 import { encodeNote, LIFECYCLE_SINCE, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
-import type { GroupRecord } from "./group-files.js";
 import { reportOf, reportOfUnstarted } from "./group-reports.js";
-import { electionTimeouts, type HostView, hostsOf, ownIdOf } from "./host-view.js";
+import { electionTimeouts, type HostView, hostsOf, listOf, ownIdOf } from "./host-view.js";
 
 /** The reports of each host that is known to be running. Null for a host whose release cannot report. */
 export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
@@ -36,8 +35,6 @@ interface Run extends Request {
 }
 
 interface Subject extends HostView {
-  /** The groups that this host keeps failing to start. */
-  readonly unstarted: Iterable<GroupRecord>;
   /** The replicas that this host runs, or is about to open. */
   readonly replicaCount: number;
 }
@@ -143,8 +140,16 @@ export class GroupSurveys {
     const reports =
       groups === "all"
         ? [...Array.from(host.groups, ({ node }) => reportOf(node)), ...Array.from(host.unstarted, reportOfUnstarted)]
-        : groups.flatMap((group) => host.nodeOf(group) ?? []).map(reportOf);
+        : groups.flatMap((group) => this.#ownReportOn(group) ?? []);
     return reports.filter(({ voters }) => voters.length > 0);
+  }
+
+  #ownReportOn(group: number): GroupReport | null {
+    const node = this.#host.nodeOf(group);
+    if (node !== undefined) return reportOf(node);
+    const list = listOf(this.#host.root);
+    const record = list === "notStarted" || this.#host.startFailureOf(group) === null ? undefined : list.get(group);
+    return record === undefined ? null : reportOfUnstarted(record);
   }
 }
 

@@ -7,7 +7,8 @@
 import type { Index, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { submitRead } from "../group/requests.js";
-import { electionTimeouts, groupsText, type HostView, hostsOf } from "./host-view.js";
+import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
+import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf } from "./host-view.js";
 
 /** Replicas that stay without a leader are given up on once no other has caught up for this many election timeouts. */
 const PATIENCE_TIMEOUTS = 10;
@@ -45,19 +46,27 @@ export class HostReadiness {
 
   /** Why the host is not ready, or null if it is. */
   get blocker(): string | null {
-    const { root, census } = this.#host;
+    const { root } = this.#host;
     if (!root.readiness.isReady) return root.readiness.blocker;
-    if (this.#isMostlyBroken)
-      return `most replicas on this host have stopped or run outdated code (${namesOf(census.broken)}): find the cause with quorate status, fix it, and restart this host`;
+    if (this.#isMostlyBroken) return this.#describeBroken();
     if (this.#stage.is !== "catchingUp") return "the host is opening its groups";
     const { pending } = this.#stage;
     return pending.size === 0 ? null : `waiting for ${namesOf(pending)} to find a leader and catch up`;
   }
 
-  /** If most replicas are broken, and more than one, the cause is the release or the host, not a tenant. */
+  /** If most replicas are broken or lack descriptors, and more than one, the cause is the release or the host, not a tenant. */
   get #isMostlyBroken(): boolean {
     const { broken, replicas } = this.#host.census;
-    return broken.size > Math.max(1, replicas.size / 2);
+    const waiting = groupsLackingDescriptors(this.#host).length;
+    return broken.size + waiting > Math.max(1, (replicas.size + waiting) / 2);
+  }
+
+  #describeBroken(): string {
+    const { broken } = this.#host.census;
+    const waiting = groupsLackingDescriptors(this.#host);
+    if (waiting.length > broken.size)
+      return `most replicas on this host are not running: ${cannotStartText(waiting, LACKS_DESCRIPTORS)}`;
+    return `most replicas on this host have stopped or run outdated code (${namesOf(broken)}): find the cause with quorate status, fix it, and restart this host`;
   }
 
   /**

@@ -4,6 +4,7 @@ import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
 import { LIFECYCLE_SINCE } from "../wire/payload.js";
 import type { GroupCensus } from "./group-census.js";
+import type { GroupRecord } from "./group-files.js";
 import type { GroupList } from "./group-list.js";
 
 /** This host's replica of group 0, which holds the group list. Its members are the hosts of the cluster. */
@@ -17,6 +18,10 @@ export interface HostView {
   readonly census: GroupCensus;
   /** The node of a group that this host has opened. */
   nodeOf(group: number): Group | undefined;
+  /** The groups that this host should run, but whose last attempt to start has failed. */
+  readonly unstarted: Iterable<GroupRecord>;
+  /** Why the last attempt to start a group has failed. Null if it is not among `unstarted`. */
+  startFailureOf(group: number): string | null;
 }
 
 /**
@@ -73,4 +78,8 @@ export function groupsText(names: readonly (string | null)[]): string {
 
 export function hostsText(hosts: Iterable<MemberId>): string {
   return Array.from(hosts, memberName).sort().join(", ");
+}
+
+export function cannotStartText(groups: readonly GroupRecord[], failure: string): string {
+  return `${groupsText(groups.map(({ name }) => name))} cannot be started on this node: ${failure}`;
 }

@@ -3,7 +3,8 @@ import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
 import { type Timer, Timers } from "../timers.js";
 import { warningOfOlderHosts } from "./capacity.js";
-import { electionTimeouts, groupsText, type HostView, hostsOf } from "./host-view.js";
+import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
+import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf } from "./host-view.js";
 
 export class HostWarnings {
   readonly #host: HostView;
@@ -21,7 +22,7 @@ export class HostWarnings {
   /** The current warnings for a group's status. Group 0 reports those of all groups. */
   of(subject: Group): readonly string[] {
     const { root } = this.#host;
-    const ofHost = subject === root ? [warningOfOlderHosts(root)] : [];
+    const ofHost = subject === root ? [warningOfOlderHosts(root), this.#lackOfDescriptors()] : [];
     return [this.#formerHostsIn(subject), this.#unfinishedRestoresIn(subject), ...ofHost].filter((warning) => warning !== null);
   }
 
@@ -55,6 +56,11 @@ export class HostWarnings {
   /** Those of `groups` whose warnings `subject` reports. */
   #reportedBy(subject: Group, groups: ReadonlySet<Group>): readonly Group[] {
     return subject === this.#host.root ? [...groups] : [subject].filter((group) => groups.has(group));
+  }
+
+  #lackOfDescriptors(): string | null {
+    const waiting = groupsLackingDescriptors(this.#host);
+    return waiting.length === 0 ? null : cannotStartText(waiting, LACKS_DESCRIPTORS);
   }
 
   #unfinishedRestoresIn(subject: Group): string | null {

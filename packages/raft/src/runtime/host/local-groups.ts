@@ -127,7 +127,7 @@ export class LocalGroups<Machine extends StateMachine> {
   #reasonForDelay(group: number): string {
     const { root, phases, markers } = this.#parts;
     const staleList = `its list of groups has not reached the removal marker ${markerFileOf(markers.atStartup)}. If that marker was copied from another directory, stop the host and move it aside`;
-    const cause = phases.failedStartOf(group)?.failure ?? (this.isListStale ? staleList : root.health.stall);
+    const cause = phases.failureOf(group) ?? (this.isListStale ? staleList : root.health.stall);
     if (cause !== null) return `this host has not been able to start it yet: ${cause}`;
     const starting = phases.count("queued", "writingFile", "loading");
     const busy = starting > 1 ? `, because it is busy starting ${starting} groups` : "";

@@ -5,10 +5,11 @@
  */
 import type { Index } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
-import type { StoredGroup } from "../group/storage.js";
+import type { Group } from "../group/group.js";
 import type { Ports } from "../ports.js";
-import type { Directory } from "../process/data-directory.js";
+import type { Directory, FindGroup } from "../process/data-directory.js";
 import type { Task } from "../task.js";
+import type { DescriptorReserve } from "./descriptor-reserve.js";
 import { type GroupRecord, readGroupFiles } from "./group-files.js";
 import type { GroupList } from "./group-list.js";
 import { ABSENT, type GroupPhases, hasNode, OPEN, onDiskIn, type Phase } from "./group-phases.js";
@@ -26,6 +27,7 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
   readonly root: Root;
   readonly local: LocalGroups<Machine>;
   readonly phases: GroupPhases;
+  readonly reserve: DescriptorReserve;
   readonly markers: RemovalMarkers;
   /** Null until group 0 has opened it. */
   readonly directory: () => Directory | null;
@@ -38,6 +40,8 @@ export class Reconciler<Machine extends StateMachine> {
   readonly #phases: GroupPhases;
   readonly #starter: GroupStarter<Machine>;
   readonly #remover: GroupRemover;
+  /** The nodes whose state machines startup has closed again, until `postponeClosedGroups`. */
+  #closedAtStartup: Group[] = [];
   /** The list at the last review, and how far it had been applied. Null before the first review. */
   #reviewed: { readonly list: GroupList; readonly through: Index } | null = null;
 
@@ -52,18 +56,24 @@ export class Reconciler<Machine extends StateMachine> {
     this.#remover = new GroupRemover({ ...shared, awaitStart: (groups) => this.#starter.awaitBatchOf(groups) });
   }
 
-  /** The first step of startup, before the log is read. Gives a node to each group that has a file. */
-  *readGroups(): Task<readonly StoredGroup[]> {
-    const { disk, local, markers } = this.#parts;
+  /** Called at startup, before the log is read. Gives a node to each group that has a file, and passes it to `find`. */
+  *findGroups(find: FindGroup): Task<void> {
+    const { disk, local, markers, reserve } = this.#parts;
     const found = yield* readGroupFiles(disk);
     markers.load(found.markers);
     for (const { group } of found.records) this.#phases.enter(group, { is: "openUnlisted" });
     for (const group of found.folders) this.#noteLeftovers(group);
-    return found.records.map((record) => local.add(record).node.loader);
+    const nodes = found.records.map((record) => local.add(record).node);
+    this.#closedAtStartup = yield* reserve.findAtStartup(nodes, find);
   }
 
-  /** The second step of startup, once the log has been read. It may have entries of groups whose file is gone. */
-  #finishStartup(): void {
+  /** Call this once group 0 is open, and before the other groups are opened. It takes away the nodes that lack descriptors. */
+  postponeClosedGroups(): void {
+    for (const { number } of this.#closedAtStartup.splice(0)) this.#starter.postponeAtStartup(number);
+  }
+
+  /** The log has been read by now, and may have entries of groups whose file is gone. */
+  #beforeFirstReview(): void {
     for (const group of this.#parts.directory()?.unclaimed() ?? []) this.#noteLeftovers(group);
     this.#starter.makeGroupsFolder();
   }
@@ -81,7 +91,7 @@ export class Reconciler<Machine extends StateMachine> {
     const isSameList = list === previous?.list;
     if (isSameList && list.knownThrough === previous.through) return;
     this.#reviewed = { list, through: list.knownThrough };
-    if (previous === null) this.#finishStartup();
+    if (previous === null) this.#beforeFirstReview();
     const waiting = this.#phases.groupsIn("needed", "stored", "openUnlisted");
     // A list that was restored from a snapshot does not know which groups it has lost, so all are checked.
     const mayBeLost = isSameList ? [] : [...this.#phases.all, ...local.foreign.numbers];
@@ -128,13 +138,13 @@ export class Reconciler<Machine extends StateMachine> {
 
   /** The number of groups that this host is about to give a node. */
   get backlog(): number {
-    return this.#phases.count("queued", "writingFile", "retrying");
+    return this.#phases.count("queued", "writingFile", "retrying", "lacksDescriptors");
   }
 
   /** The groups whose last attempt to start has failed. */
   *unstarted(): Iterable<GroupRecord> {
-    for (const { record, failure } of this.#phases.startsIn("queued", "writingFile", "loading", "retrying"))
-      if (failure !== null) yield record;
+    for (const start of this.#phases.startsIn("queued", "writingFile", "loading", "retrying", "lacksDescriptors"))
+      if (start.failure !== null) yield start.record;
   }
 
   /** Whether groups that existed at this index of the list have yet to be opened here. Those that wait for a retry do not count. */
@@ -164,5 +174,5 @@ function phaseAfter(step: Step, phase: Phase, record: GroupRecord | undefined): 
   if (record === undefined) return ABSENT;
   if (phase.is === "openUnlisted") return OPEN;
   const isStarting = "record" in phase;
-  return step === "open" && !isStarting ? { is: "queued", record, onDisk: onDiskIn(phase), failure: null } : phase;
+  return step === "open" && !isStarting ? { is: "queued", record, hadOnDisk: onDiskIn(phase), failure: null } : phase;
 }

@@ -63,11 +63,18 @@ const STORAGE_IN_USE =
 /** Exceeds any plausible number of restarts between taking a disk image and restoring it. */
 const FORGOTTEN_BOOTS = 4096;
 
+/** Verifies a group's snapshots, and opens its state machine. If the machine fails, only that group is refused. */
+export type FindGroup = (group: StoredGroup) => Task<void>;
+/** Passes each group other than the first to `find`. It is called once the directory is locked and known to belong to this node. */
+export type FindOthers = (find: FindGroup) => Task<void>;
+
 /** An open directory: one identity, one log, and the groups in it. */
 export interface Directory {
   /** Call once per group. Throws if the group cannot be recovered. */
   storageOf(group: number): NodeStorage;
-  /** Adds a group that is new to this directory. Fails if its state machine has data that the directory lacks. */
+  /** Whether `storageOf` throws for this group. Startup may have dropped its log, so it must not be added again. */
+  refuses(group: number): boolean;
+  /** Adds a group that has not run since startup. Fails if its state machine has data that the directory lacks. */
   addGroup(group: StoredGroup, done: (error: Error | null) => void): void;
   /** Sets the log with which a group is opened next. The caller has written it. */
   setRecovered(group: number, log: RecoveredGroup): void;
@@ -83,12 +90,7 @@ export function* openStorage(options: StorageOptions): Task<NodeStorage> {
   return directory.storageOf(GROUP);
 }
 
-/** `others` lists the directory's other groups. It is called once the directory is locked and known to belong to this node. */
-export function* openDirectory(
-  options: DirectoryOptions,
-  own: StoredGroup,
-  others?: () => Task<readonly StoredGroup[]>,
-): Task<Directory> {
+export function* openDirectory(options: DirectoryOptions, own: StoredGroup, others?: FindOthers): Task<Directory> {
   const { disk } = options;
   yield* perform((done) => disk.lock(done));
   try {
@@ -116,7 +118,7 @@ interface Opened extends Omit<OpenedLog, "groups"> {
   readonly refusals: Map<number, Error>;
   readonly recovered: Map<number, RecoveredGroup>;
   /** Adds a group to `groups` or `refusals`. */
-  readonly findGroup: (group: StoredGroup) => Task<void>;
+  readonly findGroup: FindGroup;
 }
 
 /** Returns the identity of this node's directory, and writes one if the directory is new. */
@@ -150,7 +152,7 @@ function* claimIdentity(options: DirectoryOptions): Task<Identity> {
   return identity;
 }
 
-function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () => Task<readonly StoredGroup[]>): Task<Directory> {
+function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: FindOthers): Task<Directory> {
   const { disk, clock, segmentBytes, joins = false } = options;
   const owner = yield* claimIdentity(options);
   const groups = new Map<number, FoundGroup>();
@@ -172,7 +174,8 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: () =>
       refusals.set(group.number, asError(error));
     }
   };
-  yield* together([own, ...(others === undefined ? [] : yield* others())].map((group) => () => findGroup(group)));
+  yield* findGroup(own);
+  if (others !== undefined) yield* others(findGroup);
   /** Groups whose state machine opened but that cannot be recovered. The new log omits their entries. */
   const abandoned = new Set<number>();
   const { groups: replayed, ...opened } = yield* openLog({
@@ -290,6 +293,7 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
           }),
       };
     },
+    refuses: (group) => refusals.has(group),
     addGroup(group, done) {
       const { number } = group;
       runTask(

@@ -1,9 +1,7 @@
 /** What a host with many groups adds to its process. runtime/host implements it, and a standalone node has none of it. */
 import type { MemberId, Micros } from "../../core/types.js";
-import type { StoredGroup } from "../group/storage.js";
-import type { Task } from "../task.js";
 import type { HostNote } from "../wire/notes.js";
-import type { DirectoryOptions } from "./data-directory.js";
+import type { DirectoryOptions, FindOthers } from "./data-directory.js";
 
 /** host/silence-watch.ts implements and describes it. */
 export interface PeerWatch {
@@ -20,9 +18,8 @@ export interface PeerWatch {
 export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   /** See RaftOptions. Requires that peer processes are monitored. */
   readonly idleHeartbeatMicros: Micros;
-  /** Lists the groups other than the first. Called once the directory is locked and known to belong to this node. */
-  readonly others: () => Task<readonly StoredGroup[]>;
-  /** The numbers of the groups whose local replica has failed or been closed. */
+  readonly others: FindOthers;
+  /** The numbers of the groups whose local replica has failed, been closed, or cannot be started. */
   readonly stoppedGroups?: () => readonly number[];
   readonly onNote?: (from: MemberId, note: HostNote) => void;
   /** A peer has said that it does not run a group, which may no longer exist here. */

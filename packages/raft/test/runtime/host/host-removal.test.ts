@@ -227,6 +227,7 @@ test("a removed host advises keeping the data of a group that it could not open"
 test("a removed host logs its removal once, and nothing for the groups that stop with it", () => {
   const fleet = new Fleet("abcd", 0);
   for (const group of ["one", "two"]) fleet.create("a", group, ["a", "b", "c", "d"]);
+  fleet.run(2000);
   for (const group of ["one", "two"]) fleet.move("a", group, { remove: "d" });
   const lines: string[] = [];
   logHost(fleet.at("d").host, (level, _fields, message) => void (/warn|error/.test(level) && lines.push(message)));
