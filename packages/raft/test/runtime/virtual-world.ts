@@ -113,9 +113,13 @@ export class VirtualWorld<Process extends VirtualProcess = VirtualProcess> {
     this.processes.push(process as unknown as Process);
   }
 
+  protected createClock(_process: Process): VirtualClock {
+    return new VirtualClock(this.scheduler);
+  }
+
   /** Creates the ports for a process's next start. Its randomness depends on `firstSeed` and the number of its starts. */
   protected boot(process: Process, firstSeed = 0): Ports & { readonly transport: WatchedTransport<string> } {
-    const clock = new VirtualClock(this.scheduler);
+    const clock = this.createClock(process);
     process.clock = clock;
     process.boots += 1;
     return {

@@ -8,6 +8,7 @@ import { ruleObserver } from "../../../src/sim/checks/step-checks.js";
 import type { Observer } from "../../../src/sim/cluster.js";
 import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import { Reference, TracedRaft, type TraceRecord } from "../../../src/sim/reference/index.js";
+import { COST, LimitedClock } from "./limited-clock.js";
 
 export class GroupChecks {
   readonly #complain: (text: string) => never;
@@ -35,7 +36,10 @@ export class GroupChecks {
       if (isWiped) this.#observer.wiped?.(host);
     }
     const raft = new SteppedRaft(start, (record) => clock.isAlive && this.#record(record));
-    raft.onStep = () => clock.isAlive && this.#observer.stepped?.(host);
+    raft.onStep = ({ persist }) => {
+      if (clock instanceof LimitedClock) clock.charge(COST.turn + (persist === null ? 0 : COST.persist));
+      if (clock.isAlive) this.#observer.stepped?.(host);
+    };
     if (previous === undefined && isRestorer(raft.id, founding)) this.#restorer = raft.id;
     this.#cores.set(host, raft);
     this.#observer.started?.(host, raft);
@@ -71,11 +75,11 @@ function isRestorer(id: MemberId, founding: Configuration | null): boolean {
 
 /** Reports its own steps, because checking all of a host's groups after each step of the host would take quadratic time. */
 class SteppedRaft extends TracedRaft {
-  onStep: (() => void) | null = null;
+  onStep: ((output: Output) => void) | null = null;
 
   override take(): Output {
     const output = super.take();
-    this.onStep?.();
+    this.onStep?.(output);
     return output;
   }
 }

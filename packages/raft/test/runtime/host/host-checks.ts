@@ -11,6 +11,7 @@ import { GROUP } from "../../../src/runtime/log/group-log.js";
 import type { decodePayload } from "../../../src/runtime/wire/payload.js";
 import type { VirtualProcess } from "../virtual-world.js";
 import { GroupChecks } from "./group-checks.js";
+import { COST, LimitedClock } from "./limited-clock.js";
 
 export class HostChecks {
   readonly #complain: (text: string) => never;
@@ -36,6 +37,7 @@ export class HostChecks {
     const host = createGroupHost(options, () => ports, undefined, newRaft);
     host.onGroupEvent = (record, event) => {
       if (clock.isAlive) this.#groups.get(record.group)?.event(name, event);
+      if (clock instanceof LimitedClock) clock.charge(COST.event);
       happened(record, event);
     };
     host.root.onEvent = (event) => {

@@ -17,6 +17,7 @@ import type { VirtualClock } from "../../../src/sim/ports/virtual-clock.js";
 import type { WatchedTransport } from "../../../src/sim/ports/virtual-network.js";
 import { DEFAULT_OPTIONS, type VirtualProcess, VirtualWorld } from "../virtual-world.js";
 import { HostChecks } from "./host-checks.js";
+import { LimitedClock } from "./limited-clock.js";
 
 /** Records every command in order, with its log position. */
 export class Ledger implements StateMachine {
@@ -56,10 +57,14 @@ export interface VirtualHost extends VirtualProcess {
   host: GroupHost<Ledger>;
   opened: boolean;
   refusal: Error | null;
+  /** Its CPU limit, in a world with `hasCpuLimits`. */
+  millicores?: number | null;
 }
 
 export interface VirtualHostsOptions {
   readonly seed?: number;
+  /** Charges the hosts for their work, so that they can be given `millicores`. */
+  readonly hasCpuLimits?: boolean;
   readonly standby?: readonly string[];
   readonly options?: Partial<RaftHostOptions<Ledger>>;
   readonly each?: (host: string) => Partial<RaftHostOptions<Ledger>>;
@@ -99,6 +104,7 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
     };
     const ports = this.boot(at, this.seed * 1000);
     this.#watch(at, ports.transport);
+    if (at.clock instanceof LimitedClock) at.clock.meter(ports.transport);
     const host = this.#checks.createHost(at, options, ports, (record, event) => this.#settings.happened?.(name, record, event));
     Object.assign(at, { host, opened: false, refusal: null });
     this.listen(host.root, (event) => at.events.push(event));
@@ -106,6 +112,11 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       at.refusal = error;
       at.opened = error === null;
     });
+  }
+
+  protected override createClock(at: VirtualHost): VirtualClock {
+    if (this.#settings.hasCpuLimits !== true) return super.createClock(at);
+    return new LimitedClock(this.scheduler, () => at.millicores ?? null, 37_000 * this.hosts.indexOf(at));
   }
 
   /** Adds a listener to a node. Replacing its `onEvent` would hide the events from the checks. */
