@@ -2,6 +2,7 @@
 
 /** The releases that must stay compatible, newest first. */
 const RELEASES = [
+  "b8cfe28e",
   "e11a3cb6",
   "319daf6a",
   "b3ab8898",

@@ -7,6 +7,7 @@ import { isFirstArrival } from "./arrivals.js";
 import { handleEntryStatusRequest, handleEntryStatusResponse } from "./damaged-log/repair.js";
 import { handleRequestPreVoteResponse, handleRequestVoteResponse, handleTimeoutNow } from "./election/campaign.js";
 import { becomeFollower } from "./election/role.js";
+import { isStepDown } from "./election/step-down-notice.js";
 import { handleTransferRequest, handleTransferResponse } from "./election/transfer.js";
 import { handleRequestPreVote, handleRequestVote, ignoresRequestVote, leaderStickiness } from "./election/vote.js";
 import { STEP_DOWN } from "./event.js";
@@ -16,6 +17,7 @@ import { send } from "./outbox.js";
 import { handleReadIndexRequest, handleReadIndexResponse } from "./reads/read-index.js";
 import { handleAppendEntries, handleAppendEntriesResponse, refuseEntries } from "./replication/append-entries.js";
 import { handleHeartbeat, handleHeartbeatResponse } from "./replication/heartbeat.js";
+import { handleStepDown } from "./replication/live-hosts.js";
 import { handleProposeRequest } from "./replication/log-append.js";
 import { isAbsent, type Progress } from "./replication/progress.js";
 import { handleQuiesce, isRoutine, resetIdle } from "./replication/quiescence.js";
@@ -38,7 +40,8 @@ function fromPeer<M extends Message>(handle: (state: RaftState, progress: Progre
     const progress = state.leadership?.progress.get(from);
     if (progress === undefined) return ignore(state, from, message, "notMember");
     // The response may be older than the loss, so the member must respond again before a quiescent leader counts on it.
-    if (isAbsent(progress)) resetIdle(state);
+    // If its host is up, the response is only late, and the next one would be too (replication/live-hosts.ts).
+    if (isAbsent(progress) && state.hosts?.heardAt(from) == null) resetIdle(state);
     progress.lastContact = state.now;
     progress.unreachable = false;
     progress.unansweredRounds = 0;
@@ -66,7 +69,8 @@ const everyRole: Row = {
   InstallSnapshot: handleInstallSnapshot,
   // Only the leader serves these requests. Other roles refuse them.
   ReadIndexRequest: handleReadIndexRequest,
-  ReadIndexResponse: handleReadIndexResponse,
+  ReadIndexResponse: (state, from, message) =>
+    from === state.leaderId && isStepDown(message) ? handleStepDown(state) : handleReadIndexResponse(state, from, message),
   ProposeRequest: onFirstArrival(handleProposeRequest),
   ChangeRequest: onFirstArrival(handleChangeRequest),
   TransferRequest: onFirstArrival(handleTransferRequest),

@@ -10,6 +10,7 @@ import { peerRefused, peerRestarted, voterReachable } from "./election/leader-go
 import { resign } from "./election/resign.js";
 import { resetElectionTimer } from "./election/role.js";
 import { signOfLife } from "./election/signs-of-life.js";
+import { repeatStepDown } from "./election/step-down-notice.js";
 import { type Successor, successorsOf } from "./election/successors.js";
 import { isTransferring, type TransferRefusal, transferLeadership } from "./election/transfer.js";
 import { receive } from "./handlers.js";
@@ -28,7 +29,7 @@ import { peerLost } from "./replication/append-entries.js";
 import { advanceCommit, recordApplied } from "./replication/commit.js";
 import { type ProposeOutcome, proposeCommands, respondToProposal } from "./replication/log-append.js";
 import type { Progress } from "./replication/progress.js";
-import { resetIdle, wakeBecauseOf } from "./replication/quiescence.js";
+import { leaderReturned, memberReturned, resetIdle, wakeBecauseOf } from "./replication/quiescence.js";
 import { chunkRead, interruptTransfer, reconnectTransfer } from "./snapshot/sending.js";
 import {
   chunkWritten,
@@ -281,9 +282,11 @@ export class Raft {
     this.#enter(now, (state) => {
       repeatResponse(state, id);
       voterReachable(state, id);
+      leaderReturned(state, id);
+      repeatStepDown(state, id);
       const progress = state.leadership?.progress.get(id);
       if (progress === undefined) return;
-      resetIdle(state);
+      memberReturned(state, progress);
       notifyOfRollback(state, progress);
       progress.probeSentAt = null;
       reconnectTransfer(state, progress);
@@ -314,8 +317,9 @@ export class Raft {
       if (replicationTargets(configurationOf(state)).includes(id)) state.priorities.set(id, priority);
       const progress = state.leadership?.progress.get(id);
       if (progress === undefined) return;
-      resetIdle(state);
+      if (recovering || durableIndex !== state.log.lastIndex || lastTerm !== state.log.lastTerm) resetIdle(state);
       reconcileProgress(state, progress, durableIndex, lastTerm, recovering);
+      memberReturned(state, progress);
     });
   }
 

@@ -7,6 +7,7 @@ import { isEntry } from "./message-shape.js";
 import type { RaftOptions } from "./options.js";
 import type { SnapshotMetadata } from "./output.js";
 import { mayHavePromised } from "./reads/lease.js";
+import type { HostMonitor } from "./replication/live-hosts.js";
 import { RaftState } from "./state.js";
 import type { Entry, HardState, LogItem, LogPosition, MemberId, Micros } from "./types.js";
 
@@ -29,6 +30,8 @@ export interface RaftStart {
   readonly recovering?: { readonly remaining: readonly LogItem[] | null; readonly firstRequestId: number };
   /** @internal Lets a host influence the choice of a successor. */
   readonly preference?: Preference;
+  /** @internal Lets a host tell a late replica from a failed one. */
+  readonly hosts?: HostMonitor | null;
 }
 
 export function createState(start: RaftStart): RaftState {

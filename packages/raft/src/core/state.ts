@@ -16,6 +16,7 @@ import { checkOptions, type RaftOptions } from "./options.js";
 import type { HeldMessage } from "./outbox.js";
 import type { Output, PersistBatch, SnapshotMetadata } from "./output.js";
 import type { LeasePromise, LeaseRound } from "./reads/lease.js";
+import type { HostMonitor } from "./replication/live-hosts.js";
 import { RaftLog } from "./replication/log.js";
 import type { Progress } from "./replication/progress.js";
 import type { RaftStart } from "./start.js";
@@ -131,6 +132,7 @@ export class RaftState {
   readonly options: RaftOptions;
   readonly random: () => number;
   readonly preference: Preference | null;
+  readonly hosts: HostMonitor | null;
 
   /** Latest term this server has seen (persistent). */
   currentTerm: Term;
@@ -197,6 +199,10 @@ export class RaftState {
   leaderlessTerms = 0;
   /** True on a follower that expects no heartbeats, because the group is idle (quiescence.ts). */
   quiescent = false;
+  /** True on a follower that only the loss of its leader's host has woken, until its election timer restarts. */
+  wokenByLoss = false;
+  /** True on a follower whose leader has neither quiesced nor stepped down, so that its silence may be lateness (live-hosts.ts). */
+  leaderMayBeLate = false;
   /** What the events have last said about heartbeats. */
   announced: "quiescent" | "awake" = "awake";
   /**
@@ -237,6 +243,7 @@ export class RaftState {
     this.options = checkOptions(start.options ?? {});
     this.random = () => toUint32(random());
     this.preference = start.preference ?? null;
+    this.hosts = start.hosts ?? null;
     this.currentTerm = hardState.currentTerm;
     this.votedFor = hardState.votedFor;
     this.log = new RaftLog(start.logStart, start.entries);

@@ -12,6 +12,7 @@ import { confirmReads, startReadRound } from "./reads/read-index.js";
 import { replicate } from "./replication/append-entries.js";
 import { hasCommitted, takeCommitted } from "./replication/commit.js";
 import { broadcastHeartbeat, onHeartbeatDeadline } from "./replication/heartbeat.js";
+import { excusesLeader, nextRoundAt } from "./replication/live-hosts.js";
 import { mustResume, noteWork, quiesceAfterWork } from "./replication/quiescence.js";
 import { nextChunkAt, scheduleChunks } from "./snapshot/sending.js";
 import { dropPartial } from "./snapshot/snapshot.js";
@@ -21,19 +22,20 @@ import type { HardState, Micros } from "./types.js";
 /** Fires the timers that are due: elections, heartbeats, check-quorum, transfer timeouts and snapshot chunks. */
 export function fireTimers(state: RaftState, now: Micros): void {
   if (state.role !== "leader") {
-    if (now >= state.electionDeadline) onElectionTimeout(state);
+    if (now >= state.electionDeadline && !excusesLeader(state)) onElectionTimeout(state);
     return;
   }
   if (state.leadership !== null && now >= state.leadership.quorumCheckAt) checkQuorum(state);
   if (state.now >= (state.leadership?.transfer?.endsAt ?? Number.POSITIVE_INFINITY)) endTransfer(state, "timedOut");
-  if (state.role === "leader" && now >= state.heartbeatDeadline) onHeartbeatDeadline(state);
+  if (state.leadership !== null && now >= nextRoundAt(state, state.leadership)) onHeartbeatDeadline(state);
   scheduleChunks(state);
 }
 
 /** When something is due next. */
 function deadlineOf(state: RaftState): Micros {
-  const { leadership, heartbeatDeadline: heartbeat } = state;
+  const { leadership } = state;
   if (leadership === null) return state.electionDeadline;
+  const heartbeat = nextRoundAt(state, leadership);
   const { quorumCheckAt, transfer } = leadership;
   return Math.min(heartbeat, quorumCheckAt, transfer?.endsAt ?? heartbeat, nextChunkAt(leadership) ?? heartbeat);
 }

@@ -25,6 +25,7 @@ import { FLOW } from "./raft-flow.js";
 import { GROUPS } from "./raft-groups.js";
 import { HEAP } from "./raft-heap.js";
 import { LEADERSHIP } from "./raft-leadership.js";
+import { LIVE_HOSTS } from "./raft-live-hosts.js";
 import { LOG } from "./raft-log.js";
 import { LOG_BUDGET } from "./raft-log-budget.js";
 import { MACHINE } from "./raft-machine.js";
@@ -74,6 +75,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...GROUPS,
   ...HEAP,
   ...LEADERSHIP,
+  ...LIVE_HOSTS,
   ...LOG,
   ...LOG_BUDGET,
   ...MACHINE,

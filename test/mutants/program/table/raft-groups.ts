@@ -125,7 +125,7 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "QU03",
       title: "a quiescent leader counts on a dead member whose last response arrived late",
-      find: "if (isAbsent(progress)) resetIdle(state);",
+      find: "if (isAbsent(progress) && state.hosts?.heardAt(from) == null) resetIdle(state);",
       replace: "isAbsent(progress);",
     },
   ]),

@@ -3,6 +3,7 @@
  * leader.
  */
 import { quorumValue } from "../membership/quorum.js";
+import { hostAliveAt } from "../replication/live-hosts.js";
 import { configurationOf, emit, type Leadership, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
 import { becomeFollower } from "./role.js";
@@ -17,12 +18,13 @@ export function quorumContactAt(state: RaftState): Micros | null {
 }
 
 /** The latest time at which a quorum had responded to this leader or shown a sign of life, or was not expected to. */
-function quorumRespondedUntil(state: RaftState, { progress, awakeSince, excusedUntil }: Leadership): Micros {
+function quorumRespondedUntil(state: RaftState, leadership: Leadership): Micros {
   const aliveAt = (id: MemberId): Micros => {
-    const { lastContact = 0, signOfLifeAt = 0 } = progress.get(id) ?? {};
-    return id === state.id ? state.now : Math.max(lastContact, signOfLifeAt);
+    const progress = leadership.progress.get(id);
+    if (progress === undefined) return id === state.id ? state.now : 0;
+    return Math.max(progress.lastContact, progress.signOfLifeAt, hostAliveAt(state, leadership, progress) ?? 0);
   };
-  return Math.max(quorumValue(configurationOf(state), aliveAt), awakeSince, excusedUntil);
+  return Math.max(quorumValue(configurationOf(state), aliveAt), leadership.awakeSince, leadership.excusedUntil);
 }
 
 export function checkQuorum(state: RaftState): void {

@@ -4,6 +4,7 @@ import { failReads } from "../reads/read-index.js";
 import { emit, type RaftState } from "../state.js";
 import type { MemberId, Role, Term } from "../types.js";
 import { noteLeaderLost } from "./slow-leader.js";
+import { announceStepDown } from "./step-down-notice.js";
 import { endTransfer } from "./transfer.js";
 
 /**
@@ -25,6 +26,7 @@ export function resetElectionTimer(state: RaftState): void {
   const isCongested = state.leaderlessTerms > 1 && state.now - state.signOfLifeAt < 2 * base;
   const backoff = isCongested ? Math.min(state.leaderlessTerms, MAX_BACKOFF) : 1;
   state.quiescent = false;
+  state.wokenByLoss = false;
   // The leader is known to have failed, so retry quickly after a split vote.
   if (leaderGone !== null && state.now < leaderGone.until && priority > 0)
     state.electionDeadline = Math.max(state.now, leaderGone.from) + short + Math.floor(chance * 2 * short);
@@ -68,6 +70,7 @@ export function setRole(state: RaftState, role: Role, reason: string): void {
   if (previous === "leader") {
     failReads(state);
     endTransfer(state, "steppedDown");
+    for (const id of state.leadership?.progress.keys() ?? []) announceStepDown(state, id);
     state.leadership = null;
   }
   if (previous !== role) emit(state, { type: "roleChanged", role, previous, term: state.currentTerm, reason });
@@ -123,5 +126,6 @@ export function noteLeaderContact(state: RaftState, leader: MemberId): void {
   state.dismissed = false;
   state.arrival = null;
   state.leaderHeardAt = state.now;
+  state.leaderMayBeLate = true;
   resetElectionTimer(state);
 }

@@ -13,6 +13,7 @@ import { ignore, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
 import { probeAgain } from "./append-entries.js";
 import { followCommit } from "./commit.js";
+import { withheldUntil } from "./live-hosts.js";
 import type { Progress } from "./progress.js";
 import { considerQuiescence, entriesSufficeUntil, quiesceAfterWork } from "./quiescence.js";
 
@@ -20,17 +21,19 @@ import { considerQuiescence, entriesSufficeUntil, quiesceAfterWork } from "./qui
 export function onHeartbeatDeadline(state: RaftState): void {
   const until = entriesSufficeUntil(state);
   if (until > state.now) state.heartbeatDeadline = until;
-  else if (!quiesceAfterWork(state)) broadcastHeartbeat(state);
+  else if (!quiesceAfterWork(state)) broadcastHeartbeat(state, "periodic");
 }
 
 /** Sends a round and sets the time of the next. */
-export function broadcastHeartbeat(state: RaftState): void {
+export function broadcastHeartbeat(state: RaftState, kind?: "periodic"): void {
   const { leadership } = state;
   if (leadership === null) return;
   state.heartbeatDeadline = nextHeartbeat(state);
   noteLeaseRound(state);
   const leases = usesLeases(state);
   for (const progress of leadership.progress.values()) {
+    if (kind === "periodic" && state.now < withheldUntil(state, leadership, progress)) continue;
+    progress.heartbeatSentAt = state.now;
     // Never exceed what the follower is known to hold, because older versions commit this index without checking their log. After
     // a disk rollback, send what the follower used to hold, so that it detects the loss.
     const leaderCommit = Math.min(Math.max(progress.matchIndex, progress.forgotten), state.commitIndex);

@@ -103,8 +103,9 @@ export class Progress {
   ackedRound = 0;
   /** Whether entries were acknowledged since the last heartbeat response. If not, an append may have been lost. */
   ackedSinceHeartbeat = false;
-  /** When entries were last sent. */
+  /** When entries and a heartbeat were last sent. */
   entriesSentAt: Micros = Number.NEGATIVE_INFINITY;
+  heartbeatSentAt: Micros = Number.NEGATIVE_INFINITY;
   snapshot: SnapshotTransfer | null = null;
   /** Null unless the member is awaiting promotion. */
   catchUp: CatchUp | null = null;

@@ -18,11 +18,12 @@
  * 4. A follower whose log matches also commits on Quiesce, and an append that adds nothing does not wake it. Otherwise a lost or
  *    late notice would leave it awake under a quiescent leader, and it would campaign.
  * 5. Entries replace heartbeats for at most one interval. Signs of life, check-quorum and the driver's time slices all assume that
- *    an awake leader is never silent for longer.
+ *    an awake leader is never silent for longer, unless the follower's response is outstanding (live-hosts.ts).
  * 6. Work never postpones the idle round, whose responses carry the checksums that reveal a divergence.
  */
 
 import { announce, noteLeaderContact, resetElectionTimer } from "../election/role.js";
+import { PROBE_ID } from "../election/step-down-notice.js";
 import { hasQuorum, isJoint } from "../membership/quorum.js";
 import type { AppendEntries, Message, Quiesce } from "../message.js";
 import { send } from "../outbox.js";
@@ -30,7 +31,7 @@ import { campaignsFrom } from "../reads/lease.js";
 import { type Leadership, latestConfiguration, type RaftState } from "../state.js";
 import type { MemberId, Micros } from "../types.js";
 import { followCommit } from "./commit.js";
-import { isAbsent } from "./progress.js";
+import { isAbsent, type Progress } from "./progress.js";
 
 /** The number of idle heartbeat rounds before a group quiesces. The first may be the round that has just woken the group. */
 const IDLE_ROUNDS = 2;
@@ -40,8 +41,6 @@ const LEASE_IDLE_ROUNDS = 10;
 const TIMEOUT_INTERVALS = 3;
 /** Rule 1. Even a barely useful link carries this many bytes of entries in a default heartbeat interval. */
 export const MAX_QUIET_BYTES = 8192;
-/** The ID of a ReadIndexRequest that only checks on the leader. */
-const PROBE_ID = 0;
 
 /** True if the members that are not absent form a quorum and have the whole log, and no work is pending. */
 function isIdle(state: RaftState, leadership: Leadership): boolean {
@@ -137,11 +136,31 @@ function quiesce(state: RaftState, leadership: Leadership): void {
   leadership.phase = "quiescent";
   state.heartbeatDeadline = idleRoundAt(state, leadership);
   leadership.quorumCheckAt = Number.MAX_SAFE_INTEGER;
-  const { currentTerm: term, log } = state;
   // An absent member may still receive messages, and would campaign if the heartbeats just stopped.
-  for (const id of leadership.progress.keys())
-    send(state, id, { type: "Quiesce", term, lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm });
+  for (const id of leadership.progress.keys()) sendQuiesce(state, id);
   announce(state, "quiescent");
+}
+
+function sendQuiesce(state: RaftState, to: MemberId): void {
+  const { currentTerm: term, log } = state;
+  send(state, to, { type: "Quiesce", term, lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm });
+}
+
+/**
+ * A member has connected or reported its log. If it has the whole log, a quiescent leader only reminds it of who leads (rule 3 of
+ * live-hosts.ts). Otherwise the leader resumes its heartbeats.
+ */
+export function memberReturned(state: RaftState, progress: Progress): void {
+  const hasLog = progress.matchIndex === state.log.lastIndex && progress.sentCommit >= state.commitIndex;
+  // A replica that was still opening has dropped the heartbeats that it seems to owe a response to.
+  progress.heartbeatSentAt = Number.NEGATIVE_INFINITY;
+  if (!hasLog || state.leadership?.phase !== "quiescent") return resetIdle(state);
+  // A member's report can arrive before the connection to it has opened.
+  if (state.hosts?.isDown(progress.id) === true) return;
+  if (state.hosts?.heardAt(progress.id) == null) return resetIdle(state);
+  progress.unreachable = false;
+  progress.unansweredRounds = 0;
+  sendQuiesce(state, progress.id);
 }
 
 /** If this ends quiescence, followers must respond again from now on, or check-quorum deposes the leader. */
@@ -179,13 +198,18 @@ export function mustResume(state: RaftState): boolean {
  */
 export function handleQuiesce(state: RaftState, from: MemberId, message: Quiesce): void {
   noteLeaderContact(state, from);
+  state.leaderMayBeLate = false;
   const { log, options, repair } = state;
   if (repair !== null || log.lastIndex !== message.lastLogIndex || log.lastTerm !== message.lastLogTerm) return;
   // Rule 4. A leader quiesces only if its whole log is committed, and this log is the same (Log Matching).
   followCommit(state, log.lastIndex, log.lastIndex);
-  if (options.idleHeartbeatMicros === 0) return;
+  if (options.idleHeartbeatMicros > 0) quiesceFollower(state, state.now);
+}
+
+function quiesceFollower(state: RaftState, since: Micros): void {
   state.quiescent = true;
-  state.electionDeadline = state.now + Math.floor((TIMEOUT_INTERVALS + state.random() / 2 ** 32) * options.idleHeartbeatMicros);
+  state.wokenByLoss = false;
+  state.electionDeadline = since + Math.floor((TIMEOUT_INTERVALS + state.random() / 2 ** 32) * state.options.idleHeartbeatMicros);
   announce(state, "quiescent");
 }
 
@@ -221,8 +245,16 @@ export function probeLeader(state: RaftState): void {
 export function wakeBecauseOf(state: RaftState, id: MemberId): void {
   if (!isQuiescentUnder(state, id)) return;
   resetElectionTimer(state);
+  state.wokenByLoss = true;
   // The driver reports silence only after a full election timeout, so only the random part of the wait remains. The campaign is
   // still delayed if the group quiesced very recently, or if a promised lease outlasts the connection.
   state.electionDeadline = Math.max(state.electionDeadline - state.options.electionTimeoutMicros, campaignsFrom(state));
   announce(state, "awake");
+}
+
+/** Undoes `wakeBecauseOf` if the leader's process is back before the election, and has not restarted (rule 3 of live-hosts.ts). */
+export function leaderReturned(state: RaftState, id: MemberId): void {
+  const { wokenByLoss, leaderId, leaderHeardAt } = state;
+  if (wokenByLoss && leaderId === id && leaderHeardAt !== null && state.hosts?.heardAt(id) != null)
+    quiesceFollower(state, leaderHeardAt);
 }

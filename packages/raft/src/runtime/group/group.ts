@@ -108,7 +108,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
    */
   readonly mayReturn: boolean;
   readonly proposals: Proposals = new Proposals(
-    () => this.blocker ?? this.#started?.execution?.blocker ?? this.#started?.driver.admission.congestion ?? null,
+    () =>
+      this.blocker ??
+      this.#started?.execution?.blocker ??
+      this.#started?.driver.admission.congestion ??
+      this.hostProcess.cpu.warning,
     () => this.isOutsider,
   );
   readonly reads = new Reads(

@@ -45,7 +45,10 @@ export function locateByName<Machine extends StateMachine>(
   };
   const giveUp = (code: "timeout" | "aborted"): void => {
     const cause = code === "timeout" ? "timeoutMs elapsed" : "the signal was aborted";
-    finish(notExecuted(code, `${cause} before the group was located. ${root.blocker ?? WHO_IS_UP}`), null);
+    finish(
+      notExecuted(code, `${cause} before the group was located. ${root.blocker ?? root.hostProcess.cpu.warning ?? WHO_IS_UP}`),
+      null,
+    );
   };
   runTask(
     () => findAndLocate(parts, request, expiresAt),

@@ -5,9 +5,9 @@
  */
 import { MAX_EXCUSED_TIMEOUTS } from "../../core/election/signs-of-life.js";
 import type { MemberId, Micros } from "../../core/types.js";
-import type { TimerHandle } from "../ports.js";
 import type { PeerWatch } from "../process/many-groups.js";
 import type { ProcessResources } from "../process/process-resources.js";
+import { Timers } from "../timers.js";
 import { encodeNote } from "../wire/payload.js";
 
 /** A leader sends a heartbeat between any two liveness messages. The other two are a margin for late timers. */
@@ -27,31 +27,32 @@ interface Peer {
 export class SilenceWatch implements PeerWatch {
   readonly #process: ProcessResources;
   readonly #peers = new Map<MemberId, Peer>();
-  #timer: TimerHandle | null = null;
-  #isEnded = false;
+  readonly #timers: Timers;
 
   constructor(hostProcess: ProcessResources) {
     this.#process = hostProcess;
+    this.#timers = new Timers(hostProcess.clock);
   }
 
   begin(): void {
     const { clock, options } = this.#process;
     const heartbeatMicros = options.heartbeatIntervalMs * 1000;
     const due = clock.now() + heartbeatMicros;
-    this.#timer = clock.setTimer(due, () => {
+    this.#timers.create().startAt(due, () => {
       // Late is not dead: a local pause does not count as a peer's silence, because its messages are still unread. Liveness
       // messages are sent regardless, or peers would soon consider a process with long turns dead.
       const now = clock.now();
       const late = now - due;
-      if (late > heartbeatMicros / 2) for (const peer of this.#peers.values()) peer.at = Math.min(now, peer.at + late);
+      const isLate = late > heartbeatMicros / 2;
+      if (isLate) for (const peer of this.#peers.values()) peer.at = Math.min(now, peer.at + late);
       this.#check(now);
-      if (!this.#isEnded) this.begin();
+      this.#process.afterSilenceCheck(heartbeatMicros + late, isLate);
+      this.begin();
     });
   }
 
   end(): void {
-    this.#isEnded = true;
-    if (this.#timer !== null) this.#process.clock.clearTimer(this.#timer);
+    this.#timers.stop();
   }
 
   opened(member: MemberId): void {
@@ -63,6 +64,12 @@ export class SilenceWatch implements PeerWatch {
   upSince(member: MemberId): Micros | null {
     const peer = this.#peers.get(member);
     return peer === undefined || peer.isSilent || !this.#process.peers.reaches(member) ? null : peer.upSince;
+  }
+
+  /** When this member's process last showed a sign of life, or null if it is down. */
+  heardAt(member: MemberId): Micros | null {
+    const peer = this.#peers.get(member);
+    return peer === undefined || this.upSince(member) === null ? null : Math.max(peer.at, peer.signOfLifeAt);
   }
 
   /** Records activity from this member's process. */
@@ -84,7 +91,7 @@ export class SilenceWatch implements PeerWatch {
 
   /**
    * Every awake group that this member leads has had a heartbeat since this time, however slow the link is, because heartbeats and
-   * liveness messages share a connection.
+   * liveness messages share a connection. The exception is a leader that waits for a response, which `heardAt` excuses instead.
    */
   heartbeatsDueSince(member: MemberId): Micros {
     return this.#peers.get(member)?.aliveAt.at(-REMEMBERED_MESSAGES) ?? 0;
@@ -108,6 +115,5 @@ export class SilenceWatch implements PeerWatch {
       peer.isSilent = true;
       this.#process.groups.lost(member);
     }
-    this.#process.afterSilenceCheck();
   }
 }

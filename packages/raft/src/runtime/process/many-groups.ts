@@ -9,6 +9,7 @@ export interface PeerWatch {
   end(): void;
   opened(member: MemberId): void;
   upSince(member: MemberId): Micros | null;
+  heardAt(member: MemberId): Micros | null;
   noteActivity(member: MemberId): void;
   noteAlive(member: MemberId): void;
   noteSignOfLife(member: MemberId): void;

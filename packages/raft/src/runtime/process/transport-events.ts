@@ -102,9 +102,9 @@ export class TransportEvents implements TransportHandler {
     const maySpread = (): boolean => groups.root?.running?.moved.mayListItself(member) ?? true;
     peers.checkAnnounced(name, hello, () => groups.root?.hazards.update(), maySpread);
     watch?.opened(member);
-    for (const group of groups.all) group.publish({ type: "peerConnected", name, boot: hello.boot });
+    groups.tell((group) => group.publish({ type: "peerConnected", name, boot: hello.boot }));
     bootstrap.connected(name, hello);
-    for (const group of groups.all) group.connected(name, member);
+    groups.tell((group) => group.connected(name, member));
     // The note from `ProcessResources.end` may have been lost with the previous connection, and a quiescent peer would not notice.
     for (const number of manyGroups?.stoppedGroups?.() ?? []) peers.send(name, encodeNote(number, { kind: "noSuchGroup" }));
     manyGroups?.onConnected?.(name);
@@ -121,7 +121,7 @@ export class TransportEvents implements TransportHandler {
     } else if (channel === "bulk") {
       groups.notifyCores(member, (raft, now) => raft.peerUnreachable(now, member));
     } else {
-      for (const group of groups.all) group.disconnected(name, member, reason);
+      groups.tell((group) => group.disconnected(name, member, reason));
       groups.root?.hazards.update();
     }
   }

@@ -23,7 +23,7 @@ export interface VersionRange {
 }
 
 /** The newest version of the peer protocol that this release supports. Later releases may raise it. */
-export const PROTOCOL_VERSION: number = 13;
+export const PROTOCOL_VERSION: number = 14;
 /** The protocol versions that this build supports. */
 export const PROTOCOL_VERSIONS: VersionRange = { min: 5, max: PROTOCOL_VERSION };
 /** The first version whose hello has the address, the zone and the process ID. */

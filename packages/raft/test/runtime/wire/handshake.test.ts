@@ -159,14 +159,14 @@ describe("versions", () => {
   test("a caller that supports only newer versions gets a readable rejection, whatever its body", () => {
     expect(opening(envelope(1, 97, 99, Uint8Array.of(1, 2, 3)))).toEqual({
       ok: false,
-      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 5 to 13: upgrade this node first",
+      reason: "the caller speaks peer protocol version 97 to 99, but this node speaks 5 to 14: upgrade this node first",
     });
   });
 
   test("a caller that is too old is told to upgrade", () => {
     expect(opening(encodeOpening("main", HELLO), { min: 97, max: 98 })).toEqual({
       ok: false,
-      reason: "the caller speaks peer protocol version 5 to 13, but this node speaks 97 to 98: upgrade the caller first",
+      reason: "the caller speaks peer protocol version 5 to 14, but this node speaks 97 to 98: upgrade the caller first",
     });
   });
 

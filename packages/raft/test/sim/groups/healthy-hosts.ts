@@ -33,6 +33,7 @@ export class HealthyHosts {
   #violation: string | null = null;
   #isChecking = false;
   #pending = 0;
+  #roundTripMs = 0;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
@@ -63,7 +64,8 @@ export class HealthyHosts {
     const now = this.#world.now * 1000;
     const link = this.#links.get(key) ?? { sentAt: now, roundAt: now, commitIndex: 0, isQuiescent: false };
     this.#links.set(key, link);
-    if (!link.isQuiescent && now - link.sentAt > 1.25 * HEARTBEAT_MS)
+    // A leader repeats no heartbeat until the response has had time to arrive (src/core/replication/live-hosts.ts).
+    if (!link.isQuiescent && now - Math.max(link.sentAt, link.roundAt + this.#roundTripMs) > 1.25 * HEARTBEAT_MS)
       this.#violate(`${key}: an awake leader was silent for ${now - link.sentAt} ms`);
     if (now - link.roundAt > IDLE_MS + 1.25 * HEARTBEAT_MS) this.#violate(`${key}: no round for ${now - link.roundAt} ms`);
     if (message.type === "Quiesce") {
@@ -82,6 +84,7 @@ export class HealthyHosts {
     for (const group of GROUPS) world.at("a").host.create(group, this.#names, 5000, () => undefined);
     world.run(3000);
     const latency = this.#pick([0, 0, 2000, 15_000, 100_000]);
+    this.#roundTripMs = (2 * latency) / 1000;
     if (latency > 0)
       world.network.setWeather({ ...FAIR_WEATHER, links: { bytesPerSecond: [1e8], latency, receiptMicros: 400_000 } });
     for (const { virtualDisk } of world.hosts) virtualDisk.faults.extraSyncMicros = this.#pick([0, 0, 0, 20_000, 250_000]);

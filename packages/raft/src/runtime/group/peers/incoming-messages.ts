@@ -6,8 +6,10 @@ import type { PeerHello } from "../../ports.js";
 import { isRequestToLeader } from "../../wire/messages.js";
 import type { GroupContext } from "../context.js";
 import type { Driver } from "../driver.js";
+import type { CodeVersions } from "../machine/code-versions.js";
 import { notifyNonMember } from "../membership/non-members.js";
 import type { CatchUp } from "./catch-up.js";
+import type { MemberHosts } from "./member-hosts.js";
 import type { UnsentResponses } from "./unsent-responses.js";
 
 export interface MessageReceivers {
@@ -15,17 +17,22 @@ export interface MessageReceivers {
   readonly driver: Pick<Driver, "received">;
   readonly unsent: Pick<UnsentResponses, "requestedBy">;
   readonly catchUp: CatchUp;
+  readonly hosts: MemberHosts | null;
+  readonly versions: CodeVersions | null;
 }
 
 export function receiveMessage(
   group: Pick<GroupContext, "hostProcess" | "number">,
-  { raft, driver, unsent, catchUp }: MessageReceivers,
+  { raft, driver, unsent, catchUp, hosts, versions }: MessageReceivers,
   hello: PeerHello,
   message: Message,
 ): void {
   const from = memberOf(hello);
   if (isRequestToLeader(message)) unsent.requestedBy(from, hello);
+  hosts?.replicaRuns(from);
   driver.received(from, message);
+  // After a restart, a follower may have nothing else to send to a quiescent leader, whose migration waits for its version.
+  if (message.type === "Quiesce") versions?.announceTo(from);
   catchUp.received(message);
   // A member that has missed its removal keeps campaigning.
   if (message.type === "RequestPreVote" && !raft.reachable.some(({ id }) => id === from)) notifyNonMember(group, raft, from);

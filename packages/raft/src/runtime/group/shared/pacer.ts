@@ -11,11 +11,10 @@
 import type { Micros } from "../../../core/types.js";
 import type { Clock, Random } from "../../ports.js";
 import type { TurnScheduler } from "./passes.js";
+import { SLICE_MICROS } from "./time-slices.js";
 
 /** Each campaign or wake-up causes about twenty more turns, so a busy event loop slows them down by itself. */
 const STARTS_PER_TURN = 8;
-/** Most groups turn out to have nothing to do. */
-const VISITS_PER_TURN = 256;
 /** The groups that have been started, and have not quiesced yet. This limit protects a peer that is slower than this host. */
 const MAX_ACTIVE = 128;
 
@@ -60,7 +59,8 @@ export class Pacer {
     const now = this.#clock.now();
     for (const [group, until] of this.#active) if (group.isQuiescent || now >= until) this.#active.delete(group);
     const limit = Math.min(MAX_ACTIVE, this.#active.size + STARTS_PER_TURN);
-    for (let visits = 0; visits < VISITS_PER_TURN && this.#waiting.length > 0 && this.#active.size < limit; visits += 1) {
+    // Most groups turn out to have nothing to do, so the slice is what usually ends this loop.
+    while (this.#waiting.length > 0 && this.#active.size < limit && this.#clock.now() < now + SLICE_MICROS) {
       const group = this.#takeAny();
       const activeMicros = group.resume();
       if (activeMicros > 0) this.#active.set(group, now + activeMicros);

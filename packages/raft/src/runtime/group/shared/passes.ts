@@ -34,6 +34,8 @@ export class Passes implements TurnScheduler {
   readonly #atEnd = new Set<() => void>();
   #isScheduled = false;
   #isRunning = false;
+  /** True if the last pass has used up its slice, and has left work for the next. */
+  isBehind = false;
 
   constructor(clock: Clock, heartbeatMicros: Micros) {
     this.#clock = clock;
@@ -114,6 +116,7 @@ export class Passes implements TurnScheduler {
       }
     } finally {
       this.#isRunning = false;
+      this.isBehind = done < count || this.#due.size > 0;
       if (done > 0) this.#turns = this.#turns.slice(done);
       if (this.#turns.length + this.#due.size + this.#atEnd.size > 0) this.#schedule();
     }

@@ -173,7 +173,8 @@ function whyNoLeader(group: Context): string {
     reasons.add("this node is not a member yet: an existing member must add it with node.membership.add or quorate member add");
   if (reasons.size > 0) return [...reasons].join("; ");
   const missing = peersOf(group, running?.raft ?? null).filter(({ connected }) => !connected);
-  if (missing.length === 0) return "no leader is known";
+  const { warning } = group.hostProcess.cpu;
+  if (missing.length === 0) return warning === null ? "no leader is known" : `no leader is known, and ${warning}`;
   const reason = `no connection to ${missing.map(({ name, address }) => `${name} at ${address}`).join(", ")}${dialFailures(group.hostProcess.peers, missing)}`;
   if (running === null) return `${reason}. A new cluster bootstraps only when you start all initial members`;
   return running.search.lacksQuorum ? `${reason}. Start the missing members, or repair the network. ${IF_QUORUM_LOST}` : reason;

@@ -80,7 +80,7 @@ export function statusOf(group: StatusSource): NodeStatus {
       ...divergences.map(describeDivergence),
       ...machineWarnings,
       ...group.proposals.meters.warnings(group.clock.now()),
-      ...[damage, group.hostProcess.heap.warning].filter((each) => each !== null),
+      ...[damage, group.hostProcess.heap.warning, group.hostProcess.cpu.warning].filter((each) => each !== null),
       ...members.flatMap(({ obstacle }) => obstacle ?? []),
       ...group.hostWarnings,
       ...obstacles,

@@ -1,0 +1,25 @@
+/**
+ * A follower on a host trusts its leader for as long as the leader's host is up (replication/live-hosts.ts), so a leader must say when
+ * it steps down. The notice is the refusal that a probe would get, which earlier releases ignore.
+ */
+import type { ReadIndexResponse } from "../message.js";
+import { send } from "../outbox.js";
+import type { RaftState } from "../state.js";
+import type { MemberId } from "../types.js";
+
+/** The ID of a ReadIndexRequest that only checks on the leader. */
+export const PROBE_ID = 0;
+
+export function announceStepDown(state: RaftState, to: MemberId): void {
+  if (state.hosts?.heardAt(to) != null)
+    send(state, to, { type: "ReadIndexResponse", term: state.currentTerm, requestId: PROBE_ID, readIndex: null });
+}
+
+/** A leader often steps down in a partition, so it repeats the notice when a member reconnects. */
+export function repeatStepDown(state: RaftState, to: MemberId): void {
+  if (state.role !== "leader" && state.leaderOfTerm === state.id) announceStepDown(state, to);
+}
+
+export function isStepDown({ requestId, readIndex }: ReadIndexResponse): boolean {
+  return requestId === PROBE_ID && readIndex === null;
+}

@@ -1,0 +1,78 @@
+/**
+ * Hosts fail, and groups are only late. If a host is short of CPU time, the timers of thousands of groups expire together, and the
+ * heartbeats and elections that follow keep it overloaded. So a driver that monitors its peers' processes tells the core when each
+ * was last heard from (`HostMonitor`), and these rules apply to the members whose hosts are up:
+ *
+ * 1. A leader does not repeat a heartbeat that is still unanswered, except with exponential backoff in case it was lost. Rounds for
+ *    reads are never withheld, and neither is a heartbeat to a member that has responded.
+ * 2. A message from a host is a sign of life of its replica (election/signs-of-life.ts). A leader counts it toward check-quorum. A
+ *    follower postpones its election, because its leader may be late, or waiting under rule 1, so a leader says when it steps down.
+ * 3. A host that returns, or responds late, wakes no group whose log it has (quiescence.ts).
+ *
+ * None of this confirms a read, extends a lease or grants a vote, so safety is not affected. Rules 1 and 2 end ten election timeouts
+ * after the replica's own last message, in case it hangs in a process that is up.
+ */
+import { endQuiescence, resetElectionTimer } from "../election/role.js";
+import { MAX_EXCUSED_TIMEOUTS } from "../election/signs-of-life.js";
+import type { Leadership, RaftState } from "../state.js";
+import type { MemberId, Micros } from "../types.js";
+import type { Progress } from "./progress.js";
+
+/** @internal What the driver knows about the processes of a group's members. */
+export interface HostMonitor {
+  /** Whether the process is disconnected or silent. The driver reports its return with `peerConnected`. */
+  isDown(id: MemberId): boolean;
+  /** When the process was last heard from. Null if it is down, does not run this group, or does not follow these rules. */
+  heardAt(id: MemberId): Micros | null;
+}
+
+/** Since when the leader has been waiting for a message from this member. */
+function silentSince({ awakeSince }: Leadership, { lastContact }: Progress): Micros {
+  return Math.max(lastContact, awakeSince);
+}
+
+/** Rule 2, on a leader. When the member's host was last heard from, or null if that does not excuse the member's silence. */
+export function hostAliveAt(state: RaftState, leadership: Leadership, progress: Progress): Micros | null {
+  const { now, options, hosts } = state;
+  const isExcused = now - silentSince(leadership, progress) < MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMicros;
+  return isExcused && hosts !== null ? hosts.heardAt(progress.id) : null;
+}
+
+/** Rule 1. No periodic heartbeat is sent to this member before the result. */
+export function withheldUntil(state: RaftState, leadership: Leadership, progress: Progress): Micros {
+  const { unansweredRounds, unreachable, heartbeatSentAt } = progress;
+  if (unansweredRounds === 0 || unreachable || leadership.quiescent || hostAliveAt(state, leadership, progress) === null)
+    return 0;
+  const waited = heartbeatSentAt - silentSince(leadership, progress);
+  return waited < 0 ? 0 : heartbeatSentAt + Math.max(waited, state.options.electionTimeoutMicros);
+}
+
+/** Rule 1. When the next round is due. A leader that is waiting for every member that it can reach takes no turn for it. */
+export function nextRoundAt(state: RaftState, leadership: Leadership): Micros {
+  if (state.hosts === null) return state.heartbeatDeadline;
+  let earliest: Micros | null = null;
+  for (const progress of leadership.progress.values())
+    if (!progress.unreachable)
+      earliest = Math.min(earliest ?? Number.MAX_SAFE_INTEGER, withheldUntil(state, leadership, progress));
+  return Math.max(state.heartbeatDeadline, earliest ?? 0);
+}
+
+/** Rule 2, on a follower whose election timer has expired. Returns true if it has restarted the timer. */
+export function excusesLeader(state: RaftState): boolean {
+  const { now, options, leaderId, leaderHeardAt } = state;
+  if (leaderId === null || leaderHeardAt === null || !state.leaderMayBeLate || state.arrival?.isTrickle === true) return false;
+  if (now - leaderHeardAt >= MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMicros) return false;
+  const heardAt = state.hosts?.heardAt(leaderId) ?? null;
+  // A host that has failed may have sent its last message a little after its last heartbeat.
+  if (heardAt === null || heardAt - leaderHeardAt < 2 * options.heartbeatIntervalMicros) return false;
+  resetElectionTimer(state);
+  state.electionDeadline -= now - heardAt;
+  return state.electionDeadline > now;
+}
+
+/** Rules 2 and 3. The follower's leader has stepped down, so its host no longer stands in for it. */
+export function handleStepDown(state: RaftState): void {
+  state.leaderMayBeLate = false;
+  state.wokenByLoss = false;
+  endQuiescence(state);
+}

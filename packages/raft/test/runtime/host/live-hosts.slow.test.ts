@@ -1,0 +1,196 @@
+/** A live host excuses the silence of its replicas (src/core/replication/live-hosts.ts), but must not hide a real failure. */
+import { describe, expect, test } from "vitest";
+import type { Message } from "../../../src/core/index.js";
+import { submitProposal } from "../../../src/runtime/group/requests.js";
+import { counter, define, Fleet } from "./fleet.js";
+import { commandOf, type VirtualHostsOptions } from "./virtual-hosts.js";
+
+/** One group, which the host a leads. */
+class Trio extends Fleet {
+  readonly sent: { readonly from: string; readonly to: string; readonly type: Message["type"] }[];
+
+  constructor(given: VirtualHostsOptions = {}) {
+    const sent: Trio["sent"] = [];
+    super("abc", 1, {
+      ...given,
+      sent(from, payload, to) {
+        if (payload.ok && payload.kind === "message" && payload.group > 0)
+          sent.push({ from: from.charAt(0), to, type: payload.message.type });
+      },
+    });
+    this.sent = sent;
+    this.transfer("a", "g0", "a");
+    this.run(1000);
+    sent.length = 0;
+  }
+
+  /** Each letter is a host. */
+  links(from: string, to: string): [string, string][] {
+    return from
+      .split("")
+      .flatMap((one) => to.split("").map((other): [string, string] => [this.at(one).address, this.at(other).address]));
+  }
+
+  /** Sends the leader a command every 50 ms from now on, which keeps the group awake. */
+  keepBusy(): void {
+    const { clock } = this.at("a");
+    const node = this.node("a", "g0");
+    const write = (): void => {
+      submitProposal(node, commandOf(1), 5000, () => undefined);
+      clock.setTimer(clock.now() + 50_000, write);
+    };
+    write();
+    this.run(500);
+  }
+
+  heartbeatsTo(name: string): number {
+    return this.sent.filter(({ to, type }) => to === name && type === "Heartbeat").length;
+  }
+
+  secondsUntil(condition: () => boolean): number {
+    const start = this.now;
+    this.until("the condition holds", condition);
+    return this.now - start;
+  }
+
+  /** Loses everything that the group's replicas on these hosts receive, although their hosts stay up. */
+  deafen(names: string): void {
+    for (const name of names) this.node(name, "g0").received = () => undefined;
+  }
+}
+
+const SEEDS = [1, 2, 3, 4, 5, 6];
+
+function hangDisk(trio: Trio): void {
+  trio.at("a").virtualDisk.faults.extraSyncMicros = 60_000_000;
+  submitProposal(trio.node("a", "g0"), commandOf(1), 5000, () => undefined);
+}
+
+/** A follower waits for up to two election timeouts. Before that, a leader may need one to notice a fault, and one more if it is idle. */
+const FAILURES: [title: string, inject: (trio: Trio) => unknown, limitSeconds: number][] = [
+  ["is killed", (trio) => trio.kill("a"), 0.5],
+  ["freezes", (trio) => trio.at("a").clock.pause(), 2.2],
+  ["cannot send", (trio) => trio.links("a", "bc").map((link) => trio.network.cut(...link)), 2.2],
+  ["cannot receive", (trio) => trio.links("bc", "a").map((link) => trio.network.cut(...link)), 4.3],
+  ["has a disk that hangs", hangDisk, 3.1],
+  ["loses its replica", (trio) => trio.node("a", "g0").fail("its machine threw"), 2.1],
+  ["steps down, and does not campaign", (trio) => trio.node("a", "g0").running?.greetings.suspendCampaigns(true), 2.1],
+];
+
+describe.each(["busy", "idle"])("a group that is %s has a new leader in time if its leader", (load) => {
+  test.each(FAILURES)("%s", (_title, inject, limitSeconds) => {
+    const seconds = SEEDS.map((seed) => {
+      const trio = new Trio({ seed });
+      if (load === "busy") trio.keepBusy();
+      inject(trio);
+      return trio.secondsUntil(() => trio.leads("b") + trio.leads("c") === 1);
+    });
+    expect(Math.max(...seconds)).toBeLessThan(limitSeconds);
+  });
+});
+
+test("a replica that hangs on a live host is excused for ten election timeouts, on either side", () => {
+  const trio = new Trio();
+  trio.keepBusy();
+  trio.deafen("bc");
+  expect(trio.secondsUntil(() => trio.leads("a") === 0)).toBeCloseTo(10.5, 0);
+  const other = new Trio();
+  other.deafen("a");
+  other.keepBusy();
+  other.node("a", "g0").running?.driver.stop();
+  const seconds = other.secondsUntil(() => other.leads("b") + other.leads("c") === 1);
+  expect(seconds).toBeGreaterThan(8);
+  expect(seconds).toBeLessThan(13);
+});
+
+test("a leader does not count a replica that its host has reported as stopped", () => {
+  const trio = new Trio();
+  trio.keepBusy();
+  for (const name of "bc") trio.node(name, "g0").fail("its machine threw");
+  expect(trio.secondsUntil(() => trio.leads("a") === 0)).toBeLessThan(1.2);
+});
+
+test("an unanswered heartbeat is repeated with backoff, while a follower that responds gets every round", () => {
+  const trio = new Trio();
+  trio.deafen("c");
+  trio.keepBusy();
+  trio.run(6000);
+  // At once, and after about one, two and four seconds.
+  expect(trio.heartbeatsTo("c")).toBe(4);
+  expect(trio.heartbeatsTo("b")).toBeGreaterThan(60);
+});
+
+test("a lost heartbeat costs one election timeout, and no election", () => {
+  const trio = new Trio();
+  const term = trio.cores("a")[0]?.currentTerm;
+  trio.network.shouldDrop = () => true;
+  submitProposal(trio.node("a", "g0"), commandOf(7), 5000, () => undefined);
+  trio.run(200);
+  trio.network.shouldDrop = null;
+  expect(trio.secondsUntil(() => trio.read("b", "g0").includes(7))).toBeLessThan(1.1);
+  expect(trio.cores("b")).toMatchObject([{ currentTerm: term }]);
+});
+
+// With the priority 0, the followers do not campaign before they have heard from the leader.
+describe("a host that returns wakes no group whose log it has", () => {
+  const pause = (name: string, ms: number) => (trio: Trio) => {
+    trio.at(name).clock.pause();
+    trio.run(ms);
+    trio.at(name).clock.resume();
+  };
+  const restart = (trio: Trio): void => {
+    trio.kill("c");
+    trio.run(500);
+    trio.start("c");
+  };
+
+  test.each([
+    ["a follower's pause", pause("c", 3000)],
+    ["a leader's pause that ends before the election", pause("a", 1150)],
+    ["a follower's reconnect", (trio: Trio) => trio.network.reset(trio.at("a").address, trio.at("c").address)],
+    ["a follower's restart", restart],
+  ])("after %s", (_title, disturb) => {
+    const trio = new Trio({ each: (name) => ({ priority: name === "a" ? 1 : 0 }) });
+    disturb(trio);
+    trio.run(10_000);
+    expect(trio.sent.filter(({ type }) => type !== "Quiesce")).toEqual([]);
+    const [{ id: leaderId } = { id: "" }] = trio.cores("a");
+    for (const name of "bc") expect(trio.cores(name)).toMatchObject([{ quiescent: true, leaderId }]);
+  });
+
+  test("but one whose log it lacks", () => {
+    const trio = new Trio();
+    const heal = trio.network.refuse(trio.at("a").address, trio.at("c").address);
+    trio.write("a", "g0", 7);
+    trio.run(700);
+    heal();
+    trio.run(500);
+    expect(trio.read("c", "g0")).toEqual([7]);
+  });
+
+  test("but it announces its code version, so that an idle group migrates", () => {
+    const next = define({ version: 2, migrations: { 2: () => undefined } });
+    let deployed = "";
+    const each = (name: string) => ({
+      stateMachine: (deployed.includes(name) ? next : counter) as never,
+      priority: name === "a" ? 1 : 0,
+    });
+    const trio = new Trio({ each });
+    for (const name of "abc") {
+      deployed += name;
+      trio.kill(name);
+      trio.start(name);
+      trio.run(3000);
+    }
+    expect(trio.node("a", "g0").status().machine?.stateVersion).toBe(2);
+  });
+});
+
+test("followers do not go back to sleep under a leader that has stepped down in a partition", () => {
+  const trio = new Trio({ each: (name) => ({ priority: name === "a" ? 1 : 0 }) });
+  const heals = [...trio.links("a", "bc"), ...trio.links("bc", "a")].map((link) => trio.network.refuse(...link));
+  trio.node("a", "g0").running?.greetings.suspendCampaigns(true);
+  trio.run(500);
+  for (const heal of heals) heal();
+  expect(trio.secondsUntil(() => trio.leads("b") + trio.leads("c") === 1)).toBeLessThan(7);
+});

@@ -1,0 +1,91 @@
+/** Hosts that are late: the rules that keep them from causing more work, and the limits that keep real failures visible. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+const RULES = "runtime/host/live-hosts";
+const OVERLOAD = "runtime/host/overload";
+
+export const LIVE_HOSTS: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/core/replication/live-hosts.ts", RULES, [
+    {
+      id: "LH01",
+      title: "a leader repeats heartbeats that are unanswered",
+      find: "return waited < 0 ? 0 : heartbeatSentAt + Math.max(waited, state.options.electionTimeoutMicros);",
+      replace: "return Math.min(waited, 0);",
+    },
+    {
+      id: "LH02",
+      title: "a live host excuses a follower that hangs for good",
+      find: "return isExcused && hosts !== null",
+      replace: "return (isExcused || true) && hosts !== null",
+    },
+    {
+      id: "LH03",
+      title: "a live host excuses a leader that hangs for good",
+      find: "if (now - leaderHeardAt >= MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMicros) return false;",
+      replace: "",
+    },
+    {
+      id: "LH04",
+      title: "a live host excuses a leader that has stepped down",
+      find: "state.leaderMayBeLate = false;",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/raft.ts", RULES, [
+    {
+      id: "LH05",
+      title: "followers go back to sleep under a leader that has stepped down in a partition",
+      find: "repeatStepDown(state, id);",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/replication/quiescence.ts", RULES, [
+    {
+      id: "LH06",
+      title: "a leader stays asleep for a member that lacks entries",
+      find: 'if (!hasLog || state.leadership?.phase !== "quiescent") return resetIdle(state);',
+      replace: "if (!hasLog) return;",
+      caughtBy: { file: RULES, test: "whose log it lacks" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/election/check-quorum.ts", { file: OVERLOAD, test: "a burst of writes" }, [
+    {
+      id: "LH07",
+      title: "check-quorum deposes a leader whose followers are only late",
+      find: "hostAliveAt(state, leadership, progress) ?? 0",
+      replace: "0",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/core/turn.ts", { file: OVERLOAD, test: "a burst of writes" }, [
+    {
+      id: "LH08",
+      title: "followers depose a leader that is only late",
+      find: " && !excusesLeader(state)",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/peers/member-hosts.ts", RULES, [
+    {
+      id: "LH09",
+      title: "a live host excuses a replica that it has reported as stopped",
+      find: " || this.#stopped?.has(member) === true",
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/peers/incoming-messages.ts", { file: RULES, test: "code version" }, [
+    {
+      id: "LH10",
+      title: "a restarted follower does not tell a quiescent leader its code version",
+      find: 'if (message.type === "Quiesce") versions?.announceTo(from);',
+      replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/router.ts", { file: OVERLOAD, test: "news of a peer" }, [
+    {
+      id: "LH11",
+      title: "a payload overtakes the news of a peer's restart, which then voids a later lease",
+      find: "groups.deliverNews(decoded.group);",
+      replace: "",
+    },
+  ]),
+];
