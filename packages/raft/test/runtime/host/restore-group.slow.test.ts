@@ -253,6 +253,8 @@ describe("a restore", () => {
     const raft = { recovering: null, lastLogIndex: 0, currentTerm: 0, snapshot, ...differences };
     const group = { isUp: true, founding: { voters: [memberId("", 7n)] }, storage: { incarnation: 7n }, running: { raft } };
     expect(awaitsRestore(group as unknown as Group)).toBe(expected);
+    const onAnotherHost = { ...group, storage: { incarnation: 8n } };
+    expect(awaitsRestore(onAnotherHost as unknown as Group)).toBe(false);
   });
 
   test("is refused while another one of the same name is in progress", () => {
