@@ -48,6 +48,11 @@ function see(kind, expected) {
   if (actual !== expected) mistakes.add(`${subject}: ${kind} saw ${actual ?? "no request"} instead of ${expected ?? "none"}`);
 }
 
+/** Sets a context, as a handler does that takes its tenant from an event. No other function may see it. @param {string} kind */
+function enter(kind) {
+  requests.enterWith({ name: `the store of an earlier ${kind}` });
+}
+
 /** @param {() => unknown} condition @param {() => string} describe */
 async function until(condition, describe) {
   for (const end = Date.now() + TIMEOUT_MS; !(await condition()); await sleep(10)) assert.ok(Date.now() < end, describe());
@@ -125,6 +130,7 @@ function handleEvents(node) {
   const onError = () => see("onError");
   const added = (/** @type {unknown} */ _, /** @type {{ attempt: number }} */ { attempt }) => {
     see("handler");
+    enter("handler");
     assert.ok(attempt > 1);
   };
   request("handle", () => first.handle(node, { added }, { onError, retryDelayMs: 1 }));
@@ -167,6 +173,14 @@ const OF_MACHINES = [
 
 /** @param {import("quorate").Store} store */
 async function useStore(store) {
+  // A watch that stays open keeps using the stream that a request has opened.
+  const watching = new AbortController();
+  const watch = async (/** @type {AbortSignal | undefined} */ signal) => {
+    for await (const _ of store.watch("watched", { signal })) assert.fail("the key was never written");
+  };
+  const watched = request("watch", () => assert.rejects(watch(watching.signal), { code: "aborted" }));
+  await store.get("watched");
+  void watch(undefined).catch((/** @type {{ code: string }} */ { code }) => assert.equal(code, "closed"));
   await concurrently("lock", (name) => store.lock("lock", () => see("lock", name)));
   await concurrently("semaphore", (name) => store.semaphore("semaphore", 2, () => see("semaphore", name)));
   await concurrently("once", (name) => store.once(name, () => see("once", name)));
@@ -182,8 +196,11 @@ async function useStore(store) {
     };
     return store.as(json(schema)).increment("counter");
   });
+  await request("put", () => store.put("expiring", "value", { ttlMs: 3_600_000 }));
   const bad = { ...text, decode: () => assert.fail("bad value") };
   await request("mirror", () => store.as(bad).mirror("mirrored/", { onBadValue: () => see("onBadValue") }));
+  watching.abort();
+  await watched;
   await request("put", () => store.put("mirrored/key", "value"));
   for (let count = 0; count < 2; count += 1)
     await request("schedule", () => store.schedule("job", "0 0 29 2 *", () => see("job")));
@@ -238,10 +255,14 @@ const SUBJECTS = {
     const host = await request("open", () => openRaftHost(options, { wrapPorts }));
     const hook = () => {
       see("hook");
-      return () => see("cleanup");
+      enter("hook");
+      return () => {
+        see("cleanup");
+        enter("cleanup");
+      };
     };
-    request("onReplica", () => host.onReplica(hook));
     await concurrently("create", (name) => host.createGroup(name.slice(-8)));
+    request("onReplica", () => host.onReplica(hook));
     await useMachine(await request("create", () => host.createGroup("group")));
     await request("remove", () => host.removeGroup("group"));
     request("metrics", () => host.metrics({ groups: /** @type {never} */ ("a mistake that is logged") }));
@@ -283,8 +304,14 @@ const SUBJECTS = {
   async "an embedded store and its client"(directory) {
     const store = await request("open", () => openStore({ directory, logger, listenClient: "127.0.0.1:0" }));
     await useStore(store);
-    const client = request("connect", () => connect({ endpoints: String(store.clientAddress), logger }));
+    const password = () => {
+      see("password");
+      return "password";
+    };
+    const options = { endpoints: String(store.clientAddress), logger, auth: { user: "user", password } };
+    const client = request("connect", () => connect(options));
     await request("put", () => client.put("key", "value"));
+    await untilSeen("password");
     await untilCollected();
     await Promise.all([client, store].map((each) => request("close", () => each.close())));
   },

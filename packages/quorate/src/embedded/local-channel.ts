@@ -2,6 +2,7 @@
  * A channel to a member in this process. It calls the same services as the client port, without a socket. Messages are delivered
  * asynchronously (in a later microtask), so neither side is ever reentered.
  */
+import { detached } from "@quorate/raft/internal";
 import { messageOf } from "../client/basics/errors.js";
 import {
   CallCode,
@@ -174,7 +175,8 @@ function openStream(findMethod: () => StreamMethod, context: CallContext, client
     () => guarded(() => server?.drained()),
   );
   const toServer = new Pipe(
-    (message) => guarded(() => server?.message(message)),
+    // What the server starts for a message, such as a timer, can outlive the request that has sent it.
+    (message) => guarded(() => detached(() => server?.message(message))),
     () => undefined,
   );
   guarded(() => {

@@ -9,8 +9,8 @@ export const CLIENT_LOGIN: readonly Mutant[] = [
     {
       id: "LG01",
       title: "every waiting call logs in by itself",
-      find: "this.#pending ??= this.#logIn()",
-      replace: "this.#pending = this.#logIn()",
+      find: "this.#pending ??= detached(() => this.#logIn())",
+      replace: "this.#pending = detached(() => this.#logIn())",
     },
     {
       id: "LG02",

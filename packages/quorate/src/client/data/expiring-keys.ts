@@ -42,7 +42,8 @@ export function ttlSecondsOf(log: Log, options: LifetimeOptions | undefined): nu
 interface SharedLease {
   /** Null until the lease is granted. */
   id: bigint | null;
-  readonly granted: Promise<bigint>;
+  /** Null afterwards, because before Node.js 24, a promise refers to its caller's async context. */
+  granting: Promise<bigint> | null;
   readonly requestedAt: Moment;
   keys: number;
 }
@@ -108,25 +109,23 @@ export class ExpiringKeys {
     if (shared === undefined) return await this.#grantShared(seconds, extra, remaining());
     shared.keys += 1;
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = remaining();
-    if (shared.id === null) await this.#calls.waitFor(shared.granted, timeoutMs, signal);
+    if (shared.granting !== null) await this.#calls.waitFor(shared.granting, timeoutMs, signal);
     // The grant may have failed only because of its own caller's signal or timeout.
     return shared.id ?? (await this.#grant(seconds, remaining()));
   }
 
   /** The lease is offered before it is granted, because otherwise each write of a burst would request its own. */
   async #grantShared(seconds: number, extra: number, options: RequestOptions): Promise<bigint> {
-    const shared: SharedLease = {
-      id: null,
-      requestedAt: now(this.#calls.clock),
-      granted: this.#grant(seconds + extra, options),
-      keys: 1,
-    };
+    const requestedAt = now(this.#calls.clock);
+    const granting = this.#grant(seconds + extra, options);
+    const shared: SharedLease = { id: null, requestedAt, granting, keys: 1 };
     if (this.#shared.size >= MAX_SHARED_LEASES) this.#shared.clear();
     this.#shared.set(seconds, shared);
     try {
-      shared.id = await shared.granted;
+      shared.id = await granting;
       return shared.id;
     } finally {
+      shared.granting = null;
       if (shared.id === null && this.#shared.get(seconds) === shared) this.#shared.delete(seconds);
     }
   }

@@ -229,7 +229,8 @@ export class EventDelivery implements EventHandling {
       const handler = this.#handlers.get(name);
       if (handler === undefined) throw new Error(`this member has no handler for the event ${shown(name)}`);
       const { payload } = pendingEvent(this.#codec, event);
-      await this.#withTimeout(term.ended.signal, (signal) => handler(payload, { key, attempt, signal }));
+      // Without a scope for each handler, the next one would see what this one sets with `enterWith`.
+      await this.#withTimeout(term.ended.signal, (signal) => detached(() => handler(payload, { key, attempt, signal })));
     } catch (error) {
       if (term.ended.signal.aborted) return false;
       this.#retry(term, delivery);

@@ -4,6 +4,7 @@ import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { SLICE_MICROS } from "../group/shared/time-slices.js";
 import type { GroupHost } from "../host/group-host.js";
+import { contextsOf } from "../ports.js";
 import { asError } from "../task.js";
 import { type Timer, Timers } from "../timers.js";
 
@@ -67,7 +68,9 @@ export class ReplicaHook<Machine extends StateMachine> {
 
   #enqueue(group: Group<Machine>, isPresent: boolean): void {
     const name = group.name ?? "";
-    const run = (): Promise<void> => (isPresent ? this.#attach(group, name) : this.#detach(group));
+    // Without a scope for each call, the next group's would see what this one sets with `enterWith`.
+    const { detached } = contextsOf(this.#parts.host.root.clock);
+    const run = (): Promise<void> => detached(() => (isPresent ? this.#attach(group, name) : this.#detach(group)));
     const what = isPresent ? "the hook of onReplica" : "the cleanup of an onReplica hook";
     const call: Promise<void> = (this.#calls.get(name)?.then(run) ?? run())
       .catch((error: unknown) => this.#parts.warn(`${what} failed for group ${JSON.stringify(name)}: ${asError(error).message}`))

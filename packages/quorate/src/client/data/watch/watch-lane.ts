@@ -1,5 +1,6 @@
 /** A set of watchers and the stream that serves them. When the stream fails, each watcher resumes on a new one. */
 
+import { detached } from "@quorate/raft/internal";
 import { hasCode, StoreError } from "../../basics/errors.js";
 import { type Calls, pauses } from "../../calls/calls.js";
 import { fromCallError } from "../../calls/outcomes.js";
@@ -42,7 +43,8 @@ export class WatchLane implements StreamOwner {
     if (watcher.isOver) return;
     this.#watchers.add(watcher);
     if (this.#reopenTimer !== null || watcher.isFull) return;
-    this.#stream ??= new WatchStream(this.#calls, this, this.#settings);
+    // The stream outlives the watch that opens it.
+    this.#stream ??= detached(() => new WatchStream(this.#calls, this, this.#settings));
     this.#stream.attach(watcher);
   }
 

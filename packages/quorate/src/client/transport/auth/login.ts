@@ -2,6 +2,7 @@
  * Obtains and renews the token of one client. All calls share one login, and a failed login is not repeated at once, because
  * checking a password is deliberately expensive for the server.
  */
+import { detached } from "@quorate/raft/internal";
 import { Auth } from "../../../protocol/gen/auth_pb.js";
 import { ProtobufError } from "../../../protocol/index.js";
 import { decode, encode, pathOf } from "../../../protocol/rpc.js";
@@ -58,7 +59,7 @@ export class Login implements LoginState {
   /** Logs in if necessary. Rejects with a CallError whose outcome is `not-executed`. */
   grant(): Promise<Grant> {
     if (this.#grant !== null) return Promise.resolve(this.#grant);
-    this.#pending ??= this.#logIn().finally(() => {
+    this.#pending ??= detached(() => this.#logIn()).finally(() => {
       this.#pending = null;
     });
     return this.#pending;
