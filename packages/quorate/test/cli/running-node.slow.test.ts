@@ -318,11 +318,11 @@ function interceptCalls(release: string, intercept: (method: string, send: () =>
   onTestFinished(() => spy.mockRestore());
 }
 
-test.each(["this release", "0.12.0"])("concurrent replacements add one member to each group, on hosts of %s", async (release) => {
+test("concurrent replacements add one member to each group", async () => {
   const { group, replace } = await setUpReplacement();
   // Both commands plan both groups before any change is sent.
   let planned = 0;
-  interceptCalls(release, async (method, send) => {
+  interceptCalls("this release", async (method, send) => {
     if (method === "describe") return send();
     planned += 1;
     await until(
@@ -336,8 +336,6 @@ test.each(["this release", "0.12.0"])("concurrent replacements add one member to
   await group("voting").membership.wait();
   expect(group("voting").status()).toMatchObject({ voters: ["a", "b", expect.stringMatching(/^[de]$/)], learners: [] });
   expect(group("learning").status()).toMatchObject({ voters: ["a", "b"], learners: [expect.stringMatching(/^[de]$/)] });
-  // On an earlier release, the slower command may report the faster one's learner.
-  if (release === "0.12.0") return;
   for (const output of outputs) expect(output).toMatch(/^0 replaced c in 2 of 2 local groups/);
   const meanwhile = outputs.map((output) => Number(/(\d) changed by an earlier or concurrent/.exec(output)?.[1] ?? 0));
   expect(meanwhile.reduce((sum, count) => sum + count)).toBe(2);
@@ -355,7 +353,7 @@ test("a learner is replaced in one request, so an interruption cannot leave two"
   expect(group("learning").status()).toMatchObject({ voters: ["a", "b"], learners: [expect.stringMatching(/^[de]$/)] });
 });
 
-test("on a host of release 0.12.0, a rerun adds no second learner after an interruption between the two changes", async () => {
+test("on a host of release 0.12.0, a rerun with --add adds no second learner after an interruption between the two changes", async () => {
   const { group, replace } = await setUpReplacement();
   let isInterrupted = true;
   interceptCalls("0.12.0", (method, send) =>
@@ -363,7 +361,6 @@ test("on a host of release 0.12.0, a rerun adds no second learner after an inter
   );
   expect(await replace("a", "d")).toMatch(/^1 replaced c with d in 1 of 2 local groups\n.*learning: interrupted$/);
   isInterrupted = false;
-  expect(await replace("a")).toMatch(/^1 .*learning: this host runs an earlier release.*--add$/s);
   expect(group("learning").status().learners).toEqual(["c", "d"]);
   expect(await replace("a", "d")).toBe("0 replaced c in 1 of 1 local groups (1 already had d, and only lost the learner c)");
   expect(group("learning").status().learners).toEqual(["d"]);

@@ -98,14 +98,9 @@ export class GroupReplacement {
     const { old, given, lost } = this.#evacuation;
     const leaving = members.find(({ name }) => name === old);
     if (leaving === undefined) return { kind: "changed", how: "meanwhile" };
-    const known = given ?? this.#added;
     // A host of release 0.12.0 or earlier needs two changes for a learner. Between them, the new learner looks like any other.
     const takesTwoChanges = !leaving.voter && replacesLearners !== true;
-    if (takesTwoChanges && known === undefined && members.some(({ name, voter }) => !voter && name !== old))
-      return notChanged(
-        `this host runs an earlier release, on which another run may already have added the group's other learner in place of ${old}: if so, run quorate member remove ${old} --group NAME, and otherwise repeat the command with --add`,
-      );
-    const chosen = known ?? this.#spares.take([...members.map(({ name }) => name), ...lost]);
+    const chosen = given ?? this.#added ?? this.#spares.take([...members.map(({ name }) => name), ...lost]);
     if (chosen === undefined)
       return notChanged(
         `every host that is up is already a member: start or add a host and repeat the command, or accept one replica fewer with quorate member remove ${old} --group NAME`,
