@@ -201,8 +201,6 @@ export class RaftState {
   quiescent = false;
   /** True on a follower that only the loss of its leader's host has woken, until its election timer restarts. */
   wokenByLoss = false;
-  /** True on a follower whose leader has neither quiesced nor stepped down, so that its silence may be lateness (live-hosts.ts). */
-  leaderMayBeLate = false;
   /** What the events have last said about heartbeats. */
   announced: "quiescent" | "awake" = "awake";
   /**

@@ -19,15 +19,21 @@ export const LIVE_HOSTS: readonly Mutant[] = [
       replace: "return (isExcused || true) && hosts !== null",
     },
     {
+      id: "LH12",
+      title: "a host that has caught up excuses its silent leader",
+      find: " || hosts.handledThrough(leaderId) >= overdueAt",
+      replace: "",
+    },
+    {
       id: "LH03",
-      title: "a live host excuses a leader that hangs for good",
+      title: "a host that never catches up excuses its leader for good",
       find: "if (now - leaderHeardAt >= MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMicros) return false;",
       replace: "",
     },
     {
       id: "LH04",
       title: "a live host excuses a leader that has stepped down",
-      find: "state.leaderMayBeLate = false;",
+      find: "state.leaderHeardAt = null;",
       replace: "",
     },
   ]),

@@ -126,6 +126,5 @@ export function noteLeaderContact(state: RaftState, leader: MemberId): void {
   state.dismissed = false;
   state.arrival = null;
   state.leaderHeardAt = state.now;
-  state.leaderMayBeLate = true;
   resetElectionTimer(state);
 }

@@ -1,6 +1,6 @@
 /**
- * A follower on a host trusts its leader for as long as the leader's host is up (replication/live-hosts.ts), so a leader must say when
- * it steps down. The notice is the refusal that a probe would get, which earlier releases ignore.
+ * A follower on a host may take the leader's host for the leader (replication/live-hosts.ts), so a leader must say when it steps
+ * down. The notice is the refusal that a probe would get, which earlier releases ignore.
  */
 import type { ReadIndexResponse } from "../message.js";
 import { send } from "../outbox.js";

@@ -6,7 +6,7 @@
  * 1. A leader does not repeat a heartbeat that is still unanswered, except with exponential backoff in case it was lost. Rounds for
  *    reads are never withheld, and neither is a heartbeat to a member that has responded.
  * 2. A message from a host is a sign of life of its replica (election/signs-of-life.ts). A leader counts it toward check-quorum. A
- *    follower postpones its election, because its leader may be late, or waiting under rule 1, so a leader says when it steps down.
+ *    follower postpones its election, but only while that host has yet to handle its last response, for which the leader may be waiting.
  * 3. A host that returns, or responds late, wakes no group whose log it has (quiescence.ts).
  *
  * None of this confirms a read, extends a lease or grants a vote, so safety is not affected. Rules 1 and 2 end ten election timeouts
@@ -24,6 +24,8 @@ export interface HostMonitor {
   isDown(id: MemberId): boolean;
   /** When the process was last heard from. Null if it is down, does not run this group, or does not follow these rules. */
   heardAt(id: MemberId): Micros | null;
+  /** The process has reacted to everything that was sent to it before this time. */
+  handledThrough(id: MemberId): Micros;
 }
 
 /** Since when the leader has been waiting for a message from this member. */
@@ -59,12 +61,13 @@ export function nextRoundAt(state: RaftState, leadership: Leadership): Micros {
 
 /** Rule 2, on a follower whose election timer has expired. Returns true if it has restarted the timer. */
 export function excusesLeader(state: RaftState): boolean {
-  const { now, options, leaderId, leaderHeardAt } = state;
-  if (leaderId === null || leaderHeardAt === null || !state.leaderMayBeLate || state.arrival?.isTrickle === true) return false;
+  const { now, options, hosts, leaderId, leaderHeardAt } = state;
+  if (hosts === null || leaderId === null || leaderHeardAt === null || state.arrival?.isTrickle === true) return false;
   if (now - leaderHeardAt >= MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMicros) return false;
-  const heardAt = state.hosts?.heardAt(leaderId) ?? null;
-  // A host that has failed may have sent its last message a little after its last heartbeat.
-  if (heardAt === null || heardAt - leaderHeardAt < 2 * options.heartbeatIntervalMicros) return false;
+  // By this time, this follower had responded, and the next heartbeat was overdue. The host must have outlived it, but not caught up.
+  const overdueAt = leaderHeardAt + 2 * options.heartbeatIntervalMicros;
+  const heardAt = hosts.heardAt(leaderId);
+  if (heardAt === null || heardAt < overdueAt || hosts.handledThrough(leaderId) >= overdueAt) return false;
   resetElectionTimer(state);
   state.electionDeadline -= now - heardAt;
   return state.electionDeadline > now;
@@ -72,7 +75,6 @@ export function excusesLeader(state: RaftState): boolean {
 
 /** Rules 2 and 3. The follower's leader has stepped down, so its host no longer stands in for it. */
 export function handleStepDown(state: RaftState): void {
-  state.leaderMayBeLate = false;
-  state.wokenByLoss = false;
+  state.leaderHeardAt = null;
   endQuiescence(state);
 }

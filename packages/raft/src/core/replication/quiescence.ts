@@ -198,7 +198,6 @@ export function mustResume(state: RaftState): boolean {
  */
 export function handleQuiesce(state: RaftState, from: MemberId, message: Quiesce): void {
   noteLeaderContact(state, from);
-  state.leaderMayBeLate = false;
   const { log, options, repair } = state;
   if (repair !== null || log.lastIndex !== message.lastLogIndex || log.lastTerm !== message.lastLogTerm) return;
   // Rule 4. A leader quiesces only if its whole log is committed, and this log is the same (Log Matching).

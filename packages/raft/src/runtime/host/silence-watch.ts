@@ -8,7 +8,8 @@ import type { MemberId, Micros } from "../../core/types.js";
 import type { PeerWatch } from "../process/many-groups.js";
 import type { ProcessResources } from "../process/process-resources.js";
 import { Timers } from "../timers.js";
-import { encodeNote } from "../wire/payload.js";
+import type { Echo } from "../wire/notes.js";
+import { encodeNote, LIVE_HOSTS_SINCE } from "../wire/payload.js";
 
 /** A leader sends a heartbeat between any two liveness messages. The other two are a margin for late timers. */
 const REMEMBERED_MESSAGES = 4;
@@ -22,6 +23,11 @@ interface Peer {
   isSilent: boolean;
   /** When it connected, or last ended a silence. */
   upSince: Micros;
+  /** Its latest echo, and the `sentAt` of the one that had arrived by the previous check. */
+  echo: Echo | null;
+  echoedAt: Micros;
+  /** What this process reports in its own echoes. */
+  handledThrough: Micros;
 }
 
 export class SilenceWatch implements PeerWatch {
@@ -43,8 +49,10 @@ export class SilenceWatch implements PeerWatch {
       // messages are sent regardless, or peers would soon consider a process with long turns dead.
       const now = clock.now();
       const late = now - due;
-      const isLate = late > heartbeatMicros / 2;
-      if (isLate) for (const peer of this.#peers.values()) peer.at = Math.min(now, peer.at + late);
+      const wasPaused = late > heartbeatMicros / 2;
+      if (wasPaused) for (const peer of this.#peers.values()) peer.at = Math.min(now, peer.at + late);
+      const isLate = wasPaused || this.#process.passes?.isBehind === true;
+      this.#sendLiveness(now, isLate);
       this.#check(now);
       this.#process.afterSilenceCheck(heartbeatMicros + late, isLate);
       this.begin();
@@ -57,7 +65,16 @@ export class SilenceWatch implements PeerWatch {
 
   opened(member: MemberId): void {
     const now = this.#process.clock.now();
-    this.#peers.set(member, { at: now, signOfLifeAt: 0, aliveAt: [], isSilent: false, upSince: now });
+    this.#peers.set(member, {
+      at: now,
+      signOfLifeAt: 0,
+      aliveAt: [],
+      isSilent: false,
+      upSince: now,
+      echo: null,
+      echoedAt: 0,
+      handledThrough: 0,
+    });
   }
 
   /** Since when this member's process has been connected and responsive without interruption, or null if it is not. */
@@ -84,14 +101,21 @@ export class SilenceWatch implements PeerWatch {
   }
 
   /** Call this after `noteActivity` if the message was a liveness message. */
-  noteAlive(member: MemberId): void {
+  noteAlive(member: MemberId, echo: Echo | null): void {
     const peer = this.#peers.get(member);
-    if (peer !== undefined && peer.aliveAt.push(peer.at) > REMEMBERED_MESSAGES) peer.aliveAt.shift();
+    if (peer === undefined) return;
+    if (peer.aliveAt.push(peer.at) > REMEMBERED_MESSAGES) peer.aliveAt.shift();
+    peer.echo = echo ?? peer.echo;
+  }
+
+  /** This member's process has reacted to everything that this process sent it before the result. */
+  handledThrough(member: MemberId): Micros {
+    return this.#peers.get(member)?.echo?.handledThrough ?? 0;
   }
 
   /**
    * Every awake group that this member leads has had a heartbeat since this time, however slow the link is, because heartbeats and
-   * liveness messages share a connection. The exception is a leader that waits for a response, which `heardAt` excuses instead.
+   * liveness messages share a connection. The exception is a leader that waits for a response, which `handledThrough` excuses instead.
    */
   heartbeatsDueSince(member: MemberId): Micros {
     return this.#peers.get(member)?.aliveAt.at(-REMEMBERED_MESSAGES) ?? 0;
@@ -105,10 +129,21 @@ export class SilenceWatch implements PeerWatch {
     if (peer !== undefined && now - peer.at < MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMs * 1000) peer.signOfLifeAt = now;
   }
 
+  /** What had arrived by the previous check has been handled by now, unless this process is late. */
+  #sendLiveness(now: Micros, isLate: boolean): void {
+    const { peers } = this.#process;
+    for (const peer of this.#peers.values()) {
+      if (!isLate) peer.handledThrough = peer.echoedAt;
+      peer.echoedAt = peer.echo?.sentAt ?? 0;
+    }
+    for (const { name, member } of peers.connected) {
+      const echo: Echo = { kind: "echo", sentAt: now, handledThrough: this.#peers.get(member)?.handledThrough ?? 0 };
+      peers.send(name, encodeNote(0, peers.speaks(name, LIVE_HOSTS_SINCE) ? echo : { kind: "alive" }));
+    }
+  }
+
   #check(now: Micros): void {
     const { peers, options } = this.#process;
-    const alive = encodeNote(0, { kind: "alive" });
-    for (const { name } of peers.connected) peers.send(name, alive);
     for (const [member, peer] of this.#peers) {
       if (!peers.reaches(member)) this.#peers.delete(member);
       if (peer.isSilent || now - Math.max(peer.at, peer.signOfLifeAt) < options.electionTimeoutMs * 1000) continue;

@@ -1,6 +1,6 @@
 /** What a host with many groups adds to its process. runtime/host implements it, and a standalone node has none of it. */
 import type { MemberId, Micros } from "../../core/types.js";
-import type { HostNote } from "../wire/notes.js";
+import type { Echo, HostNote } from "../wire/notes.js";
 import type { DirectoryOptions, FindOthers } from "./data-directory.js";
 
 /** host/silence-watch.ts implements and describes it. */
@@ -10,8 +10,9 @@ export interface PeerWatch {
   opened(member: MemberId): void;
   upSince(member: MemberId): Micros | null;
   heardAt(member: MemberId): Micros | null;
+  handledThrough(member: MemberId): Micros;
   noteActivity(member: MemberId): void;
-  noteAlive(member: MemberId): void;
+  noteAlive(member: MemberId, echo: Echo | null): void;
   noteSignOfLife(member: MemberId): void;
   heartbeatsDueSince(member: MemberId): Micros;
 }

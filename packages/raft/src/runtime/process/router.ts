@@ -47,7 +47,8 @@ export class Router {
     if (!decoded.ok)
       return groups.root?.warning(`${hello.name} sent a message that cannot be decoded (${decoded.reason}); it was ignored`);
     watch?.noteActivity(memberOf(hello));
-    if (decoded.kind === "alive") return watch?.noteAlive(memberOf(hello));
+    if (decoded.kind === "alive") return watch?.noteAlive(memberOf(hello), null);
+    if (decoded.kind === "echo") return watch?.noteAlive(memberOf(hello), decoded);
     peers.noteActivity(hello);
     if (decoded.kind === "address") return peers.noteAddress(hello, decoded.address);
     if (isHostNote(decoded)) return manyGroups?.onNote?.(memberOf(hello), decoded);

@@ -1,5 +1,5 @@
 /** The contents of the notes that runtimes exchange. payload.ts encodes them. */
-import type { Index, MemberId, Term } from "../../core/types.js";
+import type { Index, MemberId, Micros, Term } from "../../core/types.js";
 
 /** An initial member that this node has heard of, with its incarnation. */
 export interface FounderRecord {
@@ -66,6 +66,14 @@ export type SurveyNote =
       readonly remaining: number;
       readonly reports: readonly GroupReport[];
     };
+
+/** A liveness message that also shows how far its sender lags behind. Each time is only compared with the clock that it came from. */
+export interface Echo {
+  readonly kind: "echo";
+  readonly sentAt: Micros;
+  /** The sender has reacted to everything that preceded the recipient's echo with this `sentAt`. */
+  readonly handledThrough: Micros;
+}
 
 /** The notes that only hosts exchange. */
 export type HostNote =

@@ -89,14 +89,35 @@ describe.each(["busy", "idle"])("a group that is %s has a new leader in time if 
   });
 });
 
-test("a replica that hangs on a live host is excused for ten election timeouts, on either side", () => {
+test("a leader that hangs is not excused by a host that keeps up", () => {
+  const trio = new Trio();
+  trio.keepBusy();
+  trio.node("a", "g0").running?.driver.stop();
+  expect(trio.secondsUntil(() => trio.leads("b") + trio.leads("c") === 1)).toBeLessThan(2.1);
+});
+
+test("a leader keeps its followers while their responses take seconds to reach it", () => {
+  const trio = new Trio();
+  trio.keepBusy();
+  const term = trio.cores("a")[0]?.currentTerm;
+  // The delay grows gradually, so that the hosts never seem silent.
+  for (let delayMs = 200; delayMs <= 3000; delayMs += 200) {
+    for (const link of trio.links("bc", "a")) trio.network.slow(...link, delayMs * 1000);
+    trio.run(500);
+  }
+  trio.run(15_000);
+  expect(trio.cores("a")).toMatchObject([{ role: "leader", currentTerm: term }]);
+});
+
+test("a replica that hangs is excused for at most ten election timeouts, on either side", () => {
   const trio = new Trio();
   trio.keepBusy();
   trio.deafen("bc");
   expect(trio.secondsUntil(() => trio.leads("a") === 0)).toBeCloseTo(10.5, 0);
   const other = new Trio();
-  other.deafen("a");
   other.keepBusy();
+  // The host seems to have a backlog that never ends.
+  Object.defineProperty(other.node("a", "g0").hostProcess.passes, "isBehind", { get: () => true, set: () => undefined });
   other.node("a", "g0").running?.driver.stop();
   const seconds = other.secondsUntil(() => other.leads("b") + other.leads("c") === 1);
   expect(seconds).toBeGreaterThan(8);

@@ -204,6 +204,7 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
     "4402000000001000000000000098badcfe",
   ],
   ["alive", encodeNote(0, { kind: "alive" }), "4500000000"],
+  ["echo", encodeNote(0, { kind: "echo", sentAt: 2, handledThrough: 1 }), "510000000002000000000000000100000000000000"],
   ["noSuchGroup", encodeNote(2, { kind: "noSuchGroup" }), "4602000000"],
   [
     "moved",

@@ -4,12 +4,14 @@ import type { MemberId, Micros } from "../../../core/types.js";
 import { LIVE_HOSTS_SINCE } from "../../wire/payload.js";
 import type { ProcessServices } from "../context.js";
 
+type Monitor = Pick<ProcessServices, "handledThrough" | "heardAt" | "isDown" | "peers">;
+
 export class MemberHosts implements HostMonitor {
-  readonly #process: Pick<ProcessServices, "heardAt" | "isDown" | "peers">;
+  readonly #process: Monitor;
   /** The members whose hosts have reported that their replica is not running. Null instead of empty, which saves memory. */
   #stopped: Set<MemberId> | null = null;
 
-  constructor(hostProcess: Pick<ProcessServices, "heardAt" | "isDown" | "peers">) {
+  constructor(hostProcess: Monitor) {
     this.#process = hostProcess;
   }
 
@@ -20,6 +22,10 @@ export class MemberHosts implements HostMonitor {
   heardAt(member: MemberId): Micros | null {
     const version = this.#process.peers.helloOf(member)?.version ?? 0;
     return version < LIVE_HOSTS_SINCE || this.#stopped?.has(member) === true ? null : this.#process.heardAt(member);
+  }
+
+  handledThrough(member: MemberId): Micros {
+    return this.#process.handledThrough(member);
   }
 
   replicaStopped(member: MemberId): void {

@@ -34,7 +34,7 @@ export class Passes implements TurnScheduler {
   readonly #atEnd = new Set<() => void>();
   #isScheduled = false;
   #isRunning = false;
-  /** True if the last pass has used up its slice, and has left work for the next. */
+  /** True from when a pass uses up its slice until one finishes all the work that was waiting for it. */
   isBehind = false;
 
   constructor(clock: Clock, heartbeatMicros: Micros) {
@@ -116,7 +116,8 @@ export class Passes implements TurnScheduler {
       }
     } finally {
       this.#isRunning = false;
-      this.isBehind = done < count || this.#due.size > 0;
+      // A pass for timers alone says nothing about the turns that are waiting.
+      this.isBehind = done < count || this.#due.size > 0 || (this.isBehind && count === 0 && this.#turns.length > 0);
       if (done > 0) this.#turns = this.#turns.slice(done);
       if (this.#turns.length + this.#due.size + this.#atEnd.size > 0) this.#schedule();
     }
