@@ -1,7 +1,8 @@
 /** What a command logs when it replaces a container. The differential test generates many more copies, but does not measure entries. */
 import { deserialize, serialize } from "node:v8";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { defineMachine, type MachineCodec, plainCopy, Rejection } from "../../src/index.js";
+import { Draft } from "../../src/machine/drafts/draft.js";
 import { decodeEffects } from "../../src/machine/versioned/entries.js";
 import { LocalLeader, replayed } from "./local.js";
 
@@ -192,6 +193,48 @@ test.each<[string, Partial<State>]>([
   expect(logged([(state) => [ordered(state), replace(state)]])).toBeLessThanOrEqual(logged([replace]));
 });
 
+describe("looking for the element that a value is a copy of", () => {
+  /** Runs a command that logs no patch. `wrap` observes how often the leader lists the keys of a value. */
+  function listings<Data extends object>(initial: Data, edit: (state: Data, wrap: (value: object) => object) => void): number {
+    let count = 0;
+    const ownKeys = (target: object): (string | symbol)[] => {
+      count += 1;
+      return Reflect.ownKeys(target);
+    };
+    const definition = defineMachine({
+      version: 1,
+      initial,
+      commands: { edit: (state) => edit(state, (value) => new Proxy(value, { ownKeys })) },
+    });
+    const members = () => [{ name: "a", code: { version: 1, allowed: 1, entryFormat: 2 } }];
+    const leader = new LocalLeader(definition, undefined, { members });
+    leader.run([definition.prepare("edit").command]);
+    expect(leader.warnings).toEqual([]);
+    return count;
+  }
+
+  test("does not repeat a comparison at each level of a tree", () => {
+    type Post = { replies: Post[]; meta?: object; info?: unknown };
+    const thread = (depth: number): Post[] => (depth === 0 ? [] : [{ replies: thread(depth - 1), meta: {} }]);
+    const cost = (depth: number): number =>
+      listings({ posts: thread(depth) }, (state, wrap) => {
+        const renamed = ({ replies, meta }: Post): Post => wrap({ replies: replies.map(renamed), info: meta }) as Post;
+        state.posts = state.posts.map(renamed);
+      });
+    expect(cost(20)).toBeLessThan(4 * cost(10));
+  });
+
+  test("does not compare an element with each value that has a part of it", () => {
+    const table = { options: {}, ...Object.fromEntries(list((id) => [`k${id}`, {}], 200)) };
+    const patchFor = vi.spyOn(Draft.prototype as unknown as { patchFor(): unknown }, "patchFor");
+    onTestFinished(() => patchFor.mockRestore());
+    listings({ rows: [table] as object[] }, (state) => {
+      state.rows = Object.values(state.rows[0] as object).map((value: unknown) => ({ options: { value } }));
+    });
+    expect(patchFor.mock.calls.length).toBeLessThan(10);
+  });
+});
+
 describe("a command that is too large", () => {
   const long = "x".repeat(30_000);
 
@@ -204,6 +247,8 @@ describe("a command that is too large", () => {
       ({ map }) => Object.assign(map.get(3) as Row, { text: long }),
       /: state\.map\.get\(3\)\.text takes 300\d\d bytes, so store it/,
     ],
+    [assign(({ table }) => ({ table: { first: row(0), ...table } })), /changes to state\.table take .* add new ones last$/],
+    [assign(({ map }) => ({ map: new Map([[-1, row(0)], ...map]) })), /: state\.map takes .* add new ones last$/],
     [({ board }) => board.cards.push(...list(row)), /: split the work .* the changes to state\.board\.cards take 5\d{4} bytes$/],
     [({ rows }) => rows.map((each) => Object.assign(each, { text: TEXT })), /the changes to state\.rows take/],
     [({ set }) => set.add(long), /the changes to state\.set take/],

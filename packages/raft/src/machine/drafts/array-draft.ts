@@ -323,14 +323,23 @@ export class ArrayDraft extends Draft {
       origins[to] = from;
       kept[from] = patch === null ? KEPT : PATCHED;
     };
-    // A value that has parts of an element is almost certainly its copy, so it comes before the guesses below.
-    if (mayMove && this.#children.length > 0) for (const [to, value] of objects) match(to, value, this.#ownerOfParts(value));
+    // The first value that has parts of an element is almost certainly its copy, so it comes before the guesses below. Trying all
+    // such values would take quadratic time, and trying one again would double the time at each level of a tree.
+    const claimants = new Map<number, number>();
+    if (mayMove && this.#children.length > 0)
+      for (const [to, value] of objects) {
+        const from = this.#ownerOfParts(value);
+        if (claimants.has(from)) continue;
+        claimants.set(from, to);
+        match(to, value, from);
+      }
     // These guesses need no further move, so a wrong one cannot make the entry larger.
     for (const [to, value] of objects) {
       if (origins[to] !== NOWHERE) continue;
       const [previous = NOWHERE, next = NOWHERE] = mayMove ? [origins[to - 1], origins[to + 1]] : [];
-      if (previous !== NOWHERE && isLeft(previous + 1)) match(to, value, previous + 1);
-      else match(to, value, isLeft(next - 1) ? next - 1 : to);
+      let from = isLeft(next - 1) ? next - 1 : to;
+      if (previous !== NOWHERE && isLeft(previous + 1)) from = previous + 1;
+      if (claimants.get(from) !== to) match(to, value, from);
     }
     const moves: GrowingMove[] = [];
     for (let to = 0; to < length; to += 1) if (origins[to] !== NOWHERE) addMove(moves, to, origins[to] as number);

@@ -2,13 +2,15 @@
 import type { DraftChange } from "../drafts/draft.js";
 import { memberAfter, type Overlays } from "../drafts/overlay.js";
 import type { MachineCodec } from "../values/codec.js";
-import { kindOf, pathTo } from "../values/values.js";
+import { haveOneType, kindOf, pathTo } from "../values/values.js";
 import { shortened } from "./describe-changes.js";
 import { type Effects, encodeChanges } from "./entries.js";
 
 /** Keys come from callers, and can be of any length. */
 const MAX_PATH_LENGTH = 200;
 const SPLIT = "split the work into several commands";
+/** A change can only append keys, so `{ [id]: row, ...rows }` moves every row. */
+const KEEP_ORDER = ". In a copy, keep the order of the keys, and add new ones last";
 
 /** The state that the command ran on. */
 export interface Origin {
@@ -54,9 +56,11 @@ function describeLargest({ codec, root, overlays }: Origin, changes: readonly Dr
       const size = sizeOf({ ...own, deleted: [], members: [member], moves: [] });
       if (size <= half) continue;
       const takes = `${shortened(pathTo(path, kindOf(container), member[0]), MAX_PATH_LENGTH)} takes ${size} bytes`;
-      return kindOf(member[1]) === null
-        ? `${takes}, so store it in smaller parts, or raise maxEntryBytes on every node`
-        : `${takes}, because a container that is new or has moved is logged whole. Leave it in place and store its key instead, or fill it in several commands`;
+      if (kindOf(member[1]) === null) return `${takes}, so store it in smaller parts, or raise maxEntryBytes on every node`;
+      const mayBeCopy = haveOneType(memberAfter(overlays, container, member[0]), member[1]);
+      return `${takes}, because a container that is new or has moved is logged whole. Leave it in place and store its key instead, or fill it in several commands${mayBeCopy ? KEEP_ORDER : ""}`;
     }
-  return `${SPLIT}, because the changes to ${shortened(path, MAX_PATH_LENGTH)} take ${bytes} bytes`;
+  const deleted = new Set(own?.deleted);
+  const isReordered = own?.members.some(([key]) => deleted.has(key)) === true;
+  return `${SPLIT}, because the changes to ${shortened(path, MAX_PATH_LENGTH)} take ${bytes} bytes${isReordered ? KEEP_ORDER : ""}`;
 }
