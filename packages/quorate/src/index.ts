@@ -20,8 +20,10 @@ import type { Codec } from "./client/index.js";
 import type { EmbeddedStore, StoreOptions } from "./embedded/index.js";
 import type { Readiness, ServerOptions } from "./server/index.js";
 
-export { type Alarm, type Founder, type NodeEvent, type NodeStatus, type PeerTlsOptions, RaftError } from "@quorate/raft";
+export type { Alarm, Founder, NodeEvent, NodeStatus, PeerTlsOptions } from "@quorate/raft";
 export type { HostAndPort } from "@quorate/raft/internal";
+// The library's main entry point would also load `defineMachine`, which a store does not need.
+export { RaftError } from "@quorate/raft/runtime";
 export type { MessageLogger } from "./client/basics/log.js";
 export {
   type BackfillJobOptions,
