@@ -74,7 +74,7 @@ export const LIVE_HOSTS: readonly Mutant[] = [
     {
       id: "LH09",
       title: "a live host excuses a replica that it has reported as stopped",
-      find: " || this.#stopped?.has(member) === true",
+      find: " || this.#troubles?.has(member) === true",
       replace: "",
     },
   ]),
@@ -92,6 +92,14 @@ export const LIVE_HOSTS: readonly Mutant[] = [
       title: "a payload overtakes the news of a peer's restart, which then voids a later lease",
       find: "groups.deliverNews(decoded.group);",
       replace: "",
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/process/running-groups.ts", { file: RULES, test: "before that has opened" }, [
+    {
+      id: "LH13",
+      title: "a leader counts on a replica that its restarted host has not opened",
+      find: 'running.hosts?.noteTrouble(member, "notRunning");',
+      replace: "void member;",
     },
   ]),
 ];

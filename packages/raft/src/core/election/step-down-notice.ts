@@ -11,7 +11,8 @@ import type { MemberId } from "../types.js";
 export const PROBE_ID = 0;
 
 export function announceStepDown(state: RaftState, to: MemberId): void {
-  if (state.hosts?.heardAt(to) != null)
+  // A member that this server no longer hears may still hear its host.
+  if (state.hosts !== null)
     send(state, to, { type: "ReadIndexResponse", term: state.currentTerm, requestId: PROBE_ID, readIndex: null });
 }
 

@@ -20,9 +20,9 @@ import type { Progress } from "./progress.js";
 
 /** @internal What the driver knows about the processes of a group's members. */
 export interface HostMonitor {
-  /** Whether the process is disconnected or silent. The driver reports its return with `peerConnected`. */
+  /** Whether the process is disconnected or silent, or does not run this group. `peerConnected` or `peerLog` reports its return. */
   isDown(id: MemberId): boolean;
-  /** When the process was last heard from. Null if it is down, does not run this group, or does not follow these rules. */
+  /** When the process was last heard from. Null if it is down, if it does not follow these rules, or if its replica campaigns. */
   heardAt(id: MemberId): Micros | null;
   /** The process has reacted to everything that was sent to it before this time. */
   handledThrough(id: MemberId): Micros;

@@ -155,7 +155,7 @@ export function memberReturned(state: RaftState, progress: Progress): void {
   // A replica that was still opening has dropped the heartbeats that it seems to owe a response to.
   progress.heartbeatSentAt = Number.NEGATIVE_INFINITY;
   if (!hasLog || state.leadership?.phase !== "quiescent") return resetIdle(state);
-  // A member's report can arrive before the connection to it has opened.
+  // Both the connection to the member and its replica must be open, which can happen in either order.
   if (state.hosts?.isDown(progress.id) === true) return;
   if (state.hosts?.heardAt(progress.id) == null) return resetIdle(state);
   progress.unreachable = false;

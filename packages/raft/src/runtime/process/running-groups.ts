@@ -93,6 +93,14 @@ export class RunningGroups {
     this.tell(({ running }) => running?.driver.notify(input, peer));
   }
 
+  /** This member's previous process has exited. Each of its replicas sends a greeting once it is open. */
+  restarted(member: MemberId): void {
+    this.tell(({ running }) => {
+      if (running?.raft.progress.has(member) === true) running.hosts?.noteTrouble(member, "notRunning");
+      running?.driver.notify((raft, now) => raft.peerRestarted(now, member), member);
+    });
+  }
+
   /** Messages in flight to this member were lost. */
   lost(member: MemberId): void {
     this.tell(({ running }) => running?.driver.disconnected(member));

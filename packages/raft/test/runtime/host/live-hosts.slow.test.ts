@@ -1,6 +1,7 @@
 /** A live host excuses the silence of its replicas (src/core/replication/live-hosts.ts), but must not hide a real failure. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Message } from "../../../src/core/index.js";
+import { Group } from "../../../src/runtime/group/group.js";
 import { submitProposal } from "../../../src/runtime/group/requests.js";
 import { counter, define, Fleet } from "./fleet.js";
 import { commandOf, type VirtualHostsOptions } from "./virtual-hosts.js";
@@ -112,12 +113,12 @@ test("a leader keeps its followers while their responses take seconds to reach i
 test("a replica that hangs is excused for at most ten election timeouts, on either side", () => {
   const trio = new Trio();
   trio.keepBusy();
-  trio.deafen("bc");
+  for (const name of "bc") trio.node(name, "g0").running?.driver.stop();
   expect(trio.secondsUntil(() => trio.leads("a") === 0)).toBeCloseTo(10.5, 0);
   const other = new Trio();
   other.keepBusy();
   // The host seems to have a backlog that never ends.
-  Object.defineProperty(other.node("a", "g0").hostProcess.passes, "isBehind", { get: () => true, set: () => undefined });
+  Object.defineProperty(other.node("a", "g0").hostProcess.passes, "isBehind", { get: () => true, set: vi.fn() });
   other.node("a", "g0").running?.driver.stop();
   const seconds = other.secondsUntil(() => other.leads("b") + other.leads("c") === 1);
   expect(seconds).toBeGreaterThan(8);
@@ -214,4 +215,46 @@ test("followers do not go back to sleep under a leader that has stepped down in 
   trio.run(500);
   for (const heal of heals) heal();
   expect(trio.secondsUntil(() => trio.leads("b") + trio.leads("c") === 1)).toBeLessThan(7);
+});
+
+describe("a link that stalls in one direction, and stays connected, is not taken for lateness", () => {
+  const STALL_MICROS = 30_000_000;
+
+  test.each(SEEDS)("if the leader hears nobody (seed %i)", (seed) => {
+    const trio = new Trio({ seed });
+    for (const link of trio.links("bc", "a")) trio.network.slow(...link, STALL_MICROS);
+    expect(trio.secondsUntil(() => trio.leads("b") + trio.leads("c") === 1)).toBeLessThan(4.3);
+  });
+
+  test.each(SEEDS)("if the leader reaches only a minority, whose votes the others need (seed %i)", (seed) => {
+    const fleet = new Fleet("abcde", 0, { seed });
+    fleet.create("a", "g0", "abcde".split(""));
+    fleet.run(2000);
+    fleet.transfer("a", "g0", "a");
+    fleet.kill("e");
+    for (const name of "cd") fleet.network.slow(fleet.at("a").address, fleet.at(name).address, STALL_MICROS);
+    const start = fleet.now;
+    fleet.until("another host leads", () => fleet.leads("b") + fleet.leads("c") + fleet.leads("d") === 1);
+    expect(fleet.now - start).toBeLessThan(7);
+  });
+});
+
+test("a leader does not count on the replica of a restarted host before that has opened", () => {
+  const trio = new Trio();
+  const successors = (): number => trio.cores("a")[0]?.successors(trio.at("a").clock.now()).length ?? 0;
+  expect(successors()).toBe(2);
+  trio.kill("c");
+  trio.run(500);
+  const greet = vi.spyOn(Group.prototype, "connected");
+  // The replica sends nothing, not even its greeting, like one that is still loading its state.
+  greet.mockImplementation(function (this: Group, name, member) {
+    if (this.number > 0 && this.options.id === "c") this.running?.driver.stop();
+    else this.running?.greetings.connected(name, member);
+  });
+  onTestFinished(() => greet.mockRestore());
+  trio.start("c");
+  trio.run(3000);
+  expect(successors()).toBe(1);
+  trio.kill("b");
+  expect(trio.secondsUntil(() => trio.leads("a") === 0)).toBeLessThan(1.5);
 });

@@ -30,6 +30,8 @@ export function receiveMessage(
   const from = memberOf(hello);
   if (isRequestToLeader(message)) unsent.requestedBy(from, hello);
   hosts?.replicaRuns(from);
+  if (message.type === "RequestPreVote" && (raft.progress.has(from) || raft.leaderId === from))
+    hosts?.noteTrouble(from, "campaigning");
   driver.received(from, message);
   // After a restart, a follower may have nothing else to send to a quiescent leader, whose migration waits for its version.
   if (message.type === "Quiesce") versions?.announceTo(from);

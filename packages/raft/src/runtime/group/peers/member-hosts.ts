@@ -6,34 +6,40 @@ import type { ProcessServices } from "../context.js";
 
 type Monitor = Pick<ProcessServices, "handledThrough" | "heardAt" | "isDown" | "peers">;
 
+/**
+ * Why a replica is not just late. It is not running if its host has said so, or has restarted and not opened it yet. One that
+ * campaigns has given up on its leader, or on leading.
+ */
+type Trouble = "notRunning" | "campaigning";
+
 export class MemberHosts implements HostMonitor {
   readonly #process: Monitor;
-  /** The members whose hosts have reported that their replica is not running. Null instead of empty, which saves memory. */
-  #stopped: Set<MemberId> | null = null;
+  /** The members whose hosts do not stand in for them until their next message. Null instead of empty, which saves memory. */
+  #troubles: Map<MemberId, Trouble> | null = null;
 
   constructor(hostProcess: Monitor) {
     this.#process = hostProcess;
   }
 
   isDown(member: MemberId): boolean {
-    return this.#process.isDown(member);
+    return this.#process.isDown(member) || this.#troubles?.get(member) === "notRunning";
   }
 
   heardAt(member: MemberId): Micros | null {
     const version = this.#process.peers.helloOf(member)?.version ?? 0;
-    return version < LIVE_HOSTS_SINCE || this.#stopped?.has(member) === true ? null : this.#process.heardAt(member);
+    return version < LIVE_HOSTS_SINCE || this.#troubles?.has(member) === true ? null : this.#process.heardAt(member);
   }
 
   handledThrough(member: MemberId): Micros {
     return this.#process.handledThrough(member);
   }
 
-  replicaStopped(member: MemberId): void {
-    this.#stopped ??= new Set();
-    this.#stopped.add(member);
+  noteTrouble(member: MemberId, trouble: Trouble): void {
+    this.#troubles ??= new Map();
+    this.#troubles.set(member, trouble);
   }
 
   replicaRuns(member: MemberId): void {
-    if (this.#stopped?.delete(member) === true && this.#stopped.size === 0) this.#stopped = null;
+    if (this.#troubles?.delete(member) === true && this.#troubles.size === 0) this.#troubles = null;
   }
 }
