@@ -118,7 +118,7 @@ test("a replica that hangs is excused for at most ten election timeouts, on eith
   const other = new Trio();
   other.keepBusy();
   // The host seems to have a backlog that never ends.
-  Object.defineProperty(other.node("a", "g0").hostProcess.passes, "isBehind", { get: () => true, set: vi.fn() });
+  Object.defineProperty(other.node("a", "g0").hostProcess.passes, "isBehind", { get: () => true, set: vi.fn<() => void>() });
   other.node("a", "g0").running?.driver.stop();
   const seconds = other.secondsUntil(() => other.leads("b") + other.leads("c") === 1);
   expect(seconds).toBeGreaterThan(8);
