@@ -421,6 +421,14 @@ export const GROUPS: readonly Mutant[] = [
       replace: "",
     },
   ]),
+  ...bugsIn("packages/raft/src/runtime/host/host-warnings.ts", "runtime/host/descriptors", [
+    {
+      id: "FD03",
+      title: "a removed host advises deleting a group that waits for descriptors",
+      find: ", ...Array.from(this.#host.unstarted, ({ name }) => name)",
+      replace: "",
+    },
+  ]),
   ...bugsIn("packages/raft/src/runtime/host/group-starter.ts", "runtime/host/descriptors", [
     {
       id: "FD01",

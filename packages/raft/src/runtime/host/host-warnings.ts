@@ -49,8 +49,10 @@ export class HostWarnings {
     const listing = [...this.#host.groups].filter(
       ({ node: { running } }) => running?.raft.reachable.some(({ id }) => id === running.raft.id) ?? true,
     );
-    if (listing.length === 0) return null;
-    return `keep its data directory until it has been replaced in ${groupsText(listing.map(({ node }) => node.name))}, because it may hold the only copy (docs/guides/disaster.md)`;
+    // An unstarted group has a node only during an attempt, but may have data from before a restart.
+    const names = new Set([...listing.map(({ node }) => node.name), ...Array.from(this.#host.unstarted, ({ name }) => name)]);
+    if (names.size === 0) return null;
+    return `keep its data directory until it has been replaced in ${groupsText([...names])}, because it may hold the only copy (docs/guides/disaster.md)`;
   }
 
   /** Those of `groups` whose warnings `subject` reports. */

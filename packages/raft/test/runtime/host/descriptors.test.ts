@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { submitTransfer } from "../../../src/runtime/group/requests.js";
 import { createHostApi } from "../../../src/runtime/index.js";
 import { StateMachineDisk } from "../../../src/sim/ports/state-machine-disk.js";
-import { ledgerOn, upTo } from "./recovery-world.js";
+import { CHANGE, ledgerOn, upTo } from "./recovery-world.js";
 import { Ledger, type VirtualHost, VirtualHosts } from "./virtual-hosts.js";
 
 const PER_MACHINE = 3;
@@ -152,4 +152,17 @@ test("a group that was led by a host without room elects another leader, and tha
   descriptors.room = 1;
   world.run(5000);
   expect(world.read("a", "g")).toEqual(upTo(20));
+});
+
+test("a removed host advises keeping the data of a group that waits for descriptors", () => {
+  const { world, descriptors, restart } = start(1, ["a", "b", "c"]);
+  world.create("a", "g", ["a"]);
+  world.write("a", "g", 1);
+  descriptors.room = 0;
+  restart();
+  world.run(5000);
+  const options = { ...CHANGE, force: true };
+  world.result((done) => world.at("b").host.removal.submit({ kind: "members", remove: ["a"] }, options, done));
+  world.run(5000);
+  expect(world.at("a").host.root.failure).toContain('keep its data directory until it has been replaced in group "g"');
 });
