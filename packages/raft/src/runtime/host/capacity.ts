@@ -10,7 +10,7 @@ import type { MemberId, Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
 import { notExecuted } from "../group/outcomes.js";
 import type { GroupSurveys } from "./group-surveys.js";
-import { electionTimeouts, hostsText, listOf, olderHostsOf, ownIdOf, type Root } from "./host-view.js";
+import { electionTimeouts, hostsText, isOlderHost, listOf, olderHostsOf, ownIdOf, type Root } from "./host-view.js";
 import { type EndCreation, PendingCreations } from "./pending-creations.js";
 
 export const MAX_GROUPS = 100_000;
@@ -70,8 +70,10 @@ export class Capacity {
     );
   }
 
+  /** A host's load is its replicas, as this host counts its own or the others last reported, plus the pending creations on it. */
   #refusalOfHosts(members: readonly MemberId[]): RaftError | null {
     const { root, surveys, replicaCount } = this.#host;
+    // A host has at most one replica of each group, so the cluster's limit is reached first.
     if (this.#maxGroups <= MAX_REPLICAS) return null;
     this.#refreshCounts();
     const existingOn = (id: MemberId): number => (id === ownIdOf(root) ? replicaCount : (surveys.replicaCounts.get(id) ?? 0));
@@ -83,10 +85,14 @@ export class Capacity {
     );
   }
 
-  /** A new group counts against the other hosts until they next report their own numbers. */
+  /**
+   * A new group counts against the other hosts until their next report overwrites the count. Nothing else lowers it, so a host that
+   * cannot report is left out, or groups that have long been removed would fill it.
+   */
   #countReplicasOn(members: readonly MemberId[]): void {
     const { root, surveys } = this.#host;
-    for (const id of members) if (id !== ownIdOf(root)) surveys.replicaCounts.set(id, (surveys.replicaCounts.get(id) ?? 0) + 1);
+    const willReport = (id: MemberId): boolean => id !== ownIdOf(root) && !root.hostProcess.isDown(id) && !isOlderHost(root, id);
+    for (const id of members.filter(willReport)) surveys.replicaCounts.set(id, (surveys.replicaCounts.get(id) ?? 0) + 1);
   }
 
   /** A program that never locates a group causes no survey. Nobody waits for this one, which asks for no group. */

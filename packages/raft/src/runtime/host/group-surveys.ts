@@ -41,7 +41,7 @@ interface Subject extends HostView {
 
 export class GroupSurveys {
   readonly #host: Subject;
-  /** The number of replicas that each other host last reported. */
+  /** The number of replicas that each other host last reported. capacity.ts adds the groups that it has created since. */
   readonly replicaCounts = new Map<MemberId, number>();
   /** By request ID. */
   readonly #runs = new Map<number, Run>();

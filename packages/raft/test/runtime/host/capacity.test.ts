@@ -133,3 +133,15 @@ test("a group counts against another host before that host has reported it", () 
     fleet.create("a", name, [member]);
   expect(() => fleet.create("a", "third", ["b"])).toThrow("b already has 10000 replicas");
 });
+
+test("groups that come and go do not fill a host that is down", () => {
+  const fleet = new Fleet("abc", 0, { options: { maxGroups: 100_000 } });
+  Object.defineProperty(fleet.at("b").host, "replicaCount", { get: () => 9998 });
+  fleet.create("a", "survey", ["c"]);
+  fleet.kill("b");
+  fleet.run(5000);
+  for (const number of upTo(3)) {
+    expect(() => fleet.create("a", `g${number}`)).not.toThrow();
+    fleet.result((done) => fleet.at("a").host.remove(`g${number}`, 5000, done));
+  }
+});
