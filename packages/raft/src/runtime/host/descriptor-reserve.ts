@@ -60,6 +60,8 @@ export class DescriptorReserve {
       node.loader.close((message) => node.warning(message));
       closed.push(node);
     };
+    // Concurrent machines could use up the reserve before any of them is checked. Once descriptors are no longer ample, the rest
+    // therefore take turns. Counting descriptors is slow, so that is checked only once per round.
     const oneByOne = new OneByOne();
     let isAmple = true;
     const findings = nodes.map((node, index) => (): Task<void> => {

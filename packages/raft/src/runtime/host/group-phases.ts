@@ -7,7 +7,10 @@
  *                            └──── lacksDescriptors ◄───────┘
  *
  * The diagram shows the usual paths, and `NEXT_PHASES` has all of them. reconciler.ts moves a group up to `queued`, and
- * group-starter.ts from there to `open`. A group that is removed from the list returns to `absent` from any phase.
+ * group-starter.ts from there to `open`, with descriptor-waitlist.ts for `lacksDescriptors`. A group that is removed from the list
+ * returns to `absent` from any phase. Any other transition violates an invariant.
+ *
+ * A new phase also needs a look at `onDiskIn` and `hasNode` below, and at the lists of phases in reconciler.ts.
  */
 import { invariant } from "../../core/invariants.js";
 import type { GroupRecord } from "./group-files.js";
@@ -90,7 +93,7 @@ export class GroupPhases {
   /** Why the last attempt to start a group has failed. Null if there was none, or the group has started. */
   failureOf(group: number): string | null {
     const phase = this.of(group);
-    return "record" in phase ? phase.failure : null;
+    return isStarting(phase) ? phase.failure : null;
   }
 
   /** The groups that are not absent. */
@@ -109,11 +112,20 @@ export class GroupPhases {
   *startsIn(...names: readonly StartName[]): Iterable<Start> {
     for (const group of this.groupsIn(...names)) {
       const phase = this.of(group);
-      if ("record" in phase) yield phase;
+      if (isStarting(phase)) yield phase;
     }
   }
 }
 
+/** Whether the group is anywhere between `queued` and `open`, excluding the latter. */
+export function isStarting(phase: Phase): phase is Extract<Phase, Start> {
+  return "record" in phase;
+}
+
+/**
+ * The most that the directory may hold of a group, which decides what its removal cleans up. Too much only costs a rename that finds
+ * no file, whereas too little would leave the file of a removed group behind.
+ */
 export function onDiskIn(phase: Phase): OnDisk {
   if (phase.is === "queued" && phase.failure === null) return phase.hadOnDisk;
   if (phase.is === "absent" || phase.is === "needed") return "nothing";

@@ -45,6 +45,7 @@ export class HostRemoval {
       if (!isAborted) abandon = submitChange(root, wanted, options, finish);
     };
     this.#calls.run(checkAndSubmit, (error) => {
+      // Group 0 settles a change that was submitted, and `abandon` one that was aborted before. That leaves a refusal.
       if (error === null || isAborted) return;
       abandon = null;
       settle(error instanceof RaftError ? error : malformed(error), null);

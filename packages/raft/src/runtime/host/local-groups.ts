@@ -20,13 +20,16 @@ import { standInId } from "./stand-in.js";
 export interface HostedGroup<Machine extends StateMachine> {
   readonly record: GroupRecord;
   readonly node: Group<Machine>;
-  /** A group that was removed is `ending`, and the host no longer lists it. */
+  /**
+   * What callers see of this node, whereas the phase (group-phases.ts) says what the host has left to do for the group. It stays
+   * `opening` in the phase `open` until `node.open` has called back, with or without a `refusal`. A removed group is `ending`.
+   */
   state: "opening" | "open" | "ending";
   /** Why it could not be opened. */
   refusal: string | null;
 }
 
-/** `isForeign` means that this host is not an initial member of the group. */
+/** Here, `isForeign` only means that this host is not an initial member, so the node starts as joining instead of founding. */
 type NewNode<Machine extends StateMachine> = (record: GroupRecord, isForeign: boolean) => Group<Machine>;
 
 interface Parts<Machine extends StateMachine> {

@@ -2,6 +2,8 @@
  * Keeps a host's groups in step with the group list, regardless of which host changed it. For each group that may be affected, it asks
  * reconcile-rules.ts for the next step, and records the result as the group's phase (group-phases.ts). group-starter.ts then starts the
  * queued groups. A removed group stops in the turn that applies its removal, and group-remover.ts does the rest.
+ *
+ * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `postponeClosedGroups` follow in either order.
  */
 import type { Index } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -12,7 +14,7 @@ import type { Task } from "../task.js";
 import type { DescriptorReserve } from "./descriptor-reserve.js";
 import { type GroupRecord, readGroupFiles } from "./group-files.js";
 import type { GroupList } from "./group-list.js";
-import { ABSENT, type GroupPhases, hasNode, OPEN, onDiskIn, type Phase } from "./group-phases.js";
+import { ABSENT, type GroupPhases, hasNode, isStarting, OPEN, onDiskIn, type Phase } from "./group-phases.js";
 import { GroupRemover, type Remains } from "./group-remover.js";
 import { GroupStarter } from "./group-starter.js";
 import { listOf, type Root } from "./host-view.js";
@@ -128,7 +130,7 @@ export class Reconciler<Machine extends StateMachine> {
     const record = list.get(group);
     const step = stepFor(group, list, {
       presence: hasNode(phase) ? "hosted" : onDiskIn(phase) === "nothing" ? "none" : "stored",
-      isNeeded: phase.is === "needed" || "record" in phase || (record !== undefined && local.isInitialMember(record)),
+      isNeeded: phase.is === "needed" || isStarting(phase) || (record !== undefined && local.isInitialMember(record)),
       marker: markers.highest,
     });
     const next = phaseAfter(step, phase, record);
@@ -170,9 +172,11 @@ export class Reconciler<Machine extends StateMachine> {
 
 /** `record` is undefined if the list lacks the group. Returns `phase` itself if nothing changes. */
 function phaseAfter(step: Step, phase: Phase, record: GroupRecord | undefined): Phase {
+  // Every review asks again about a group that is `needed`, but not about one that is `absent`.
   if (step === "wait") return phase.is === "absent" ? { is: "needed" } : phase;
+  // The group was removed, or the host has nothing of it.
   if (record === undefined) return ABSENT;
   if (phase.is === "openUnlisted") return OPEN;
-  const isStarting = "record" in phase;
-  return step === "open" && !isStarting ? { is: "queued", record, hadOnDisk: onDiskIn(phase), failure: null } : phase;
+  // The rules say `open` until the group has a node, but the starter already has it.
+  return step === "open" && !isStarting(phase) ? { is: "queued", record, hadOnDisk: onDiskIn(phase), failure: null } : phase;
 }
