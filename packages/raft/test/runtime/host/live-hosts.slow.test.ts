@@ -217,6 +217,16 @@ test("followers do not go back to sleep under a leader that has stepped down in 
   expect(trio.secondsUntil(() => trio.leads("b") + trio.leads("c") === 1)).toBeLessThan(7);
 });
 
+test("a leader that has stepped down does not make a host that is no member open the group", () => {
+  const fleet = new Fleet("abcde", 1);
+  fleet.transfer("a", "g0", "a");
+  for (const name of "bc") fleet.kill(name);
+  fleet.until("the leader has stepped down", () => fleet.leads("a") === 0);
+  fleet.network.reset(fleet.at("a").address, fleet.at("d").address);
+  fleet.run(2000);
+  expect([...fleet.at("d").host.groups].map(({ record }) => record.name)).toEqual([]);
+});
+
 describe("a link that stalls in one direction, and stays connected, is not taken for lateness", () => {
   const STALL_MICROS = 30_000_000;
 
