@@ -10,6 +10,7 @@ import type { ProcessResources } from "../process/process-resources.js";
 import { Timers } from "../timers.js";
 import type { Echo } from "../wire/notes.js";
 import { encodeNote, LIVE_HOSTS_SINCE } from "../wire/payload.js";
+import { Echoes } from "./echoes.js";
 
 /** A leader sends a heartbeat between any two liveness messages. The other two are a margin for late timers. */
 const REMEMBERED_MESSAGES = 4;
@@ -23,11 +24,7 @@ interface Peer {
   isSilent: boolean;
   /** When it connected, or last ended a silence. */
   upSince: Micros;
-  /** Its latest echo, and the `sentAt` of the one that had arrived by the previous check. */
-  echo: Echo | null;
-  echoedAt: Micros;
-  /** What this process reports in its own echoes. */
-  handledThrough: Micros;
+  readonly echoes: Echoes;
 }
 
 export class SilenceWatch implements PeerWatch {
@@ -52,7 +49,8 @@ export class SilenceWatch implements PeerWatch {
       const wasPaused = late > heartbeatMicros / 2;
       if (wasPaused) for (const peer of this.#peers.values()) peer.at = Math.min(now, peer.at + late);
       const isLate = wasPaused || this.#process.passes?.isBehind === true;
-      this.#sendLiveness(now, isLate);
+      for (const { echoes } of this.#peers.values()) echoes.check(isLate);
+      this.#sendLiveness(now);
       this.#check(now);
       this.#process.afterSilenceCheck(heartbeatMicros + late, isLate);
       this.begin();
@@ -71,9 +69,7 @@ export class SilenceWatch implements PeerWatch {
       aliveAt: [],
       isSilent: false,
       upSince: now,
-      echo: null,
-      echoedAt: 0,
-      handledThrough: 0,
+      echoes: new Echoes(),
     });
   }
 
@@ -105,12 +101,12 @@ export class SilenceWatch implements PeerWatch {
     const peer = this.#peers.get(member);
     if (peer === undefined) return;
     if (peer.aliveAt.push(peer.at) > REMEMBERED_MESSAGES) peer.aliveAt.shift();
-    peer.echo = echo ?? peer.echo;
+    if (echo !== null) peer.echoes.receive(echo);
   }
 
   /** This member's process has reacted to everything that this process sent it before the result. */
   handledThrough(member: MemberId): Micros {
-    return this.#peers.get(member)?.echo?.handledThrough ?? 0;
+    return this.#peers.get(member)?.echoes.handledByPeer ?? 0;
   }
 
   /**
@@ -129,16 +125,11 @@ export class SilenceWatch implements PeerWatch {
     if (peer !== undefined && now - peer.at < MAX_EXCUSED_TIMEOUTS * options.electionTimeoutMs * 1000) peer.signOfLifeAt = now;
   }
 
-  /** What had arrived by the previous check has been handled by now, unless this process is late. */
-  #sendLiveness(now: Micros, isLate: boolean): void {
+  #sendLiveness(now: Micros): void {
     const { peers } = this.#process;
-    for (const peer of this.#peers.values()) {
-      if (!isLate) peer.handledThrough = peer.echoedAt;
-      peer.echoedAt = peer.echo?.sentAt ?? 0;
-    }
     for (const { name, member } of peers.connected) {
-      const echo: Echo = { kind: "echo", sentAt: now, handledThrough: this.#peers.get(member)?.handledThrough ?? 0 };
-      peers.send(name, encodeNote(0, peers.speaks(name, LIVE_HOSTS_SINCE) ? echo : { kind: "alive" }));
+      const echo = peers.speaks(name, LIVE_HOSTS_SINCE) ? this.#peers.get(member)?.echoes.message(now) : undefined;
+      peers.send(name, encodeNote(0, echo ?? { kind: "alive" }));
     }
   }
 
