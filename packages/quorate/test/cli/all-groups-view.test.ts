@@ -17,7 +17,7 @@ const report: Report = {
 
 test("the summary accounts for every group, and claims the new host only where this command added it", () => {
   expect(renderReport(report)).toEqual([
-    "replaced c in 3 of 5 local groups (moved 1 to d; 1 already had d, and only lost the learner c; 1 changed by an earlier or concurrent request)",
+    "replaced c in 3 of 5 local groups (moved 1 to d; 1 already had d, so only the learner c was removed; 1 changed by an earlier or concurrent request)",
     "skipped group gone: removed while this command ran",
     "could not change group stuck: no leader",
     expect.stringContaining("c also votes in group far"),

@@ -362,7 +362,9 @@ test("on a host of release 0.12.0, a rerun with --add adds no second learner aft
   expect(await replace("a", "d")).toMatch(/^1 replaced c with d in 1 of 2 local groups\n.*learning: interrupted$/);
   isInterrupted = false;
   expect(group("learning").status().learners).toEqual(["c", "d"]);
-  expect(await replace("a", "d")).toBe("0 replaced c in 1 of 1 local groups (1 already had d, and only lost the learner c)");
+  expect(await replace("a", "d")).toBe(
+    "0 replaced c in 1 of 1 local groups (1 already had d, so only the learner c was removed)",
+  );
   expect(group("learning").status().learners).toEqual(["d"]);
 });
 

@@ -64,7 +64,7 @@ function headline({ old, given, outcomes }: Report): string {
   const removed = changed.filter(({ how }) => how === "removed").length;
   const shares = [
     ...(moves.length > 0 ? [`moved ${moves.join(", ")}`] : []),
-    ...(removed > 0 ? [`${removed} already had ${given}, and only lost the learner ${old}`] : []),
+    ...(removed > 0 ? [`${removed} already had ${given}, so only the learner ${old} was removed`] : []),
     ...(meanwhile > 0 ? [`${meanwhile} changed by an earlier or concurrent request`] : []),
   ];
   return `replaced ${old} ${count}${shares.length > 0 ? ` (${shares.join("; ")})` : ""}`;

@@ -12,7 +12,7 @@ export function hasLoneSurrogate(given: unknown): boolean {
 /** `subject` starts the sentence. It may contain the text, but `topic` must not, so that the number of warnings is bounded. */
 export function warnOfLoneSurrogate(log: Log, topic: string, subject = topic): void {
   log.warnOnce(
-    `${subject} contains a lone surrogate, such as half an emoji. It is encoded as U+FFFD, so different strings can become the same: cut text only between code points, as with [...text].slice(0, length).join("")`,
+    `${subject} contains a lone surrogate, such as half an emoji. It is encoded as U+FFFD, so distinct strings can collide: truncate text only at code point boundaries, as with [...text].slice(0, length).join("")`,
     `lone surrogate in ${topic}`,
   );
 }

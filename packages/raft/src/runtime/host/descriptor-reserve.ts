@@ -21,7 +21,7 @@ const CONCURRENT_AT_STARTUP = 16;
 const AMPLE = 512;
 
 export const LACKS_DESCRIPTORS =
-  "another on-disk state machine would leave too few file descriptors for the log and the peers. Remove groups or raise ulimit -n, and waiting groups start by themselves";
+  "another on-disk state machine would leave too few file descriptors for the log and the peers. Remove groups, or restart the host with a higher ulimit -n. Waiting groups start once enough descriptors are free";
 
 export function groupsLackingDescriptors(host: HostView): readonly GroupRecord[] {
   return [...host.unstarted].filter(({ group }) => host.startFailureOf(group) === LACKS_DESCRIPTORS);
