@@ -106,7 +106,7 @@ test("the encoding stays, so that stored data is reachable, and the warning name
   await store.put(HALF, "secret \udc00");
   expect(await store.get("note \ufffd")).toBe("secret \ufffd");
   expect(warnings).toEqual([
-    expect.stringMatching(/^put was given 'note \\ud83d', which contains a lone surrogate.*cut text only between code points/i),
+    expect.stringMatching(/^put was given 'note \\ud83d', which contains a lone surrogate.*truncate text/i),
     expect.stringMatching(/^the value for 'note \\ud83d' contains a lone surrogate/i),
   ]);
   expect(warnings.join()).not.toContain("secret");

@@ -75,7 +75,7 @@ export class Leadership {
   /** The heartbeat rounds since the last activity, and the last index at that time (quiescence.ts). */
   idleRounds = 0;
   idleSince: Index = 0;
-  /** When the last heartbeat round was sent, and when the last command or read began. Kept only if the group can quiesce. */
+  /** When the last heartbeat round was sent to every member, and when the last command or read began. Kept only if the group can quiesce. */
   roundAt: Micros = 0;
   workedAt: Micros = Number.NEGATIVE_INFINITY;
   /** True once a read has asked for this leader's lease. */

@@ -31,8 +31,11 @@ export function broadcastHeartbeat(state: RaftState, kind?: "periodic"): void {
   state.heartbeatDeadline = nextHeartbeat(state);
   noteLeaseRound(state);
   const leases = usesLeases(state);
+  let isComplete = true;
   for (const progress of leadership.progress.values()) {
-    if (kind === "periodic" && state.now < withheldUntil(state, leadership, progress)) continue;
+    const isWithheld = kind === "periodic" && state.now < withheldUntil(state, leadership, progress);
+    isComplete &&= !isWithheld;
+    if (isWithheld) continue;
     progress.heartbeatSentAt = state.now;
     // Never exceed what the follower is known to hold, because older versions commit this index without checking their log. After
     // a disk rollback, send what the follower used to hold, so that it detects the loss.
@@ -40,7 +43,7 @@ export function broadcastHeartbeat(state: RaftState, kind?: "periodic"): void {
     progress.sentCommit = Math.max(progress.sentCommit, leaderCommit);
     send(state, progress.id, { type: "Heartbeat", term: state.currentTerm, leaderCommit, readRound: state.readRound, leases });
   }
-  considerQuiescence(state, leadership);
+  considerQuiescence(state, leadership, isComplete);
 }
 
 /** Aligns the heartbeats of groups that share a process, so that they are sent together. */

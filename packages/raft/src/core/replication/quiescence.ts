@@ -72,12 +72,13 @@ function hasRecentContact({ progress, quiescent }: Leadership): boolean {
 }
 
 /** Decides after each heartbeat round whether to quiesce. */
-export function considerQuiescence(state: RaftState, leadership: Leadership): void {
+export function considerQuiescence(state: RaftState, leadership: Leadership, isComplete: boolean): void {
   if (state.options.idleHeartbeatMicros === 0) return;
   const continues = isIdle(state, leadership) && leadership.idleSince === state.log.lastIndex;
   leadership.idleRounds = continues ? leadership.idleRounds + 1 : 0;
   leadership.idleSince = state.log.lastIndex;
-  leadership.roundAt = state.now;
+  // Rule 6. A round that was withheld from a member (live-hosts.ts) does not postpone the idle round either.
+  if (isComplete) leadership.roundAt = state.now;
   const needed = leadership.servesLeaseReads ? LEASE_IDLE_ROUNDS : IDLE_ROUNDS;
   const mayQuiesce = leadership.idleRounds >= needed && hasRecentContact(leadership);
   for (const progress of leadership.progress.values()) progress.unansweredRounds += 1;
