@@ -20,7 +20,7 @@ await runBench({
       high: 10_000,
     },
     "spread-groups": {
-      meaning: "the most groups on 15 hosts, or 0 to skip them. The default needs about 12 GiB of memory",
+      meaning: "the number of groups on 15 hosts, or 0 to skip them. The default needs about 12 GiB of memory",
       standard: 30_000,
       low: 0,
       high: 50_000,

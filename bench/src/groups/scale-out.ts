@@ -5,7 +5,6 @@ import { LOSS_HEADINGS, loseHosts } from "./host-loss.js";
 import { withCluster } from "./hosts.js";
 
 const HOSTS = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l", "m", "n", "o"] as const;
-const GROUPS = [25_000, 30_000];
 const LANES = 8;
 const LOOKUPS = 200;
 
@@ -32,13 +31,10 @@ function measure(directory: string, groups: number): Promise<string[]> {
   });
 }
 
-/** Measures the usual sizes below `maxGroups`, and then that size. */
-export async function scaleOutTable(directory: string, maxGroups: number): Promise<string[]> {
-  const lines = [
+export async function scaleOutTable(directory: string, groups: number): Promise<string[]> {
+  return [
     `| Groups on ${HOSTS.length} hosts | Memory per host | Lookup | ${LOSS_HEADINGS} |`,
     "|---|---|---|---|---|---|---|",
+    `| ${count(groups)} | ${(await measure(directory, groups)).join(" | ")} |`,
   ];
-  for (const groups of [...GROUPS.filter((each) => each < maxGroups), maxGroups])
-    lines.push(`| ${count(groups)} | ${(await measure(directory, groups)).join(" | ")} |`);
-  return lines;
 }
