@@ -46,8 +46,13 @@ export interface Clock {
 export interface AsyncContexts {
   /** Runs `body` in no caller's context. */
   readonly detached: <Result>(body: () => Result) => Result;
-  /** Returns a function that runs `call` in the current context. */
-  readonly bound: <Args extends unknown[], Result>(call: (...args: Args) => Result) => (...args: Args) => Result;
+  /** Returns the current context. */
+  capture(): AsyncScope;
+}
+
+/** @internal The part of Node's `AsyncResource` that is needed. */
+export interface AsyncScope {
+  runInAsyncScope<Args extends unknown[], Result>(call: (...args: Args) => Result, self: undefined, ...args: Args): Result;
 }
 
 /** @internal */
@@ -55,7 +60,8 @@ export function contextsOf(clock: Clock): AsyncContexts {
   return clock.contexts ?? NO_CONTEXTS;
 }
 
-const NO_CONTEXTS: AsyncContexts = { detached: (body) => body(), bound: (call) => call };
+const NO_SCOPE: AsyncScope = { runInAsyncScope: (call, _self, ...args) => call(...args) };
+const NO_CONTEXTS: AsyncContexts = { detached: (body) => body(), capture: () => NO_SCOPE };
 
 /** Randomness, for election timeouts and identities. */
 export interface Random {

@@ -215,7 +215,7 @@ describe("many calls that exceed the time limit", () => {
       const run = (stopwatch: Stopwatch) => void Reflect.apply(leader.machine.read, leader.machine, [query, stopwatch]);
       const limit = { ms: 500, allowTermination: true };
       const settle = (error: { code: string } | null) => settled.push(`${name}: ${error?.code ?? "ok"}`);
-      reads.add({ expiresAt: 1e12, settled: false, settle, query: { limit, name: () => name, run } }, 0);
+      reads.add({ since: { time: 0 }, timeout: 1e12, settled: false, settle, query: { limit, name: () => name, run } }, 0);
     }
     while (reads.count > 0) reads.applied(0);
     expect(settled).toEqual(["slow: timeout", "quick: ok", "slow: timeout", "slow: timeout"]);

@@ -15,7 +15,10 @@ function newReads(): Reads {
 
 function read(expiresAt = 1000): { readonly read: Read; readonly told: string[] } {
   const told: string[] = [];
-  return { told, read: { expiresAt, settled: false, settle: (error) => told.push(error?.code ?? "look") } };
+  return {
+    told,
+    read: { since: { time: 0 }, timeout: expiresAt, settled: false, settle: (error) => told.push(error?.code ?? "look") },
+  };
 }
 
 /** Sends the pending ReadIndex requests, and returns their IDs. */

@@ -19,13 +19,17 @@ function createScope(): AsyncResource {
   return new AsyncResource("QuorateBackground");
 }
 
+function capture(): AsyncResource {
+  return new AsyncResource("QuorateCaller");
+}
+
 /** Like `AsyncResource.bind`, which costs microseconds because it defines properties on its result. */
 export function bound<Args extends unknown[], Result>(call: (...args: Args) => Result): (...args: Args) => Result {
-  const scope = new AsyncResource("QuorateCaller");
+  const scope = capture();
   return (...args) => scope.runInAsyncScope(call, undefined, ...args);
 }
 
-export const ASYNC_CONTEXTS: AsyncContexts = { detached, bound };
+export const ASYNC_CONTEXTS: AsyncContexts = { detached, capture };
 
 /** Returns a clock whose callbacks neither see nor retain the context of the code that has scheduled them. */
 export function detachedClock(clock: Clock): Clock {

@@ -14,6 +14,7 @@ import type {
   ChangeOptions,
   CloseOptions,
   Membership,
+  MembershipProgress,
   MembershipResult,
   NodeBackupOptions,
   NodeReadiness,
@@ -28,7 +29,7 @@ import type {
 import { NODE_CALL_OPTIONS } from "../api/node-call-options.js";
 import { asNumber, readOptions } from "../api/option-rules.js";
 import type { StateMachine } from "../api/state-machine.js";
-import { isTerminable, type Stopwatch } from "../api/time-limit.js";
+import { isTerminable } from "../api/time-limit.js";
 import type { Group } from "../group/group.js";
 import type { WantedChange } from "../group/membership/membership.js";
 import type { BackupSource } from "../group/online-backup.js";
@@ -48,7 +49,7 @@ import { type ClientSession, openClientSession } from "../group/sessions/client-
 import { relayCommand } from "../group/sessions/relay.js";
 import { metricsOf } from "../group/status/metrics.js";
 import { probeReadiness } from "../group/status/readiness.js";
-import { contextsOf } from "../ports.js";
+import { type AsyncScope, contextsOf } from "../ports.js";
 
 const NO_OPTIONS: ProposeOptions = {};
 const GROUPS = new WeakMap<object, Group>();
@@ -102,23 +103,32 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     if (typeof query !== "function")
       return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
     const isDetached = isTerminable(timeLimit);
-    let run = query;
+    let scope: AsyncScope | null = null;
     const submit: Submit<T> = (settle) => {
       const giveUp = submitQuery(
         node,
         consistency && typeof consistency === "object" ? converted(node, "consistency", consistency) : consistency,
         asNumber(timeoutMs),
-        (machine, stopwatch) => caught(run, machine, stopwatch),
+        (machine, stopwatch) => {
+          // An error of the query rejects the read, instead of failing the node.
+          try {
+            return scope === null
+              ? (query as Query<Machine, T>)(machine, stopwatch)
+              : scope.runInAsyncScope(query as Query<Machine, T>, undefined, machine, stopwatch);
+          } catch (error) {
+            return new Thrown(error);
+          }
+        },
         (error, response) => {
           if (response === null) settle(error, null);
-          else if ("thrown" in response.value) settle(null, Promise.reject(response.value.thrown));
+          else if (response.value instanceof Thrown) settle(null, Promise.reject(response.value.error));
           // `settle` treats null as "no result", so wrap a nullish query result in a promise.
-          else settle(null, response.value.result ?? Promise.resolve(response.value.result));
+          else settle(null, response.value ?? Promise.resolve(response.value));
         },
         timeLimit,
       );
       // A query that has run at once was in its caller's context anyway.
-      if (giveUp !== null && !isDetached) run = contexts.bound(query);
+      if (giveUp !== null && !isDetached) scope = contexts.capture();
       return giveUp;
     };
     return isDetached ? promised(node, signal, submit) : promisedInPlace(signal, submit);
@@ -232,7 +242,8 @@ export function membershipApi(node: Group, changeMembers: SubmitChange): Members
       waitFor = "done",
       force = false,
     } = converted(node, "change", options);
-    const report = onProgress && contextsOf(node.clock).bound(onProgress);
+    const scope = contextsOf(node.clock).capture();
+    const report = onProgress && ((progress: MembershipProgress) => scope.runInAsyncScope(onProgress, undefined, progress));
     const asked = { expectedIndex, timeoutMs, onProgress: report, untilCommitted: waitFor === "committed", force };
     return promised(node, signal, (settle) => {
       const abandon = changeMembers(wanted, asked, settle);
@@ -257,16 +268,12 @@ export function membershipApi(node: Group, changeMembers: SubmitChange): Members
   };
 }
 
-/** Catches errors from the caller's query, so that they reject the read instead of failing the node. */
-function caught<Machine, T>(
-  query: Query<Machine, T>,
-  machine: Machine,
-  stopwatch: Stopwatch | undefined,
-): { readonly result: T } | { readonly thrown: unknown } {
-  try {
-    return { result: query(machine, stopwatch) };
-  } catch (thrown) {
-    return { thrown };
+/** What a query has thrown. */
+class Thrown {
+  readonly error: unknown;
+
+  constructor(error: unknown) {
+    this.error = error;
   }
 }
 

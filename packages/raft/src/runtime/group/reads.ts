@@ -11,7 +11,9 @@ import { describeOverrun, type Overrun, type Stopwatch } from "../api/time-limit
 import type { SliceLimit, TimeSlices } from "./shared/time-slices.js";
 
 export interface Read {
-  readonly expiresAt: Micros;
+  /** The read expires `timeout` after `since`, which the calls of one turn share. That time can only move forward. */
+  readonly since: { readonly time: Micros };
+  readonly timeout: Micros;
   /** Called with null once the state machine may be read, or with an error. */
   readonly settle: (error: RaftError | null) => void;
   settled: boolean;
@@ -78,7 +80,8 @@ export class Reads {
   /** `atLeast` is the index that must be applied first, or null for a linearizable read. */
   add(read: Read, atLeast: Index | null): void {
     this.#count += 1;
-    if (read.expiresAt < this.#nextExpiry) this.#nextExpiry = read.expiresAt;
+    const expiresAt = read.since.time + read.timeout;
+    if (expiresAt < this.#nextExpiry) this.#nextExpiry = expiresAt;
     if (atLeast === null) this.#unsent.push(read);
     else this.#waiting.push({ index: atLeast, reads: [read] });
   }
@@ -100,7 +103,7 @@ export class Reads {
 
   /** Requests one read index for all new reads, under a fresh ID. */
   ask(now: Micros, question: (id: number) => "accepted" | "notLeader" | "overloaded"): void {
-    this.#unsent = this.#unsent.filter((read) => !read.settled);
+    if (this.#unsent.some((read) => read.settled)) this.#unsent = this.#unsent.filter((read) => !read.settled);
     if (!this.hasUnasked) return;
     const id = this.takeNumber();
     if (question(id) !== "accepted") return;
@@ -197,8 +200,9 @@ export class Reads {
     const expired: Read[] = [];
     this.#each((read) => {
       if (read.settled) return;
-      if (read.expiresAt <= now) expired.push(read);
-      else if (read.expiresAt < earliest) earliest = read.expiresAt;
+      const expiresAt = read.since.time + read.timeout;
+      if (expiresAt <= now) expired.push(read);
+      else if (expiresAt < earliest) earliest = expiresAt;
     });
     this.#nextExpiry = earliest;
     for (const read of expired) this.settle(read, error());

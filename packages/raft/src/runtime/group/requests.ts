@@ -169,7 +169,8 @@ export function submitRead<Machine extends StateMachine>(
     refuseIfStopped(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
   if (refusal !== null) return settleNow(settle, refusal);
   if (isStale && running === null && !node.isOutsider) return settleNow(settle, notBootstrapped(node));
-  const standing = (consistency as { readonly [WHILE_STANDING]?: Standing })[WHILE_STANDING];
+  const standing =
+    typeof consistency === "string" ? undefined : (consistency as { readonly [WHILE_STANDING]?: Standing })[WHILE_STANDING];
   const needsNoEntry = wanted !== null && standing === undefined && wanted <= (running?.raft.lastApplied ?? 0);
   // This state is empty or frozen. Other reads wait, because the host may be about to be added.
   if (needsNoEntry && node.isOutsider) return settleNow(settle, withoutReplica(notExecuted("notLeader", NO_REPLICA)));
@@ -188,7 +189,8 @@ export function submitRead<Machine extends StateMachine>(
     );
   let cancelTimer: (() => void) | undefined;
   const read: Read = {
-    expiresAt: deadline(node, timeoutMs),
+    since: running?.driver.proposalMoment ?? { time: node.clock.now() },
+    timeout: micros(timeoutMs),
     settled: false,
     query,
     isDue: standing === undefined ? undefined : () => read.settled || currentStanding(node) !== standing,
@@ -201,7 +203,7 @@ export function submitRead<Machine extends StateMachine>(
     },
   };
   reads.add(read, atLeast);
-  if (running === null) cancelTimer = expireWithoutDriver(node, read.expiresAt);
+  if (running === null) cancelTimer = expireWithoutDriver(node, expiryOf(read));
   else running.driver.schedule();
   return () => reads.settle(read, notExecuted("aborted", "the signal was aborted before the read was confirmed"));
 }

@@ -100,7 +100,7 @@ export function timeoutOf({ since, timeout }: Proposal): Micros {
   return since.call?.timeout ?? timeout;
 }
 
-export function expiryOf({ since, timeout }: Proposal): Micros {
+export function expiryOf({ since, timeout }: Pick<Proposal, "since" | "timeout">): Micros {
   return since.time + timeout;
 }
 
