@@ -19,7 +19,7 @@ class ManualClock {
   }
 
   clearTimer(handle: TimerHandle): void {
-    expect(this.timers.delete(handle), "only a pending timer of this clock is cleared").toBe(true);
+    if (!this.timers.delete(handle)) throw new Error("the timer is not pending on this clock");
   }
 
   setImmediate(callback: () => void): void {

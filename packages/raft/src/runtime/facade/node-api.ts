@@ -96,44 +96,6 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     );
   }
 
-  function read<T>(
-    query: (machine: Machine) => T,
-    { consistency = "linearizable", timeoutMs, signal, timeLimit }: ReadOptions = {},
-  ): Promise<T> {
-    if (typeof query !== "function")
-      return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
-    const isDetached = isTerminable(timeLimit);
-    let scope: AsyncScope | null = null;
-    const submit: Submit<T> = (settle) => {
-      const giveUp = submitQuery(
-        node,
-        consistency && typeof consistency === "object" ? converted(node, "consistency", consistency) : consistency,
-        asNumber(timeoutMs),
-        (machine, stopwatch) => {
-          // An error of the query rejects the read, instead of failing the node.
-          try {
-            return scope === null
-              ? (query as Query<Machine, T>)(machine, stopwatch)
-              : scope.runInAsyncScope(query as Query<Machine, T>, undefined, machine, stopwatch);
-          } catch (error) {
-            return new Thrown(error);
-          }
-        },
-        (error, response) => {
-          if (response === null) settle(error, null);
-          else if (response.value instanceof Thrown) settle(null, Promise.reject(response.value.error));
-          // `settle` treats null as "no result", so wrap a nullish query result in a promise.
-          else settle(null, response.value ?? Promise.resolve(response.value));
-        },
-        timeLimit,
-      );
-      // A query that has run at once was in its caller's context anyway.
-      if (giveUp !== null && !isDetached) scope = contexts.capture();
-      return giveUp;
-    };
-    return isDetached ? promised(node, signal, submit) : promisedInPlace(signal, submit);
-  }
-
   function transferLeadership({ to, timeoutMs, signal }: TransferOptions = {}): Promise<string> {
     return promised(node, signal, (settle) => submitTransfer(node, to ?? null, asNumber(timeoutMs), settle));
   }
@@ -147,7 +109,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   const api: RaftNode<Machine> = {
     propose,
     openSession,
-    read,
+    read: (query, options) => read(node, query, options),
     membership: membershipApi(node, (...request) => submitChange(node, ...request)),
     transferLeadership,
     stepDown: () => node.stepDown(),
@@ -169,6 +131,44 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
   };
   GROUPS.set(api, node);
   return Object.assign(api, { [LOG_WARNING]: (message: string) => warnThroughLogger(node, message) });
+}
+
+/** The query runs in its caller's async context, unless it can be terminated. */
+function read<Machine extends StateMachine, T>(
+  node: Group<Machine>,
+  query: Query<Machine, T>,
+  { consistency = "linearizable", timeoutMs, signal, timeLimit }: ReadOptions = {},
+): Promise<T> {
+  if (typeof query !== "function")
+    return Promise.reject(invalid(`the query is ${shown(query)}: pass a function, such as (machine) => machine.value`));
+  const isDetached = isTerminable(timeLimit);
+  let scope: AsyncScope | null = null;
+  const submit: Submit<T> = (settle) => {
+    const giveUp = submitQuery(
+      node,
+      consistency && typeof consistency === "object" ? converted(node, "consistency", consistency) : consistency,
+      asNumber(timeoutMs),
+      (machine, stopwatch) => {
+        // An error of the query rejects the read, instead of failing the node.
+        try {
+          return scope === null ? query(machine, stopwatch) : scope.runInAsyncScope(query, undefined, machine, stopwatch);
+        } catch (error) {
+          return new Thrown(error);
+        }
+      },
+      (error, response) => {
+        if (response === null) settle(error, null);
+        else if (response.value instanceof Thrown) settle(null, Promise.reject(response.value.error));
+        // `settle` treats null as "no result", so wrap a nullish query result in a promise.
+        else settle(null, response.value ?? Promise.resolve(response.value));
+      },
+      timeLimit,
+    );
+    // A query that has run at once was in its caller's context anyway.
+    if (giveUp !== null && !isDetached) scope = contextsOf(node.clock).capture();
+    return giveUp;
+  };
+  return isDetached ? promised(node, signal, submit) : promisedInPlace(signal, submit);
 }
 
 /** Does not wait until the directory is released, because a disk that has failed may never respond. */
