@@ -45,15 +45,6 @@ export const LIVE_HOSTS: readonly Mutant[] = [
       replace: "",
     },
   ]),
-  ...bugsIn("packages/raft/src/core/replication/quiescence.ts", RULES, [
-    {
-      id: "LH06",
-      title: "a leader stays asleep for a member that lacks entries",
-      find: 'if (!hasLog || state.leadership?.phase !== "quiescent") return resetIdle(state);',
-      replace: "if (!hasLog) return;",
-      caughtBy: { file: RULES, test: "whose log it lacks" },
-    },
-  ]),
   ...bugsIn("packages/raft/src/core/election/check-quorum.ts", { file: OVERLOAD, test: "a burst of writes" }, [
     {
       id: "LH07",

@@ -210,9 +210,10 @@ describe("a host that returns wakes no group whose log it has", () => {
 
 test("followers do not go back to sleep under a leader that has stepped down in a partition", () => {
   const trio = new Trio({ each: (name) => ({ priority: name === "a" ? 1 : 0 }) });
-  const heals = [...trio.links("a", "bc"), ...trio.links("bc", "a")].map((link) => trio.network.refuse(...link));
+  const heals = trio.links("a", "bc").map((link) => trio.network.refuse(...link));
   trio.node("a", "g0").running?.greetings.suspendCampaigns(true);
-  trio.run(500);
+  // The followers notice the silence, but do not campaign yet.
+  trio.run(1500);
   for (const heal of heals) heal();
   expect(trio.secondsUntil(() => trio.leads("b") + trio.leads("c") === 1)).toBeLessThan(7);
 });
