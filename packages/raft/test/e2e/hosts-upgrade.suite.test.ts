@@ -3,6 +3,7 @@ import { pathToFileURL } from "node:url";
 import * as current from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
+import { LIFECYCLE_SINCE } from "../../src/runtime/wire/payload.js";
 
 const OLD_PROGRAM = process.env["OLD_PROGRAM"];
 const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
@@ -145,8 +146,10 @@ test.skipIf(OLD_PROGRAM === undefined)(
       expect((await nodeOf("d", foreign)).status().state).not.toBe("running");
       expect(hostOf("d").group("removed")).toBeNull();
     }
-    // The older release has opened every group.
-    expect(hostOf("d").metrics()).toContain(`group="${foreign}"`);
+    // A release before 0.12.0 has opened every group.
+    const runtime = new URL("../../../raft/dist/runtime/index.js", pathToFileURL(OLD_PROGRAM ?? ""));
+    const { PROTOCOL_VERSION = 0 } = (await import(runtime.href)) as { PROTOCOL_VERSION?: number };
+    expect(hostOf("d").metrics().includes(`group="${foreign}"`)).toBe(PROTOCOL_VERSION < LIFECYCLE_SINCE);
   },
   300_000,
 );
