@@ -20,7 +20,7 @@ export function announceStepDown(state: RaftState, to: MemberId): void {
 /** A leader often steps down in a partition, so it repeats the notice when a member reconnects. */
 export function repeatStepDown(state: RaftState, to: MemberId): void {
   if (state.role === "leader" || state.leaderOfTerm !== state.id) return;
-  // Every group hears of every host that connects, and a message would make a host that is no member open the group.
+  // Every group hears of every host that connects, and a message would make a non-member host open the group.
   if (replicationTargets(configurationOf(state)).includes(to)) announceStepDown(state, to);
 }
 

@@ -218,7 +218,7 @@ test("followers do not go back to sleep under a leader that has stepped down in 
   expect(trio.secondsUntil(() => trio.leads("b") + trio.leads("c") === 1)).toBeLessThan(7);
 });
 
-test("a leader that has stepped down does not make a host that is no member open the group", () => {
+test("a leader that has stepped down does not make a non-member host open the group", () => {
   const fleet = new Fleet("abcde", 1);
   fleet.transfer("a", "g0", "a");
   for (const name of "bc") fleet.kill(name);

@@ -19,7 +19,7 @@ export function updatePeers(
   // Such a node only responds, as when a candidate needs its vote or a leader adds it again. The first group connects it to the other
   // hosts, and the process dials back any caller that it does not know.
   const reachable = search.expectsNoLeader ? [] : raft.reachable;
-  // A node that is no member yet waits until a leader finds it.
+  // A node that is not yet a member waits until a leader finds it.
   const isLost = search.isSearching && reachable.length > 0;
   // Standbys exchange no messages with each other, and a discovered cluster can have dozens of them.
   const { configuration } = raft;
