@@ -4,8 +4,8 @@ import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { defaultServerConditions, normalizePath, type Plugin } from "vite";
 import { defineConfig } from "vitest/config";
-import { CONTRACT_FILES } from "./test/contract/files.mjs";
-import { CountReporter } from "./test/runner/count-reporter.ts";
+import { CONTRACT_FILES } from "./test/compatibility/contract/files.mjs";
+import { CountReporter } from "./test/tools/runner/count-reporter.ts";
 
 /**
  * The tests in these folders leave no global state, sockets or processes behind, so they share workers and load each module only

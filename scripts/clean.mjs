@@ -6,7 +6,7 @@ for (const folder of [
   "packages/raft",
   "packages/raft/test/e2e/fixtures",
   "test",
-  "test/mutants/program",
+  "test/self-test/mutants/program",
   "packages/quorate",
   "packages/test-support",
   "bench",

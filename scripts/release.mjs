@@ -29,8 +29,12 @@ function step(title, args, tarballs) {
 function buildAndCheck(version, installOptions) {
   step("Build", ["scripts/prepare.mjs"]);
   const tarballs = pack(TARBALLS);
-  step("Check the packages", ["test/package/run.mjs"], tarballs);
-  step("Install them and run the examples", ["test/install/run.mjs", "--from", "tarballs", ...installOptions], tarballs);
+  step("Check the packages", ["test/environments/package/run.mjs"], tarballs);
+  step(
+    "Install them and run the examples",
+    ["test/environments/install/run.mjs", "--from", "tarballs", ...installOptions],
+    tarballs,
+  );
   console.log("\nDry run of npm publish");
   for (const tarball of tarballs) console.log(`ok      ${basename(tarball)}: ${dryRun(tarball, version)}`);
 }

@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Together, these run every step in test/ci/levels.mjs, which a test checks.
+        # Together, these run every step in test/tools/ci/levels.mjs, which a test checks.
         include:
           - { name: Lint and docs, steps: --only lint --only generate --only site }
           - { name: Quick tests, steps: --only '20.19 npm test' }

@@ -1,4 +1,4 @@
-/** What test/partitions/run.mjs measured, as tables. */
+/** What test/resilience/partitions/run.mjs measured, as tables. */
 import { cpus } from "node:os";
 import { RELEASE } from "./machine-facts.js";
 

@@ -9,7 +9,9 @@ const scripts = Object.keys((readJson("package.json") as { readonly scripts: obj
 
 /** The names that a runner lists when it is called without arguments. */
 function namesOf(runner: string): string[] {
-  const listing = execFileSync(process.execPath, [fileURLToPath(new URL(`test/runner/${runner}`, ROOT))], { encoding: "utf8" });
+  const listing = execFileSync(process.execPath, [fileURLToPath(new URL(`test/tools/runner/${runner}`, ROOT))], {
+    encoding: "utf8",
+  });
   return [...listing.matchAll(/^ {2}(\S+)/gm)].map(([, name = ""]) => name);
 }
 
@@ -34,7 +36,7 @@ test("unknown scripts, suites and benchmarks are detected", () => {
 });
 
 test("every command in a Markdown file or in the checks exists", () => {
-  const paths = [...listFiles(/\.md$/), ".ci/run", "test/ci/levels.mjs"];
+  const paths = [...listFiles(/\.md$/), ".ci/run", "test/tools/ci/levels.mjs"];
   expect(paths).toContain("README.md");
   expect(paths.flatMap((path) => unknownCommands(readText(path)).map((command) => `${path}: ${command}`))).toEqual([]);
 });

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { Processes } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
 
-const PROGRAM = fileURLToPath(new URL("../../../../test/portability/app/app.mjs", import.meta.url));
+const PROGRAM = fileURLToPath(new URL("../../../../test/environments/portability/app/app.mjs", import.meta.url));
 
 test("jobs, once, locks, semaphores and leaders all follow the same shutdown rule", async ({ signal }) => {
   const processes = new Processes();

@@ -2,8 +2,8 @@
  * Simulates networked hosts on one machine, with a network namespace per host and a bridge between them. Packets between two
  * hosts can be dropped in either direction. The test itself can always reach every host.
  *
- * test/partitions/run.mjs starts the test in its own network, mount and PID namespaces, so nothing here touches the machine's
- * network, and the kernel cleans up however the test exits.
+ * `npm run suite -- partitions` starts the test in its own network, mount and PID namespaces, so nothing here touches the
+ * machine's network, and the kernel cleans up however the test exits.
  */
 import { execFileSync } from "node:child_process";
 

@@ -3,8 +3,7 @@
  * keys. After each partition, all servers must catch up quickly, however long it lasted. The whole history must be linearizable.
  * On request, etcd is measured in the same way.
  *
- * `npm run suite -- partitions` (test/partitions/run.mjs) creates the namespaces, and sets CUTS and CUTS_RESULTS, the file for
- * the measurements.
+ * `npm run suite -- partitions` creates the namespaces, and sets CUTS and CUTS_RESULTS, the file for the measurements.
  */
 import { appendFileSync } from "node:fs";
 import { Processes, pause } from "@quorate/test-support";

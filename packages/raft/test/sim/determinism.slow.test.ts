@@ -22,7 +22,7 @@ describe("the same seed", () => {
   });
 
   test("gives the same run in another process", () => {
-    const script = fileURLToPath(new URL("../../../../test/same-runs/hashes.mjs", import.meta.url));
+    const script = fileURLToPath(new URL("../../../../test/environments/same-runs/hashes.mjs", import.meta.url));
     const printed = execFileSync(process.execPath, [script, "--seeds", "3"], { encoding: "utf8" });
     const reports = [1, 2, 3].map((seed) => runPlan(drawPlan(seed), registers) as RunReport);
     expect(printed).toBe(reports.map(({ seed, hash, events }) => `${seed} ${hash.toString(16)} ${events}\n`).join(""));

@@ -1,4 +1,4 @@
-/** The bbolt reader and writer. test/migration checks both against etcd's own programs. */
+/** The bbolt reader and writer. test/compatibility/migration checks both against etcd's own programs. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type BoltEntry, Meta, metaChecksum, PageFlag } from "../../../src/store/etcd-snapshot/bolt-format.js";

@@ -1,0 +1,45 @@
+// A rolling upgrade from another revision to this build, and back: `npm run suite -- upgrade [--from REVISION]`. Builds the
+// revision (default: the parent commit) in a temporary directory, unless --from names a built checkout.
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { commitOf, withBuild } from "../../../bench/dist/against/checkout.js";
+
+/** @type {string} */
+let from;
+try {
+  const { values } = parseArgs({ options: { from: { type: "string" } } });
+  from = values.from ?? "HEAD^";
+} catch (error) {
+  console.error(`rolling-upgrade: ${error instanceof Error ? error.message : String(error)}`);
+  process.exit(2);
+}
+
+if (!existsSync(from) && commitOf(from) === null) {
+  console.log(`skipped: this clone has no commit ${from} to upgrade from`);
+  console.log("0 passed, 0 failed");
+  process.exit(0);
+}
+try {
+  await withBuild(from, async ({ program }) => {
+    if (!existsSync(program)) throw new Error(`${program} was not built`);
+    const { status } = spawnSync(
+      process.execPath,
+      [
+        "node_modules/vitest/vitest.mjs",
+        "run",
+        ...["upgrade.suite", "jobs-upgrade.suite", "machine-upgrade.suite"].map(
+          (name) => `packages/quorate/test/e2e/${name}.test.ts`,
+        ),
+        "packages/raft/test/e2e/hosts-upgrade.suite.test.ts",
+        "packages/raft/test/e2e/drills.slow.test.ts",
+        "examples/test/seats.slow.test.ts",
+      ],
+      { stdio: "inherit", env: { ...process.env, OLD_PROGRAM: program } },
+    );
+    process.exitCode = status ?? 1;
+  });
+} catch (error) {
+  console.error(`rolling-upgrade: ${error instanceof Error ? error.message : String(error)}`);
+  process.exitCode = 1;
+}

@@ -1,0 +1,117 @@
+// The shell commands of the two levels above `npm test`. They do not depend on the commit or on the time left.
+
+/** The releases that must stay compatible, newest first. */
+const RELEASES = [
+  "b8cfe28e",
+  "e11a3cb6",
+  "319daf6a",
+  "b3ab8898",
+  "d19bacb9",
+  "82cdc214",
+  "68a75614",
+  "fd1625d4",
+  "5c6f2fc",
+  "9c846f3",
+  "da4d1ac",
+  "2f13935",
+];
+/** The supported versions of Node.js besides 24, on which .ci/run starts the steps. */
+const OLDEST_NODE = "20.19";
+const OTHER_NODES = [OLDEST_NODE, "22", "26"];
+/** The seeded bugs take hours, so they run in parts, and an interrupted check repeats only one. */
+const MUTANT_PARTS = 12;
+/** The seeded bugs that the simulation of hosts must catch by itself, besides QU19, which has no other test. */
+const CAUGHT_ON_HOSTS = [
+  "EL01,EL03,EL04,EL07,EL11,EL24,EL43",
+  "RC01,RC02,RC03,RC06,RC08,RC12,RC23",
+  "MB02,SN04,SN06,QU01",
+  "RD01,RD02,RD03,RD04,RD05,RD06,RD09,LE09",
+].join();
+
+/** @param {string} words the name and the options of one of the suites that `npm run suite` lists */
+const suite = (words) => `npm run suite --silent -- ${words}`;
+
+/** @param {string} version of Node.js @param {string} command */
+const onNode = (version, command) => `bash test/tools/with-node.sh ${version} ${command}`;
+
+/** These steps mostly use one core, and do not depend on timing. */
+const STATIC_CHECKS = [
+  "npm run lint --silent",
+  "npm run generate --silent -- --check",
+  "npm run site --silent",
+  "if command -v actionlint >/dev/null; then actionlint; else echo 'skipped: actionlint is not installed'; fi",
+  suite("package"),
+  suite("install --from tarballs"),
+];
+
+/** These steps often wait for timeouts and elections, and the last one waits the most. */
+const COMPATIBILITY = [suite(`upgrade --from ${RELEASES[0]}`), suite("contract")];
+
+/** On GitHub, TEST_SHARD divides the slow tests among several jobs. */
+const SHARD = '--shard "$TEST_SHARD"';
+
+/** The slow tests that need only CPU time, such as the simulations. In CI, they use the cores while other steps wait. */
+const PURE_TESTS = `TESTS=slow npm test --silent -- --project pure --maxWorkers 100% ${SHARD}`;
+
+const TESTS = [
+  onNode(OLDEST_NODE, "npm test --silent"),
+  // Some of these tests are skipped without etcd 3.7.
+  `node test/tools/build-etcd.mjs 3.7.5; TESTS=slow WITHOUT_CONTRACT=1 npm test --silent -- --project '!pure' ${SHARD}`,
+];
+
+/**
+ * What .ci/run runs on every commit: one stage after another, and the lists of a stage side by side. The commands that are written
+ * here are samples of suites that the release check runs in full.
+ */
+export const CI_STAGES = [
+  [
+    [
+      ...STATIC_CHECKS,
+      "npm run simulate --silent -- --first-seed 1 --seeds 3 --jobs 1",
+      suite("portability --only esm,windows --scenarios embedded"),
+      suite("portability --only node20,node24,bun,deno --scenarios contexts"),
+      suite("certificates --only node,bun,deno"),
+      suite("heap --only node --scenarios install,install-classic,migrate,grow"),
+      PURE_TESTS,
+    ],
+    [suite("partitions --short"), ...COMPATIBILITY],
+  ],
+  // This step compares CPU times and pauses, so nothing runs beside it.
+  [[suite("guest --sample")]],
+  [TESTS],
+];
+export const CI = CI_STAGES.flat(2);
+
+/** What `.ci/run --release` runs, in order: every suite. The architecture suite is a part of `npm test`. */
+export const RELEASE = [
+  ...STATIC_CHECKS,
+  ...COMPATIBILITY,
+  PURE_TESTS,
+  ...TESTS,
+  ...RELEASES.slice(1).map((release) => suite(`upgrade --from ${release}`)),
+  `npm run bench --silent -- against ${RELEASES[0]} --limit 1.3`,
+  // The count includes Node's own functions, so its limit holds for one version.
+  onNode(OLDEST_NODE, "npm run bench --silent -- calls"),
+
+  "npm run simulate --silent -- --first-seed 1 --seeds 1000 --coverage",
+  `bash test/environments/same-runs/run.sh ${OTHER_NODES.join(" ")}`,
+  ...["power", "crash", "recovery", "reference", "groups", "slow", "store", "client-simulation --seeds 500"].map(suite),
+  ...["versioned --seeds 200", "drafts", "deployment --seeds 200"].map(suite),
+
+  ...["kill --kills 50", "billing", "watches --leaders 30", "faults --seeds 200"].map(suite),
+  ...["drills", "members", "growth", "memory", "discovery", "pm2", "partitions --kinds quorate"].map(suite),
+
+  ...["differential --requests 200000", "etcdctl", "etcd-common", "robustness", "h2spec", "grpc", "clients"].map(suite),
+  ...["patroni", "migration", "kubernetes", "manifests", "containers"].map(suite),
+
+  onNode(OLDEST_NODE, suite("install --from git --npm 10")),
+  ...["install --from git --npm 12.2.3", "frameworks", "loaders", "portability", "certificates", "heap", "guest"].map(suite),
+  ...[OLDEST_NODE, "26"].map((version) => onNode(version, suite("guest --sample"))),
+  "npm test --silent",
+  ...OTHER_NODES.slice(1).map((version) => onNode(version, "npm test --silent")),
+  ...OTHER_NODES.flatMap((version) => ["platform", "etcdctl"].map((name) => onNode(version, suite(name)))),
+
+  ...Array.from({ length: MUTANT_PARTS }, (_, index) => suite(`mutants --part ${index + 1}/${MUTANT_PARTS}`)),
+  suite(`mutants --test sim/groups/random-hosts --only ${CAUGHT_ON_HOSTS}`),
+  suite("mutation --min-score 90"),
+];
