@@ -61,7 +61,18 @@ export const CONTENTS: Readonly<Record<string, Readonly<Record<string, readonly 
     ],
     "Configure a model": ["registerModel", "casRegisterModel", "multiRegisterModel", "keyValueModel", "counterModel"],
   },
-  "@quorate/raft/core": { "Drive the algorithm yourself": ["Raft"] },
+  "@quorate/raft/core": {
+    "Drive the algorithm yourself": ["Raft"],
+    "Start a server": ["NO_POSITION", "NO_CONFIGURATION", "DEFAULT_OPTIONS", "checkOptions", "InvariantViolation"],
+    "Read entries and configurations": [
+      "encodeConfiguration",
+      "decodeConfiguration",
+      "isVoter",
+      "isLearner",
+      "isJoint",
+      "readStamp",
+    ],
+  },
   "@quorate/raft/runtime": {
     "Run a node on your own disk, network and clock": ["openHost", "createNodeApi", "Ports", "DiskError", "ProbeRefused"],
     "Encode and decode messages": ["encodeMessage", "decodeMessage", "PROTOCOL_VERSION"],

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { HELPER_TYPES } from "./api-contents.js";
-import { apiPages, linkTo, unclassified, undocumented, unexported, withoutExample } from "./api-pages.js";
+import { apiPages, internalValuesOf, linkTo, unclassified, undocumented, unexported, withoutExample } from "./api-pages.js";
 import { ROOT } from "./layout.js";
 
 const FOLDER = new URL("docs/api/", ROOT);
@@ -29,6 +29,10 @@ test("every export is documented", () => {
 
 test("every export is listed in api-contents.ts, is a type that a listed name uses, or is marked @internal", () => {
   expect(unclassified()).toEqual([]);
+});
+
+test("every value of the core is documented or deprecated", () => {
+  expect(internalValuesOf("@quorate/raft/core")).toEqual([]);
 });
 
 test("every type on a page is exported by that page's module, unless api-contents.ts lists it as a helper", () => {

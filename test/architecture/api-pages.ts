@@ -181,16 +181,20 @@ function codeOf(text: string, statement: Statement): string {
     }
   }
   code += text.slice(from, declared.end);
-  return code
-    .replace(/^declare /, "")
-    .replaceAll(", }", " }")
-    .replaceAll(/^( {4})+/gm, (indent) => " ".repeat(indent.length / 2))
-    .replaceAll(/^([ |]*)\/\*\*(.*?)\*\/ */gms, (_, indent: string, comment: string) =>
-      memberComment(prose(comment), `${indent}// `),
-    )
-    .split("\n")
-    .flatMap((line) => (declared.type === "TSTypeAliasDeclaration" ? brokenUnion(line) : brokenUp(line)))
-    .join("\n");
+  return (
+    code
+      .replace(/^declare /, "")
+      .replaceAll(", }", " }")
+      .replaceAll(/^( {4})+/gm, (indent) => " ".repeat(indent.length / 2))
+      // A comment such as `---- Status ----` starts a section of a class.
+      .replaceAll(/^ *\/\*\* (---- .* ----) \*\/$/gm, "\n  // $1\n")
+      .replaceAll(/^([ |]*)\/\*\*(.*?)\*\/ */gms, (_, indent: string, comment: string) =>
+        memberComment(prose(comment), `${indent}// `),
+      )
+      .split("\n")
+      .flatMap((line) => (declared.type === "TSTypeAliasDeclaration" ? brokenUnion(line) : brokenUp(line)))
+      .join("\n")
+  );
 }
 
 /** The compiler writes unions with comments from the first column on, and all others on one line. */
@@ -419,6 +423,14 @@ export function unclassified(): readonly string[] {
   const exported = ENTRY_POINTS.filter(({ specifier }) => specifier !== "@quorate/raft/internal").flatMap(exportedBy);
   const classified = new Set(named(exported.filter((each) => LOCATIONS.has(each) || isHidden(each))));
   return named(exported).filter((each) => !classified.has(each));
+}
+
+/** The values of an entry point that are neither on its page nor deprecated. */
+export function internalValuesOf(specifier: string): readonly string[] {
+  const values = PUBLIC.filter((entry) => entry.specifier === specifier)
+    .flatMap(exportedBy)
+    .filter(({ kind }) => kind !== "Types");
+  return named(values.filter((each) => !LOCATIONS.has(each) && !each.comment.startsWith("@deprecated")));
 }
 
 /** The names that each page shows, although its entry point does not export them. */

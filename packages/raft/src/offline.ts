@@ -5,17 +5,12 @@
 import { createClock, createDisk, createRandom, locateFile } from "./platform/index.js";
 import {
   type BackupSummary,
-  backUpDirectory as backUpOnDisk,
-  call,
   type DataSample,
   type DirectoryBackup,
   type Disk,
   type InitialMember,
   importState,
-  loadBackup as loadFromBackup,
-  loadDirectory as loadFromDirectory,
   lookForRecovery,
-  lookingAt,
   type NewCluster,
   type NewClusterMade,
   type OfflineProgress,
@@ -23,7 +18,6 @@ import {
   type RecoveryPlan,
   type RecoveryRequest,
   readBackup,
-  recoverDirectory as recoverOnDisk,
   restoreBackup,
   runTask,
   type ScannedDirectory,
@@ -37,7 +31,12 @@ import {
   writeBackup,
 } from "./runtime/index.js";
 import type { Fill } from "./runtime/offline/backup.js";
+import { backUpDirectory as backUpOnDisk } from "./runtime/offline/backup.js";
+import { loadBackup as loadFromBackup, loadDirectory as loadFromDirectory } from "./runtime/offline/migrate.js";
 import { publish } from "./runtime/offline/new-file.js";
+import { recoverDirectory as recoverOnDisk } from "./runtime/offline/recover.js";
+import { lookingAt } from "./runtime/offline/scan-directory.js";
+import { call } from "./runtime/task.js";
 
 export {
   type BackupSummary,

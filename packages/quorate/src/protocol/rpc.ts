@@ -12,7 +12,7 @@ import {
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import { errorMessage } from "@quorate/raft/core";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import { ProtobufError } from "./wire-format.js";
 
 /** The `:path` of a method's calls, such as `/etcdserverpb.KV/Put`. */

@@ -1,5 +1,5 @@
 /** The hand-written codec of quoratepb.Session/Write (proto/session.proto), which carries every write of Quorate's own client. */
-import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { ProtobufError, WireReader, WireWriter } from "./wire-format.js";
 
 /** The paths of the methods that a session can carry, indexed by `Call.Method`. */

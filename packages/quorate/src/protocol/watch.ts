@@ -1,6 +1,6 @@
 /** The messages of etcdserverpb.Watch, and mvccpb.Event, as plain data and as protobuf. */
 
-import { decodeUtf8 } from "@quorate/raft/core";
+import { decodeUtf8 } from "@quorate/raft/internal/helpers";
 import type { KeyValue } from "./kv/messages.js";
 import { decodeHeader, decodeKeyValue, type ResponseHeader } from "./kv/response-codec.js";
 import { ProtobufError, WireReader, WireWriter } from "./wire-format.js";

@@ -2,8 +2,8 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
-import { errorMessage } from "@quorate/raft/core";
 import { invalid, normalizedPem } from "@quorate/raft/internal";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import { type AuthSettings, DEFAULT_AUTH_SETTINGS, type JwtKeys } from "../api/index.js";
 import type { AuthOptions, JwtOptions } from "./auth-options.js";
 

@@ -2,7 +2,7 @@
  * One row for each command of the log: from which feature version it takes effect, who may propose it, and how tools describe it.
  * The compiler requires a row here, and a handler in machine.ts, for every `CommandKind`.
  */
-import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import type { RequestOp } from "../protocol/kv/messages.js";
 import {
   decodeCompactionRequest,

@@ -8,7 +8,7 @@
  * command has a row in command-table.ts.
  */
 
-import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { ProtobufError, WireReader, WireWriter } from "../protocol/wire-format.js";
 
 export const CommandKind = {

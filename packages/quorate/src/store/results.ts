@@ -8,7 +8,7 @@
  * `revision` is the store's revision after the command, for the header.
  */
 
-import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import type { FaultCode, StoreFault } from "../protocol/faults.js";
 import { type ResponseHeader, withHeader } from "../protocol/kv/response-codec.js";
 import { ProtobufError, partOf, WireWriter } from "../protocol/wire-format.js";

@@ -7,8 +7,8 @@
 
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
-import { errorMessage } from "@quorate/raft/core";
 import { WITHOUT_COMMITS } from "@quorate/raft/internal";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import { openServer } from "../server/index.js";
 import { Control } from "./control.js";
 import { CLOSE_AND_BLOCK, type FromNode, type NodeThreadData, PAUSE } from "./messages.js";

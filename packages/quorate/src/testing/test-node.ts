@@ -1,8 +1,8 @@
 /** One node of a test cluster, as the test sees it: a thread that is started, paused and killed. */
 
 import { Worker } from "node:worker_threads";
-import { errorMessage } from "@quorate/raft/core";
 import { startWorker } from "@quorate/raft/internal";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import { builtFile } from "../api/package-files.js";
 import type { ServerOptions } from "../server/index.js";
 import type { Control } from "./control.js";

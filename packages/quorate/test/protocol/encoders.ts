@@ -1,5 +1,5 @@
 /** Encodes responses from plain data, for mock servers and round trips. The server itself writes them directly from its records. */
-import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import {
   type DeleteRangeResponse,
   type PutResponse,

@@ -24,7 +24,10 @@ export function stamped(state: RaftState, leadership: Leadership, requests: read
   return requests.map((request) => reader.raw(STAMP_BYTES + request.length));
 }
 
-/** @internal Splits a session entry into its stamp and its request. Null if the entry has no valid stamp. */
+/**
+ * Splits the data of a `session` entry into the proposed bytes and the leader's stamp: how long it had led when it appended the
+ * entry. Returns null if the entry has no valid stamp.
+ */
 export function readStamp(data: Uint8Array): { readonly ledFor: Micros; readonly request: Uint8Array } | null {
   if (data.length < STAMP_BYTES) return null;
   const reader = new ByteReader(data);

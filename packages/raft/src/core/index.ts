@@ -13,35 +13,62 @@
  */
 export { readStamp } from "./cluster-time.js";
 export type { RepairStatus } from "./damaged-log/repair.js";
-export { isTransferring, type TransferEnd, type TransferRefusal } from "./election/transfer.js";
-export { errorMessage } from "./error-message.js";
-export * from "./event.js";
-export { TABLE } from "./handlers.js";
-export { InvariantViolation, invariant } from "./invariants.js";
-export * from "./membership/configuration.js";
+export * from "./deprecated.js";
+export type { TransferEnd, TransferRefusal } from "./election/transfer.js";
+export type { IgnoreReason, RaftEvent, RaftEventType, VoteRefusal } from "./event.js";
+export { InvariantViolation } from "./invariants.js";
+export { type Configuration, type MemberRecord, NO_CONFIGURATION, type StagedChange } from "./membership/configuration.js";
 export { decodeConfiguration, encodeConfiguration } from "./membership/configuration-codec.js";
 export type { MembershipOutcome } from "./membership/membership.js";
 export type { MembershipChange, MembershipRefusal } from "./membership/membership-change.js";
-export {
-  isJoint,
-  isLearner,
-  isSoleVoter,
-  isVoter,
-  majority,
-  quorumValue,
-  replicationTargets,
-  type VoteOutcome,
-  voteOutcome,
-} from "./membership/quorum.js";
-export * from "./message.js";
-export { checkOptions, DEFAULT_OPTIONS, type RaftOptions } from "./options.js";
+export { isJoint, isLearner, isVoter, type VoteOutcome } from "./membership/quorum.js";
+export type {
+  AppendEntries,
+  AppendEntriesResponse,
+  ChangeRequest,
+  ChangeResponse,
+  EntryStatusRequest,
+  EntryStatusResponse,
+  Heartbeat,
+  HeartbeatResponse,
+  InstallSnapshot,
+  InstallSnapshotResponse,
+  Message,
+  MessageType,
+  ProposeRequest,
+  ProposeResponse,
+  Quiesce,
+  ReadIndexRequest,
+  ReadIndexResponse,
+  RequestPreVote,
+  RequestPreVoteResponse,
+  RequestVote,
+  RequestVoteResponse,
+  SnapshotContent,
+  TimeoutNow,
+  TransferRequest,
+  TransferResponse,
+} from "./message.js";
+export { checkOptions, DEFAULT_OPTIONS, type RaftOptions, type RaftStartOptions } from "./options.js";
 export * from "./output.js";
 export { Raft } from "./raft.js";
 export type { LeaseRefusal } from "./reads/lease.js";
-export { RaftLog } from "./replication/log.js";
 export type { ProposeOutcome, ProposeRefusal } from "./replication/log-append.js";
 export type { CatchUp, Inflight, Progress, RemovalNotice, SnapshotTransfer } from "./replication/progress.js";
 export type { RaftStart } from "./start.js";
 export type { ConfigurationAt } from "./state.js";
-export * from "./types.js";
-export { decodeUtf8, encodeUtf8Lossy } from "./utf8.js";
+export {
+  type Entry,
+  type EntryType,
+  type HardState,
+  type Index,
+  type LogItem,
+  type LogPosition,
+  type LostEntry,
+  type MemberId,
+  type Micros,
+  NO_POSITION,
+  type ProposedType,
+  type Role,
+  type Term,
+} from "./types.js";

@@ -4,8 +4,7 @@ import type { RaftState } from "./state.js";
 /**
  * A violated invariant, which indicates a bug, a faulty disk, or messages from two different clusters. The core stops
  * immediately, so that the fault cannot spread (rule: a broken invariant stops the node). docs/internals/invariants.md lists the
- * invariants by name.
- * @internal
+ * invariants by name. Only the constructor of `Raft` throws it. Later violations cause the event `invariantViolated`.
  */
 export class InvariantViolation extends Error {
   override readonly name = "InvariantViolation";

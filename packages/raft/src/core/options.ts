@@ -1,7 +1,7 @@
 /** The core's options. They are validated once, at construction, and each error names the option and its range. */
 import type { Micros } from "./types.js";
 
-/** The options of a core. Times are in microseconds. */
+/** The options of a core, once they have been checked. Times are in microseconds, and a flag is 0 or 1. */
 export interface RaftOptions {
   /** The interval between a leader's heartbeats. */
   readonly heartbeatIntervalMicros: Micros;
@@ -10,11 +10,11 @@ export interface RaftOptions {
    * (quiescence.ts).
    */
   readonly idleHeartbeatMicros: Micros;
-  /** If 1, a removed member may rejoin with its log, votes and ID. If 0, it needs a new ID (dissertation section 3.8). */
+  /** If set, a removed member may rejoin with its log, votes and ID. Otherwise, it needs a new ID (dissertation section 3.8). */
   readonly formerMembersReturn: number;
-  /** If 1, members may share an address, as when a new replica reuses the address of a failed one. If 0, such a change is refused. */
+  /** If set, members may share an address, as when a new replica reuses the address of a failed one. Otherwise, such a change is refused. */
   readonly addressesMayRepeat: number;
-  /** If 1, a leader passes forwarded commands to the driver, which replaces them with their effects before it proposes them. */
+  /** If set, a leader passes forwarded commands to the driver, which replaces them with their effects before it proposes them. */
   readonly defersProposals: number;
   /** The minimum election timeout; each wait is drawn from [1, 2) times this (Raft section 9.3, dissertation 4.2.3). */
   readonly electionTimeoutMicros: Micros;
@@ -50,6 +50,16 @@ export interface RaftOptions {
   readonly priority: number;
 }
 
+/** The options that a core accepts. Each is optional, and a flag may be a boolean. */
+export interface RaftStartOptions
+  extends Partial<Omit<RaftOptions, "formerMembersReturn" | "addressesMayRepeat" | "defersProposals">> {
+  readonly formerMembersReturn?: boolean | number;
+  readonly addressesMayRepeat?: boolean | number;
+  readonly defersProposals?: boolean | number;
+}
+
+const FLAGS: ReadonlySet<keyof RaftOptions> = new Set(["formerMembersReturn", "addressesMayRepeat", "defersProposals"]);
+
 const MEBIBYTE = 1024 * 1024;
 /** The maximum rate, 1 TiB per second, which means unlimited. */
 export const NO_RATE_LIMIT = MEBIBYTE * MEBIBYTE;
@@ -78,19 +88,22 @@ const RANGES: { readonly [Name in keyof RaftOptions]: readonly [lowest: number, 
   priority: [0, 1, 100],
 };
 
-/** @internal The defaults of a core. */
+/** The default value of each option. */
 export const DEFAULT_OPTIONS = Object.fromEntries(
   Object.entries(RANGES).map(([name, [, usual]]) => [name, usual]),
 ) as unknown as RaftOptions;
 
-/** @internal Fills in defaults and checks. Throws a RangeError that names the field, the value and the range. */
-export function checkOptions(given: Partial<RaftOptions>): RaftOptions {
-  const options: RaftOptions = { ...DEFAULT_OPTIONS, ...given };
+/** Adds the defaults and validates the options, as the constructor of `Raft` does. Throws a RangeError for an invalid value. */
+export function checkOptions(given: RaftStartOptions): RaftOptions {
+  const merged = { ...DEFAULT_OPTIONS, ...given };
+  for (const name of FLAGS) if (typeof merged[name] === "boolean") merged[name] = Number(merged[name]);
+  const options = merged as RaftOptions;
   for (const name of Object.keys(RANGES) as (keyof RaftOptions)[]) {
     const [low, , high] = RANGES[name];
     const value = options[name];
     if (!Number.isSafeInteger(value) || value < low || value > high) {
-      throw new RangeError(`${name} is ${value}: it must be a whole number from ${low} to ${high}`);
+      const rule = FLAGS.has(name) ? "true, false, 1 or 0" : `a whole number from ${low} to ${high}`;
+      throw new RangeError(`${name} is ${value}: it must be ${rule}`);
     }
   }
   if (options.heartbeatIntervalMicros * 2 > options.electionTimeoutMicros) {

@@ -4,7 +4,7 @@ import { Repair } from "./damaged-log/repair.js";
 import { resetElectionTimer } from "./election/role.js";
 import type { Preference } from "./election/successors.js";
 import { isEntry } from "./message-shape.js";
-import type { RaftOptions } from "./options.js";
+import type { RaftStartOptions } from "./options.js";
 import type { SnapshotMetadata } from "./output.js";
 import { mayHavePromised } from "./reads/lease.js";
 import type { HostMonitor } from "./replication/live-hosts.js";
@@ -14,7 +14,7 @@ import type { Entry, HardState, LogItem, LogPosition, MemberId, Micros } from ".
 /** The state read from disk, from which a server starts. */
 export interface RaftStart {
   readonly id: MemberId;
-  readonly options?: Partial<RaftOptions>;
+  readonly options?: RaftStartOptions;
   /** Randomizes election timeouts. Returns a fraction in [0, 1), as `Math.random` does, or an unsigned 32-bit integer. */
   readonly random: () => number;
   readonly now: Micros;

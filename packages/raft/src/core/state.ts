@@ -128,27 +128,24 @@ export interface Receiving {
 }
 
 export class RaftState {
-  readonly id: MemberId;
-  readonly options: RaftOptions;
-  readonly random: () => number;
-  readonly preference: Preference | null;
-  readonly hosts: HostMonitor | null;
+  // ---- Figure 2: persistent state ----
 
-  /** Latest term this server has seen (persistent). */
+  /** Latest term this server has seen. */
   currentTerm: Term;
-  /** Candidate that received this server's vote in the current term, or null (persistent). */
+  /** Candidate that received this server's vote in the current term, or null. */
   votedFor: MemberId | null;
-  /** The entries (persistent). */
   readonly log: RaftLog;
+
+  // ---- Figure 2: volatile state ----
 
   /** Highest index known to be committed. Never goes back. */
   commitIndex: Index;
   /** Highest index the state machine reported as applied. */
   lastApplied: Index;
-  /** Highest index given to the state machine. */
-  deliveredIndex: Index;
-  /** Command bytes delivered and not yet applied. */
-  unappliedBytes = 0;
+  /** Null unless this server leads. Holds nextIndex and matchIndex for each follower. */
+  leadership: Leadership | null = null;
+
+  // ---- Roles and elections (election/) ----
 
   role: Role = "follower";
   /** The leader that this server follows in the current term, once it has heard from it. A leader follows itself. */
@@ -157,7 +154,41 @@ export class RaftState {
   leaderOfTerm: MemberId | null = null;
   /** The votes received so far. Null unless this server is a candidate or pre-candidate. */
   votes: Map<MemberId, boolean> | null = null;
-  leadership: Leadership | null = null;
+  /** When an election begins unless a leader is heard; unused while leading. */
+  electionDeadline: Micros;
+  /** When the next heartbeat is due; only while leading. */
+  heartbeatDeadline: Micros;
+  /** When this server last heard from the current leader. Null if it has not since startup, or since that leader stepped down. */
+  leaderHeardAt: Micros | null = null;
+  /** The terms that this server has entered since it last knew a leader. */
+  leaderlessTerms = 0;
+  /** True while the driver has no state machine, so that this server could not serve as leader. */
+  campaignsSuspended = false;
+
+  // ---- What the driver provides ----
+
+  readonly id: MemberId;
+  readonly options: RaftOptions;
+  readonly random: () => number;
+  now: Micros;
+
+  // ---- Output to the driver (turn.ts, outbox.ts) ----
+
+  /** The output that the next `take` returns. */
+  output: OutputDraft = newOutput();
+  readonly persistence: Persistence;
+  /** Messages that wait for the disk, in the order in which they were made (outbox.ts). */
+  held: HeldMessage[] = [];
+  /** Set when a follower may have something to receive. Checked once, at the end of the turn. */
+  mustReplicate = false;
+  /** Highest index given to the state machine. */
+  deliveredIndex: Index;
+  /** Command bytes delivered and not yet applied. */
+  unappliedBytes = 0;
+  /** Set after an invariant violation. The core then ignores all inputs. */
+  failed = false;
+
+  // ---- Membership changes (membership/) ----
 
   /**
    * The known configurations, oldest first, and never empty. The first is the latest compacted configuration, or the initial one.
@@ -172,46 +203,29 @@ export class RaftState {
   forgottenMemberAt: Index | null = null;
   /** The index of the committed configuration that removed this member, until the driver has been notified. */
   removedAt: Index | null = null;
-  /** The newest snapshot on this node's disk; index 0: none. */
-  snapshot: SnapshotMetadata;
-  receiving: Receiving | null = null;
-  /** The IDs of reads that this follower has forwarded to the leader. */
-  readonly forwardedReads = new Set<number>();
-  /** The request IDs received from each member, for deduplication. Kept across terms. */
-  readonly arrivals = new Map<MemberId, Arrivals>();
-  /** The priority that each member announced when it connected. */
-  readonly priorities = new Map<MemberId, number>();
-
-  now: Micros;
-  /** When an election begins unless a leader is heard; unused while leading. */
-  electionDeadline: Micros;
-  /** When the next heartbeat is due; only while leading. */
-  heartbeatDeadline: Micros;
-  /** When this server last heard from the current leader. Null if it has not since startup, or since that leader stepped down. */
-  leaderHeardAt: Micros | null = null;
-  /** The latest sign of life from the leader or, while there is none, from any peer (election/signs-of-life.ts). */
-  signOfLifeAt: Micros = Number.NEGATIVE_INFINITY;
-  /** The leader's partial data since it last counted as a sign of life. Null after a complete message (election/slow-leader.ts). */
-  arrival: { readonly since: Micros; bytes: number; isTrickle: boolean } | null = null;
-  /** The leader that this server recently gave up on because its data arrived too slowly, and how often it did. */
-  slowLeader: { readonly id: MemberId; readonly attempts: number; readonly until: Micros } | null = null;
-  /** The terms that this server has entered since it last knew a leader. */
-  leaderlessTerms = 0;
-  /** True on a follower that expects no heartbeats, because the group is idle (quiescence.ts). */
-  quiescent = false;
-  /** True on a follower that only the loss of its leader's host has woken, until its election timer restarts. */
-  wokenByLoss = false;
-  /** What the events have last said about heartbeats. */
-  announced: "quiescent" | "awake" = "awake";
   /**
    * True if a peer reported this member's removal, which its own log may never show. It does not campaign until it is added
    * again.
    */
   dismissed = false;
-  /** True while the driver has no state machine, so that this server could not serve as leader. */
-  campaignsSuspended = false;
-  /** The period of early campaigns after the leader's process appears to have exited (leader-gone.ts). */
-  leaderGone: { readonly from: Micros; readonly until: Micros } | null = null;
+
+  // ---- Snapshots (snapshot/) ----
+
+  /** The newest snapshot on this node's disk; index 0: none. */
+  snapshot: SnapshotMetadata;
+  receiving: Receiving | null = null;
+
+  // ---- Forwarded requests (arrivals.ts) ----
+
+  /** The request IDs received from each member, for deduplication. Kept across terms. */
+  readonly arrivals = new Map<MemberId, Arrivals>();
+  /** The IDs of reads that this follower has forwarded to the leader. */
+  readonly forwardedReads = new Set<number>();
+
+  // ---- Linearizable reads and leases (reads/) ----
+
+  /** The read confirmation round. It only increases while the process runs. */
+  readRound = 0;
   /** What this follower has promised to a leader that uses leases. */
   leasePromise: LeasePromise | null = null;
   /**
@@ -219,21 +233,38 @@ export class RaftState {
    * outlives a restart).
    */
   silentUntil: Micros;
-  /** The read confirmation round. It only increases while the process runs. */
-  readRound = 0;
+
+  // ---- Leadership transfer (election/successors.ts) ----
+
+  /** The priority that each member announced when it connected. */
+  readonly priorities = new Map<MemberId, number>();
+  readonly preference: Preference | null;
+
+  // ---- Failure detection ----
+
+  readonly hosts: HostMonitor | null;
+  /** The latest sign of life from the leader or, while there is none, from any peer (election/signs-of-life.ts). */
+  signOfLifeAt: Micros = Number.NEGATIVE_INFINITY;
+  /** The leader's partial data since it last counted as a sign of life. Null after a complete message (election/slow-leader.ts). */
+  arrival: { readonly since: Micros; bytes: number; isTrickle: boolean } | null = null;
+  /** The leader that this server recently gave up on because its data arrived too slowly, and how often it did. */
+  slowLeader: { readonly id: MemberId; readonly attempts: number; readonly until: Micros } | null = null;
+  /** The period of early campaigns after the leader's process appears to have exited (leader-gone.ts). */
+  leaderGone: { readonly from: Micros; readonly until: Micros } | null = null;
+
+  // ---- Quiescence (replication/quiescence.ts) ----
+
+  /** True on a follower that expects no heartbeats, because the group is idle (quiescence.ts). */
+  quiescent = false;
+  /** True on a follower that only the loss of its leader's host has woken, until its election timer restarts. */
+  wokenByLoss = false;
+  /** What the events have last said about heartbeats. */
+  announced: "quiescent" | "awake" = "awake";
+
+  // ---- Log repair (damaged-log/) ----
 
   /** The repair in progress if this server has lost acknowledged entries, otherwise null. */
   repair: Repair | null = null;
-
-  readonly persistence: Persistence;
-  /** Messages that wait for the disk, in the order in which they were made (outbox.ts). */
-  held: HeldMessage[] = [];
-  /** The output that the next `take` returns. */
-  output: OutputDraft = newOutput();
-  /** Set when a follower may have something to receive. Checked once, at the end of the turn. */
-  mustReplicate = false;
-  /** Set after an invariant violation. The core then ignores all inputs. */
-  failed = false;
 
   constructor(start: RaftStart) {
     const { hardState, snapshot, now, random } = start;

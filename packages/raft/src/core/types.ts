@@ -77,7 +77,7 @@ export interface HardState {
 /** The four roles (Raft section 5.1; the pre-candidate is dissertation section 9.6). A learner is a follower by role. */
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
-/** @internal The position before the first entry. */
+/** The position before the first entry, and thus the `logStart` of a new server. */
 export const NO_POSITION: LogPosition = { index: 0, term: 0 };
 /** @internal No bytes. */
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);

@@ -3,22 +3,22 @@
  * callback API, and `createNodeApi` wraps it in promises. Node.js programs should import `openRaftNode` from @quorate/raft
  * instead.
  */
-import { createNodeApi } from "./facade/node-api.js";
-import { createHostApi } from "./facade/raft-host.js";
-
 export { withChecksums } from "./api/checksums.js";
 export * from "./api/errors.js";
 export type { MachineStatus } from "./api/executor.js";
-export { checkOptionNames, invalid } from "./api/given-options.js";
+export { checkOptionNames } from "./api/given-options.js";
 export type { MemberOptions, PeerOptions } from "./api/member-options.js";
 export type * from "./api/node.js";
 export type * from "./api/node-options.js";
 export { checkAddress, checkName, checkNodeOptions, type NodeOptions } from "./api/options.js";
 export { isEveryAddress } from "./api/reachable-address.js";
+export { checkSecret } from "./api/secret.js";
 export type { CommittedEntry, DurableStorage, KeptRecord, Results, StateMachine } from "./api/state-machine.js";
-export * from "./api/structured-error.js";
-export { clusterIdOf, hexadecimal } from "./cluster-id.js";
+export { type ErrorReason, type ErrorSubject, type OptionNamer, StructuredError, type Wording } from "./api/structured-error.js";
+export type { Stopwatch } from "./api/time-limit.js";
+export { clusterIdOf } from "./cluster-id.js";
 export { crc32c } from "./crc32c.js";
+export * from "./deprecated.js";
 export type { Alarm } from "./discovery/member.js";
 export {
   checkReplicaOptions,
@@ -45,27 +45,19 @@ export { type ClientSession, openClientSession } from "./group/sessions/client-s
 export type { NodeStorage } from "./group/storage.js";
 export { GroupHost } from "./host/group-host.js";
 export type { HostedGroup } from "./host/local-groups.js";
+export type { GroupLocation } from "./host/location.js";
 export type { GroupLog, GroupLogHandler, RecoveredGroup } from "./log/group-log.js";
+export type { Owner } from "./log/owner-block.js";
 export { LogDamage } from "./log/recovery.js";
 export { incarnationText, memberId, memberName } from "./member-id.js";
 export * from "./offline/index.js";
 export * from "./ports.js";
 export { openStorage, type StorageOptions } from "./process/data-directory.js";
+export type { Identity, Joined } from "./process/identity.js";
 export { awaitsFounders } from "./process/imported.js";
 export { NodeHost, openHost } from "./process/node-host.js";
-export { call, perform, runTask, type Task } from "./task.js";
+export { runTask, type Task } from "./task.js";
 export { PROTOCOL_VERSION } from "./wire/handshake.js";
 export { encodeMessage } from "./wire/messages.js";
 export type { FounderRecord, FoundingNotice } from "./wire/notes.js";
 export { decodeMessage } from "./wire/payload.js";
-
-/** @deprecated Use `createNodeApi`. */
-export const createFace = createNodeApi;
-/** @deprecated Use `createHostApi`. */
-export const createHostFace = createHostApi;
-export { editDistance } from "./api/given-options.js";
-export { checkSecret } from "./api/secret.js";
-export type { Stopwatch } from "./api/time-limit.js";
-export type { GroupLocation } from "./host/location.js";
-export type { Owner } from "./log/owner-block.js";
-export type { Identity, Joined } from "./process/identity.js";

@@ -1,6 +1,6 @@
 /** The core's resource limits, and numbers beyond 32 bits. */
 import { expect, test } from "vitest";
-import { EMPTY_BYTES } from "../../src/core/index.js";
+import { EMPTY_BYTES } from "../../src/core/types.js";
 import { configurationOf } from "./golden-cluster.js";
 import { command, settle, snapshotAt, startCore } from "./one-core.js";
 

@@ -1,6 +1,7 @@
 /** Membership changes in cases that golden scripts cannot reach or would not show. */
 import { describe, expect, test } from "vitest";
-import { EMPTY_BYTES, type MemberRecord, type MembershipChange, type Output, type Raft } from "../../src/core/index.js";
+import type { MemberRecord, MembershipChange, Output, Raft } from "../../src/core/index.js";
+import { EMPTY_BYTES } from "../../src/core/types.js";
 import { configurationOf } from "./golden-cluster.js";
 import {
   append,

@@ -5,7 +5,6 @@
 import {
   type AppendEntriesResponse,
   type Configuration,
-  EMPTY_BYTES,
   type Entry,
   encodeConfiguration,
   type Message,
@@ -14,6 +13,7 @@ import {
   type RaftStart,
   type SnapshotMetadata,
 } from "../../src/core/index.js";
+import { EMPTY_BYTES } from "../../src/core/types.js";
 import { configurationOf } from "./golden-cluster.js";
 
 export const ABC: Configuration = configurationOf(["a", "b", "c"]);

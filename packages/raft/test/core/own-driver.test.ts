@@ -2,7 +2,8 @@
 import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Message, TABLE } from "../../src/core/index.js";
+import { TABLE } from "../../src/core/handlers.js";
+import { checkOptions, type Message } from "../../src/core/index.js";
 import { isMessage } from "../../src/core/message-shape.js";
 import { message } from "./any-message.js";
 import {
@@ -116,8 +117,17 @@ test.each<Message>([
   expect(raft.hasWork).toBe(true);
 });
 
+test.each(["formerMembersReturn", "addressesMayRepeat", "defersProposals"] as const)("%s is a boolean, 0 or 1", (name) => {
+  expect([true, 1, false, 0].map((value) => checkOptions({ [name]: value })[name])).toEqual([1, 1, 0, 0]);
+  expect(() => checkOptions({ [name]: 2 })).toThrow(`${name} is 2: it must be true, false, 1 or 0`);
+});
+
+test("a numeric option is not a boolean", () => {
+  expect(() => checkOptions({ priority: true as never })).toThrow("priority is true: it must be a whole number from 0 to 100");
+});
+
 test("with defersProposals, a leader leaves a forwarded proposal to the driver, and a follower refuses it", () => {
-  const options = { defersProposals: 1 };
+  const options = { defersProposals: true };
   const request = { type: "ProposeRequest", term: 1, requestId: 7, entryType: "command", commands: [Uint8Array.of(1)] } as const;
   const raft = startLeader({ options });
   raft.receive(0, "c", request);

@@ -1,6 +1,7 @@
 /** Each initial member derives the cluster ID independently, so all members and all releases must compute the same ID. */
 import { expect, test } from "vitest";
-import { clusterIdOf, hexadecimal } from "../../src/runtime/index.js";
+import { hexadecimal } from "../../src/runtime/cluster-id.js";
+import { clusterIdOf } from "../../src/runtime/index.js";
 
 const idOf = (...of: Parameters<typeof clusterIdOf>): string => hexadecimal(clusterIdOf(...of));
 

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, lchownSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage } from "@quorate/raft/core";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import { hash } from "bcryptjs";
 import { DEFAULT_AUTH_SETTINGS } from "../../api/auth/settings.js";
 import { passwordResetFile } from "../../server/password-reset.js";

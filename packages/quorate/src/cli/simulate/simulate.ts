@@ -5,8 +5,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import { errorMessage } from "@quorate/raft/core";
 import { startWorker } from "@quorate/raft/internal";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import {
   explainFinding,
   explainPlan,

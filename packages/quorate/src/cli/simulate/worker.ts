@@ -1,6 +1,6 @@
 /** One thread of `quorate simulate`. Runs the seeds it is given, one at a time, and reports each result. */
 import { parentPort, workerData } from "node:worker_threads";
-import { errorMessage } from "@quorate/raft/core";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import { drawPlan, Finding, type Plan, type RunReport, runPlan } from "@quorate/raft/sim";
 import { isBuiltIn, loadWorkload } from "./workloads.js";
 

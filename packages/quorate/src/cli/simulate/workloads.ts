@@ -1,6 +1,6 @@
 /** Finds the workload that `--workload` or a saved plan names: a built-in one, or the export of a user's module. */
 import { pathToFileURL } from "node:url";
-import { errorMessage } from "@quorate/raft/core";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import { forgetfulRegisters, type Plan, registers, type Workload } from "@quorate/raft/sim";
 import { usage } from "../failure.js";
 import { printable } from "../output/table.js";

@@ -1,5 +1,5 @@
 /** Converts keys between strings and bytes, and key selectors to ranges. */
-import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { endOfPrefix, type KeyRange } from "../../protocol/keys.js";
 import { invalid } from "../basics/errors.js";
 

@@ -4,7 +4,7 @@
  *
  * Source: etcd 3.6, server/etcdserver/api/etcdhttp/health.go, for paths, parameters, statuses and texts.
  */
-import { errorMessage } from "@quorate/raft/core";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import { type Backend, nodeError } from "../../api/index.js";
 import { type HttpHandler, type HttpResponse, jsonResponse } from "../../transport/http/route.js";
 

@@ -4,7 +4,7 @@
  *
  *     onBehalfOf    0x1c, kind (1 byte), auth revision (8), length of the user name (2), the name in UTF-8, another command
  */
-import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { ProtobufError, partOf, WireWriter } from "../../protocol/wire-format.js";
 import { CommandKind } from "../commands.js";
 

@@ -1,5 +1,5 @@
 /** The limits on users and roles. They decide whether a command succeeds, so changing one needs a new feature version. */
-import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import type { StoreFault } from "../../protocol/faults.js";
 import type { Permission } from "./data.js";
 

@@ -5,7 +5,7 @@
  *     1 kind    2 name    3 roles (repeated)    4 hash    5 flag    7 revision    8 number
  *     6 permissions (repeated authpb.Permission)
  */
-import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { ProtobufError, WireReader, WireWriter } from "../../protocol/wire-format.js";
 import { encodeCommand } from "../commands.js";
 import type { Permission } from "./data.js";

@@ -1,5 +1,5 @@
 /** The replicated users and roles. changes.ts modifies them, and access.ts checks requests against them. */
-import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { compareBytes } from "../../protocol/keys.js";
 import type { LeaseTable } from "../leases/table.js";
 import type { AuthData, RoleData, UserData } from "./data.js";

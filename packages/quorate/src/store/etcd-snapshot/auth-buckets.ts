@@ -7,7 +7,7 @@
  *     authUsers   name           name (field 1), password hash (2), roles (3, repeated), authpb.UserAddOptions (4)
  *     authRoles   name           name (field 1), authpb.Permission (2, repeated)
  */
-import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/core";
+import { decodeUtf8, encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { type Permission_Type, PermissionSchema, UserAddOptionsSchema } from "../../protocol/gen/authpb_pb.js";
 import { compareBytes } from "../../protocol/keys.js";
 import { decode, encode } from "../../protocol/rpc.js";

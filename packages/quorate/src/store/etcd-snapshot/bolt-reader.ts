@@ -3,7 +3,7 @@
  * checksums outside its meta pages, so every offset, length and page number is validated. No page is read twice in one traversal,
  * which bounds the work for any file by its size.
  */
-import { decodeUtf8 } from "@quorate/raft/core";
+import { decodeUtf8 } from "@quorate/raft/internal/helpers";
 import { compareBytes } from "../../protocol/keys.js";
 import {
   BOLT_MAGIC,

@@ -3,7 +3,7 @@
  * so the buckets are read twice: once to lay out the pages, and once to encode them. Only the first key of each leaf is kept in
  * memory.
  */
-import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import type { Steps } from "../steps.js";
 import {
   BOLT_MAGIC,

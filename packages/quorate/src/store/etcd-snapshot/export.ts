@@ -1,5 +1,5 @@
 /** Converts the state of a store into an etcd database (schema.ts). */
-import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { compareBytes } from "../../protocol/keys.js";
 import { type FrozenLeases, freezeLeases } from "../leases/records.js";
 import type { KvMachine } from "../machine.js";

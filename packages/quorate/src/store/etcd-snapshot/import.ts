@@ -1,5 +1,5 @@
 /** Loads an etcd database (schema.ts) into a new, offline store. */
-import { decodeUtf8 } from "@quorate/raft/core";
+import { decodeUtf8 } from "@quorate/raft/internal/helpers";
 import { decodeKeyValue } from "../../protocol/kv/response-codec.js";
 import { ProtobufError } from "../../protocol/wire-format.js";
 import { alarmCommand } from "../cluster/compat.js";

@@ -6,7 +6,7 @@
  * A lease needs about 400 bytes, and each of its keys about 70 besides its text. Both count towards the store's size, and so
  * towards the quota.
  */
-import { invariant } from "@quorate/raft/core";
+import { invariant } from "@quorate/raft/internal/helpers";
 import type { LeaseCheckpoint } from "./checkpoint.js";
 
 /** A snapshot copies the table in one turn of the event loop, so it must be small. */

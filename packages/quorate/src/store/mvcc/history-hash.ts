@@ -11,7 +11,7 @@
  * compaction deletes, so a hash at that revision is the same before and after. `CompactionHashes` does the same.
  */
 
-import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { crc32c } from "@quorate/raft/runtime";
 import { COMPACTED, FUTURE_REVISION, type StoreFault } from "../../protocol/faults.js";
 import { STEP_KEYS, type Steps } from "../steps.js";

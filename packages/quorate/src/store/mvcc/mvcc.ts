@@ -15,7 +15,7 @@
  * requests.
  */
 
-import { invariant } from "@quorate/raft/core";
+import { invariant } from "@quorate/raft/internal/helpers";
 import { keyFromBytes } from "../../protocol/keys.js";
 import type { KeyValue } from "../../protocol/kv/messages.js";
 import { decodeKeyValue } from "../../protocol/kv/response-codec.js";

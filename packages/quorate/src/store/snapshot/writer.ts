@@ -19,7 +19,7 @@
  * and auth records begin with format 4. Integers are unsigned and big-endian. Compacted records are omitted, and the index is rebuilt from the records.
  */
 
-import { encodeUtf8Lossy } from "@quorate/raft/core";
+import { encodeUtf8Lossy } from "@quorate/raft/internal/helpers";
 import { crc32c } from "@quorate/raft/runtime";
 import { WireWriter } from "../../protocol/wire-format.js";
 import { type AuthRecordFields, encodeAuthRecord } from "../auth/records.js";

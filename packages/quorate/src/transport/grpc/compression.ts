@@ -5,7 +5,7 @@
  * Source: "gRPC over HTTP2" and "gRPC Compression". The error messages are those of gRPC for Go.
  */
 import { gunzipSync } from "node:zlib";
-import { errorMessage } from "@quorate/raft/core";
+import { errorMessage } from "@quorate/raft/internal/helpers";
 import { GrpcCode, GrpcError } from "./status.js";
 
 const IDENTITY = "identity";

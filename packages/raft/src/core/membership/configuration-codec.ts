@@ -50,7 +50,7 @@ export function isPossibleMember({ id, name, address }: MemberRecord): boolean {
   return fits(id, 1, MAX_ID_BYTES) && fits(name, 1, MAX_NAME_BYTES) && fits(address, 0, MAX_ADDRESS_BYTES);
 }
 
-/** @internal Encodes a configuration as it is stored in the log and in snapshots. */
+/** Encodes a configuration as it is stored in the log and in snapshots. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   const writer = new ByteWriter();
   const { staged } = configuration;
@@ -73,7 +73,7 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return writer.finish();
 }
 
-/** @internal Returns null unless the bytes are the canonical encoding of a valid configuration. */
+/** Decodes the data of a `configuration` entry. Returns null unless it is the canonical encoding of a valid configuration. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration | null {
   const decoded = decoding(() => read(new ByteReader(bytes)));
   return decoded.ok ? decoded.value : null;

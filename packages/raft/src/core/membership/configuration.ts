@@ -48,7 +48,7 @@ export interface Configuration {
   readonly staged: StagedChange | null;
 }
 
-/** @internal The configuration of a node that has not learned the membership yet. Such a node neither votes nor campaigns. */
+/** The initial configuration of a server that joins an existing cluster. It learns the membership from the leader. */
 export const NO_CONFIGURATION: Configuration = {
   voters: [],
   votersOutgoing: [],

@@ -11,17 +11,17 @@ export function majority(size: number): number {
   return Math.floor(size / 2) + 1;
 }
 
-/** @internal Whether the member votes, by the old or the new configuration. */
+/** Whether the member is a voter, in either the old or the new configuration. */
 export function isVoter(configuration: Configuration, id: MemberId): boolean {
   return configuration.voters.includes(id) || configuration.votersOutgoing.includes(id);
 }
 
-/** @internal Whether the member receives the log without a vote. */
+/** Whether the member receives the log without a vote. */
 export function isLearner(configuration: Configuration, id: MemberId): boolean {
   return configuration.learners.includes(id);
 }
 
-/** @internal Whether the configuration has outgoing voters. */
+/** Whether a change is in joint consensus, so that decisions need a majority of both the old and the new voters. */
 export function isJoint(configuration: Configuration): boolean {
   return configuration.votersOutgoing.length > 0;
 }

@@ -1,18 +1,17 @@
 /** Offline tools that inspect, back up, restore and recover the data directory of a stopped node. */
 
 export { type BackupHead, BackupReader, type BackupSummary, BackupWriter } from "../group/snapshots/backup-file.js";
-export { type Degree, type Finding, worstOf } from "../log/finding.js";
+export type { Degree, Finding } from "../log/finding.js";
 export { BLOCK_PATH, readBlock } from "../process/block.js";
-export { type BackupOptions, backUpDirectory, type DirectoryBackup, readBackup, restoreBackup, writeBackup } from "./backup.js";
+export { type BackupOptions, type DirectoryBackup, readBackup, restoreBackup, writeBackup } from "./backup.js";
 export type { FoundEntry } from "./found-log.js";
-export { type InitialMember, importState, loadBackup, loadDirectory } from "./migrate.js";
+export { type InitialMember, importState } from "./migrate.js";
 export { type OfflineProgress, withProgress } from "./progress.js";
 export {
   lookForRecovery,
   type RecoveryMade,
   type RecoveryPlan,
   type RecoveryRequest,
-  recoverDirectory,
 } from "./recover.js";
 export { Refusal } from "./refusal.js";
 export type { StateRewrite } from "./rewrite.js";
@@ -21,7 +20,6 @@ export {
   type FoundConfiguration,
   type FoundGroup,
   type FoundSnapshot,
-  lookingAt,
   type ScannedDirectory,
   scanDirectory,
 } from "./scan-directory.js";

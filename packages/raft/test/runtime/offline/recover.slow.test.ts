@@ -1,7 +1,8 @@
 /** Recovering a cluster from its last surviving member, and restoring a backup as a new cluster. */
 import { describe, expect, test } from "vitest";
+import { hexadecimal } from "../../../src/runtime/cluster-id.js";
 import { BackupReader } from "../../../src/runtime/group/snapshots/backup-file.js";
-import { clusterIdOf, crc32c, hexadecimal, Refusal, runTask } from "../../../src/runtime/index.js";
+import { clusterIdOf, crc32c, Refusal, runTask } from "../../../src/runtime/index.js";
 import { worstOf } from "../../../src/runtime/log/finding.js";
 import { openLog } from "../../../src/runtime/log/open-log.js";
 import { segmentPath } from "../../../src/runtime/log/segment.js";

@@ -1,7 +1,9 @@
 /** Three hosts that run real replicas on a virtual network, each on a `MemoryTree`. */
+
+import { hexadecimal } from "../../../../src/runtime/cluster-id.js";
 import { findWorkingCluster } from "../../../../src/runtime/discovery/working-cluster.js";
 import { submitProposal } from "../../../../src/runtime/group/requests.js";
-import { checkReplicaOptions, hexadecimal, ReplicaHost, type ReplicaPorts } from "../../../../src/runtime/index.js";
+import { checkReplicaOptions, ReplicaHost, type ReplicaPorts } from "../../../../src/runtime/index.js";
 import { worstOf } from "../../../../src/runtime/log/finding.js";
 import { finishRecovery, type RecoveryOutcome } from "../../../../src/runtime/offline/in-place.js";
 import { type ScannedDirectory, scanDirectory } from "../../../../src/runtime/offline/scan-directory.js";
