@@ -25,7 +25,7 @@ jobs:
       - run: npm run release -- "${GITHUB_REF_NAME#v}" --strict
       - name: Check that the tagged commit has the tag's version
         run: git diff --exit-code
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: tarballs
           path: dist/release/*.tgz
@@ -44,7 +44,7 @@ jobs:
         with:
           # Trusted publishing needs npm 11.5.1.
           node-version: 24
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: tarballs
       - name: Publish the library, and then the package that depends on it
