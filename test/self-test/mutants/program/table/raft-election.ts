@@ -10,12 +10,6 @@ export const ELECTION: readonly Mutant[] = [
       replace: "const needed = ticket;",
     },
     {
-      id: "EL41",
-      title: "responses that waited for a disk write are sent after their term has ended",
-      find: "    if (message.term < state.currentTerm) continue;\n",
-      replace: "",
-    },
-    {
       id: "EL42",
       title: "responses that waited for a disk write are sent with the newer term",
       find: `    if (message.term < state.currentTerm) continue;

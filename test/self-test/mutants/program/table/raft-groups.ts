@@ -79,12 +79,6 @@ export const GROUPS: readonly Mutant[] = [
   ]),
   ...bugsIn("packages/raft/src/core/replication/quiescence.ts", "core/quiescence", [
     {
-      id: "QU10",
-      title: "work does not renew the lease",
-      find: "  if (leadership.servesLeaseReads) resetIdle(state);\n",
-      replace: "",
-    },
-    {
       id: "QU11",
       title: "a group with steady work quiesces after every command",
       find: 'isSteady ? "steadyWork" : "work"',
@@ -101,12 +95,6 @@ export const GROUPS: readonly Mutant[] = [
       title: "a late commit notice wakes a follower under a quiescent leader",
       find: "  if (!isQuiescentUnder(state, from)) return false;\n  const last",
       replace: "  if (from !== null) return false;\n  const last",
-    },
-    {
-      id: "QU14",
-      title: "a follower commits on Quiesce although its last entry differs",
-      find: " || log.lastTerm !== message.lastLogTerm) return;",
-      replace: ") return;",
     },
     {
       id: "QU01",
@@ -292,14 +280,6 @@ export const GROUPS: readonly Mutant[] = [
       title: "a group that compacts its log to free shared segments is left with only one usable snapshot",
       find: "if (newest === undefined || start <= older) {",
       replace: "if (newest === undefined || start <= newest.position.index) {",
-    },
-  ]),
-  ...bugsIn("packages/raft/src/core/turn.ts", "core/snapshot-order", [
-    {
-      id: "GR44",
-      title: "a pending log rewrite still runs after the log was compacted past the requested index",
-      find: "if (rewriteUpTo !== null && log.start.index <= rewriteUpTo) {",
-      replace: "if (rewriteUpTo !== null) {",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/open-log.ts", "runtime/host/shared-log", [

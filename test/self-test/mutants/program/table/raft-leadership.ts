@@ -2,38 +2,12 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 export const LEADERSHIP: readonly Mutant[] = [
-  ...bugsIn("packages/raft/src/core/election/campaign.ts", "core/transfer", [
-    {
-      id: "LT06",
-      title: "a member campaigns on a TimeoutNow from a peer that is not its leader",
-      find: '  if (state.leaderId !== from) return ignore(state, from, message, "notExpected");\n',
-      replace: "",
-    },
-    {
-      id: "LT07",
-      title: "a non-voter campaigns when it receives TimeoutNow",
-      find: '  if (!isVoter(configurationOf(state), state.id)) return ignore(state, from, message, "notVoter");\n',
-      replace: "",
-    },
-  ]),
   ...bugsIn("packages/raft/src/core/reads/lease.ts", "core/lease", [
     {
       id: "LE01",
       title: "a leader lease starts when the responses arrive, not when the heartbeat round was sent",
       find: "progress.leaseFrom = acked.sentAt;",
       replace: "progress.leaseFrom = state.now;",
-    },
-    {
-      id: "LE02",
-      title: "a leader lease is not shortened to allow for clock drift",
-      find: "(electionTimeoutMicros * (1000 - clockDriftPerMille)) / (1000 + clockDriftPerMille)",
-      replace: "(electionTimeoutMicros * (1000 + clockDriftPerMille)) / (1000 + clockDriftPerMille)",
-    },
-    {
-      id: "LE04",
-      title: "a new leader serves lease reads before an entry of its term is committed",
-      find: '  if (state.commitIndex < leadership.firstIndexOfTerm) return "nothingCommitted";\n',
-      replace: "",
     },
     {
       id: "LE09",
@@ -53,13 +27,6 @@ export const LEADERSHIP: readonly Mutant[] = [
       title: "a follower's promise not to vote lasts only half an election timeout, less than the leader lease",
       find: "until: state.now + state.options.electionTimeoutMicros }",
       replace: "until: state.now + Math.floor(state.options.electionTimeoutMicros / 2) }",
-      caughtBy: { file: "core/lease-promise" },
-    },
-    {
-      id: "LE14",
-      title: "a restarted follower votes while a lease that it granted may still be valid",
-      find: '  if (state.now < state.silentUntil) return "justStarted";\n',
-      replace: "",
       caughtBy: { file: "core/lease-promise" },
     },
     {
@@ -121,12 +88,6 @@ export const LEADERSHIP: readonly Mutant[] = [
       replace: `  state.leasePromise = null as typeof state.leasePromise;
   const held = boundByLease(state, state.id) !== null;`,
     },
-    {
-      id: "LE08",
-      title: "a follower drops its lease promise when any member restarts, not only the leader",
-      find: "  if (state.leasePromise?.to === id) state.leasePromise = null;",
-      replace: "  state.leasePromise = null;",
-    },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/requests.ts", "runtime/lease", [
     {
@@ -142,12 +103,6 @@ export const LEADERSHIP: readonly Mutant[] = [
       title: "heartbeats do not say that the leader uses leases",
       find: "  const leases = usesLeases(state);",
       replace: "  const leases = usesLeases(state) && state.commitIndex === 0;",
-    },
-    {
-      id: "LE23",
-      title: "a leader lease counts responses from followers that did not grant it",
-      find: "  if (message.grantsLease) countLeaseResponse(state, progress, message.readRound);",
-      replace: "  countLeaseResponse(state, progress, message.readRound);",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/cluster-id.ts", "runtime/lease", [

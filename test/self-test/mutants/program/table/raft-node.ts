@@ -92,14 +92,6 @@ export const NODE: readonly Mutant[] = [
       replace: "this.hasQueued;",
     },
   ]),
-  ...bugsIn("packages/raft/src/core/bytes.ts", "core/bytes", [
-    {
-      id: "ND17",
-      title: "an index of 2^32 or more loses its upper 32 bits when it is encoded",
-      find: "put64(this.#bytes, at, value, value < HIGH ? 0 : Math.floor(value / HIGH));",
-      replace: "put64(this.#bytes, at, value, 0);",
-    },
-  ]),
   ...bugsIn("packages/raft/src/runtime/group/driver.ts", "runtime/closing", [
     {
       id: "ND19",

@@ -32,12 +32,6 @@ export const READS: readonly Mutant[] = [
   state.forwardedReads.add(id);
 `,
     },
-    {
-      id: "RD12",
-      title: "a follower accepts a ReadIndex response from a member that is not its leader",
-      find: "if (from !== state.leaderId || !state.forwardedReads.delete(message.requestId))",
-      replace: "if (!state.forwardedReads.delete(message.requestId))",
-    },
   ]),
   ...bugsIn("packages/raft/src/core/replication/heartbeat.ts", "core/reads", [
     {

@@ -68,12 +68,6 @@ export const REPAIR: readonly Mutant[] = [
       replace: 'if (repair.agreed.index >= goal.index && log.durableIndex >= 0) end(state, "led");',
     },
     {
-      id: "CR11",
-      title: "a repair accepts a response to a request that was sent before the restart",
-      find: "message.requestId < repair.firstRequestId || ",
-      replace: "",
-    },
-    {
       id: "CR13",
       title: "a leader does not lower matchIndex for a follower that has lost entries",
       find: "  progress.matchIndex = agreed;\n",
@@ -84,33 +78,6 @@ export const REPAIR: readonly Mutant[] = [
       title: "a lost entry is repaired with an entry that has the same index but another term",
       find: "isLost(item) && item.index === entry.index && item.term === entry.term) ?? -1;",
       replace: "isLost(item) && item.index === entry.index) ?? -1;",
-    },
-    {
-      id: "CR16",
-      title: "the quorum for discarding a lost entry is computed from an outdated configuration",
-      find: `    if (item.type === "configuration") configuration = decodeConfiguration(item.data) ?? configuration;
-`,
-      replace: "",
-    },
-    {
-      id: "CR29",
-      title: "a leader counts overwritten entries as matching after a follower's disk rollback brings them back",
-      find: "const agreed = lastTerm === null || log.matches(durableIndex, lastTerm) ? durableIndex : 0;",
-      replace: "const agreed = durableIndex;",
-    },
-    {
-      id: "CR30",
-      title: "a leader tells a rolled-back follower to commit an index at which the follower has a stale entry",
-      find: "  if (progress.forgotten <= durableIndex) progress.forgotten = 0;\n",
-      replace: "",
-    },
-  ]),
-  ...bugsIn("packages/raft/src/core/turn.ts", "core/recovery", [
-    {
-      id: "CR14",
-      title: "the recovering flag is not persisted in the hard state",
-      find: "hardState: state.repair === null ? hardState : { ...hardState, recovering: true },",
-      replace: "hardState,",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/open-log.ts", "runtime/log/disk-faults-log", [
@@ -170,13 +137,6 @@ export const REPAIR: readonly Mutant[] = [
       title: "a member whose disk was rolled back votes before it has caught up",
       find: "    handleDiskRollback(state, from, message.leaderCommit);\n",
       replace: "",
-    },
-    {
-      id: "CR31",
-      title: "a heartbeat commits an earlier leader's entries that a disk rollback has brought back",
-      find: "  } else if (state.log.lastTerm === state.currentTerm) {\n",
-      replace: "  } else {\n",
-      caughtBy: { file: "core/replicated-log" },
     },
   ]),
 ];

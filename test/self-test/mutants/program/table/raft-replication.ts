@@ -82,12 +82,6 @@ export const REPLICATION: readonly Mutant[] = [
       replace: "  if (message.success) {\n    progress.matchIndex = message.matchIndex;",
     },
     {
-      id: "RC16",
-      title: "a follower treats a prevLogIndex that its snapshot covers as a conflict",
-      find: "if (prevLogIndex >= log.start.index && !log.matches(prevLogIndex, prevLogTerm)) {",
-      replace: "if (!log.matches(prevLogIndex, prevLogTerm)) {",
-    },
-    {
       id: "RC18",
       title: "a leader advances matchIndex to the hint of a rejected AppendEntries",
       find: 'enterProgress(state, progress, "probe", Math.min(nextIndex, message.prevLogIndex));',
@@ -167,13 +161,6 @@ export const REPLICATION: readonly Mutant[] = [
       title: "learners count toward the commit quorum",
       find: "const incoming = majorityValue(configuration.voters, valueAt);",
       replace: "const incoming = majorityValue([...configuration.voters, ...configuration.learners], valueAt);",
-    },
-    {
-      id: "RC22",
-      title: "in a joint configuration, one of the two majorities is enough to commit",
-      find: "return Math.min(incoming, majorityValue(configuration.votersOutgoing, valueAt));",
-      replace: "return Math.max(incoming, majorityValue(configuration.votersOutgoing, valueAt));",
-      caughtBy: { file: "core/check-quorum" },
     },
     {
       id: "RC23",

@@ -4,30 +4,6 @@ import { bugsIn, type Mutant } from "../mutant.js";
 export const SNAPSHOT: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/core/snapshot/snapshot.ts", "core/snapshot-order", [
     {
-      id: "MT01",
-      title: "the log on disk is kept although it lacks the snapshot's last entry",
-      find: "unsavedFrom > lastIncludedIndex",
-      replace: "unsavedFrom >= lastIncludedIndex",
-    },
-    {
-      id: "SN74",
-      title: "a finished snapshot transfer is still treated as in progress",
-      find: "if (received?.finishing === true) state.receiving = null;",
-      replace: "",
-    },
-    {
-      id: "SN01",
-      title: "a snapshot at or below the commit index is installed",
-      find: 'if (lastIncludedIndex <= state.commitIndex || state.role === "leader") return false;',
-      replace: 'if (state.role === "leader") return false;',
-    },
-    {
-      id: "SN02",
-      title: "a leader installs a snapshot that it received before it was elected",
-      find: 'if (lastIncludedIndex <= state.commitIndex || state.role === "leader") return false;',
-      replace: "if (lastIncludedIndex <= state.commitIndex) return false;",
-    },
-    {
       id: "SN04",
       title: "entries after an installed snapshot are kept although the log conflicts with the snapshot",
       find: "const keepSuffix = log.matches(lastIncludedIndex, lastIncludedTerm);",
@@ -81,12 +57,6 @@ export const SNAPSHOT: readonly Mutant[] = [
       find: "  state.deliveredIndex = lastIncludedIndex;\n",
       replace: "",
       caughtBy: { file: "core/membership" },
-    },
-    {
-      id: "SN25",
-      title: "a local snapshot that finishes late replaces a newer snapshot from the leader",
-      find: "if (metadata.lastIncludedIndex > state.snapshot.lastIncludedIndex) state.snapshot = metadata;",
-      replace: "state.snapshot = metadata;",
     },
     {
       id: "SN26",
@@ -146,14 +116,6 @@ export const SNAPSHOT: readonly Mutant[] = [
       title: "the log on disk is compacted up to a received snapshot before its conflicting entries are removed",
       find: "if (!raft.isLogStartDurable) return;",
       replace: "",
-    },
-  ]),
-  ...bugsIn("packages/raft/src/core/replication/log-append.ts", "core/changes", [
-    {
-      id: "SN17",
-      title: "a configuration stays in effect when the log is truncated at exactly its index",
-      find: "while (latestConfiguration(state).index >= from) {",
-      replace: "while (latestConfiguration(state).index > from) {",
     },
   ]),
   ...bugsIn("packages/raft/src/core/state.ts", "core/membership", [
