@@ -30,6 +30,7 @@ export {
 export { type ClusterView, type MemberHealth, type MembershipPolicy, planMembership } from "./discovery/policy.js";
 export { ReplicaHost, type ReplicaListener, type ReplicaPorts, type ReplicaStatus } from "./discovery/replica-host.js";
 export { createNodeApi } from "./facade/node-api.js";
+export type { RetireOptions } from "./facade/placement-api.js";
 export {
   type CreateGroupOptions,
   createGroupHost,
@@ -46,6 +47,8 @@ export type { NodeStorage } from "./group/storage.js";
 export { GroupHost } from "./host/group-host.js";
 export type { HostedGroup } from "./host/local-groups.js";
 export type { GroupLocation } from "./host/location.js";
+export type { PlacementOptions } from "./host/placement/options.js";
+export type { PlacementStatus, RetirementProgress, StuckGroup } from "./host/placement/status.js";
 export type { GroupLog, GroupLogHandler, RecoveredGroup } from "./log/group-log.js";
 export type { Owner } from "./log/owner-block.js";
 export { LogDamage } from "./log/recovery.js";

@@ -19,7 +19,11 @@ export type MembershipChange =
       readonly remove: readonly MemberId[];
     }
   /** Cancels the staged change. Members that were added for it remain as learners. */
-  | { readonly kind: "cancel" }
+  | {
+      readonly kind: "cancel";
+      /** @internal Removes those members in the same entry instead. It cannot be forwarded. */
+      readonly removeLearners?: boolean;
+    }
   /** Replaces a placeholder learner's ID and name with the real ones, once it has connected. */
   | { readonly kind: "identify"; readonly from: MemberId; readonly to: MemberId; readonly name: string }
   | { readonly kind: "readdress"; readonly id: MemberId; readonly address: string }
@@ -85,7 +89,7 @@ export function changed(
     case "members":
       return now.staged === null ? withMembers(now, change, addressesMayRepeat) : "changePending";
     case "cancel":
-      return now.staged === null ? "nothingToDo" : { ...now, staged: null };
+      return now.staged === null ? "nothingToDo" : cancelled(now, change.removeLearners === true ? now.staged.promote : []);
     case "identify":
       return identified(now, change.from, change.to, change.name);
     case "readdress": {
@@ -99,6 +103,15 @@ export function changed(
     case "leases":
       return now.leases === change.on ? "nothingToDo" : { ...now, leases: change.on };
   }
+}
+
+function cancelled(now: Configuration, gone: readonly MemberId[]): Configuration {
+  return {
+    ...now,
+    staged: null,
+    learners: without(now.learners, gone),
+    members: now.members.filter(({ id }) => !gone.includes(id)),
+  };
 }
 
 type MembersChange = Extract<MembershipChange, { readonly kind: "members" }>;

@@ -104,7 +104,7 @@ export function settleMembership(state: RaftState): void {
     leaveAsLeader(state);
   } else if (configuration.staged !== null && haveCaughtUp(state, configuration.staged)) {
     const next = joint(configuration, configuration.staged);
-    if (isReady(state, next)) appendConfiguration(state, next);
+    if (isReady(state, next) && state.hosts?.mayPromote?.() !== false) appendConfiguration(state, next);
   }
 }
 

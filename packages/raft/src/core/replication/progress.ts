@@ -188,6 +188,6 @@ export function isAbsent({ unreachable, unansweredRounds }: Progress): boolean {
 }
 
 /** Whether the committed entries that the follower lacks, if any, are already in flight. */
-export function isCaughtUp({ commitIndex }: RaftState, { state, matchIndex, nextIndex }: Progress): boolean {
+export function isCaughtUp({ commitIndex }: Pick<RaftState, "commitIndex">, { state, matchIndex, nextIndex }: Progress): boolean {
   return matchIndex >= commitIndex || (state === "replicate" && nextIndex > commitIndex);
 }

@@ -93,7 +93,7 @@ export function checkOptionNames(call: string, given: unknown, known: readonly s
  * words (`clientListen`) and omitted words (`electionTimeout` for `electionTimeoutMs`, `snapshotEntries` for
  * `snapshotLogEntries`).
  */
-function isNear(name: string, option: string): boolean {
+export function isNear(name: string, option: string): boolean {
   const words = wordsOf(option);
   if (wordsOf(name).toSorted().join() === words.toSorted().join()) return true;
   // Never omit the first word: a name such as `timeoutMs` is too generic to be a misspelling.

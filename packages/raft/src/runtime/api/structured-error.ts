@@ -28,6 +28,14 @@ export type ErrorReason =
   | "noReplica"
   /** Removing a host would leave groups without a quorum. Their names are in `value`. */
   | "groupsStranded"
+  /** The cluster has the option `placement`, so a program cannot choose a group's voters. */
+  | "placed"
+  /** The call needs the option `placement`, on which the hosts have not agreed. */
+  | "notPlaced"
+  /** Without the host in `value`, the other hosts could not hold all replicas. */
+  | "tooFewHosts"
+  /** The call cannot use a host that is retiring. */
+  | "hostRetiring"
   /** Too many commands are still waiting to be committed or applied. */
   | "applyLag"
   /** The cluster is overloaded, and the command was not started because it could not have completed within its timeout. */

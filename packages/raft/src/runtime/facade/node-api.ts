@@ -57,7 +57,10 @@ const GROUPS = new WeakMap<object, Group>();
 const LOG_WARNING = Symbol("logWarning");
 
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
-export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
+export function createNodeApi<Machine extends StateMachine>(
+  node: Group<Machine>,
+  changeMembers: SubmitChange = (...request) => submitChange(node, ...request),
+): RaftNode<Machine> {
   let closing: Promise<void> | null = null;
   const contexts = contextsOf(node.clock);
   const failed = contexts.detached(() => failureOf(node));
@@ -110,7 +113,7 @@ export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>
     propose,
     openSession,
     read: (query, options) => read(node, query, options),
-    membership: membershipApi(node, (...request) => submitChange(node, ...request)),
+    membership: membershipApi(node, changeMembers),
     transferLeadership,
     stepDown: () => node.stepDown(),
     backup: (options) =>

@@ -18,10 +18,13 @@ import type { HoldWeakly } from "../host/foreign-nodes.js";
 import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
 import type { HostedGroup } from "../host/local-groups.js";
 import type { GroupLocation } from "../host/location.js";
+import { type PlacementOptions, readPlacement } from "../host/placement/options.js";
+import type { PlacementStatus } from "../host/placement/status.js";
 import { stateInBackup } from "../offline/backup.js";
 import { contextsOf, type Disk, type Ports } from "../ports.js";
 import { runTask, type Task } from "../task.js";
 import { createNodeApi, membershipApi, promised } from "./node-api.js";
+import { guardedChanges, type RetireOptions, retirementApi } from "./placement-api.js";
 import { ReplicaHook } from "./replica-hook.js";
 
 /** A cleanup may wait for an event handler, which in turn may run until its group closes. */
@@ -50,14 +53,26 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
   readonly maxGroups?: number;
   /**
    * Returns each group to its preferred leader, so that a host that has restarted or joined leads its share of the groups. This
-   * overrides manual transfers, and a transfer can cause an event to be delivered twice. Set it on every host. Default false.
+   * overrides manual transfers, and a transfer can cause an event to be delivered twice. Set it on every host. Default false, or
+   * true with `placement`.
    */
   readonly balanceLeaders?: boolean;
+  /**
+   * Lets the cluster place all groups, including existing ones: a new host takes its share, and `retire` empties a host. `members`
+   * and manual changes of a group's voters are then refused. Once every host has the option, releases up to 0.12.0 can no longer open
+   * the data directories or join the cluster, even if you remove it again.
+   *
+   * ```ts
+   * const placement = { replicas: 3, zone: "rack-1" };
+   * await using host = await openRaftHost({ id: "a", cluster, directory: "data/a", stateMachine: counter, placement });
+   * ```
+   */
+  readonly placement?: PlacementOptions | undefined;
 }
 
 /** Options for `createGroup`. */
 export interface CreateGroupOptions {
-  /** The names of the hosts that are the group's initial voters. Defaults to all voting hosts in the cluster. */
+  /** The names of the hosts that are the group's initial voters. Defaults to all voting hosts. It is refused with `placement`. */
   readonly members?: readonly string[];
   /** Default 5,000. */
   readonly timeoutMs?: number;
@@ -84,6 +99,8 @@ export interface RaftHostStatus {
     /** Why the group could not be started on this host, or has failed. Null otherwise. */
     readonly failure: string | null;
   }[];
+  /** Null unless the cluster, or at least this host, has the option `placement`. */
+  readonly placement: PlacementStatus | null;
 }
 
 /**
@@ -98,6 +115,9 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * the call is interrupted, the group stays without a leader until you repeat the call on the same host. Rejects with the reason
    * `groupExists` if the name is in use, and with a `Refusal` if the file is not an intact backup. If `removeGroup` or `close`
    * interrupts it, it rejects with a `RaftError`.
+   *
+   * With `placement`, the cluster adds the other voters, and may move the group off this host. The call then resolves once the group has
+   * all its voters, and rejects with the outcome `executed` if it cannot get them. A retiring host refuses it.
    *
    * ```ts
    * const orders = await host.restoreGroup("orders", "orders.backup");
@@ -162,6 +182,26 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * does not respond, it is removed with a warning. The check adds up to one election timeout to `timeoutMs`.
    */
   readonly membership: Membership;
+  /**
+   * Moves all groups off a host, which may be alive or dead, and then removes it from the cluster. It needs `placement`, and works
+   * through any host. The cluster finishes the retirement even if this call is interrupted, and repeating the call resumes the wait.
+   * It is refused with the reason `tooFewHosts` if the other hosts could not hold all replicas, and with the code `unknownMember` if
+   * the host is already gone.
+   *
+   * ```ts
+   * await host.retire("f", { onProgress: ({ remaining, stuckGroups }) => console.log(remaining, stuckGroups) });
+   * ```
+   */
+  retire(name: string, options?: RetireOptions): Promise<void>;
+  /**
+   * Withdraws a retirement, so that the host gets its groups back, and a pending `retire` rejects with `changeCancelled`. It does nothing
+   * if the host is not retiring, and is refused once the host's removal has begun.
+   *
+   * ```ts
+   * await host.cancelRetirement("f");
+   * ```
+   */
+  cancelRetirement(name: string, options?: Omit<RetireOptions, "onProgress">): Promise<void>;
   /** Like `RaftNode.failed`, for the whole host. If a single group fails, only that group's `failed` resolves. */
   readonly failed: Promise<RaftError>;
   status(): RaftHostStatus;
@@ -192,7 +232,9 @@ export function createGroupHost<Machine extends StateMachine>(
 ): GroupHost<Machine> {
   checkOptionNames("openRaftHost", options, [...OPTION_NAMES, "idleHeartbeatMs", "maxGroups", "balanceLeaders"], NEEDED);
   checkFactory(options.stateMachine);
-  const { stateMachine, idleHeartbeatMs = 60_000, maxGroups = 2000, balanceLeaders = false, ...rest } = options;
+  const { stateMachine, idleHeartbeatMs = 60_000, maxGroups = 2000, balanceLeaders, placement: _placement, ...rest } = options;
+  const optionWarnings: string[] = [];
+  const placement = readPlacement(options, (message) => optionWarnings.push(message));
   // This factory is never called, because the state machine of group 0 is the group registry.
   const node = checkNodeOptions({ ...rest, stateMachine: () => stateMachine("", 0) }, "openRaftHost");
   const min = 10 * node.electionTimeoutMs;
@@ -212,7 +254,10 @@ export function createGroupHost<Machine extends StateMachine>(
       maxGroups,
       holdWeakly,
       newRaft,
-      balanceLeaders: readOption("balanceLeaders", BOOLEAN, balanceLeaders) === true,
+      placement,
+      optionWarnings,
+      balanceLeaders:
+        balanceLeaders === undefined ? placement !== null : readOption("balanceLeaders", BOOLEAN, balanceLeaders) === true,
     },
     makePorts(),
   );
@@ -239,8 +284,10 @@ export function createHostApi<Machine extends StateMachine>(
     onMistake?.(message);
   };
 
+  for (const message of host.optionWarnings) warn(message);
+
   const apiOf = ({ node }: Pick<HostedGroup<Machine>, "node">): RaftNode<Machine> => {
-    const api = nodes.get(node) ?? createNodeApi(node);
+    const api = nodes.get(node) ?? createNodeApi(node, guardedChanges(host.placer, node));
     nodes.set(node, api);
     return api;
   };
@@ -319,7 +366,8 @@ export function createHostApi<Machine extends StateMachine>(
     onReplica,
     readiness,
     membership: membershipApi(host.root, host.removal.submit),
-    status: () => ({ host: root.status(), groups: describeGroups(host, closing !== null) }),
+    status: () => ({ host: root.status(), groups: describeGroups(host, closing !== null), placement: host.placer.status() }),
+    ...retirementApi(host, warn),
     metrics,
     failed: root.failed,
     events: () => root.events(),

@@ -68,6 +68,7 @@ export interface HostServices {
   membersChanged(): void;
   update(group: Group): void;
   keep(group: Group): void;
+  mayPromote(group: Group): boolean;
   readonly reasonToKeepData: string | null;
 }
 
@@ -288,6 +289,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     if (payload.kind !== "peerLog" || !this.options.cluster.some(({ name }) => name === hello.name)) return;
     this.#earlyGreetings ??= new Map();
     this.#earlyGreetings.set(hello.name, { from: memberOf(hello), note: payload.peerLog });
+  }
+
+  /** @internal Whether its host lets the staged membership change complete. */
+  mayPromote(): boolean {
+    return this.#host?.mayPromote(this) ?? true;
   }
 
   // ---- Status ----

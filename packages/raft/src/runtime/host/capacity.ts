@@ -10,7 +10,7 @@ import type { MemberId, Micros } from "../../core/types.js";
 import type { RaftError } from "../api/errors.js";
 import { notExecuted } from "../group/outcomes.js";
 import type { GroupSurveys } from "./group-surveys.js";
-import { electionTimeouts, hostsText, isOlderHost, listOf, olderHostsOf, ownIdOf, type Root } from "./host-view.js";
+import { electionTimeouts, hostsText, isOlderHost, listOf, olderHostsOf, ownIdOf, placementOf, type Root } from "./host-view.js";
 import { type EndCreation, PendingCreations } from "./pending-creations.js";
 
 export const MAX_GROUPS = 100_000;
@@ -71,17 +71,25 @@ export class Capacity {
   }
 
   /** A host's load is its replicas, as this host counts its own or the others last reported, plus the pending creations on it. */
-  #refusalOfHosts(members: readonly MemberId[]): RaftError | null {
+  isFull(id: MemberId): boolean {
     const { root, surveys, replicaCount } = this.#host;
     // A host has at most one replica of each group, so the cluster's limit is reached first.
-    if (this.#maxGroups <= MAX_REPLICAS) return null;
+    if (this.#maxGroups <= MAX_REPLICAS) return false;
     this.#refreshCounts();
-    const existingOn = (id: MemberId): number => (id === ownIdOf(root) ? replicaCount : (surveys.replicaCounts.get(id) ?? 0));
-    const full = members.filter((id) => existingOn(id) + this.#pending.countOn(id) >= MAX_REPLICAS);
+    const existing = id === ownIdOf(root) ? replicaCount : (surveys.replicaCounts.get(id) ?? 0);
+    return existing + this.#pending.countOn(id) >= MAX_REPLICAS;
+  }
+
+  #refusalOfHosts(members: readonly MemberId[]): RaftError | null {
+    const full = members.filter((id) => this.isFull(id));
     if (full.length === 0) return null;
+    const remedy =
+      placementOf(this.#host.root) === null
+        ? "pass other hosts in members, add hosts, or move or remove groups"
+        : "add hosts, or remove groups";
     return notExecuted(
       "overloaded",
-      `${hostsText(full)} already ${full.length === 1 ? "has" : "have"} ${MAX_REPLICAS} replicas, the limit of a host: pass other hosts in members, add hosts, or move or remove groups`,
+      `${hostsText(full)} already ${full.length === 1 ? "has" : "have"} ${MAX_REPLICAS} replicas, the limit of a host: ${remedy}`,
     );
   }
 

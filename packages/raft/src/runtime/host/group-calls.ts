@@ -11,6 +11,7 @@ import type { Capacity } from "./capacity.js";
 import { decodeOutcome, encodeCreate, encodeRemove, type ListOutcome } from "./group-list.js";
 import { listOf, type Root } from "./host-view.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
+import type { Placer } from "./placement/placer.js";
 import type { RemovalConfirmations } from "./removal-confirmations.js";
 
 interface Parts<Machine extends StateMachine> {
@@ -18,6 +19,7 @@ interface Parts<Machine extends StateMachine> {
   readonly local: LocalGroups<Machine>;
   readonly confirmations: RemovalConfirmations;
   readonly capacity: Capacity;
+  readonly placer: Pick<Placer, "initialVotersOf">;
 }
 
 /** The result of a command of the group list, with the index of its entry. */
@@ -50,7 +52,7 @@ export class GroupCalls<Machine extends StateMachine> {
 
   /**
    * Creates a group with this name, or finds the existing one, and settles once it is open locally. `members` lists the names of
-   * hosts, and null means all voting hosts.
+   * hosts, and null means all voting hosts, or those that placement chooses.
    */
   create(
     name: string,
@@ -66,11 +68,14 @@ export class GroupCalls<Machine extends StateMachine> {
     const root = this.#root;
     const expiresAt = deadline(root, timeoutMs);
     const steps = new Steps();
+    const remainingMs = (): number => Math.max(1, (expiresAt - root.clock.now()) / 1000);
     const proposeAndOpen = (leftMs: number | undefined): GiveUp | null => {
-      const initial = this.#initialConfigurationOf(members);
+      const initial = this.#initialConfigurationOf(name, members);
       if (initial instanceof RaftError) return settleNow(settle, initial);
       return this.addToList(name, initial, initial.voters, leftMs, (error, listed) => {
-        if (listed === null) settle(error, null);
+        // This host's list now includes the retirement, so the next choice avoids that host.
+        if (error?.reason === "hostRetiring") steps.start(() => proposeAndOpen(remainingMs()));
+        else if (listed === null) settle(error, null);
         else steps.start(() => this.#parts.local.waiters.whenOpen(listed.group, expiresAt, "executed", settle));
       });
     };
@@ -79,7 +84,7 @@ export class GroupCalls<Machine extends StateMachine> {
     // The cluster is still bootstrapping, or this host has not been admitted yet. Once a read succeeds here, the hosts are known.
     return steps.start(() =>
       submitRead(root, "linearizable", timeoutMs, (error) => {
-        if (error === null) steps.start(() => proposeAndOpen(Math.max(1, (expiresAt - root.clock.now()) / 1000)));
+        if (error === null) steps.start(() => proposeAndOpen(remainingMs()));
         else settle(new RaftError(error.code, `the members of the cluster are not known yet: ${error.message}`, error), null);
       }),
     );
@@ -103,15 +108,26 @@ export class GroupCalls<Machine extends StateMachine> {
       endCreation(error);
       if (applied?.outcome === "made" || applied?.outcome === "exists")
         settle(null, { group: applied.group, isNew: applied.outcome === "made" });
+      else if (applied?.outcome === "hostRetiring") settle(retiringHost(name), null);
       else settle(error ?? numbersUsedUp(name), null);
     });
   }
 
-  #initialConfigurationOf(members: readonly string[] | null): Configuration | RaftError {
+  #initialConfigurationOf(name: string, members: readonly string[] | null): Configuration | RaftError {
     const { running } = this.#root;
     if (running === null) return notExecuted("closed", "the process is closing");
     const { members: known, voters } = running.raft.configuration;
-    const chosen = known.filter((each) => (members === null ? voters.includes(each.id) : members.includes(each.name)));
+    const placed = this.#parts.placer.initialVotersOf(name);
+    if (placed !== null && members !== null)
+      return invalid(
+        "members cannot be set, because the cluster has the option placement, and chooses each group's hosts: remove members",
+        { reason: "placed", option: "members" },
+      );
+    if (placed?.length === 0)
+      return notExecuted("overloaded", "no host can take a new group: add a host, or cancel a retirement");
+    const chosen = known.filter((each) =>
+      members === null ? (placed ?? voters).includes(each.id) : members.includes(each.name),
+    );
     const missing = members?.find((member) => !known.some((each) => each.name === member));
     if (missing !== undefined || chosen.length === 0)
       return refused(
@@ -165,6 +181,11 @@ class Steps {
 
 export function refused(code: "invalidArgument" | "unknownMember", message: string): RaftError {
   return new RaftError(code, message, { outcome: "not-executed", retry: "never" });
+}
+
+export function retiringHost(name: string): RaftError {
+  const message = `the group "${name}" cannot be created on a host that is retiring: use another host`;
+  return new RaftError("invalidArgument", message, { outcome: "not-executed", retry: "elsewhere", reason: "hostRetiring" });
 }
 
 function numbersUsedUp(name: string): RaftError {

@@ -12,7 +12,7 @@
 
 import type { Raft } from "../../core/raft.js";
 import type { RaftStart } from "../../core/start.js";
-import type { Index, Micros } from "../../core/types.js";
+import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { NodeEvent } from "../api/node.js";
 import type { NodeOptions } from "../api/options.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -20,10 +20,12 @@ import { Group, type HostServices } from "../group/group.js";
 import type { GiveUp, Settle } from "../group/outcomes.js";
 import { submitRead } from "../group/requests.js";
 import { GROUP } from "../log/group-log.js";
-import type { Ports } from "../ports.js";
+import type { PeerHello, Ports } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
 import { perform, runTask, type Task, together } from "../task.js";
+import type { HostNote } from "../wire/notes.js";
+import { PLACEMENT_SINCE } from "../wire/payload.js";
 import { Capacity } from "./capacity.js";
 import { DescriptorReserve } from "./descriptor-reserve.js";
 import { type HoldWeakly, holdStrongly } from "./foreign-nodes.js";
@@ -43,6 +45,8 @@ import { LeaderBalancer } from "./leader-balancer.js";
 import { type HostedGroup, LocalGroups } from "./local-groups.js";
 import { locateByName } from "./locate-call.js";
 import type { GroupLocation } from "./location.js";
+import type { PlacementOptions } from "./placement/options.js";
+import { Placer } from "./placement/placer.js";
 import { Reconciler } from "./reconciler.js";
 import { RemovalConfirmations } from "./removal-confirmations.js";
 import { RemovalMarkers } from "./removal-markers.js";
@@ -61,6 +65,9 @@ export interface GroupHostOptions<Machine extends StateMachine> {
   readonly idleHeartbeatMicros: Micros;
   readonly maxGroups: number;
   readonly balanceLeaders?: boolean;
+  readonly placement?: PlacementOptions | null;
+  /** The mistakes in the options that do not prevent the host from opening. */
+  readonly optionWarnings?: readonly string[];
   readonly holdWeakly?: HoldWeakly | undefined;
   /** Lets tools substitute an instrumented core, which must behave like `Raft`. */
   readonly newRaft?: ((group: number, start: RaftStart) => Raft) | undefined;
@@ -75,6 +82,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly locator: GroupLocator;
   /** Changes the set of hosts. */
   readonly removal: HostRemoval;
+  readonly placer: Placer;
   /** A listener that sees every event of every group as it happens, for tools that run in the same thread. */
   onGroupEvent: ((record: GroupRecord, event: NodeEvent) => void) | null = null;
   readonly #options: GroupHostOptions<Machine>;
@@ -124,10 +132,14 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.surveys = new GroupSurveys(this);
     this.locator = new GroupLocator(this, this.surveys);
     this.removal = new HostRemoval(root, this.surveys);
-    this.#calls = new GroupCalls({ root, local, confirmations, capacity: new Capacity(this, options.maxGroups) });
-    this.#restorer = new GroupRestorer({ root, local, calls: this.#calls, reconciler: this.#reconciler, directory });
+    const capacity = new Capacity(this, options.maxGroups);
+    const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
+    this.placer = placer;
+    this.#calls = new GroupCalls({ root, local, confirmations, capacity, placer });
+    this.#restorer = new GroupRestorer({ root, local, calls: this.#calls, reconciler: this.#reconciler, placer, directory });
     this.#warnings = new HostWarnings(this);
-    this.#balancer = options.balanceLeaders === true ? new LeaderBalancer(this, this.#process) : null;
+    this.#balancer =
+      options.balanceLeaders === true ? new LeaderBalancer(this, this.#process, (group) => placer.mover.mustMove(group)) : null;
   }
 
   /** What the shared directory and connections report to the host. */
@@ -137,11 +149,14 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       newWatch: (hostProcess) => new SilenceWatch(hostProcess),
       others: (find) => this.#reconciler.findGroups(find),
       stoppedGroups: () => this.#stoppedGroups(),
-      onNote: (from, note) =>
-        note.kind === "removedThrough" ? this.#confirmations.received(from, note.index) : this.surveys.received(from, note),
+      refusalOf: (hello) => this.#refusalOf(hello),
+      onNote: (from, note) => this.#received(from, note),
       onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
       onStrayMessage: (group) => this.#reconciler.onMessageFor(group),
-      onConnected: (name) => this.#confirmations.announceTo(name),
+      onConnected: (name) => {
+        this.#confirmations.announceTo(name);
+        this.placer.announcements.hasten();
+      },
       onTick: () => this.#tick(),
       onPinned: (group, bytes, why) => this.#warnings.logIsPinned(group, bytes, why),
     };
@@ -154,11 +169,33 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       update: (group) => this.#afterTurn(group),
       keep: (group) => this.#local.foreign.keep(group),
       membersChanged: () => warnings().membersChanged(),
-      warningsOf: (group) => warnings().of(group),
+      mayPromote: (group) => group === this.root || this.placer.mover.mayPromote(group),
+      warningsOf: (group) => [...warnings().of(group), ...(group === this.root ? this.#warningsOfOptions() : [])],
       get reasonToKeepData() {
         return warnings().reasonToKeepData;
       },
     };
+  }
+
+  #received(from: MemberId, note: HostNote): void {
+    if (note.kind === "removedThrough") this.#confirmations.received(from, note.index);
+    else if (note.kind === "placement") this.placer.announcements.received(from, note);
+    else this.surveys.received(from, note);
+  }
+
+  /** See rule 2 in placement/record-rules.ts. */
+  #refusalOf({ name, version }: PeerHello): string | null {
+    if (version >= PLACEMENT_SINCE || this.#process.directory?.isMarked !== true) return null;
+    return `${name} runs release 0.12.0 or earlier, which cannot take part in a cluster that has used placement: upgrade ${name}`;
+  }
+
+  get optionWarnings(): readonly string[] {
+    return this.#options.optionWarnings ?? [];
+  }
+
+  #warningsOfOptions(): readonly string[] {
+    const { warning } = this.placer;
+    return warning === null ? this.optionWarnings : [...this.optionWarnings, warning];
   }
 
   #stoppedGroups(): readonly number[] {
@@ -170,12 +207,14 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   #afterTurn(group: Group): void {
     if (group === this.root) return this.#reconciler.review();
     this.census.update(group);
+    this.placer.mover.compare(group);
     group.hazards.checkHold();
   }
 
   /** Called once per heartbeat interval. */
   #tick(): void {
     if (this.#local.isClosed) return;
+    this.placer.tick();
     this.#balancer?.tick();
     this.#confirmations.tick();
     this.locator.tick();

@@ -1,5 +1,6 @@
 /** A report is what one host knows of a group's voters, and how recent that knowledge is. Hosts exchange reports in surveys. */
 import { NO_CONFIGURATION } from "../../core/membership/configuration.js";
+import { MAX_MEMBERS } from "../../core/membership/configuration-codec.js";
 import { hasQuorum } from "../../core/membership/quorum.js";
 import type { MemberId } from "../../core/types.js";
 import type { Group } from "../group/group.js";
@@ -17,6 +18,16 @@ export function reportOf({ number, running, founding, hasStopped }: Group): Grou
   const { voters, votersOutgoing } = raft?.configuration ?? founding ?? NO_CONFIGURATION;
   const lastIndex = raft?.lastLogIndex ?? 0;
   return { group: number, isRunning: !hasStopped, lastIndex, lastTerm: raft?.termAt(lastIndex) ?? 0, voters, votersOutgoing };
+}
+
+/** In place of the voters, it lists the members of every configuration that may be in force, and those that are being told of their removal. */
+export function reportOfLeader(group: Group): GroupReport {
+  const members = group.running?.raft.reachable.map(({ id }) => id) ?? [];
+  return {
+    ...reportOf(group),
+    voters: members.slice(0, MAX_MEMBERS),
+    votersOutgoing: members.slice(MAX_MEMBERS, 2 * MAX_MEMBERS),
+  };
 }
 
 /** The report from the more up-to-date log, as Raft compares logs. In a tie, the new `report` wins. */

@@ -8,9 +8,11 @@ import type { SavedState } from "../group/snapshots/backup-file.js";
 import type { Directory } from "../process/data-directory.js";
 import { asError, call, type Task } from "../task.js";
 import { fillGroup, interruption } from "./fill-group.js";
-import { type GroupCalls, type Listed, refused } from "./group-calls.js";
+import { type GroupCalls, type Listed, refused, retiringHost } from "./group-calls.js";
 import { isRemoved, type Root } from "./host-view.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
+import { hostIn } from "./placement/placement.js";
+import type { Placer } from "./placement/placer.js";
 import type { Reconciler } from "./reconciler.js";
 import { awaitsRestore, standInFor } from "./stand-in.js";
 
@@ -22,6 +24,7 @@ interface Parts<Machine extends StateMachine> {
   readonly local: LocalGroups<Machine>;
   readonly calls: GroupCalls<Machine>;
   readonly reconciler: Reconciler<Machine>;
+  readonly placer: Placer;
   readonly directory: () => Directory | null;
 }
 
@@ -34,9 +37,16 @@ export class GroupRestorer<Machine extends StateMachine> {
     this.#parts = parts;
   }
 
-  /** Creates a group from a backup, with this host as its only voter. Returns once the group serves. */
+  /** Creates a group from a backup. Returns once the group serves and, with placement, has all its voters. */
   *restore(name: string, state: SavedState): Task<HostedGroup<Machine>> {
-    const { root, local, reconciler } = this.#parts;
+    const restored = yield* this.#restoreHere(name, state);
+    yield* this.#parts.placer.grown(restored.node);
+    return restored;
+  }
+
+  /** Returns once the group serves, with this host as its only voter. */
+  *#restoreHere(name: string, state: SavedState): Task<HostedGroup<Machine>> {
+    const { root, local, reconciler, placer } = this.#parts;
     checkName("group", name);
     if (this.#restoring.has(name))
       throw refused("invalidArgument", `the group "${name}" is already being restored: await that call`);
@@ -50,6 +60,8 @@ export class GroupRestorer<Machine extends StateMachine> {
       const own = raft?.configuration.members.find(({ id }) => id === raft.id);
       const directory = this.#parts.directory();
       if (own === undefined || directory === null) throw refused("unknownMember", "this host is not a member: add it first");
+      // Until a number is recorded, nothing could give the group its other voters.
+      if (placer.isOn && hostIn(yield* placer.recorded(own.id), own.id)?.stage !== "active") throw retiringHost(name);
       const group = yield* this.#createEmpty(name, own);
       created = group;
       const empty = yield* this.#opened(group);

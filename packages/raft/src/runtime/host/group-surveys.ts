@@ -2,21 +2,23 @@
  * A survey asks all hosts for the current voters of their groups, because group 0 knows only the initial ones. This file runs this
  * host's surveys, and responds to those of the others. Each response also carries the number of replicas on its host.
  */
-import type { MemberId, Micros } from "../../core/types.js";
+import type { Index, MemberId, Micros } from "../../core/types.js";
 import { type Timer, Timers } from "../timers.js";
 import type { GroupReport, SurveyNote } from "../wire/notes.js";
 import { encodeNote, LIFECYCLE_SINCE, MAX_REPORTS, SURVEY_SINCE } from "../wire/payload.js";
-import { reportOf, reportOfUnstarted } from "./group-reports.js";
-import { electionTimeouts, type HostView, hostsOf, listOf, ownIdOf } from "./host-view.js";
+import { reportOf, reportOfLeader, reportOfUnstarted } from "./group-reports.js";
+import { electionTimeouts, type HostView, hostsOf, listOf, ownIdOf, revisionOf } from "./host-view.js";
 
 /** The reports of each host that is known to be running. Null for a host whose release cannot report. */
 export type Survey = ReadonlyMap<MemberId, readonly GroupReport[] | null>;
 
 /** The groups that a survey asks for. A host of an older release always reports all. */
 export type Scope = readonly number[] | "all";
+/** `ledSince` asks for the groups that each host leads, once it has applied that revision of the placement (`leadersQuery`). */
+export type Selection = Scope | { readonly ledSince: Index };
 
 interface Request {
-  readonly groups: Scope;
+  readonly groups: Selection;
   /** Called for each other host, once its response is complete. */
   readonly onResponse?: (host: MemberId, reports: readonly GroupReport[]) => void;
   /** Called once all hosts have responded, an election timeout has passed, or this host stops. */
@@ -77,7 +79,8 @@ export class GroupSurveys {
   received(from: MemberId, note: SurveyNote): void {
     if (note.kind === "groupsResponse") this.#collect(from, note);
     else if (note.kind === "replicaCount") this.replicaCounts.set(from, note.count);
-    else this.#respond(from, note.requestId, note.kind === "groupsQuery" ? note.groups : "all");
+    else if (note.kind !== "leadersQuery") this.#respond(from, note.requestId, note.kind === "groupsQuery" ? note.groups : "all");
+    else if (revisionOf(this.#host.root) >= note.revision) this.#respond(from, note.requestId, { ledSince: note.revision });
   }
 
   /** Repeats, because just after a start, the connection for the request or the one for the response may not be open yet. */
@@ -89,10 +92,7 @@ export class GroupSurveys {
       const connection = peers.connectionTo(id, "main");
       const isResponding = (partial.get(id)?.length ?? 0) > 0;
       if (connection === null || complete.has(id) || isResponding) continue;
-      const note: SurveyNote =
-        groups !== "all" && peers.speaks(connection, LIFECYCLE_SINCE)
-          ? { kind: "groupsQuery", requestId, groups }
-          : { kind: "groupsRequest", requestId };
+      const note = requestFor(peers.speaks(connection, LIFECYCLE_SINCE) ? groups : "all", requestId);
       if (!peers.speaks(connection, SURVEY_SINCE)) complete.set(id, null);
       else if (peers.send(connection, encodeNote(0, note))) partial.set(id, []);
     }
@@ -118,7 +118,7 @@ export class GroupSurveys {
     if (this.#runs.delete(run.requestId)) run.onEnd?.(run.complete);
   }
 
-  #respond(to: MemberId, requestId: number, groups: Scope): void {
+  #respond(to: MemberId, requestId: number, groups: Selection): void {
     const { hostProcess } = this.#host.root;
     const { peers } = hostProcess;
     const connection = peers.connectionTo(to, "main");
@@ -135,8 +135,9 @@ export class GroupSurveys {
   }
 
   /** A node that has not been added to its group yet knows no voters, and is left out. */
-  #ownReports(groups: Scope): GroupReport[] {
+  #ownReports(groups: Selection): GroupReport[] {
     const host = this.#host;
+    if (groups !== "all" && "ledSince" in groups) return Array.from(host.census.leaders, reportOfLeader);
     const reports =
       groups === "all"
         ? [...Array.from(host.groups, ({ node }) => reportOf(node)), ...Array.from(host.unstarted, reportOfUnstarted)]
@@ -151,6 +152,13 @@ export class GroupSurveys {
     const record = list === "notStarted" || this.#host.startFailureOf(group) === null ? undefined : list.get(group);
     return record === undefined ? null : reportOfUnstarted(record);
   }
+}
+
+function requestFor(groups: Selection, requestId: number): SurveyNote {
+  if (groups === "all") return { kind: "groupsRequest", requestId };
+  return "ledSince" in groups
+    ? { kind: "leadersQuery", requestId, revision: groups.ledSince }
+    : { kind: "groupsQuery", requestId, groups };
 }
 
 function isComplete({ hosts, complete }: Run): boolean {

@@ -13,7 +13,7 @@ import { memberName } from "../member-id.js";
 import { call, OneByOne, type Task } from "../task.js";
 import type { GroupSurveys, Survey } from "./group-surveys.js";
 import { judgeRemoval } from "./host-removal-verdict.js";
-import { groupsText, hostsOf, listOf, type Root } from "./host-view.js";
+import { groupsText, hostsOf, listOf, placementOf, type Root } from "./host-view.js";
 
 export class HostRemoval {
   readonly #root: Root;
@@ -69,10 +69,14 @@ export class HostRemoval {
     const { stranded, writtenOff, abandoned, weakened } = judgeRemoval(remaining, currentHosts, leaving);
     const namesOf = (groups: readonly number[]): string[] => groups.map((group) => list.get(group)?.name ?? `#${group}`);
     const removing = `removing ${leaving.map(memberName).join(", ")}`;
+    const isPlaced = placementOf(root) !== null;
+    const remedy = isPlaced
+      ? "and use host.retire (quorate member retire), or pass force: true (--force) to accept the loss"
+      : "and replace the departing and the missing voters through host.group(name).membership, or pass force: true to accept the loss (with quorate member, use --group or --force)";
     if (stranded.length > 0)
       throw new RaftError(
         "votersNotReady",
-        `${removing} would leave ${groupsText(namesOf(stranded))} without a quorum: first restart the hosts that are down, and replace the departing and the missing voters through host.group(name).membership, or pass force: true to accept the loss (with quorate member, use --group or --force)`,
+        `${removing} would leave ${groupsText(namesOf(stranded))} without a quorum: first restart the hosts that are down, ${remedy}`,
         { outcome: "not-executed", retry: "never", reason: "groupsStranded", value: namesOf(stranded) },
       );
     const warnings: string[] = [];
@@ -84,7 +88,9 @@ export class HostRemoval {
       warnings.push(
         `${removing} stops all voters of ${groupsText(namesOf(abandoned))}: keep their data (docs/guides/disaster.md)`,
       );
-    if (weakened.length > 0)
+    if (weakened.length > 0 && isPlaced)
+      warnings.push(`${removing} leaves ${groupsText(namesOf(weakened))} short of a voter, until placement has replaced it`);
+    else if (weakened.length > 0)
       warnings.push(
         `${removing} leaves ${groupsText(namesOf(weakened))} with a voter that will never return: on another voter of each group, run ${leaving.map((id) => `quorate member replace --all-groups --remove ${memberName(id)}`).join(" and ")}, or use host.group(name).membership`,
       );

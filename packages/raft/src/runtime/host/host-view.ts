@@ -1,11 +1,13 @@
 /** What the parts of a host may read of it, and how they name its groups and hosts in messages. */
-import type { MemberId, Micros } from "../../core/types.js";
+import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
+import { perform, type Task } from "../task.js";
 import { LIFECYCLE_SINCE } from "../wire/payload.js";
 import type { GroupCensus } from "./group-census.js";
 import type { GroupRecord } from "./group-files.js";
 import type { GroupList } from "./group-list.js";
+import type { Placement } from "./placement/placement.js";
 
 /** This host's replica of group 0, which holds the group list. Its members are the hosts of the cluster. */
 export type Root = Group<GroupList>;
@@ -38,6 +40,18 @@ export function isRemoved(root: Root, group: number): boolean {
   return list !== "notStarted" && list.hasRemoved(group);
 }
 
+/** Null while the list records no number of replicas, and before there is a list. */
+export function placementOf(root: Root): Placement | null {
+  const list = listOf(root);
+  return list === "notStarted" ? null : list.placement;
+}
+
+/** The index at which the placement last changed, or 0. */
+export function revisionOf(root: Root): Index {
+  const list = listOf(root);
+  return list === "notStarted" ? 0 : list.placementRevision;
+}
+
 /** This host's member ID, which is the same in all groups. Null until group 0 has started. */
 export function ownIdOf(root: Root): MemberId | null {
   return root.running?.raft.id ?? null;
@@ -46,6 +60,10 @@ export function ownIdOf(root: Root): MemberId | null {
 /** The current hosts of the cluster. None are known until group 0 has started. */
 export function hostsOf(root: Root): readonly MemberId[] {
   return root.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+}
+
+export function isHostDown(root: Root, id: MemberId): boolean {
+  return id !== ownIdOf(root) && root.hostProcess.isDown(id);
 }
 
 /**
@@ -63,6 +81,18 @@ export function olderHostsOf(root: Root): readonly MemberId[] {
 /** The duration of `count` election timeouts. */
 export function electionTimeouts(root: Root, count: number): Micros {
   return count * root.options.electionTimeoutMs * 1000;
+}
+
+/** Waits for a heartbeat interval, or until group 0 stops. The caller must check that it has not stopped already. */
+export function pause({ timers, options, whenStopped }: Root): Task<void> {
+  return perform((done) => {
+    const resume = (): void => {
+      timer.cancel();
+      if (whenStopped.delete(resume)) done(null);
+    };
+    const timer = timers.after(options.heartbeatIntervalMs * 1000, resume);
+    whenStopped.add(resume);
+  });
 }
 
 /** The delay before retrying a change to the directory that failed, for example for lack of space. */

@@ -4,7 +4,7 @@ import { memberName } from "../member-id.js";
 import { type Timer, Timers } from "../timers.js";
 import { warningOfOlderHosts } from "./capacity.js";
 import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
-import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf } from "./host-view.js";
+import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf, placementOf } from "./host-view.js";
 
 export class HostWarnings {
   readonly #host: HostView;
@@ -75,6 +75,8 @@ export class HostWarnings {
     const { root, census } = this.#host;
     // A host that is not a member itself may not know the current hosts.
     if (root.state !== "running") return null;
+    // Placement replaces former hosts by itself, and reports the groups in which it cannot.
+    if (placementOf(root) !== null) return null;
     const hosts = hostsOf(root);
     const listings = [...census.byVoter]
       .filter(([id]) => !hosts.includes(id))

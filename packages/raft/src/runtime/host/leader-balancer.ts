@@ -8,6 +8,7 @@ import type { Group } from "../group/group.js";
 import { submitTransfer } from "../group/requests.js";
 import { memberName } from "../member-id.js";
 import type { ProcessResources } from "../process/process-resources.js";
+import { type Backoff, BackoffPolicy } from "./backoff.js";
 import type { HostView } from "./host-view.js";
 
 /** A host attracts leaders once it has been up for this many election timeouts, so that a crash loop attracts none. */
@@ -19,18 +20,12 @@ const TRANSFER_TIMEOUTS = 5;
 const MAX_TRANSFERS = 8;
 const GROUPS_PER_TICK = 100;
 
-/** An exponential backoff. It is reset when the target's host reconnects or ends a silence. */
-interface Backoff {
-  /** Since when the target's host had been up. The backoff applies only while that time is unchanged. */
-  readonly upSince: Micros | null;
-  readonly factor: number;
-  readonly until: Micros;
-}
-
 export class LeaderBalancer {
   readonly #host: HostView;
   readonly #process: ProcessResources;
+  readonly #mustMove: (group: Group) => boolean;
   readonly #stableMicros: Micros;
+  readonly #backoff: BackoffPolicy;
   /** The position in the current pass over the groups, which spans several ticks. Null between passes. */
   #sweep: Iterator<{ readonly node: Group }> | null = null;
   #transfersInProgress = 0;
@@ -39,10 +34,13 @@ export class LeaderBalancer {
   /** Follows a failed transfer, because each failure stops a group's writes for an election timeout. */
   readonly #hostBackoffs = new Map<MemberId, Backoff>();
 
-  constructor(host: HostView, hostProcess: ProcessResources) {
+  /** A group that `mustMove` keeps its leader, because its preferred voter may be about to leave. */
+  constructor(host: HostView, hostProcess: ProcessResources, mustMove: (group: Group) => boolean) {
+    this.#mustMove = mustMove;
     this.#host = host;
     this.#process = hostProcess;
     this.#stableMicros = STABLE_TIMEOUTS * hostProcess.options.electionTimeoutMs * 1000;
+    this.#backoff = new BackoffPolicy(hostProcess, this.#stableMicros, MAX_BACKOFF);
   }
 
   /** Reviews the next few groups, so that its cost does not grow with their number. */
@@ -64,17 +62,18 @@ export class LeaderBalancer {
     // Terminating user code at its time limit may have damaged this process (group/shared/time-slices.ts). It then gives its
     // groups away, and must not get them back.
     if (this.#process.slices.damage !== null) return group.running?.greetings.declineLeadership();
+    if (this.#mustMove(group)) return;
     const target = this.#targetOf(group);
-    if (target === undefined || this.#isBackingOff(this.#groupBackoffs.get(group), target)) return;
-    this.#groupBackoffs.set(group, this.#extended(this.#groupBackoffs.get(group), target));
+    if (target === undefined || this.#backoff.applies(this.#groupBackoffs.get(group), target)) return;
+    this.#groupBackoffs.set(group, this.#backoff.extended(this.#groupBackoffs.get(group), target));
     this.#transfersInProgress += 1;
     submitTransfer(group, memberName(target), TRANSFER_TIMEOUTS * group.options.electionTimeoutMs, (error) => {
       this.#transfersInProgress -= 1;
       const backoff = this.#hostBackoffs.get(target);
       // Concurrent transfers to one host fail together, and count as one failure.
-      if (this.#isBackingOff(backoff, target)) return;
+      if (this.#backoff.applies(backoff, target)) return;
       if (error === null) this.#hostBackoffs.delete(target);
-      else this.#hostBackoffs.set(target, this.#extended(backoff, target));
+      else this.#hostBackoffs.set(target, this.#backoff.extended(backoff, target));
     });
   }
 
@@ -87,21 +86,11 @@ export class LeaderBalancer {
       return undefined;
     const now = clock.now();
     const isHealthy = (id: MemberId): boolean =>
-      now - (this.#process.upSince(id) ?? now) >= this.#stableMicros && !this.#isBackingOff(this.#hostBackoffs.get(id), id);
+      now - (this.#process.upSince(id) ?? now) >= this.#stableMicros && !this.#backoff.applies(this.#hostBackoffs.get(id), id);
     return raft
       .successors(now)
       .find(
         ({ id, isPreferred, isCaughtUp }) => isPreferred && isCaughtUp && isHealthy(id) && execution?.mayYieldTo(id) !== false,
       )?.id;
-  }
-
-  #isBackingOff(backoff: Backoff | undefined, target: MemberId): boolean {
-    return backoff?.upSince === this.#process.upSince(target) && this.#process.clock.now() < backoff.until;
-  }
-
-  #extended(previous: Backoff | undefined, target: MemberId): Backoff {
-    const upSince = this.#process.upSince(target);
-    const factor = previous?.upSince === upSince ? Math.min(2 * previous.factor, MAX_BACKOFF) : 1;
-    return { upSince, factor, until: this.#process.clock.now() + factor * this.#stableMicros };
   }
 }

@@ -14,10 +14,17 @@ export function standInId(incarnation: bigint): MemberId {
   return memberId("", incarnation);
 }
 
+function withoutName(host: MemberId): MemberId {
+  return host.slice(memberName(host).length);
+}
+
+export function isStandInOf(id: MemberId, host: MemberId): boolean {
+  return id === withoutName(host);
+}
+
 /** The initial configuration of a group that `host` restores. */
 export function standInFor(host: MemberRecord): Configuration {
-  const idWithoutName = host.id.slice(memberName(host.id).length);
-  return soleVoter({ ...host, id: idWithoutName }, false);
+  return soleVoter({ ...host, id: withoutName(host.id) }, false);
 }
 
 export function hasStandIn({ voters }: Pick<Configuration, "voters">): boolean {

@@ -23,14 +23,19 @@ export interface Owner {
 }
 
 /** `add` writes the fields that only this kind of file has. */
-export function encodeOwnerBlock(magic: number, owner: Owner, add: (fields: ByteWriter) => void = () => undefined): Uint8Array {
+export function encodeOwnerBlock(
+  magic: number,
+  owner: Owner,
+  add: (fields: ByteWriter) => void = () => undefined,
+  format = FORMAT_VERSION,
+): Uint8Array {
   const write = (fields: ByteWriter): void => {
     fields.raw(owner.clusterId);
     fields.text(owner.name);
     fields.big64(owner.incarnation);
     add(fields);
   };
-  return encodeChecked(magic, FORMAT_VERSION, write, BLOCK_BYTES);
+  return encodeChecked(magic, format, write, BLOCK_BYTES);
 }
 
 export function readOwner(fields: ByteReader): Owner {
@@ -48,20 +53,21 @@ export function decodeOwnerBlock(
   bytes: Uint8Array,
   magic: number,
   kind: string,
-): { readonly owner: Owner; readonly added: ByteReader } {
+  maxFormat = FORMAT_VERSION,
+): { readonly owner: Owner; readonly added: ByteReader; readonly format: number } {
   const prefix = new ByteReader(bytes);
   if (prefix.u32() !== magic) throw new DecodeError(`is not ${kind}`);
   const format = prefix.u16();
-  if (format !== FORMAT_VERSION)
+  if (format < FORMAT_VERSION || format > maxFormat)
     throw new OtherFormat(
-      `has format ${format}, but this version supports formats up to ${FORMAT_VERSION}: start it with the version that wrote it, or a newer one`,
+      `has format ${format}, but this version supports formats up to ${maxFormat}: start it with the version that wrote it, or a newer one`,
     );
   const length = prefix.u32();
   const crc = prefix.u32();
   const fields = prefix.raw(length);
   if (crc32c(fields) !== crc) throw new DecodeError("has a damaged header");
   const added = new ByteReader(fields);
-  return { owner: readOwner(added), added };
+  return { owner: readOwner(added), added, format };
 }
 
 /** Describes the file's owner if it is another node. Otherwise returns null. */

@@ -82,6 +82,9 @@ export interface Directory {
   unclaimed(): readonly number[];
   /** Permanently drops a group from the log. The caller must remove the group's files first. */
   forgetGroup(group: number): void;
+  /** Whether the directory is durably marked against releases up to 0.12.0 (identity.ts). */
+  readonly isMarked: boolean;
+  mark(): Task<void>;
 }
 
 /** @internal Opens the directory of a single-group node. */
@@ -239,6 +242,7 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
   const { log, groups, refusals, recovered, findGroup, damage, torn } = opened;
   const writes = new OneByOne();
   const { boot, founders, joined } = identity;
+  let isMarked = identity.isMarked === true;
   const note = (changed: Partial<Identity>, done: (error: Error | null) => void): void => {
     const next = { ...identity, ...changed };
     identity = next;
@@ -292,6 +296,13 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
             done();
           }),
       };
+    },
+    get isMarked() {
+      return isMarked;
+    },
+    *mark() {
+      yield* perform((done) => note({ isMarked: true }, done));
+      isMarked = true;
     },
     refuses: (group) => refusals.has(group),
     addGroup(group, done) {

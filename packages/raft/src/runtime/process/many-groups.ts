@@ -1,5 +1,6 @@
 /** What a host with many groups adds to its process. runtime/host implements it, and a standalone node has none of it. */
 import type { MemberId, Micros } from "../../core/types.js";
+import type { PeerHello } from "../ports.js";
 import type { Echo, HostNote } from "../wire/notes.js";
 import type { DirectoryOptions, FindOthers } from "./data-directory.js";
 
@@ -23,6 +24,8 @@ export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   readonly others: FindOthers;
   /** The numbers of the groups whose local replica has failed, been closed, or cannot be started. */
   readonly stoppedGroups?: () => readonly number[];
+  /** Why a peer of this cluster must not take part, or null. It is asked for every payload. */
+  readonly refusalOf?: (hello: PeerHello) => string | null;
   readonly onNote?: (from: MemberId, note: HostNote) => void;
   /** A peer has said that it does not run a group, which may no longer exist here. */
   readonly onNoSuchGroup?: (from: MemberId, group: number) => void;

@@ -76,7 +76,7 @@ export class TransportEvents implements TransportHandler {
   }
 
   /** The second handshake check: the peer must be another node of this cluster. */
-  greet(hello: Hello): string | null {
+  greet(hello: PeerHello): string | null {
     const { options, peers, groups } = this.#parts;
     const { name, clusterId } = hello;
     if (hexadecimal(clusterId) !== hexadecimal(this.#parts.clusterId))
@@ -84,7 +84,7 @@ export class TransportEvents implements TransportHandler {
     if (name === options.id)
       return `a peer identifies itself as ${name}, which is this node's name: check that each node has its own name and address`;
     if (peers.hasRestarted(hello)) groups.restarted(memberOf(hello));
-    return null;
+    return this.#parts.manyGroups?.refusalOf?.(hello) ?? null;
   }
 
   // ---- Connections ----
@@ -127,7 +127,8 @@ export class TransportEvents implements TransportHandler {
   }
 
   received(hello: PeerHello, _channel: Channel, payload: Uint8Array): void {
-    this.#parts.router.received(hello, payload);
+    // The connection may be older than the reason to refuse it.
+    if (this.#parts.manyGroups?.refusalOf?.(hello) == null) this.#parts.router.received(hello, payload);
   }
 
   progressed(hello: PeerHello, direction: "inbound" | "outbound", bytes?: number): void {

@@ -58,6 +58,11 @@ export interface GroupReport {
 export type SurveyNote =
   | { readonly kind: "groupsRequest"; readonly requestId: number }
   | { readonly kind: "groupsQuery"; readonly requestId: number; readonly groups: readonly number[] }
+  /**
+   * Asks for the groups that the recipient leads, with all their members in place of the voters. It responds only once it has
+   * applied this revision of the placement.
+   */
+  | { readonly kind: "leadersQuery"; readonly requestId: number; readonly revision: Index }
   /** Precedes a response. */
   | { readonly kind: "replicaCount"; readonly count: number }
   | {
@@ -75,8 +80,36 @@ export interface Echo {
   readonly handledThrough: Micros;
 }
 
+/** The groups that one host leads, and that still have to move. */
+export interface Backlog {
+  readonly groups: number;
+  /** How many of them cannot move, and a sample of those. */
+  readonly stuck: number;
+  readonly stuckGroups: readonly { readonly name: string; readonly reason: string }[];
+}
+
+/** A host's announcement (host/placement/announcements.ts). */
+export interface PlacementNote {
+  readonly kind: "placement";
+  /** The note applies only to the process that sent it. */
+  readonly boot: number;
+  /** The sender's option: 0 and "" if it is not set. */
+  readonly replicas: number;
+  readonly zone: string;
+  /** True once its directory is durably marked against earlier releases. */
+  readonly isMarked: boolean;
+  /** The revision of the placement for which the backlogs are complete, or 0. */
+  readonly revision: Index;
+  readonly replicaCount: number;
+  readonly leaders: number;
+  readonly backlog: Backlog;
+  /** For each retiring host, the part of the backlog that lists it. */
+  readonly retiring: readonly { readonly id: MemberId; readonly backlog: Backlog }[];
+}
+
 /** The notes that only hosts exchange. */
 export type HostNote =
   | SurveyNote
+  | PlacementNote
   /** The sender will never again serve a group that was removed at or before this index of the group list. */
   | { readonly kind: "removedThrough"; readonly index: Index };

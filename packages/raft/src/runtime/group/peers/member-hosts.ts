@@ -14,11 +14,17 @@ type Trouble = "notRunning" | "campaigning";
 
 export class MemberHosts implements HostMonitor {
   readonly #process: Monitor;
+  readonly #group: { mayPromote(): boolean };
   /** The members whose hosts do not stand in for them until their next message. Null instead of empty, which saves memory. */
   #troubles: Map<MemberId, Trouble> | null = null;
 
-  constructor(hostProcess: Monitor) {
+  constructor(hostProcess: Monitor, group: { mayPromote(): boolean }) {
     this.#process = hostProcess;
+    this.#group = group;
+  }
+
+  mayPromote(): boolean {
+    return this.#group.mayPromote();
   }
 
   isDown(member: MemberId): boolean {

@@ -1,0 +1,54 @@
+/** The promise-based calls of ../host/placement, which raft-host.ts includes in `RaftHost`. */
+import type { AbortSignalLike } from "../api/node.js";
+import { asNumber, FUNCTION, nullable, readOption } from "../api/option-rules.js";
+import type { Group } from "../group/group.js";
+import { settleNow } from "../group/outcomes.js";
+import { type SubmitChange, submitChange } from "../group/requests.js";
+import type { Root } from "../host/host-view.js";
+import type { Placer } from "../host/placement/placer.js";
+import type { RetirementProgress } from "../host/placement/status.js";
+import { contextsOf } from "../ports.js";
+import { asError } from "../task.js";
+import { promised } from "./node-api.js";
+
+/** Options for `retire`. A timeout or an abort ends only the wait, and not the retirement. */
+export interface RetireOptions {
+  /** There is no default, because the time depends on the size of the groups. The error names the groups that cannot move. */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignalLike;
+  /** Called whenever the progress has changed. An error in it becomes a warning. */
+  readonly onProgress?: (progress: RetirementProgress) => void;
+}
+
+export function retirementApi(
+  { root, placer }: { readonly root: Root; readonly placer: Placer },
+  warn: (message: string) => void,
+): Record<"retire" | "cancelRetirement", (name: string, options?: RetireOptions) => Promise<void>> {
+  return {
+    async retire(name, { timeoutMs, signal, onProgress } = {}) {
+      readOption("onProgress", nullable(FUNCTION), onProgress ?? null);
+      const scope = contextsOf(root.clock).capture();
+      const report = (progress: RetirementProgress): void => {
+        try {
+          if (onProgress != null) scope.runInAsyncScope(onProgress, undefined, progress);
+        } catch (error) {
+          warn(`retire: onProgress threw an error: ${asError(error).message}`);
+        }
+      };
+      await promised<true>(root, signal, (settle) =>
+        placer.retire(name, { timeoutMs: asNumber(timeoutMs), onProgress: report }, settle),
+      );
+    },
+    async cancelRetirement(name, { timeoutMs, signal } = {}) {
+      await promised<true>(root, signal, (settle) => placer.cancelRetirement(name, asNumber(timeoutMs), settle));
+    },
+  };
+}
+
+/** `submitChange` for one of a host's groups. */
+export function guardedChanges(placer: Placer, node: Group): SubmitChange {
+  return (wanted, options, settle) => {
+    const refusal = placer.refusalOf(node, wanted);
+    return refusal === null ? submitChange(node, wanted, options, settle) : settleNow(settle, refusal);
+  };
+}

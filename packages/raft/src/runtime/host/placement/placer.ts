@@ -1,0 +1,189 @@
+/**
+ * Implements `placement`: it connects the parts in this folder, and answers the questions that the rest of the host has for them. Once
+ * the list records a number of replicas, a host follows it, whatever its own option says.
+ */
+import { isPlaceholder } from "../../../core/membership/configuration.js";
+import { isJoint } from "../../../core/membership/quorum.js";
+import type { MemberId } from "../../../core/types.js";
+import { RaftError } from "../../api/errors.js";
+import type { Group } from "../../group/group.js";
+import type { WantedChange } from "../../group/membership/membership.js";
+import { refuseIfStopped } from "../../group/requests.js";
+import { memberName } from "../../member-id.js";
+import type { ProcessResources } from "../../process/process-resources.js";
+import type { Task } from "../../task.js";
+import type { PlacementNote } from "../../wire/notes.js";
+import type { Capacity } from "../capacity.js";
+import { refused } from "../group-calls.js";
+import type { GroupSurveys } from "../group-surveys.js";
+import { electionTimeouts, type HostView, hostsOf, isHostDown, pause, placementOf, type Root } from "../host-view.js";
+import { Announcements } from "./announcements.js";
+import { Mover } from "./mover.js";
+import type { PlacementOptions } from "./options.js";
+import { hostIn, type Placement, takesGroups, votersOf } from "./placement.js";
+import { provisionalPlacement } from "./record-rules.js";
+import { Registrar } from "./registrar.js";
+import { RetireCalls, refusal } from "./retire-calls.js";
+import { Retirements } from "./retirements.js";
+import { backlogOf, type PlacementStatus, placementStatusOf } from "./status.js";
+
+/** How many election timeouts a call waits for the list to record a cluster that has just started, or a host that has just joined. */
+const RECORD_TIMEOUTS = 10;
+/** How many election timeouts a restore waits for a group that cannot grow. */
+const GROWTH_TIMEOUTS = 60;
+
+interface Subject extends HostView {
+  readonly surveys: GroupSurveys;
+  readonly replicaCount: number;
+}
+
+export class Placer {
+  readonly announcements: Announcements;
+  readonly mover: Mover;
+  readonly #host: Subject;
+  readonly #root: Root;
+  readonly #process: ProcessResources;
+  readonly #capacity: Capacity;
+  readonly #options: PlacementOptions | null;
+  readonly #registrar: Registrar;
+  readonly #retirements: Retirements;
+  readonly #calls: RetireCalls;
+
+  constructor(host: Subject, hostProcess: ProcessResources, capacity: Capacity, options: PlacementOptions | null) {
+    const { root } = host;
+    this.#host = host;
+    this.#root = root;
+    this.#process = hostProcess;
+    this.#capacity = capacity;
+    this.#options = options;
+    const announcements = new Announcements(root, () => this.#describe());
+    this.announcements = announcements;
+    this.mover = new Mover(host, hostProcess, capacity);
+    const directory = () => hostProcess.directory;
+    this.#registrar = new Registrar({ root, announcements, directory, replicas: options?.replicas ?? 0 });
+    this.#retirements = new Retirements(root, host.surveys, announcements);
+    this.#calls = new RetireCalls({ root, announcements, recorded: (id) => this.recorded(id) });
+  }
+
+  /** Whether the cluster chooses the voters, or will once all hosts agree. */
+  get isOn(): boolean {
+    return this.#options !== null || placementOf(this.#root) !== null;
+  }
+
+  get warning(): string | null {
+    return this.#registrar.warning;
+  }
+
+  readonly retire: RetireCalls["retire"] = (...request) => this.#calls.retire(...request);
+  readonly cancelRetirement: RetireCalls["cancel"] = (...request) => this.#calls.cancel(...request);
+
+  /** Called once per heartbeat interval. */
+  tick(): void {
+    if (!this.#root.isUp) return;
+    const { revision } = this.mover;
+    this.mover.tick();
+    if (this.mover.revision !== revision) this.announcements.hasten();
+    this.announcements.tick();
+    this.#registrar.tick();
+    this.#retirements.tick();
+  }
+
+  status(): PlacementStatus | null {
+    if (!this.isOn) return null;
+    return placementStatusOf(this.#root, this.announcements, this.#placement ?? { replicas: 0, hosts: [] });
+  }
+
+  /** The recorded placement, or else one with this host's own number. */
+  get #placement(): Placement | null {
+    const configuration = this.#root.running?.raft.configuration;
+    if (this.#options === null || configuration === undefined) return placementOf(this.#root);
+    return placementOf(this.#root) ?? provisionalPlacement(this.#options.replicas, configuration, this.announcements.of);
+  }
+
+  #describe(): PlacementNote | null {
+    const isMarked = this.#process.directory?.isMarked === true;
+    if (this.#options === null && !isMarked) return null;
+    const unmoved = [...this.mover.unmoved(), ...this.#retirements.blockers];
+    const retiring = placementOf(this.#root)?.hosts.filter(({ stage }) => stage !== "active") ?? [];
+    return {
+      kind: "placement",
+      boot: this.#root.storage?.boot ?? 0,
+      replicas: this.#options?.replicas ?? 0,
+      zone: this.#options?.zone ?? "",
+      isMarked,
+      revision: this.mover.revision,
+      replicaCount: this.#host.replicaCount,
+      leaders: this.#host.census.leaders.size,
+      backlog: backlogOf(unmoved),
+      retiring: retiring.map(({ id }) => ({ id, backlog: backlogOf(unmoved.filter(({ members }) => members.includes(id))) })),
+    };
+  }
+
+  /** The initial voters of a new group, or null without placement. A host that is down or full is taken only for lack of others. */
+  initialVotersOf(name: string): readonly MemberId[] | null {
+    const placement = this.#placement;
+    if (placement === null) return null;
+    const root = this.#root;
+    const hosts = placement.hosts.filter(({ id }) => hostsOf(root).includes(id));
+    const hasCapacity = (id: MemberId): boolean => !this.#capacity.isFull(id);
+    return votersOf({ ...placement, hosts }, name, [(id) => hasCapacity(id) && !isHostDown(root, id), hasCapacity]);
+  }
+
+  /** Refuses a change that the mover would undo. Learners are left to the program. */
+  refusalOf({ name, running }: Group, wanted: WantedChange): RaftError | null {
+    if (!this.isOn || (wanted.kind !== "members" && wanted.kind !== "cancel")) return null;
+    const { add, addLearners, promote, demote, remove } = wanted.kind === "members" ? wanted : ({} as Record<string, undefined>);
+    const { voters = [], votersOutgoing = [], staged } = running?.raft.configuration ?? {};
+    const voting = [...voters, ...votersOutgoing, ...(staged?.promote ?? [])].map(memberName);
+    const removesVoter = [remove ?? []].flat().some((member) => voting.includes(member));
+    if (wanted.kind === "cancel" || removesVoter || [add, promote, demote].some((list) => (list?.length ?? 0) > 0))
+      return refusal(
+        `the cluster chooses the voters of "${name}", because it has the option placement: add a host with host.membership.add, or move its groups away with host.retire (quorate member retire)`,
+        "placed",
+      );
+    const retiring = placementOf(this.#root)?.hosts.flatMap(({ id, stage }) => (stage === "active" ? [] : memberName(id))) ?? [];
+    const learner = retiring.find((host) => [addLearners ?? []].flat().some((member) => member?.name === host));
+    return learner === undefined ? null : refusal(`${learner} is retiring: choose another host`, "hostRetiring", learner);
+  }
+
+  /** Returns the placement once it includes this host, or throws the reason why it does not. */
+  *recorded(host: MemberId): Task<Placement> {
+    const root = this.#root;
+    if (isPlaceholder(host))
+      throw refused("unknownMember", `${memberName(host)} has never connected: remove it with host.membership.remove`);
+    for (const deadline = root.clock.now() + electionTimeouts(root, RECORD_TIMEOUTS); ; yield* pause(root)) {
+      const placement = placementOf(root);
+      if (placement !== null && hostIn(placement, host) !== undefined) return placement;
+      const stop = refuseIfStopped(root);
+      if (stop !== null) throw stop;
+      if (!this.isOn)
+        throw refusal("this call needs the option placement on every host, such as placement: { replicas: 3 }", "notPlaced");
+      if (root.clock.now() < deadline) continue;
+      const cause = placement === null ? this.#registrar.disagreement : null;
+      throw refusal(cause ?? `placement has not recorded ${memberName(host)} yet: try again shortly`, "notPlaced");
+    }
+  }
+
+  /** Waits until a restored group has all its voters. This host may no longer be one of them by then. */
+  *grown(group: Group): Task<void> {
+    const root = this.#root;
+    let [count, grewAt] = [0, 0];
+    for (; ; yield* pause(root)) {
+      const [placement, raft] = [placementOf(root), group.running?.raft];
+      if (placement === null || raft === undefined || group.isOutsider) return;
+      const { configuration } = raft.configurationAt(raft.commitIndex);
+      const wanted = Math.min(placement.replicas, placement.hosts.filter(takesGroups).length);
+      if (!isJoint(configuration) && configuration.voters.length >= wanted) return;
+      const stop = refuseIfStopped(root) ?? refuseIfStopped(group);
+      const reason = this.mover.reasonOf(group);
+      const now = root.clock.now();
+      // A snapshot takes as long as its size requires, and the mover gives a reason if it stalls.
+      if (configuration.voters.length > count || (configuration.staged !== null && reason === null))
+        [count, grewAt] = [configuration.voters.length, now];
+      if (stop === null && now - grewAt < electionTimeouts(root, GROWTH_TIMEOUTS)) continue;
+      const cause = stop?.message ?? reason ?? "host.status().placement shows why";
+      const message = `the group "${group.name}" was restored, but has only ${count} of its ${wanted} voters (${cause}). The cluster adds the others by itself, so do not repeat the call`;
+      throw new RaftError(stop?.code ?? "votersNotReady", message, { outcome: "executed", retry: "never", reason: stop?.reason });
+    }
+  }
+}

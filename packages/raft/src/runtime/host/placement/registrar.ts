@@ -1,0 +1,105 @@
+/** Marks this host's directory and, on the leader of group 0, keeps the list's placement current. record-rules.ts has the rules. */
+import { isJoint } from "../../../core/membership/quorum.js";
+import type { MemberId, Micros, Term } from "../../../core/types.js";
+import { submitProposal } from "../../group/requests.js";
+import type { Directory } from "../../process/data-directory.js";
+import { call, runTask, type Task } from "../../task.js";
+import { decodeOutcome, encodePlacement } from "../group-list.js";
+import { electionTimeouts, hostsOf, isHostDown, listOf, placementOf, RETRY_MICROS, type Root, revisionOf } from "../host-view.js";
+import type { Announcements } from "./announcements.js";
+import { hostIn, type PlacedHost, type Placement } from "./placement.js";
+import { disagreementWith, mayMark, nextPlacement } from "./record-rules.js";
+
+/** A disagreement is normal while hosts start, so it becomes a warning only after this many election timeouts. */
+const GRACE_TIMEOUTS = 10;
+
+interface Parts {
+  readonly root: Root;
+  readonly announcements: Announcements;
+  readonly directory: () => Directory | null;
+  /** This host's option, or 0. */
+  readonly replicas: number;
+}
+
+export class Registrar {
+  readonly #parts: Parts;
+  /** Nothing is written before this time. It is infinite while a write is in progress. */
+  #nextWriteAt: Micros = 0;
+  #writeFailure: string | null = null;
+  #disagreesSince: Micros | null = null;
+  warning: string | null = null;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Why this host's option is not in effect, or null if it is. */
+  get disagreement(): string | null {
+    const { root, announcements, replicas } = this.#parts;
+    const recorded = placementOf(root)?.replicas ?? 0;
+    if (recorded === replicas) return null;
+    const effect =
+      recorded === 0 ? "placement has not started, so no group moves" : `placement continues with ${recorded} replicas`;
+    const cause = this.#writeFailure ?? disagreementWith(replicas, hostsOf(root), announcements.of, (id) => isHostDown(root, id));
+    return `${effect}, because ${cause}`;
+  }
+
+  tick(): void {
+    const { root } = this.#parts;
+    this.#updateWarning();
+    const write = root.clock.now() < this.#nextWriteAt ? null : this.#nextWrite();
+    if (write === null) return;
+    this.#nextWriteAt = Number.POSITIVE_INFINITY;
+    runTask(write, (error) => {
+      this.#nextWriteAt = error === null ? 0 : root.clock.now() + RETRY_MICROS;
+      this.#writeFailure = error === null ? null : `this host cannot record it: ${error.message}`;
+      this.#parts.announcements.hasten();
+    });
+  }
+
+  #nextWrite(): (() => Task<unknown>) | null {
+    const { root, announcements } = this.#parts;
+    const directory = this.#parts.directory();
+    const raft = root.running?.raft;
+    if (directory === null || raft === undefined) return null;
+    const { configuration } = raft;
+    // A new leader knows which configuration is committed only once it has committed an entry of its own.
+    const isCurrent = raft.termAt(raft.lastApplied) === raft.currentTerm && raft.configurationIndex <= raft.commitIndex;
+    const decides = raft.role === "leader" && isCurrent && !isJoint(configuration);
+    if (!directory.isMarked) {
+      // One marked host already rules out a rollback, so the others follow it.
+      const hasBegun = revisionOf(root) > 0 || hostsOf(root).some((id) => announcements.of(id)?.isMarked === true);
+      return hasBegun || (decides && mayMark(configuration, announcements.of)) ? () => directory.mark() : null;
+    }
+    if (!decides) return null;
+    const current = placementOf(root);
+    const next = nextPlacement(current, configuration, announcements.of);
+    return next === current ? null : () => proposePlacement(root, next, raft.currentTerm);
+  }
+
+  #updateWarning(): void {
+    const { root } = this.#parts;
+    const now = root.clock.now();
+    // A host that is not a member does not know the list.
+    const disagreement = root.state === "running" && listOf(root) !== "notStarted" ? this.disagreement : null;
+    this.#disagreesSince = disagreement === null ? null : (this.#disagreesSince ?? now);
+    const warning = now - (this.#disagreesSince ?? now) >= electionTimeouts(root, GRACE_TIMEOUTS) ? disagreement : null;
+    // Without a leader, a warning would be reported as the reason why there is none.
+    if (warning !== null && warning !== this.warning && root.leader() !== null) root.warning(warning);
+    this.warning = warning;
+  }
+}
+
+/** Replaces the placement that this host's list has now. Returns false if another change came first. */
+export function* proposePlacement(root: Root, next: Placement | null, onlyInTerm: Term = 0): Task<boolean> {
+  const command = encodePlacement(revisionOf(root), next);
+  const { result } = yield* call<{ readonly result: Uint8Array }>((done) =>
+    submitProposal(root, command, undefined, done, "", onlyInTerm),
+  );
+  return decodeOutcome(result).outcome === "recorded";
+}
+
+export function withStage(placement: Placement, id: MemberId, stage: PlacedHost["stage"]): Placement {
+  const changed = hostIn(placement, id);
+  return { ...placement, hosts: placement.hosts.map((host) => (host === changed ? { ...host, stage } : host)) };
+}

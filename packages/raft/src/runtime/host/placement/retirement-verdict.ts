@@ -1,0 +1,60 @@
+/** Decides from the hosts' reports whether each group has let go of a retiring host. retirements.ts acts on the verdict. */
+import type { MemberId } from "../../../core/types.js";
+import { memberName } from "../../member-id.js";
+import type { GroupReport } from "../../wire/notes.js";
+import type { GroupRecord } from "../group-files.js";
+import { isQuorumOf, laterOf } from "../group-reports.js";
+import type { Survey } from "../group-surveys.js";
+import { judgeRemoval } from "../host-removal-verdict.js";
+import { isStandInOf } from "../stand-in.js";
+
+export type Standing =
+  /** Its leader has applied the mark, and has a committed configuration without the host, so no later leader adds it again. */
+  | "clear"
+  /** Its leader has yet to move it. */
+  | "listed"
+  /** No leader has responded, but the group would lose nothing by the removal that it has now or can regain. */
+  | "leaderless"
+  /** It has no leader, and may depend on the host. */
+  | "needed"
+  | "unreported"
+  | "restoring";
+
+export interface Reports {
+  /** The reports of the leaders that have applied the mark, with all members in place of the voters. */
+  readonly led: Survey;
+  /** The usual reports, which were collected afterwards. */
+  readonly all: Survey;
+  readonly hosts: readonly MemberId[];
+}
+
+/**
+ * Unlike `membership.remove`, a retirement ends unattended, perhaps just while the host restarts. So it never writes a group off, and
+ * waits for a group of which nothing is known.
+ */
+export function judgeRetirement(host: MemberId, { led, all, hosts }: Reports): (record: GroupRecord) => Standing {
+  const [leaders, latest] = [latestIn(led), latestIn(all)];
+  const { stranded, writtenOff, abandoned } = judgeRemoval(all, hosts, [host]);
+  const needed = new Set([...stranded, ...writtenOff, ...abandoned]);
+  const running = new Map(
+    [...all].map(([id, reports]) => [id, new Set(reports?.flatMap((each) => (each.isRunning ? each.group : [])))]),
+  );
+  return ({ group }) => {
+    const [leader, report] = [leaders.get(group), latest.get(group)];
+    if (report === undefined) return "unreported";
+    // A leader that was deposed without noticing knows nothing of its successor's changes.
+    if (leader !== undefined && leader.lastTerm >= report.lastTerm)
+      return [...leader.voters, ...leader.votersOutgoing].some((id) => memberName(id) === memberName(host)) ? "listed" : "clear";
+    if (report.voters.some((id) => isStandInOf(id, host))) return "restoring";
+    const isVoter = [...report.voters, ...report.votersOutgoing].includes(host);
+    const canElect = isQuorumOf(report, (id) => running.get(id)?.has(group) === true);
+    return needed.has(group) || (isVoter && canElect) ? "needed" : "leaderless";
+  };
+}
+
+function latestIn(survey: Survey): ReadonlyMap<number, GroupReport> {
+  const latest = new Map<number, GroupReport>();
+  for (const reports of survey.values())
+    for (const report of reports ?? []) latest.set(report.group, laterOf(latest.get(report.group), report));
+  return latest;
+}

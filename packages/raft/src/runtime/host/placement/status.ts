@@ -1,0 +1,110 @@
+/** What placement reports to programs and operators. It adds up the hosts' announcements, which can be an election timeout old. */
+import type { MemberId } from "../../../core/types.js";
+import { memberName } from "../../member-id.js";
+import type { Backlog, PlacementNote } from "../../wire/notes.js";
+import { MAX_REASON_CHARACTERS, MAX_STUCK_GROUPS } from "../../wire/payload.js";
+import { hostsOf, isHostDown, listOf, placementOf, type Root, revisionOf } from "../host-view.js";
+import type { Announcements } from "./announcements.js";
+import type { Placement } from "./placement.js";
+import { nextPlacement } from "./record-rules.js";
+
+/** A group that has to move, but cannot. */
+export interface StuckGroup {
+  readonly name: string;
+  readonly reason: string;
+}
+
+/** The state of placement in the whole cluster. Each host reports on the groups that it leads, once per election timeout. */
+export interface PlacementStatus {
+  /** The number of replicas that is in effect. Null until all hosts have agreed on one, and a warning then says why. */
+  readonly replicas: number | null;
+  /** Sorted by name. */
+  readonly hosts: readonly {
+    readonly name: string;
+    readonly zone: string;
+    readonly retiring: boolean;
+    /** The number of groups of which the host is a member. Null while it is down. */
+    readonly replicas: number | null;
+  }[];
+  /** The number of groups that still have to move, including those that are stuck. */
+  readonly moving: number;
+  /** The number of groups that cannot move now. */
+  readonly stuck: number;
+  /** Up to ten of those groups from each host. */
+  readonly stuckGroups: readonly StuckGroup[];
+  /** True if every group has a leader, and the voters that the current hosts call for. */
+  readonly settled: boolean;
+}
+
+/** The progress of `retire`. */
+export interface RetirementProgress {
+  /** The number of groups that still have to leave the host. */
+  readonly remaining: number;
+  /** Those that cannot, up to ten from each leader's host. */
+  readonly stuckGroups: readonly StuckGroup[];
+}
+
+/** A group that still has to move, with the reason if it cannot. */
+export interface Unmoved {
+  readonly name: string;
+  readonly members: readonly MemberId[];
+  readonly reason: string | null;
+}
+
+export function backlogOf(groups: readonly Unmoved[]): Backlog {
+  const stuck = groups.flatMap(({ name, reason }) => (reason === null ? [] : [{ name, reason }]));
+  // The mover rotates its groups, and the sample must not change with their order.
+  const sample = stuck.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, MAX_STUCK_GROUPS);
+  const stuckGroups = sample.map(({ name, reason }) => ({ name, reason: [...reason].slice(0, MAX_REASON_CHARACTERS).join("") }));
+  return { groups: groups.length, stuck: stuck.length, stuckGroups };
+}
+
+function total(backlogs: readonly Backlog[]): Backlog {
+  return {
+    groups: backlogs.reduce((sum, { groups }) => sum + groups, 0),
+    stuck: backlogs.reduce((sum, { stuck }) => sum + stuck, 0),
+    stuckGroups: backlogs.flatMap(({ stuckGroups }) => stuckGroups),
+  };
+}
+
+/** The announcements of the hosts that are up. Null until all of them reflect the current placement. */
+function currentNotes(root: Root, announcements: Announcements): readonly PlacementNote[] | null {
+  const notes = hostsOf(root).flatMap((id) => (isHostDown(root, id) ? [] : [announcements.of(id)]));
+  return notes.every((note): note is PlacementNote => note?.revision === revisionOf(root)) ? notes : null;
+}
+
+/** The groups that still list a retiring host, as far as the hosts have reported them. */
+export function backlogOfHost(root: Root, announcements: Announcements, host: MemberId): Backlog {
+  const retiring = hostsOf(root).flatMap((id) => announcements.of(id)?.retiring ?? []);
+  return total(retiring.filter(({ id }) => id === host).map(({ backlog }) => backlog));
+}
+
+export function hasAllReports(root: Root, announcements: Announcements): boolean {
+  return currentNotes(root, announcements) !== null;
+}
+
+/** `placement` is the recorded one, or else the provisional one. */
+export function placementStatusOf(root: Root, announcements: Announcements, placement: Placement): PlacementStatus {
+  const [list, recorded, configuration] = [listOf(root), placementOf(root), root.running?.raft.configuration];
+  const { groups: moving, stuck, stuckGroups } = total(hostsOf(root).flatMap((id) => announcements.of(id)?.backlog ?? []));
+  const leaders = currentNotes(root, announcements)?.reduce((sum, note) => sum + note.leaders, 0);
+  const isCurrent =
+    recorded !== null &&
+    configuration !== undefined &&
+    nextPlacement(recorded, configuration, announcements.of) === recorded &&
+    recorded.hosts.every(({ id, isVoter }) => isVoter === configuration.voters.includes(id));
+  const hosts = placement.hosts.map(({ id, zone, stage }) => ({
+    name: memberName(id),
+    zone,
+    retiring: stage !== "active",
+    replicas: announcements.of(id)?.replicaCount ?? null,
+  }));
+  return {
+    replicas: recorded?.replicas ?? null,
+    hosts: hosts.sort((a, b) => (a.name < b.name ? -1 : 1)),
+    moving,
+    stuck,
+    stuckGroups,
+    settled: isCurrent && moving === 0 && list !== "notStarted" && leaders === list.size,
+  };
+}

@@ -1,0 +1,135 @@
+/** Retiring hosts, alive and dead. */
+import { expect, test } from "vitest";
+import { hostsOf, listOf, placementOf } from "../../../../src/runtime/host/host-view.js";
+import type { RetirementProgress } from "../../../../src/runtime/index.js";
+import { backupWith, namesOf, PlacedHosts } from "./placed-hosts.js";
+
+const hostNames = (world: PlacedHosts, via = "a") => namesOf(hostsOf(world.at(via).host.root));
+const isMarked = (world: PlacedHosts, via = "a") => world.status(via).hosts.some(({ retiring }) => retiring);
+
+test.each([
+  ["alive", "a"],
+  ["alive", "d"],
+  ["dead", "a"],
+])("a host that is %s retires through %s, and is then listed nowhere", (state, via) => {
+  const world = new PlacedHosts("abcd").populate(20);
+  if (state === "dead") world.kill("d");
+  world.run(5000);
+  world.retire("d", via);
+  expect(world.groupsOn("d")).toEqual([]);
+  world.settle();
+  expect(hostNames(world)).toBe("abc");
+  for (const group of world.groups) expect([world.votersOf(group), world.valuesOf(group)]).toEqual(["abc", [1]]);
+  expect(() => world.retire("d")).toThrow('"d" is not a host, or has already been retired: the hosts are a, b, c');
+});
+
+test("the cluster finishes a retirement after its caller and the leader of group 0 have crashed", () => {
+  const world = new PlacedHosts("abcde").populate(12);
+  world.startRetiring("e", "b");
+  world.until("the mark is applied", () => isMarked(world, "b"));
+  for (const name of new Set(["b", world.at("b").host.root.leader()?.name ?? ""])) world.restart(name);
+  world.until("e is gone", () => hostNames(world) === "abcd", 120_000);
+  expect(world.groupsOn("e")).toEqual([]);
+});
+
+test("a stuck retirement names its groups, and can be withdrawn", async () => {
+  const world = new PlacedHosts("abcd").populate(8);
+  const held = world.groupsOn("d").filter((group) => !world.votersOf(group).includes("c"));
+  world.kill("c");
+  await world.pass(5000);
+  const reports: RetirementProgress[] = [];
+  const api = world.api("a");
+  const waiting = api.retire("d", { onProgress: (progress) => reports.push(progress) }).catch((error: unknown) => error);
+  await expect(world.settled(api.retire("d", { timeoutMs: 15_000 }))).rejects.toMatchObject({
+    code: "timeout",
+    message: expect.stringMatching(/continues without this call, with \d groups? left; "g\d" cannot move, because c is down/),
+  });
+  expect(reports.at(-1)?.remaining).toBe(held.length);
+  expect(
+    reports
+      .at(-1)
+      ?.stuckGroups.map(({ name }) => name)
+      .sort(),
+  ).toEqual(held);
+  expect(() => world.restore("d", "r", backupWith(1))).toThrow("cannot be created on a host that is retiring");
+  await expect(world.settled(api.retire("b"))).rejects.toMatchObject({ reason: "tooFewHosts" });
+
+  await world.settled(world.api("b").cancelRetirement("d"));
+  expect(await world.settled(waiting)).toMatchObject({ code: "changeCancelled" });
+  world.start("c");
+  world.settle();
+  expect(hostNames(world)).toBe("abcd");
+  for (const group of world.groups) expect(world.votersOf(group)).toBe(world.computedVotersOf(group));
+});
+
+test("of two concurrent retirements that would leave too few hosts, one is refused", () => {
+  const world = new PlacedHosts("abcd").populate(2);
+  const calls = [world.startRetiring("c", "a"), world.startRetiring("d", "b")];
+  world.until("both calls have ended", () => calls.every(({ outcome }) => outcome !== undefined), 60_000);
+  expect(calls.filter(({ outcome }) => outcome === null)).toHaveLength(1);
+  expect(hostNames(world)).toHaveLength(3);
+});
+
+test("a creation that races with the mark chooses again", () => {
+  const world = new PlacedHosts("abcd");
+  const leader = world.at("a").host.root.leader()?.name ?? "";
+  const [stale = "", retiring = ""] = ["a", "b", "c", "d"].filter((name) => name !== leader);
+  world.startRetiring(retiring, leader);
+  world.until("the leader has applied the mark", () => isMarked(world, leader));
+  expect(isMarked(world, stale)).toBe(false);
+  const outcomes: unknown[] = [];
+  for (let index = 0; index < 8; index += 1)
+    world.at(stale).host.create(`g${index}`, null, 20_000, (error) => outcomes.push(error));
+  world.until("the creations have ended", () => outcomes.length === 8);
+  expect(new Set(outcomes)).toEqual(new Set([null]));
+  const list = listOf(world.at(stale).host.root);
+  const founders = list === "notStarted" ? [] : [...list.groups].map(({ founding }) => namesOf(founding.voters));
+  expect(new Set(founders)).toEqual(new Set(["abcd".replace(retiring, "")]));
+});
+
+test("a retirement waits for a host that holds the only replica of a group", () => {
+  const world = new PlacedHosts("abc", "", { options: { placement: { replicas: 1 } } }).populate(6);
+  const [only = ""] = world.groupsOn("c");
+  world.kill("c");
+  world.run(5000);
+  expect(() => world.retire("c", "a", 100_000)).toThrow(`"${only}" cannot move, because no running host has a replica of it`);
+  world.start("c");
+  world.until("c is gone", () => hostNames(world) === "ab", 60_000);
+  expect(world.valuesOf(only)).toEqual([1]);
+});
+
+test("a leaderless group holds up a retirement only if it would lose a quorum that it can regain", () => {
+  const world = new PlacedHosts("abcde").populate(12);
+  const leaderless = world.groups.filter((group) => world.votersOf(group).endsWith("de"));
+  expect(leaderless).not.toEqual([]);
+  for (const name of "de") world.kill(name);
+  world.run(5000);
+  world.retire("e");
+  expect(() => world.retire("d", "a", 100_000)).toThrow(/cannot move, because it has no leader, and may need the retiring host/);
+  world.start("d");
+  world.until("d is gone", () => placementOf(world.at("a").host.root)?.hosts.length === 3, 120_000);
+  world.settle();
+  for (const group of world.groups) expect([world.votersOf(group), world.valuesOf(group)]).toEqual(["abc", [1]]);
+});
+
+test("a program's learner stays until its host retires, and its voters cannot be changed", async () => {
+  const world = new PlacedHosts("abcde").populate(1);
+  const voters = world.votersOf("g0");
+  const [outsider = ""] = "abcde".split("").filter((name) => !voters.includes(name));
+  const api = world.api(voters.charAt(0));
+  const { membership } = api.group("g0") ?? expect.fail("there is no group");
+  const member = { name: outsider, address: world.at(outsider).address };
+  const refused = [
+    membership.add(member),
+    membership.remove(voters.charAt(1)),
+    membership.demote(voters.charAt(1)),
+    membership.cancel(),
+    api.createGroup("other", { members: ["a"] }),
+  ];
+  for (const call of await Promise.allSettled(refused)) expect(call).toMatchObject({ reason: { reason: "placed" } });
+  await world.settled(membership.add(member, { learner: true }));
+  world.run(60_000);
+  expect(namesOf(world.configurationOf("g0").learners)).toBe(outsider);
+  world.retire(outsider, voters.charAt(0));
+  expect(world.configurationOf("g0").learners).toEqual([]);
+});
