@@ -247,6 +247,11 @@ export class Raft {
     this.#enter(now, (state) => respondToProposal(state, to, requestId, outcome));
   }
 
+  /** @internal Cancels the staged change, and removes the learners that it would have promoted, if this server leads. */
+  abandonChange(now: Micros): MembershipOutcome {
+    return this.#enter(now, (state) => changeMembership(state, { kind: "abandon" }, null)) ?? { refusal: "notLeader" };
+  }
+
   /**
    * Forwards a change to the leader, whose response appears in `changeResponses`. Returns false, and sends nothing, if no leader
    * is known.

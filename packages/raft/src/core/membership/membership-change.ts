@@ -19,16 +19,15 @@ export type MembershipChange =
       readonly remove: readonly MemberId[];
     }
   /** Cancels the staged change. Members that were added for it remain as learners. */
-  | {
-      readonly kind: "cancel";
-      /** @internal Removes those members in the same entry instead. It cannot be forwarded. */
-      readonly removeLearners?: boolean;
-    }
+  | { readonly kind: "cancel" }
   /** Replaces a placeholder learner's ID and name with the real ones, once it has connected. */
   | { readonly kind: "identify"; readonly from: MemberId; readonly to: MemberId; readonly name: string }
   | { readonly kind: "readdress"; readonly id: MemberId; readonly address: string }
   /** Whether leaders may answer reads from a lease. */
   | { readonly kind: "leases"; readonly on: boolean };
+
+/** @internal `abandon` cancels the staged change, and removes its learners in the same entry. It cannot be forwarded. */
+export type LeaderChange = MembershipChange | { readonly kind: "abandon" };
 
 /** Why a membership change was refused. */
 export type MembershipRefusal =
@@ -82,14 +81,20 @@ export function isPossibleChange(change: MembershipChange): boolean {
 /** The first configuration of a change: staged, joint, or already final if the voters do not change. */
 export function changed(
   now: Configuration,
-  change: MembershipChange,
+  change: LeaderChange,
   addressesMayRepeat = false,
 ): Configuration | MembershipRefusal {
   switch (change.kind) {
     case "members":
       return now.staged === null ? withMembers(now, change, addressesMayRepeat) : "changePending";
     case "cancel":
-      return now.staged === null ? "nothingToDo" : cancelled(now, change.removeLearners === true ? now.staged.promote : []);
+      return now.staged === null ? "nothingToDo" : { ...now, staged: null };
+    case "abandon": {
+      if (now.staged === null) return "nothingToDo";
+      const { promote } = now.staged;
+      const members = now.members.filter(({ id }) => !promote.includes(id));
+      return { ...now, staged: null, learners: without(now.learners, promote), members };
+    }
     case "identify":
       return identified(now, change.from, change.to, change.name);
     case "readdress": {
@@ -103,15 +108,6 @@ export function changed(
     case "leases":
       return now.leases === change.on ? "nothingToDo" : { ...now, leases: change.on };
   }
-}
-
-function cancelled(now: Configuration, gone: readonly MemberId[]): Configuration {
-  return {
-    ...now,
-    staged: null,
-    learners: without(now.learners, gone),
-    members: now.members.filter(({ id }) => !gone.includes(id)),
-  };
 }
 
 type MembersChange = Extract<MembershipChange, { readonly kind: "members" }>;

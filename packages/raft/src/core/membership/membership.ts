@@ -34,7 +34,7 @@ import {
   isPossibleChange,
   joint,
   leftJoint,
-  type MembershipChange,
+  type LeaderChange,
   type MembershipRefusal,
 } from "./membership-change.js";
 import { hasQuorum, isJoint, isVoter } from "./quorum.js";
@@ -46,7 +46,7 @@ export type MembershipOutcome = { readonly index: Index; readonly term: Term } |
 const REMOVAL_NOTICE_TIMEOUTS = 10;
 
 /** Appends a change, which takes effect immediately (dissertation section 4.1), or returns the reason for refusing it. */
-export function changeMembership(state: RaftState, change: MembershipChange, expectedIndex: Index | null): MembershipOutcome {
+export function changeMembership(state: RaftState, change: LeaderChange, expectedIndex: Index | null): MembershipOutcome {
   const { leadership } = state;
   if (state.role !== "leader" || leadership === null) return { refusal: "notLeader" };
   const latest = latestConfiguration(state);

@@ -57,10 +57,12 @@ const GROUPS = new WeakMap<object, Group>();
 const LOG_WARNING = Symbol("logWarning");
 
 /** Wraps a `Group` in the promise-based `RaftNode` interface. */
-export function createNodeApi<Machine extends StateMachine>(
-  node: Group<Machine>,
-  changeMembers: SubmitChange = (...request) => submitChange(node, ...request),
-): RaftNode<Machine> {
+export function createNodeApi<Machine extends StateMachine>(node: Group<Machine>): RaftNode<Machine> {
+  return nodeApiWith(node, (...request) => submitChange(node, ...request));
+}
+
+/** A host checks a membership change before it submits it. */
+export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, changeMembers: SubmitChange): RaftNode<Machine> {
   let closing: Promise<void> | null = null;
   const contexts = contextsOf(node.clock);
   const failed = contexts.detached(() => failureOf(node));

@@ -23,7 +23,7 @@ import type { PlacementStatus } from "../host/placement/status.js";
 import { stateInBackup } from "../offline/backup.js";
 import { contextsOf, type Disk, type Ports } from "../ports.js";
 import { runTask, type Task } from "../task.js";
-import { createNodeApi, membershipApi, promised } from "./node-api.js";
+import { createNodeApi, membershipApi, nodeApiWith, promised } from "./node-api.js";
 import { guardedChanges, type RetireOptions, retirementApi } from "./placement-api.js";
 import { ReplicaHook } from "./replica-hook.js";
 
@@ -287,7 +287,7 @@ export function createHostApi<Machine extends StateMachine>(
   for (const message of host.optionWarnings) warn(message);
 
   const apiOf = ({ node }: Pick<HostedGroup<Machine>, "node">): RaftNode<Machine> => {
-    const api = nodes.get(node) ?? createNodeApi(node, guardedChanges(host.placer, node));
+    const api = nodes.get(node) ?? nodeApiWith(node, guardedChanges(host.placer, node));
     nodes.set(node, api);
     return api;
   };

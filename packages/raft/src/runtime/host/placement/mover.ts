@@ -169,7 +169,7 @@ export class Mover {
     const { configuration } = running.raft;
     const failure = this.#failureOf(group);
     running.driver.feed((raft, now) => {
-      const outcome = raft.changeMembership(now, changeFor(step, configuration));
+      const outcome = step.kind === "cancel" ? raft.abandonChange(now) : raft.changeMembership(now, changeFor(step, configuration));
       if ("refusal" in outcome) {
         if (outcome.refusal !== "transferring") assignment.reason = `its leader refuses the next change (${outcome.refusal})`;
         return;
@@ -269,8 +269,7 @@ export class Mover {
   }
 }
 
-function changeFor(step: Extract<Step, { readonly kind: "change" | "cancel" }>, { learners }: Configuration): MembershipChange {
-  if (step.kind === "cancel") return { kind: "cancel", removeLearners: true };
+function changeFor(step: Extract<Step, { readonly kind: "change" }>, { learners }: Configuration): MembershipChange {
   const added = step.add === null ? [] : [step.add];
   return {
     kind: "members",

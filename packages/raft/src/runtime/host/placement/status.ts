@@ -55,7 +55,10 @@ export function backlogOf(groups: readonly Unmoved[]): Backlog {
   const stuck = groups.flatMap(({ name, reason }) => (reason === null ? [] : [{ name, reason }]));
   // The mover rotates its groups, and the sample must not change with their order.
   const sample = stuck.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, MAX_STUCK_GROUPS);
-  const stuckGroups = sample.map(({ name, reason }) => ({ name, reason: [...reason].slice(0, MAX_REASON_CHARACTERS).join("") }));
+  const stuckGroups = sample.map(({ name, reason }) => ({
+    name,
+    reason: Array.from(reason).slice(0, MAX_REASON_CHARACTERS).join(""),
+  }));
   return { groups: groups.length, stuck: stuck.length, stuckGroups };
 }
 
