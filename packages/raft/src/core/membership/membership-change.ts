@@ -79,11 +79,7 @@ export function isPossibleChange(change: MembershipChange): boolean {
 }
 
 /** The first configuration of a change: staged, joint, or already final if the voters do not change. */
-export function changed(
-  now: Configuration,
-  change: LeaderChange,
-  addressesMayRepeat = false,
-): Configuration | MembershipRefusal {
+export function changed(now: Configuration, change: LeaderChange, addressesMayRepeat = false): Configuration | MembershipRefusal {
   switch (change.kind) {
     case "members":
       return now.staged === null ? withMembers(now, change, addressesMayRepeat) : "changePending";

@@ -29,14 +29,7 @@ import {
 import type { Index, MemberId, Term } from "../types.js";
 import { type Configuration, isPlaceholder, type MemberRecord, type StagedChange } from "./configuration.js";
 import { encodeConfiguration } from "./configuration-codec.js";
-import {
-  changed,
-  isPossibleChange,
-  joint,
-  leftJoint,
-  type LeaderChange,
-  type MembershipRefusal,
-} from "./membership-change.js";
+import { changed, isPossibleChange, joint, type LeaderChange, leftJoint, type MembershipRefusal } from "./membership-change.js";
 import { hasQuorum, isJoint, isVoter } from "./quorum.js";
 
 /** Where the first configuration of a change was appended, or why it was not. */

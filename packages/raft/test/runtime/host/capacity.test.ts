@@ -10,7 +10,7 @@ import { upTo } from "./recovery-world.js";
 const [A = "", B = "", C = ""] = ["a", "b", "c"].map((name) => memberId(name, 1n));
 
 function hostWith({ groups = 20_000, own = 0, surveyed = 0, versionOfC = 13 }) {
-  const machine = { size: groups, find: () => null };
+  const machine = { size: groups, placement: null, find: () => null };
   const root = {
     running: { runner: { machine }, raft: { id: A, configuration: { members: [A, B, C].map((id) => ({ id })) } } },
     hostProcess: { peers: { helloOf: (id: string) => ({ version: id === C ? versionOfC : 13 }) } },

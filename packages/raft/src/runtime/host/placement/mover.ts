@@ -169,7 +169,8 @@ export class Mover {
     const { configuration } = running.raft;
     const failure = this.#failureOf(group);
     running.driver.feed((raft, now) => {
-      const outcome = step.kind === "cancel" ? raft.abandonChange(now) : raft.changeMembership(now, changeFor(step, configuration));
+      const outcome =
+        step.kind === "cancel" ? raft.abandonChange(now) : raft.changeMembership(now, changeFor(step, configuration));
       if ("refusal" in outcome) {
         if (outcome.refusal !== "transferring") assignment.reason = `its leader refuses the next change (${outcome.refusal})`;
         return;
