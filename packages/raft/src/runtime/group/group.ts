@@ -35,6 +35,7 @@ import { receiveNote } from "./peers/peer-notes.js";
 import { Proposals } from "./proposals/proposals.js";
 import { prepareFor, reactTo } from "./reactions.js";
 import { Reads } from "./reads.js";
+import { expireLeftovers } from "./requests.js";
 import { Shutdown } from "./shutdown.js";
 import { type StartedGroup, startGroup } from "./start-group.js";
 import { type LoadedState, StateLoader } from "./state-loader.js";
@@ -44,6 +45,7 @@ import { EventCounts } from "./status/metrics.js";
 import { knownBlockerOf, Readiness } from "./status/readiness.js";
 import { statusOf } from "./status/status.js";
 import type { NodeStorage, StoredGroup } from "./storage.js";
+import { unload } from "./unloading.js";
 
 /** The process that hosts a group. Only the group itself may ask it to begin or end the group. */
 export interface GroupProcess extends ProcessServices {
@@ -132,7 +134,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   /** Callbacks that run once, when the node closes or fails. */
   readonly whenStopped = new Set<() => void>();
   /** @internal */
-  readonly loader: StateLoader<Machine>;
+  loader: StateLoader<Machine>;
   /** Null until the directory is open. */
   storage: NodeStorage | null = null;
   /** @internal True if its host is closing. The group refuses new requests while it waits for its turn to hand over. */
@@ -149,7 +151,9 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
   readonly #shutdown: Shutdown;
   #loaded: LoadedState<Machine> | null = null;
   #readiness: Readiness | null = null;
-  readonly #isForeign: boolean;
+  #isForeign: boolean;
+  /** @internal True once `keep` has been called. */
+  isKept = false;
   readonly #host: HostServices | null;
   /** @internal Tells the host, if there is one, that this group may have changed. */
   readonly onTurn: (() => void) | null;
@@ -190,7 +194,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     return this.hostProcess.clock;
   }
 
-  /** Null until the group has started. It stays set after a stop, so check `isUp` before you start any work. */
+  /** Null until the group has started, and after `unload`. It stays set after a stop, so check `isUp` before you start any work. */
   get running(): StartedGroup<Machine> | null {
     return this.#started;
   }
@@ -353,6 +357,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   /** @internal A program is waiting for this node without a pending call, so its host must keep it even if nobody else does. */
   keep(): void {
+    this.isKept = true;
     this.#host?.keep(this);
   }
 
@@ -399,6 +404,21 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
 
   close(done: () => void, handsOver = false): void {
     this.#shutdown.close(done, handsOver);
+  }
+
+  /** @internal See unloading.ts, and check `canUnload` first. Call `open` again only after `done`. */
+  unload(done: (nextRequestId: number) => void): void {
+    const started = this.#started;
+    this.#lifecycle.transition("starting");
+    if (started !== null) unload(this, started, done);
+    this.#started = null;
+    this.#isForeign = true;
+    this.storage = null;
+    this.loader = new StateLoader(this);
+    this.#readiness?.end();
+    this.#readiness = null;
+    this.health.forgetWarnings();
+    expireLeftovers(this);
   }
 
   /** @internal */

@@ -1,11 +1,12 @@
 /**
  * The phases of a group's replica:
  *
- *     starting -> running -> handingOver
- *         |          |            |
- *         +----------+------------+--> stopping -> stopped
+ *     starting <-> running -> handingOver
+ *         |           |            |
+ *         +-----------+------------+--> stopping -> stopped
  *
- * - `starting`: the state is being loaded, or the initial members are finding each other. There is no core yet.
+ * - `starting`: the state is being loaded, or the initial members are finding each other. There is no core yet. A host
+ *   also returns a former member to this phase, in which its node waits like that of any other host without a replica.
  * - `running`: the core runs, and requests are served.
  * - `handingOver`: `close` was called. New requests are refused, but the core runs until hand-over.ts is done or aborted.
  * - `stopping`: the core has stopped, and pending requests are settled. The address and the directory are being released.
@@ -19,7 +20,7 @@ export type OpenCallback = (error: Error | null) => void;
 
 const NEXT_PHASES: Readonly<Record<Phase, readonly Phase[]>> = {
   starting: ["running", "stopping"],
-  running: ["handingOver", "stopping"],
+  running: ["starting", "handingOver", "stopping"],
   handingOver: ["stopping"],
   stopping: ["stopped"],
   stopped: [],

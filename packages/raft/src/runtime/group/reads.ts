@@ -77,6 +77,11 @@ export class Reads {
     return this.#inFlight.size > 0;
   }
 
+  /** Whether queries are about to run on the current state. */
+  get hasRunnable(): boolean {
+    return this.#runnable.length > 0;
+  }
+
   /** `atLeast` is the index that must be applied first, or null for a linearizable read. */
   add(read: Read, atLeast: Index | null): void {
     this.#count += 1;
@@ -128,6 +133,11 @@ export class Reads {
     if (question === undefined) return;
     this.#inFlight.delete(id);
     this.#unsent.push(...question.reads);
+  }
+
+  /** The core is gone, and the next one must be asked again. */
+  failAll(): void {
+    for (const id of this.#inFlight.keys()) this.failed(id);
   }
 
   /**

@@ -387,6 +387,15 @@ function expireWithoutDriver(node: RequestTarget, at: Micros): () => void {
   return () => timer.cancel();
 }
 
+/** Enforces the deadlines of the calls that a driver has left behind, until they have ended, or the node has a driver again. */
+export function expireLeftovers(node: RequestTarget): void {
+  const { proposals, reads, timers } = node;
+  if (node.running !== null || proposals.count + reads.count === 0) return;
+  const at = Math.min(proposals.nextExpiry, reads.nextExpiry);
+  expireWithoutDriver(node, at);
+  timers.create().startAt(at + 1, () => expireLeftovers(node));
+}
+
 /** Why this node cannot accept requests, or null if it can. */
 export function refuseIfStopped(node: RequestTarget): RaftError | null {
   if (node.isUp && !node.isHostClosing) return null;

@@ -212,7 +212,7 @@ export function closeDirectory(group: DirectoryUser, done: () => void): void {
  * It must cover only entries that are on disk: beyond the durable index, or before a reset of the log is written, the disk may hold
  * other entries, which were never committed. It must have been published, or a trace could not explain the next start.
  */
-function storeCommitIndex({ raft, driver, log }: StartedGroup<StateMachine>): void {
+export function storeCommitIndex({ raft, driver, log }: StartedGroup<StateMachine>): void {
   if (raft.failed || raft.recovering !== null || !raft.isLogStartDurable) return;
   log.commitAtClose?.(Math.min(driver.publishedCommitIndex, raft.durableIndex));
 }

@@ -42,6 +42,8 @@ export interface NodeStorage {
   readonly incarnation: bigint;
   /** The durable count of this directory's startups. */
   readonly boot: number;
+  /** Exceeds the request IDs that the group has used since that startup, if it has been closed. Otherwise 0. */
+  readonly nextRequestId: number;
   /** True if the directory was created to join a cluster. The node is then never an initial member, whatever the options say. */
   readonly joined: boolean;
   /**

@@ -1,6 +1,6 @@
 /**
- * The nodes that a program has asked for in groups that this host has not opened. Such a node has no core, state machine or files.
- * If the group arrives, the same node becomes its replica, with the calls, watches and handlers that wait for it.
+ * The nodes that a program has asked for in groups that this host has not opened, or has closed. Such a node has no core, state
+ * machine or files. If the group arrives, the same node becomes its replica, with the calls, watches and handlers that wait for it.
  *
  * The nodes are held weakly, or a program that looks at every group would pay for all of them. The timer of a pending call keeps
  * its node alive, and `keep` does so for a program that waits in any other way. Nothing else can tell a node from a new one.
@@ -40,6 +40,11 @@ export class ForeignNodes<Machine extends StateMachine> {
     const node = this.#newNode(record);
     this.#nodes.set(record.group, this.#holdWeakly(node));
     return node;
+  }
+
+  /** Takes over the node of a replica that is being closed, which the program may still hold. */
+  adopt(node: Group<Machine>): void {
+    this.#nodes.set(node.number, node.isKept ? holdStrongly(node) : this.#holdWeakly(node));
   }
 
   /** Holds a node strongly from now on. */

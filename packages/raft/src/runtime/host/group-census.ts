@@ -12,7 +12,17 @@ import { awaitsRestore, hasStandIn } from "./stand-in.js";
  * The conditions are compared after every turn of every group, so they are bits of one number. To add a condition, give it a bit
  * here, a set of the same name in `GroupCensus`, and a term in `entryOf`.
  */
-const BIT = { replicas: 1, present: 2, broken: 4, leaders: 8, leaderless: 16, awake: 32, restoring: 64, withEvents: 128 };
+const BIT = {
+  replicas: 1,
+  present: 2,
+  broken: 4,
+  leaders: 8,
+  leaderless: 16,
+  awake: 32,
+  restoring: 64,
+  withEvents: 128,
+  nonMembers: 256,
+};
 const BITS = Object.entries(BIT) as [keyof typeof BIT, number][];
 
 /** What the sets and `byVoter` currently record of a group. */
@@ -39,6 +49,8 @@ export class GroupCensus {
   readonly restoring = new Set<Group>();
   /** The groups that this host leads, and that have unhandled events. */
   readonly withEvents = new Set<Group>();
+  /** The groups that run here although this host is not a member. */
+  readonly nonMembers = new Set<Group>();
   /** The commands of all groups, including those that have since been removed. */
   readonly commands = new CommandCounts();
   /** The running replicas that list each voter. */
@@ -93,6 +105,7 @@ function entryOf(group: Group): Entry {
   const leads = raft?.role === "leader";
   const conditions =
     (isMember ? BIT.replicas : 0) |
+    (isUp && !isMember ? BIT.nonMembers : 0) |
     (raft !== undefined ? BIT.present : 0) |
     (isMember && (group.hasStopped || group.executor?.refusal != null) ? BIT.broken : 0) |
     (leads ? BIT.leaders : 0) |

@@ -5,7 +5,9 @@
  * The file is durable before the group sends its first message, and is the first thing to go when the group is removed
  * (removal-markers.ts). Startup therefore knows every group whose votes are in the log, without asking any peer.
  *
- * File: magic u32, format u16, length u32, crc32c u32, then name text, configuration blob.
+ * File: magic u32, format u16, length u32, crc32c u32, then name text, configuration blob. Format 2 marks a group that is closed
+ * (group-closer.ts), and continues with its report: lastIndex u64, lastTerm u64, and the two lists of voters. Every start of a group
+ * first rewrites its file in format 1, so a group that may have run again is never taken for closed.
  */
 
 import { ByteReader, type ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
@@ -21,6 +23,9 @@ import { writeSynced } from "../log/replace-file.js";
 import type { Disk } from "../ports.js";
 import { folderOf, GROUPS_FOLDER, groupsIn } from "../process/group-folders.js";
 import { perform, type Task, together } from "../task.js";
+import { type Field, listOf, struct, text, u64 } from "../wire/fields.js";
+import { MAX_MEMBER_ID_BYTES } from "../wire/messages.js";
+import type { GroupReport } from "../wire/notes.js";
 
 export interface GroupRecord {
   /** The number of the group, which is never reused. */
@@ -46,12 +51,27 @@ export function readGroup(reader: ByteReader, group: number, decode = decodeConf
 
 const MAGIC = 0x50555247;
 const FORMAT = 1;
+const FORMAT_CLOSED = 2;
+
+const VOTERS = listOf(text(MAX_MEMBER_ID_BYTES), 64, "voters");
+const REPORT: Field<Omit<GroupReport, "group" | "isRunning">> = struct({
+  lastIndex: u64,
+  lastTerm: u64,
+  voters: VOTERS,
+  votersOutgoing: VOTERS,
+});
+
+export interface GroupFile {
+  readonly record: GroupRecord;
+  /** What this host knew of the group when it closed it. Null if the group is not closed. */
+  readonly closedWith: GroupReport | null;
+}
 
 export const groupFileOf = (group: number): string => `${folderOf(group)}.group`;
 export const markerFileOf = (through: Index): string => `${GROUPS_FOLDER}/${through.toString(16).padStart(16, "0")}.removed`;
 
 export interface GroupFiles {
-  readonly records: readonly GroupRecord[];
+  readonly files: readonly GroupFile[];
   /** The indexes in the names of the removal markers. */
   readonly markers: readonly Index[];
   /** The groups that have a folder or an unfinished file, whether or not they have a record. */
@@ -61,28 +81,30 @@ export interface GroupFiles {
 /** Throws if a file is corrupt, because only that file identifies the owner of the group's votes in the log. */
 export function* readGroupFiles(disk: Disk): Task<GroupFiles> {
   const names = yield* listFolder(disk, GROUPS_FOLDER);
-  if (names.length === 0) return { records: [], markers: [], folders: [] };
+  if (names.length === 0) return { files: [], markers: [], folders: [] };
   // A killed process may have left these names only in the cache, and groups are about to write beneath them.
   yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
   const numbersIn = (pattern: RegExp): number[] =>
     names.filter((name) => pattern.test(name)).map((name) => Number.parseInt(name, 16));
   return {
-    records: yield* together(groupsIn(names).map((group) => () => readGroupFile(disk, group))),
+    files: yield* together(groupsIn(names).map((group) => () => readGroupFile(disk, group))),
     markers: numbersIn(/^[0-9a-f]{16}\.removed$/),
     folders: numbersIn(/^[0-9a-f]{8}(\.group\.tmp)?$/).filter((group) => group !== GROUP),
   };
 }
 
-export function* readGroupFile(disk: Disk, group: number): Task<GroupRecord> {
+export function* readGroupFile(disk: Disk, group: number): Task<GroupFile> {
   const path = groupFileOf(group);
   const bytes = yield* readWhole(disk, path);
   const decoded = decoding(() => {
     const reader = new ByteReader(bytes);
-    if (reader.u32() !== MAGIC || reader.u16() !== FORMAT || reader.u32() !== bytes.length - PREFIX_BYTES) return null;
+    const [magic, format, length] = [reader.u32(), reader.u16(), reader.u32()];
+    if (magic !== MAGIC || (format !== FORMAT && format !== FORMAT_CLOSED) || length !== bytes.length - PREFIX_BYTES) return null;
     if (reader.u32() !== crc32c(bytes, PREFIX_BYTES, bytes.length)) return null;
     const record = readGroup(reader, group);
+    const closedWith = format === FORMAT_CLOSED ? { group, isRunning: true, ...REPORT.read(reader) } : null;
     reader.end();
-    return record;
+    return { record, closedWith };
   });
   if (decoded.ok && decoded.value !== null) return decoded.value;
   throw new Error(`${disk.location}/${path} is damaged: the group that these votes belong to is unknown. ${REMEDY}`);
@@ -95,13 +117,26 @@ export function* writeGroupFiles(disk: Disk, records: readonly GroupRecord[]): T
   yield* perform((done) => disk.syncDirectory("", done));
 }
 
+/** Replaces the files of groups that have been closed. */
+export function* markClosed(disk: Disk, files: readonly GroupFile[]): Task<void> {
+  yield* together(files.map((file) => () => replaceGroupFile(disk, file)));
+  yield* perform((done) => disk.syncDirectory(GROUPS_FOLDER, done));
+}
+
 function* writeGroupFile(disk: Disk, record: GroupRecord): Task<void> {
-  const content = encodeChecked(MAGIC, FORMAT, (fields) => writeGroup(fields, record));
   const folder = folderOf(record.group);
-  const path = groupFileOf(record.group);
-  const temporary = `${path}.tmp`;
   yield* perform((done) => disk.makeDirectory(`${folder}/snapshots`, done));
   yield* perform((done) => disk.syncDirectory(folder, done));
+  yield* replaceGroupFile(disk, { record, closedWith: null });
+}
+
+function* replaceGroupFile(disk: Disk, { record, closedWith }: GroupFile): Task<void> {
+  const content = encodeChecked(MAGIC, closedWith === null ? FORMAT : FORMAT_CLOSED, (fields) => {
+    writeGroup(fields, record);
+    if (closedWith !== null) REPORT.write(fields, closedWith);
+  });
+  const path = groupFileOf(record.group);
+  const temporary = `${path}.tmp`;
   yield* writeSynced(disk, temporary, content);
   yield* perform((done) => disk.rename(temporary, path, done));
 }

@@ -24,7 +24,7 @@ import type { PeerHello, Ports } from "../ports.js";
 import type { Directory } from "../process/data-directory.js";
 import { type HostParts, ProcessResources } from "../process/process-resources.js";
 import { perform, runTask, type Task, together } from "../task.js";
-import type { HostNote } from "../wire/notes.js";
+import type { GroupReport, HostNote } from "../wire/notes.js";
 import { PLACEMENT_SINCE } from "../wire/payload.js";
 import { Capacity } from "./capacity.js";
 import { DescriptorReserve } from "./descriptor-reserve.js";
@@ -127,7 +127,19 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     this.#local = local;
     this.#confirmations = confirmations;
     const reserve = new DescriptorReserve(root, disk);
-    this.#reconciler = new Reconciler({ root, local, phases, reserve, markers, directory, clock, disk, onRemoved });
+    const { census } = this;
+    this.#reconciler = new Reconciler({
+      root,
+      census,
+      local,
+      phases,
+      reserve,
+      markers,
+      directory,
+      clock,
+      disk,
+      onRemoved,
+    });
 
     this.surveys = new GroupSurveys(this);
     this.locator = new GroupLocator(this, this.surveys);
@@ -152,7 +164,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       refusalOf: (hello) => this.#refusalOf(hello),
       onNote: (from, note) => this.#received(from, note),
       onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
-      onStrayMessage: (group) => this.#reconciler.onMessageFor(group),
+      onStrayMessage: (group, isFromLeader) => this.#reconciler.onMessageFor(group, isFromLeader),
       onConnected: (name) => {
         this.#confirmations.announceTo(name);
         this.placer.announcements.hasten();
@@ -216,6 +228,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     if (this.#local.isClosed) return;
     this.placer.tick();
     this.#balancer?.tick();
+    this.#reconciler.tick();
     this.#confirmations.tick();
     this.locator.tick();
     this.#readiness?.tick();
@@ -288,6 +301,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   /** The groups that this host keeps failing to start. */
   get unstarted(): Iterable<GroupRecord> {
     return this.#reconciler.unstarted();
+  }
+
+  get closedReports(): ReadonlyMap<number, GroupReport> {
+    return this.#local.closedReports;
   }
 
   startFailureOf(group: number): string | null {

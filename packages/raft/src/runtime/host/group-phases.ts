@@ -2,13 +2,14 @@
  * The phase of each group on this host, and the legal transitions between phases.
  *
  *     absent ──► needed ──► queued ──► writingFile ──► loading ──► open ◄── openUnlisted
- *                stored ──►  ▲  ▲           │           │   │
- *                            │  └─ retrying ◄───────────┘   │
- *                            └──── lacksDescriptors ◄───────┘
+ *                stored ──► ▲ ▲ ▲           │           │   │        │
+ *                           │ │ └─ retrying ◄───────────┘   │        ▼
+ *                           │ └─── lacksDescriptors ◄───────┘     closed ◄── closedUnlisted
+ *                           └────────────────────────────────────────┘
  *
  * The diagram shows the usual paths, and `NEXT_PHASES` has all of them. reconciler.ts moves a group up to `queued`, and
- * group-starter.ts from there to `open`, with descriptor-waitlist.ts for `lacksDescriptors`. A group that is removed from the list
- * returns to `absent` from any phase. Any other transition violates an invariant.
+ * group-starter.ts from there to `open`, with descriptor-waitlist.ts for `lacksDescriptors`. group-closer.ts moves it to `closed`. A
+ * group that is removed from the list returns to `absent` from any phase. Any other transition violates an invariant.
  *
  * A new phase also needs a look at `onDiskIn` and `hasNode` below, and at the lists of phases in reconciler.ts.
  */
@@ -47,12 +48,16 @@ export type Phase =
   /** Startup has found its file and given it a node, but the list has not reached it yet. */
   | { readonly is: "openUnlisted" }
   /** It has a node, which follows its own lifecycle from now on (group/lifecycle.ts), even if it fails. */
-  | { readonly is: "open" };
+  | { readonly is: "open" }
+  /** The host is a former member, and keeps only the group's files and its part of the log. */
+  | { readonly is: "closed" }
+  /** Startup has found it closed, but the list has not reached it yet. */
+  | { readonly is: "closedUnlisted" };
 
 type PhaseName = Phase["is"];
 
 const NEXT_PHASES: Readonly<Record<PhaseName, readonly PhaseName[]>> = {
-  absent: ["needed", "stored", "queued", "openUnlisted"],
+  absent: ["needed", "stored", "queued", "openUnlisted", "closedUnlisted"],
   needed: ["queued", "absent"],
   stored: ["queued", "absent"],
   queued: ["writingFile", "retrying", "absent"],
@@ -62,12 +67,15 @@ const NEXT_PHASES: Readonly<Record<PhaseName, readonly PhaseName[]>> = {
   lacksDescriptors: ["queued", "absent"],
   // A restore loads its group a second time. Startup gives every stored group a node before it knows which lack descriptors.
   openUnlisted: ["open", "loading", "lacksDescriptors", "absent"],
-  open: ["loading", "lacksDescriptors", "absent"],
+  open: ["loading", "lacksDescriptors", "closed", "absent"],
+  closed: ["queued", "absent"],
+  closedUnlisted: ["closed", "queued", "absent"],
 };
 
 export const ABSENT: Phase = { is: "absent" };
 /** Nearly all groups are open, and share this object. */
 export const OPEN: Phase = { is: "open" };
+export const CLOSED: Phase = { is: "closed" };
 
 type IndexedName = Exclude<PhaseName, "absent" | "open">;
 type StartName = Extract<Phase, Start>["is"];
@@ -130,6 +138,10 @@ export function onDiskIn(phase: Phase): OnDisk {
   if (phase.is === "queued" && phase.failure === null) return phase.hadOnDisk;
   if (phase.is === "absent" || phase.is === "needed") return "nothing";
   return phase.is === "stored" ? "leftovers" : "file";
+}
+
+export function isClosed({ is }: Phase): boolean {
+  return is === "closed" || is === "closedUnlisted";
 }
 
 export function hasNode({ is }: Phase): boolean {

@@ -1,7 +1,7 @@
 /**
  * Starts the groups that the reconciler has queued, one batch at a time. A batch first makes the groups' files durable, with shared
- * syncs. Each group then gets a node, which loads its state machine and opens. A group that fails is queued again after a delay,
- * and one that lacks file descriptors goes to descriptor-waitlist.ts.
+ * syncs, and reads the logs of those that were closed. Each group then gets a node, which loads its state machine and opens. A group
+ * that fails is queued again after a delay, and one that lacks file descriptors goes to descriptor-waitlist.ts.
  *
  * A group can be removed, or the host closed, whenever a task waits for the disk. Each step therefore reads the group's phase again.
  */
@@ -59,12 +59,12 @@ export class GroupStarter<Machine extends StateMachine> {
   makeGroupsFolder(): void {
     const { disk, isStopped } = this.#parts;
     const make = (): Task<void> => perform((done) => disk.makeDirectory(GROUPS_FOLDER, done));
-    if (!isStopped()) this.#runBatch([], make, () => undefined);
+    if (!isStopped()) this.runBatch([], make, () => undefined);
   }
 
   /** Closes a group's node, and loads a new one from the same storage. That needs no further descriptors. */
   *reopen(hosted: HostedGroup<Machine>): Task<void> {
-    yield* perform((done) => this.#runBatch([hosted.record], () => this.#reload(hosted), done));
+    yield* perform((done) => this.runBatch([hosted.record], () => this.#reload(hosted), done));
   }
 
   /** Takes away the node of a group whose state machine startup had to close again, for lack of descriptors. */
@@ -91,7 +91,8 @@ export class GroupStarter<Machine extends StateMachine> {
     this.#batches.whenIdle(done);
   }
 
-  #runBatch(records: readonly GroupRecord[], body: () => Task<void>, done: (error: Error | null) => void): void {
+  /** Runs work that writes the files of `records`. It overlaps with no start of a group, and with no removal of these groups. */
+  runBatch(records: readonly GroupRecord[], body: () => Task<void>, done: (error: Error | null) => void): void {
     const begin = (): Task<void> => {
       this.#batch = records;
       return body();
@@ -119,11 +120,14 @@ export class GroupStarter<Machine extends StateMachine> {
       if (error !== null) this.#retryLater(starts, error.message);
       this.#waitlist.afterBatch(starts);
     };
-    this.#runBatch(recordsOf(starts), () => this.#writeAndStart(starts), ended);
+    this.runBatch(recordsOf(starts), () => this.#writeAndStart(starts), ended);
   }
 
   *#writeAndStart(starts: readonly Start[]): Task<void> {
-    yield* writeGroupFiles(this.#parts.disk, recordsOf(starts));
+    const { disk, directory, isStopped } = this.#parts;
+    yield* writeGroupFiles(disk, recordsOf(starts));
+    const groups = starts.map(({ record }) => record.group);
+    yield* directory()?.readLogs(groups, isStopped) ?? [];
     const tasks = starts.map((start) => () => this.#start(start));
     yield* together(tasks, tasks.length);
   }
@@ -157,7 +161,7 @@ export class GroupStarter<Machine extends StateMachine> {
     if (directory === null || isStopped() || isRemoved()) return null;
     freeName(record.name);
     phases.enter(record.group, { ...start, is: "loading" });
-    const hosted = local.add(record, !local.isInitialMember(record));
+    const hosted = local.add(record, !local.startsAsMember(record));
     try {
       yield* perform((done) => directory.addGroup(hosted.node.loader, done));
       if (local.isClosed) throw new Error("the process was closed");

@@ -136,16 +136,21 @@ export class GroupSurveys {
 
   /** A node that has not been added to its group yet knows no voters, and is left out. */
   #ownReports(groups: Selection): GroupReport[] {
-    const host = this.#host;
-    if (groups !== "all" && "ledSince" in groups) return Array.from(host.census.leaders, reportOfLeader);
-    const reports =
-      groups === "all"
-        ? [...Array.from(host.groups, ({ node }) => reportOf(node)), ...Array.from(host.unstarted, reportOfUnstarted)]
-        : groups.flatMap((group) => this.#ownReportOn(group) ?? []);
+    if (groups !== "all" && "ledSince" in groups) return Array.from(this.#host.census.leaders, reportOfLeader);
+    const reports = groups === "all" ? this.#allOwnReports() : groups.flatMap((group) => this.#ownReportOn(group) ?? []);
     return reports.filter(({ voters }) => voters.length > 0);
   }
 
+  /** A closed group that is being reopened has a node before that node knows anything. */
+  #allOwnReports(): GroupReport[] {
+    const { groups, unstarted, closedReports } = this.#host;
+    const others = [...Array.from(groups, ({ node }) => reportOf(node)), ...Array.from(unstarted, reportOfUnstarted)];
+    return [...others.filter(({ group }) => !closedReports.has(group)), ...closedReports.values()];
+  }
+
   #ownReportOn(group: number): GroupReport | null {
+    const closed = this.#host.closedReports.get(group);
+    if (closed !== undefined) return closed;
     const node = this.#host.nodeOf(group);
     if (node !== undefined) return reportOf(node);
     const list = listOf(this.#host.root);

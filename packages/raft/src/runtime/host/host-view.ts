@@ -3,6 +3,7 @@ import type { Index, MemberId, Micros } from "../../core/types.js";
 import type { Group } from "../group/group.js";
 import { memberName } from "../member-id.js";
 import { perform, type Task } from "../task.js";
+import type { GroupReport } from "../wire/notes.js";
 import { LIFECYCLE_SINCE } from "../wire/payload.js";
 import type { GroupCensus } from "./group-census.js";
 import type { GroupRecord } from "./group-files.js";
@@ -20,6 +21,8 @@ export interface HostView {
   readonly census: GroupCensus;
   /** The node of a group that this host has opened. */
   nodeOf(group: number): Group | undefined;
+  /** What this host knew of each group that it has closed as a former member. */
+  readonly closedReports: ReadonlyMap<number, GroupReport>;
   /** The groups that this host should run, but whose last attempt to start has failed. */
   readonly unstarted: Iterable<GroupRecord>;
   /** Why the last attempt to start a group has failed. Null if it is not among `unstarted`. */

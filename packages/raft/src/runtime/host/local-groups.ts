@@ -1,12 +1,14 @@
 /**
  * The groups that a host has opened, by number and by name. A listed group that it neither has opened nor must open is *foreign*,
- * and gets a node only if a program asks for it (foreign-nodes.ts).
+ * and gets a node only if a program asks for it (foreign-nodes.ts). That includes a group that it has closed (group-closer.ts).
  */
 import type { MemberId } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import { groupRemoved } from "../group/outcomes.js";
+import type { FindGroup } from "../process/data-directory.js";
 import { perform, type Task } from "../task.js";
+import type { GroupReport } from "../wire/notes.js";
 import { ForeignNodes, type HoldWeakly } from "./foreign-nodes.js";
 import type { GroupCensus } from "./group-census.js";
 import { type GroupRecord, markerFileOf } from "./group-files.js";
@@ -48,6 +50,8 @@ export class LocalGroups<Machine extends StateMachine> {
   readonly #byNumber = new Map<number, HostedGroup<Machine>>();
   /** After a restart, a removed group and its successor can both be open until the list has caught up. The newer one has the name. */
   readonly #byName = new Map<string, HostedGroup<Machine>>();
+  /** What this host knew of each group that it has closed. The report stays until the group has loaded its log again. */
+  readonly closedReports = new Map<number, GroupReport>();
   /** Computed on first use, because the directory's incarnation is not known before. */
   #ownStandIn: MemberId | undefined;
   #isClosed = false;
@@ -92,7 +96,12 @@ export class LocalGroups<Machine extends StateMachine> {
   }
 
   isForeign(record: GroupRecord): boolean {
-    return !this.#byNumber.has(record.group) && !this.isInitialMember(record);
+    return !this.#byNumber.has(record.group) && !this.startsAsMember(record);
+  }
+
+  /** False if the group's node is `joining` until it has loaded its log. */
+  startsAsMember(record: GroupRecord): boolean {
+    return !this.closedReports.has(record.group) && this.isInitialMember(record);
   }
 
   /** The host that restores a group counts too, although the group lists only its stand-in (stand-in.ts). */
@@ -159,8 +168,24 @@ export class LocalGroups<Machine extends StateMachine> {
     this.#parts.census.delete(hosted.node);
   }
 
+  /** Turns the replica of a former member into a foreign node. See `Group.unload` for `done`. */
+  unload(hosted: HostedGroup<Machine>, report: GroupReport, done: (nextRequestId: number) => void): void {
+    this.closedReports.set(hosted.record.group, report);
+    this.forget(hosted);
+    this.foreign.adopt(hosted.node);
+    hosted.node.unload(done);
+  }
+
+  /** Passes a closed group to startup's checks, without listing a node for it. */
+  *findClosed(record: GroupRecord, find: FindGroup): Task<void> {
+    const { loader } = this.#parts.newNode(record, true);
+    yield* find(loader);
+    loader.close((message) => this.#parts.root.warning(message));
+  }
+
   /** Hides and stops a group that was removed. Returns its node, which must still be closed. */
   end(group: number): Group<Machine> | null {
+    this.closedReports.delete(group);
     const hosted = this.#byNumber.get(group);
     if (hosted === undefined) return null;
     hosted.state = "ending";
@@ -175,6 +200,7 @@ export class LocalGroups<Machine extends StateMachine> {
     if (this.isClosed || hosted.state === "ending") return;
     yield* perform((done) =>
       node.open((error) => {
+        if (node.running !== null) this.closedReports.delete(record.group);
         if (hosted.state === "opening") {
           hosted.state = "open";
           hosted.refusal = error?.message ?? null;

@@ -7,6 +7,7 @@
  *    an older state, which may include groups whose votes this host has already forgotten.
  * 3. A listed group is opened if the disk has anything of it, because a former member must not forget its log, term or vote. So is
  *    one that needs this host. Of any other group, the host keeps only the list's record.
+ * 4. A group that this host has closed (group-closer.ts) is opened again only if its leader needs this host.
  */
 import type { Index } from "../../core/types.js";
 
@@ -18,9 +19,12 @@ export interface ListView {
 }
 
 export interface LocalView {
-  /** Whether the host has a node for the group, only data on its disk, or nothing. */
-  readonly presence: "hosted" | "stored" | "none";
-  /** True if the host is an initial member, or has received a Raft message for the group, as when a leader adds it. */
+  /** Whether the host has a node for the group, has closed it, has only data on its disk, or nothing. */
+  readonly presence: "hosted" | "closed" | "stored" | "none";
+  /**
+   * True if the host is an initial member, or has received a Raft message for the group, as when a leader adds it. For a closed
+   * group, only a leader's message counts.
+   */
   readonly isNeeded: boolean;
   /** The index of the highest removal marker, or 0. */
   readonly marker: Index;
@@ -36,5 +40,6 @@ export function stepFor(group: number, list: ListView, { presence, isNeeded, mar
     return presence === "none" ? "none" : "remove";
   }
   if (presence === "hosted") return "none";
+  if (presence === "closed" && !isNeeded) return "none";
   return marker > list.knownThrough ? "wait" : "open";
 }

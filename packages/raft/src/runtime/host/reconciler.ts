@@ -1,7 +1,8 @@
 /**
  * Keeps a host's groups in step with the group list, regardless of which host changed it. For each group that may be affected, it asks
  * reconcile-rules.ts for the next step, and records the result as the group's phase (group-phases.ts). group-starter.ts then starts the
- * queued groups. A removed group stops in the turn that applies its removal, and group-remover.ts does the rest.
+ * queued groups. A removed group stops in the turn that applies its removal, and group-remover.ts does the rest. group-closer.ts
+ * closes the groups that have moved away.
  *
  * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `postponeClosedGroups` follow in either order.
  */
@@ -9,17 +10,19 @@ import type { Index } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
 import type { Group } from "../group/group.js";
 import type { Ports } from "../ports.js";
-import type { Directory, FindGroup } from "../process/data-directory.js";
+import type { ClosedGroups, Directory, FindGroup } from "../process/data-directory.js";
 import type { Task } from "../task.js";
 import type { DescriptorReserve } from "./descriptor-reserve.js";
+import type { GroupCensus } from "./group-census.js";
+import { GroupCloser } from "./group-closer.js";
 import { type GroupRecord, readGroupFiles } from "./group-files.js";
 import type { GroupList } from "./group-list.js";
-import { ABSENT, type GroupPhases, hasNode, isStarting, OPEN, onDiskIn, type Phase } from "./group-phases.js";
+import { ABSENT, CLOSED, type GroupPhases, hasNode, isClosed, isStarting, OPEN, onDiskIn, type Phase } from "./group-phases.js";
 import { GroupRemover, type Remains } from "./group-remover.js";
 import { GroupStarter } from "./group-starter.js";
 import { listOf, type Root } from "./host-view.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
-import { type Step, stepFor } from "./reconcile-rules.js";
+import { type LocalView, type Step, stepFor } from "./reconcile-rules.js";
 import type { RemovalMarkers } from "./removal-markers.js";
 
 /** While this many groups are `needed`, a message for a further one is forgotten, until Raft repeats it. */
@@ -27,6 +30,7 @@ const MAX_NEEDED = 10_000;
 
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
   readonly root: Root;
+  readonly census: GroupCensus;
   readonly local: LocalGroups<Machine>;
   readonly phases: GroupPhases;
   readonly reserve: DescriptorReserve;
@@ -42,6 +46,7 @@ export class Reconciler<Machine extends StateMachine> {
   readonly #phases: GroupPhases;
   readonly #starter: GroupStarter<Machine>;
   readonly #remover: GroupRemover;
+  readonly #closer: GroupCloser<Machine>;
   /** The nodes whose state machines startup has closed again, until `postponeClosedGroups`. */
   #closedAtStartup: Group[] = [];
   /** The list at the last review, and how far it had been applied. Null before the first review. */
@@ -56,17 +61,25 @@ export class Reconciler<Machine extends StateMachine> {
     const shared = { ...parts, isStopped, warn: (message: string) => root.warning(message) };
     this.#starter = new GroupStarter({ ...shared, freeName: (name) => this.#remover.freeName(name) });
     this.#remover = new GroupRemover({ ...shared, awaitStart: (groups) => this.#starter.awaitBatchOf(groups) });
+    this.#closer = new GroupCloser({ ...shared, starter: this.#starter });
   }
 
-  /** Called at startup, before the log is read. Gives a node to each group that has a file, and passes it to `find`. */
-  *findGroups(find: FindGroup): Task<void> {
+  /** Called at startup, before the log is read. Gives a node to each group that has a file and is not closed, and passes it to `find`. */
+  *findGroups(find: FindGroup): Task<ClosedGroups> {
     const { disk, local, markers, reserve } = this.#parts;
     const found = yield* readGroupFiles(disk);
     markers.load(found.markers);
-    for (const { group } of found.records) this.#phases.enter(group, { is: "openUnlisted" });
+    const closed = new Map<number, () => Task<void>>();
+    for (const { record, closedWith } of found.files) {
+      this.#phases.enter(record.group, { is: closedWith === null ? "openUnlisted" : "closedUnlisted" });
+      if (closedWith === null) continue;
+      local.closedReports.set(record.group, closedWith);
+      closed.set(record.group, () => local.findClosed(record, find));
+    }
     for (const group of found.folders) this.#noteLeftovers(group);
-    const nodes = found.records.map((record) => local.add(record).node);
+    const nodes = found.files.filter(({ closedWith }) => closedWith === null).map(({ record }) => local.add(record).node);
     this.#closedAtStartup = yield* reserve.findAtStartup(nodes, find);
+    return closed;
   }
 
   /** Call this once group 0 is open, and before the other groups are opened. It takes away the nodes that lack descriptors. */
@@ -94,7 +107,7 @@ export class Reconciler<Machine extends StateMachine> {
     if (isSameList && list.knownThrough === previous.through) return;
     this.#reviewed = { list, through: list.knownThrough };
     if (previous === null) this.#beforeFirstReview();
-    const waiting = this.#phases.groupsIn("needed", "stored", "openUnlisted");
+    const waiting = this.#phases.groupsIn("needed", "stored", "openUnlisted", "closedUnlisted");
     // A list that was restored from a snapshot does not know which groups it has lost, so all are checked.
     const mayBeLost = isSameList ? [] : [...this.#phases.all, ...local.foreign.numbers];
     const removed = new Map<number, Remains>();
@@ -113,24 +126,32 @@ export class Reconciler<Machine extends StateMachine> {
    * A Raft message has arrived for a group that does not run here, as when a leader adds this host. The message is dropped, but Raft
    * repeats it. Only this host's own list can say that the group exists, because the sender may not have heard of its removal.
    */
-  onMessageFor(group: number): void {
+  onMessageFor(group: number, isFromLeader: boolean): void {
     // A message can arrive before the first turn of group 0, and only a review finds the groups that have leftovers.
     this.review();
     const list = listOf(this.#parts.root);
-    if (list === "notStarted" || this.#phases.of(group).is !== "absent" || this.#phases.count("needed") >= MAX_NEEDED) return;
-    this.#phases.enter(group, { is: "needed" });
-    this.#advance(group, list);
+    if (list === "notStarted") return;
+    const phase = this.#phases.of(group);
+    if (phase.is === "absent" && this.#phases.count("needed") < MAX_NEEDED) this.#phases.enter(group, { is: "needed" });
+    else if (!isClosed(phase)) return;
+    this.#advance(group, list, isFromLeader);
     this.#starter.schedule();
   }
 
+  /** Called once per heartbeat interval. */
+  tick(): void {
+    this.#closer.tick();
+  }
+
   /** Moves a group to the phase that the list calls for. After `remove`, the caller must dispose of its node and files. */
-  #advance(group: number, list: GroupList): Step {
+  #advance(group: number, list: GroupList, hasLeaderCalled = false): Step {
     const { local, markers } = this.#parts;
     const phase = this.#phases.of(group);
     const record = list.get(group);
     const step = stepFor(group, list, {
-      presence: hasNode(phase) ? "hosted" : onDiskIn(phase) === "nothing" ? "none" : "stored",
-      isNeeded: phase.is === "needed" || isStarting(phase) || (record !== undefined && local.isInitialMember(record)),
+      presence: presenceIn(phase),
+      isNeeded:
+        hasLeaderCalled || phase.is === "needed" || isStarting(phase) || (record !== undefined && local.startsAsMember(record)),
       marker: markers.highest,
     });
     const next = phaseAfter(step, phase, record);
@@ -170,6 +191,12 @@ export class Reconciler<Machine extends StateMachine> {
   }
 }
 
+function presenceIn(phase: Phase): LocalView["presence"] {
+  if (hasNode(phase)) return "hosted";
+  if (isClosed(phase)) return "closed";
+  return onDiskIn(phase) === "nothing" ? "none" : "stored";
+}
+
 /** `record` is undefined if the list lacks the group. Returns `phase` itself if nothing changes. */
 function phaseAfter(step: Step, phase: Phase, record: GroupRecord | undefined): Phase {
   // Every review asks again about a group that is `needed`, but not about one that is `absent`.
@@ -177,6 +204,7 @@ function phaseAfter(step: Step, phase: Phase, record: GroupRecord | undefined): 
   // The group was removed, or the host has nothing of it.
   if (record === undefined) return ABSENT;
   if (phase.is === "openUnlisted") return OPEN;
+  if (phase.is === "closedUnlisted" && step === "none") return CLOSED;
   // The rules say `open` until the group has a node, but the starter already has it.
   return step === "open" && !isStarting(phase) ? { is: "queued", record, hadOnDisk: onDiskIn(phase), failure: null } : phase;
 }

@@ -1,10 +1,10 @@
 /**
  * Copies the entries of stopped groups to the end of a shared log. A running group rewrites its entries from memory when they pin old
- * segments. A group that has stopped, for example because its state machine has failed, cannot, so the log would grow forever.
+ * segments. A group that has stopped, for example because it has failed or moved away, cannot, so the log would grow forever.
  */
 import type { PersistBatch } from "../../core/output.js";
 import type { Clock, Disk } from "../ports.js";
-import { perform, runTask, type Task } from "../task.js";
+import { asError, perform, runTask, type Task } from "../task.js";
 import type { Segment } from "./full-segments.js";
 import { recordedBounds } from "./joint-segments.js";
 import { readBack } from "./read-back.js";
@@ -66,9 +66,9 @@ export class CarryForward {
           const state = log.stopped(group);
           // Every write replaces the hard state, so this skips a group that has run in the meantime.
           if (state?.hardState !== hardState) continue;
-          const entries = read?.get(group) ?? null;
-          state.unreadableAt = entries === null ? log.bytes() : 0;
-          if (entries === null) onPinned?.(group, log.bytes(), error?.message ?? "some of them were lost earlier");
+          const entries = read?.get(group) ?? asError(error);
+          state.unreadableAt = entries instanceof Error ? log.bytes() : 0;
+          if (entries instanceof Error) onPinned?.(group, log.bytes(), entries.message);
           else log.enqueue(group, { hardState, logStart: { position: start, keepSuffix: false }, entries });
         }
         done();

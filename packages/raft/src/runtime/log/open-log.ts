@@ -19,6 +19,8 @@ import { newestRun, readHead } from "./segment-files.js";
 import { type LogOptions, WriteAheadLog } from "./write-ahead-log.js";
 
 export interface OpenOptions extends LogOptions {
+  /** Called for each group that has lost entries, before `snapshotOf` and `accept`. */
+  readonly beforeRepair?: (group: number) => Task<void>;
   /**
    * Called before anything is changed. Throws to reject the log, or returns the groups that cannot continue, whose segments are
    * set aside.
@@ -56,6 +58,8 @@ export function* openLog(options: OpenOptions): Task<OpenedLog> {
   const { damage } = replay;
   let isCovered = false;
   for (const [group, replayed] of replay.groups) {
+    if (options.beforeRepair !== undefined && recoveredFrom(replayed).recovering !== undefined)
+      yield* options.beforeRepair(group);
     const snapshot = options.snapshotOf?.(group);
     if (snapshot === undefined) continue;
     if (snapshot !== null && coverWithSnapshot(replayed, snapshot)) isCovered = true;
@@ -74,7 +78,9 @@ export function* openLog(options: OpenOptions): Task<OpenedLog> {
   const mustRewrite = damage.length > 0 || isCovered || isLeftBehind;
   const initial = mustRewrite ? planRewrite(replay) : { ...synced, contents: synced.unsynced.map(toWrites) };
   const newest = segments.at(-1)?.id ?? 0;
-  const log = new WriteAheadLog(options, { ...initial, id: newest + (mustRewrite ? 2 : 1) }, segments);
+  // After a rewrite, the old segments hold nothing that counts, so no entry may be read back from them.
+  const full = mustRewrite ? segments.map((segment) => ({ ...segment, highest: new Map() })) : segments;
+  const log = new WriteAheadLog(options, { ...initial, id: newest + (mustRewrite ? 2 : 1) }, full);
   yield* log.begin(initial.contents, replay.groups);
   // This includes segments left by an earlier startup that crashed at this point.
   if (abandoned.size > 0) yield* log.quarantine(mustRewrite ? segments.length : stale.length);

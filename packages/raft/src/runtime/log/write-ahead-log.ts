@@ -14,7 +14,7 @@ import { asError, OneByOne, perform, runTask, type Task } from "../task.js";
 import { type BatchSlot, batchBytes, encodeBatch, type GroupWrite } from "./batch.js";
 import { type CarriedGroup, CarryForward } from "./carry-forward.js";
 import { FullSegments, type Segment } from "./full-segments.js";
-import type { GroupLog, GroupLogHandler } from "./group-log.js";
+import type { GroupLog, GroupLogHandler, RecoveredGroup } from "./group-log.js";
 import {
   type ActiveSegment,
   boundsAfter,
@@ -27,6 +27,7 @@ import {
   writeSegment,
 } from "./joint-segments.js";
 import type { Owner } from "./owner-block.js";
+import { readBack } from "./read-back.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
 import { renameDurably } from "./replace-file.js";
 import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER } from "./segment.js";
@@ -41,6 +42,8 @@ const WRITE_OVERHEAD_BYTES = 256;
 const SCRATCH_STEP_BYTES = 1024 * 1024;
 /** The delay before retrying a write that failed on a full disk. */
 const RETRY_MICROS = 500_000;
+/** How often `recover` checks whether the last writes of its groups have finished. */
+const POLL_MICROS = 5000;
 /** See `#nextSize`. */
 const FIRST_BYTES = 256 * 1024;
 const GROWTH = 4;
@@ -137,6 +140,8 @@ export class WriteAheadLog {
   /** Null until `close` is called. */
   #onClosed: (() => void) | null = null;
   readonly #carryForward: CarryForward;
+  /** The groups that `recover` is reading. Carrying them forward would release the segments that it reads. */
+  #beingRecovered: readonly number[] = [];
   readonly #spare: SpareSegment;
   /** Serializes preparing the spare segment and starting a segment, which use the same temporary name. */
   readonly #segmentWork = new OneByOne();
@@ -195,8 +200,7 @@ export class WriteAheadLog {
     const isOwn = (write: QueuedWrite): boolean => write.group === group;
     const oldest = (): Micros | null => (this.#writing.find(isOwn) ?? this.#queue.find(isOwn))?.since ?? null;
     const oldestOfAll = (): Micros | null => (this.#writing[0] ?? this.#queue[0])?.since ?? null;
-    const isUnreleased = (segment: Segment): boolean =>
-      this.#needs(group, segment) && (segment.highest.get(group) ?? 0) > state.start.index;
+    const isUnreleased = (segment: Segment): boolean => this.#holds(group, segment);
     const bytesOnDisk = (): number => (this.#options.manyGroups === true ? this.#full.bytesFrom(isUnreleased) : this.#bytes);
     const progressedAt = (): Micros => this.#progressedAt;
     return {
@@ -232,6 +236,35 @@ export class WriteAheadLog {
   leave(group: number): void {
     const state = this.#groups.get(group);
     if (state !== undefined) state.handler = null;
+  }
+
+  /**
+   * Reads the logs of groups that have left, as a restart would find them. Only one call may be in progress. It throws once
+   * `isCancelled`, because it may be waiting for a write that a full disk holds up.
+   */
+  *recover(groups: readonly number[], isCancelled: () => boolean): Task<ReadonlyMap<number, RecoveredGroup | Error>> {
+    const { clock } = this.#options;
+    const pause = function* (micros: Micros): Task<void> {
+      yield* perform((resume) => clock.setTimer(clock.now() + micros, () => resume(null)));
+      if (isCancelled()) throw new Error("the process was closed");
+    };
+    this.#beingRecovered = groups;
+    try {
+      // A write that was queued before its group left still changes the log, and its ticket must not reach the next handler.
+      while (groups.some((group) => this.#hasWrites(group))) yield* pause(POLL_MICROS);
+      const bounds = new Map(groups.map((group) => [group, finalBounds(this.#group(group))]));
+      const active = this.#active === null ? [] : [{ ...this.#active }];
+      const segments = [...this.#full.all, ...active].filter((each) => groups.some((group) => this.#holds(group, each)));
+      const read = yield* readBack(this.#disk, segments, bounds, () => pause(0));
+      return new Map(
+        Array.from(bounds, ([group, { hardState, start }]) => {
+          const entries = hardState.recovering === true ? new Error("part of it was lost earlier") : read.get(group);
+          return [group, entries === undefined || entries instanceof Error ? asError(entries) : { hardState, start, entries }];
+        }),
+      );
+    } finally {
+      this.#beingRecovered = [];
+    }
   }
 
   /** Permanently removes a group. The next segment header omits it, and its entries no longer keep segments alive. */
@@ -615,7 +648,12 @@ export class WriteAheadLog {
   #stopped(group: number): GroupState | null {
     const state = this.#groups.get(group);
     if (state === undefined || state.handler !== null || this.#active?.highest.has(group) === true) return null;
-    return [...this.#writing, ...this.#queue].some((waiting) => waiting.group === group) ? null : state;
+    return this.#hasWrites(group) || this.#beingRecovered.includes(group) ? null : state;
+  }
+
+  #hasWrites(group: number): boolean {
+    const isOwn = (write: QueuedWrite): boolean => write.group === group;
+    return this.#writing.some(isOwn) || this.#queue.some(isOwn);
   }
 
   /** A write on behalf of a stopped group. Ticket 0 is never reported. */
@@ -627,6 +665,11 @@ export class WriteAheadLog {
   #needs(group: number, segment: Segment): boolean {
     const state = this.#groups.get(group);
     return state !== undefined && (segment.highest.get(group) ?? 0) > state.recordedStart && segment.id >= state.beginsIn;
+  }
+
+  /** Whether a segment has entries that a group has not released. It may need the segment for longer, until a header records that. */
+  #holds(group: number, segment: Segment): boolean {
+    return this.#needs(group, segment) && (segment.highest.get(group) ?? 0) > this.#group(group).start.index;
   }
 
   // ---- Closing ----
@@ -676,6 +719,12 @@ export class WriteAheadLog {
       () => done(),
     );
   }
+}
+
+/** The bounds of a group that has left, with the commit index that closing the log would store. */
+function finalBounds(state: GroupState): GroupBounds {
+  const { hardState, start, last } = recordedBounds(state);
+  return { hardState: { ...hardState, commitIndex: Math.max(hardState.commitIndex, state.finalCommit) }, start, last };
 }
 
 function asDiskError(error: Error | null): DiskError {

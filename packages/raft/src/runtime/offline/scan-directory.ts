@@ -152,7 +152,7 @@ function* groupNames(disk: Disk, damaged: Damaged): Task<ReadonlyMap<number, str
   const names = new Map<number, string>();
   for (const id of yield* listGroups(disk)) {
     try {
-      names.set(id, (yield* readGroupFile(disk, id)).name);
+      names.set(id, (yield* readGroupFile(disk, id)).record.name);
     } catch (error) {
       if (error instanceof DiskError) throw error;
       names.set(id, `#${id}`);

@@ -4,6 +4,7 @@
  * corruption. No message is sent until the new boot counter is durable.
  */
 
+import { invariant } from "../../core/invariants.js";
 import type { SnapshotMetadata } from "../../core/output.js";
 import type { Index } from "../../core/types.js";
 import { StructuredError } from "../api/structured-error.js";
@@ -60,22 +61,33 @@ const EMPTY_GROUP: RecoveredGroup = { ...EMPTY_BOUNDS, entries: [] };
 const STORAGE_IN_USE =
   "its state machine opened data that is not in this host's log. If that data belongs to a removed group, move that storage aside, include the group's id in its path, and restart this host. If this host's directory was rolled back, replace the host (docs/guides/disaster.md)";
 
+const RESTART_TO_REPAIR = "Restart this host, so that it checks and repairs the group's data";
+
 /** Exceeds any plausible number of restarts between taking a disk image and restoring it. */
 const FORGOTTEN_BOOTS = 4096;
 
 /** Verifies a group's snapshots, and opens its state machine. If the machine fails, only that group is refused. */
 export type FindGroup = (group: StoredGroup) => Task<void>;
 /** Passes each group other than the first to `find`. It is called once the directory is locked and known to belong to this node. */
-export type FindOthers = (find: FindGroup) => Task<void>;
+export type FindOthers = (find: FindGroup) => Task<ClosedGroups>;
+/**
+ * The groups that stay closed, and were not passed to `find`. The function does that after all, and closes the state machine again.
+ * It is called if the group's log is damaged, because only startup can repair the log, and that needs the group's snapshots.
+ */
+export type ClosedGroups = ReadonlyMap<number, () => Task<void>>;
 
 /** An open directory: one identity, one log, and the groups in it. */
 export interface Directory {
-  /** Call once per group. Throws if the group cannot be recovered. */
+  /** Call once per group, or per `addGroup`. Throws if the group cannot be recovered. */
   storageOf(group: number): NodeStorage;
   /** Whether `storageOf` throws for this group. Startup may have dropped its log, so it must not be added again. */
   refuses(group: number): boolean;
-  /** Adds a group that has not run since startup. Fails if its state machine has data that the directory lacks. */
+  /** Reads the logs of those of `groups` that are closed, in one pass. `addGroup` then reports any that cannot be read. */
+  readLogs(groups: readonly number[], isCancelled: () => boolean): Task<void>;
+  /** Adds a group that is not running. Fails if its log is not in memory, or does not fit its snapshots and its state machine. */
   addGroup(group: StoredGroup, done: (error: Error | null) => void): void;
+  /** Frees the memory of a group whose storage has been closed. Its next core numbers its requests from `nextRequestId`. */
+  closeGroup(group: number, nextRequestId: number): void;
   /** Sets the log with which a group is opened next. The caller has written it. */
   setRecovered(group: number, log: RecoveredGroup): void;
   /** Groups that appear in the log, but that no caller has opened. */
@@ -120,6 +132,11 @@ interface Opened extends Omit<OpenedLog, "groups"> {
   /** The errors of groups that cannot be recovered, while the others continue. */
   readonly refusals: Map<number, Error>;
   readonly recovered: Map<number, RecoveredGroup>;
+  /**
+   * The groups whose logs are only on disk, with the reason why the last attempt to read them has failed. Any other group that is
+   * missing from `recovered` is new, and starts without a term or a vote.
+   */
+  readonly unread: Map<number, string | null>;
   /** Adds a group to `groups` or `refusals`. */
   readonly findGroup: FindGroup;
 }
@@ -178,7 +195,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: FindO
     }
   };
   yield* findGroup(own);
-  if (others !== undefined) yield* others(findGroup);
+  const closed: ClosedGroups = others === undefined ? new Map() : yield* others(findGroup);
   /** Groups whose state machine opened but that cannot be recovered. The new log omits their entries. */
   const abandoned = new Set<number>();
   const { groups: replayed, ...opened } = yield* openLog({
@@ -189,6 +206,9 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: FindO
     manyGroups: others !== undefined,
     onPinned: options.onPinned,
     passes: options.passes,
+    *beforeRepair(group) {
+      yield* closed.get(group)?.() ?? [];
+    },
     snapshotOf: (group) => {
       const found = groups.get(group);
       if (found === undefined) return undefined;
@@ -233,14 +253,18 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: FindO
     yield* perform((done) => opened.log.close(() => done(null)));
     throw error;
   }
-  for (const group of refusals.keys()) if (recovered.has(group)) recovered.set(group, EMPTY_GROUP);
-  return directoryOf(disk, own.number, identity, { ...opened, groups, refusals, recovered, findGroup });
+  // What is known of lost entries cannot be read back, so such a log stays in memory.
+  const intact = [...closed.keys()].filter((group) => recovered.get(group)?.recovering === undefined);
+  const unread = new Map([...refusals.keys(), ...intact].map((group) => [group, null]));
+  for (const group of unread.keys()) recovered.delete(group);
+  return directoryOf(disk, own.number, identity, { ...opened, groups, refusals, recovered, unread, findGroup });
 }
 
 /** Closing the group `own` closes the whole directory. */
 function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened): Directory {
-  const { log, groups, refusals, recovered, findGroup, damage, torn } = opened;
+  const { log, groups, refusals, recovered, unread, damage, torn } = opened;
   const writes = new OneByOne();
+  const nextRequestIds = new Map<number, number>();
   const { boot, founders, joined } = identity;
   let isMarked = identity.isMarked === true;
   const note = (changed: Partial<Identity>, done: (error: Error | null) => void): void => {
@@ -266,14 +290,17 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
         location: locationOf(disk.location, group),
         incarnation: identity.incarnation,
         boot,
+        nextRequestId: nextRequestIds.get(group) ?? 0,
         joined: joined !== null,
         takenInAt: identity.joined?.takenInAt ?? null,
         founders,
         snapshot: at.newest,
         checkpoint: at.checkpoint,
         takeRecovered: () => {
+          invariant(!unread.has(group), "a group starts with its stored log", `group ${group}`);
           const had = recovered.get(group) ?? EMPTY_GROUP;
-          recovered.set(group, EMPTY_GROUP);
+          recovered.delete(group);
+          unread.set(group, null);
           return had;
         },
         files: at.store,
@@ -305,26 +332,53 @@ function directoryOf(disk: Disk, own: number, identity: Identity, opened: Opened
       isMarked = true;
     },
     refuses: (group) => refusals.has(group),
-    addGroup(group, done) {
-      const { number } = group;
-      runTask(
-        () => findGroup(group),
-        (error) => {
-          const found = groups.get(number);
-          const isAhead = found !== undefined && aheadOfLog(found, recovered.get(number)) !== null;
-          done(error ?? refusals.get(number) ?? (isAhead ? new Error(STORAGE_IN_USE) : null));
-        },
-      );
+    readLogs: (wanted, isCancelled) => readLogs(opened, wanted, isCancelled),
+    addGroup: (group, done) => runTask(() => addGroup(opened, group), done),
+    closeGroup(group, nextRequestId) {
+      groups.delete(group);
+      nextRequestIds.set(group, nextRequestId);
     },
-    setRecovered: (group, written) => void recovered.set(group, written),
+    setRecovered(group, written) {
+      recovered.set(group, written);
+      unread.delete(group);
+    },
     unclaimed: () => [...recovered.keys()].filter((group) => !groups.has(group)),
     forgetGroup(group) {
       groups.delete(group);
       refusals.delete(group);
       recovered.delete(group);
+      unread.delete(group);
+      nextRequestIds.delete(group);
       log.forget(group);
     },
   };
+}
+
+function* readLogs({ log, recovered, unread }: Opened, wanted: readonly number[], isCancelled: () => boolean): Task<void> {
+  const groups = wanted.filter((group) => unread.has(group));
+  if (groups.length === 0) return;
+  for (const [group, read] of yield* log.recover(groups, isCancelled)) {
+    if (read instanceof Error) {
+      unread.set(group, read.message);
+    } else {
+      recovered.set(group, read);
+      unread.delete(group);
+    }
+  }
+}
+
+function* addGroup({ groups, refusals, recovered, unread, findGroup }: Opened, group: StoredGroup): Task<void> {
+  const { number } = group;
+  if (unread.has(number)) throw new Error(`its log cannot be read (${unread.get(number)}). ${RESTART_TO_REPAIR}`);
+  yield* findGroup(group);
+  const found = groups.get(number);
+  if (found === undefined || refusals.has(number)) throw refusals.get(number);
+  const log = recovered.get(number);
+  if (aheadOfLog(found, log) !== null) throw new Error(STORAGE_IN_USE);
+  // Starting from an older snapshot would reset the log, and lose entries that this member has acknowledged.
+  if (log !== undefined && log.start.index > (found.reached?.lastIncludedIndex ?? 0))
+    throw new Error(`no intact snapshot reaches index ${log.start.index}, after which its log starts. ${RESTART_TO_REPAIR}`);
+  yield* found.cleanUp();
 }
 
 /** Detects unrecoverable state before anything is changed. `what` is phrased to follow the directory's name. */

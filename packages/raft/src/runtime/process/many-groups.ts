@@ -30,7 +30,7 @@ export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   /** A peer has said that it does not run a group, which may no longer exist here. */
   readonly onNoSuchGroup?: (from: MemberId, group: number) => void;
   /** A Raft message has arrived for a group that does not run here, and was dropped. */
-  readonly onStrayMessage?: (group: number) => void;
+  readonly onStrayMessage?: (group: number, isFromLeader: boolean) => void;
   /** A main connection has opened under this name. */
   readonly onConnected?: (name: string) => void;
   /** Called once per heartbeat interval. */

@@ -298,6 +298,11 @@ export function isRequestToLeader({ type }: Message): boolean {
   return type === "ProposeRequest" || type === "ReadIndexRequest" || type === "ChangeRequest" || type === "TransferRequest";
 }
 
+/** Whether its sender is a leader that replicates to the recipient. */
+export function isReplication({ type }: Message): boolean {
+  return type === "AppendEntries" || type === "Heartbeat" || type === "InstallSnapshot" || type === "Quiesce";
+}
+
 /**
  * Encodes a message of the core, without framing, a checksum or the sender's ID. `group` is a 32-bit number that distinguishes
  * Raft groups on a shared connection: pass 0 if there is only one. The format holds only request IDs that are non-negative safe

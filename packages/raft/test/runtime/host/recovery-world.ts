@@ -7,7 +7,7 @@ import { stateInBackup, writeBackup } from "../../../src/runtime/offline/backup.
 import { call, perform, runTask, type Task } from "../../../src/runtime/task.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { StateMachineDisk, storageOn } from "../../../src/sim/ports/state-machine-disk.js";
-import { Ledger, VirtualHosts } from "./virtual-hosts.js";
+import { Ledger, VirtualHosts, type VirtualHostsOptions } from "./virtual-hosts.js";
 
 export const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 
@@ -27,7 +27,12 @@ export class RecoveryWorld extends VirtualHosts {
   readonly #databases: Map<string, StateMachineDisk>;
 
   /** `pathOf` gives the path of a group's database. Without it, the state is in memory. */
-  constructor(names: string, pathOf: ((group: string, id: number) => string) | null = null, leases = false) {
+  constructor(
+    names: string,
+    pathOf: ((group: string, id: number) => string) | null = null,
+    leases = false,
+    options: VirtualHostsOptions["options"] = {},
+  ) {
     const databases = new Map<string, StateMachineDisk>();
     const open = (path: string): Ledger => {
       const disk = databases.get(path) ?? new StateMachineDisk();
@@ -35,7 +40,7 @@ export class RecoveryWorld extends VirtualHosts {
       return ledgerOn(disk);
     };
     super(names.split(""), {
-      options: { snapshotLogEntries: 5, trailingEntries: 0, leases },
+      options: { snapshotLogEntries: 5, trailingEntries: 0, leases, ...options },
       each: (host) => (pathOf === null ? {} : { stateMachine: (group, id) => open(`${host}/${pathOf(group, id)}`) }),
     });
     this.#databases = databases;

@@ -17,6 +17,7 @@ import { GATEWAY } from "./gateway.js";
 import { LEASE_SIMULATION } from "./lease-simulation.js";
 import { MIGRATION } from "./migration.js";
 import { ON_CALL } from "./on-call.js";
+import { CLOSED_GROUPS } from "./raft-closed-groups.js";
 import { DISCOVERY } from "./raft-discovery.js";
 import { DURABLE } from "./raft-durable.js";
 import { ELECTION } from "./raft-election.js";
@@ -67,6 +68,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LEASE_SIMULATION,
   ...MIGRATION,
   ...ON_CALL,
+  ...CLOSED_GROUPS,
   ...DISCOVERY,
   ...DURABLE,
   ...ELECTION,

@@ -352,8 +352,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "DR08",
       title: "a group that a host opens adopts a database that is ahead of its log",
-      find: "isAhead ? new Error",
-      replace: "isAhead && number < 0 ? new Error",
+      find: "if (aheadOfLog(found, log) !== null) throw",
+      replace: "if (aheadOfLog(found, log) !== null && number < 0) throw",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/removal-markers.ts", "runtime/host/removal", [

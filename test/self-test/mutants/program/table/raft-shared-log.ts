@@ -18,14 +18,14 @@ export const SHARED_LOG: readonly Mutant[] = [
     {
       id: "WB03",
       title: "a placeholder for a lost entry is carried forward as an entry",
-      find: 'items.every((item) => item !== undefined && item.type !== "lost") ? items : null',
-      replace: "items.every((item) => item !== undefined) ? (items as Entry[]) : null",
+      find: 'item !== undefined && item.type !== "lost"',
+      replace: "item !== undefined",
     },
     {
       id: "WB04",
-      title: "damage at the end of a full segment passes for a torn write",
-      find: "readWhole(disk, path), next.header)",
-      replace: "readWhole(disk, path), null)",
+      title: "zeros at the end of a full segment pass for the end of the log",
+      find: "position), next, false)",
+      replace: "position), null, false)",
     },
     {
       id: "WB05",
@@ -36,7 +36,7 @@ export const SHARED_LOG: readonly Mutant[] = [
     {
       id: "WB06",
       title: "a group is carried forward without its lost entries",
-      find: 'items.every((item) => item !== undefined && item.type !== "lost") ? items : null',
+      find: 'isWhole ? items : new Error("some of them were lost earlier")',
       replace: 'items.filter((item): item is Entry => item !== undefined && item.type !== "lost")',
     },
   ]),
@@ -50,8 +50,8 @@ export const SHARED_LOG: readonly Mutant[] = [
     {
       id: "WB09",
       title: "old entries are carried forward over a stopped group's queued write",
-      find: ".some((waiting) => waiting.group === group) ? null : state",
-      replace: ".some((waiting) => waiting.group < 0) ? null : state",
+      find: "return this.#hasWrites(group) || this.#beingRecovered",
+      replace: "return this.#beingRecovered",
     },
     {
       id: "WB11",
@@ -131,8 +131,8 @@ export const SHARED_LOG: readonly Mutant[] = [
     {
       id: "WB10",
       title: "unreadable entries are carried forward as an empty log",
-      find: "read?.get(group) ?? null;",
-      replace: "read?.get(group) ?? (groups.size > 0 ? [] : null);",
+      find: "read?.get(group) ?? asError(error);",
+      replace: "read?.get(group) instanceof Error ? [] : (read?.get(group) ?? asError(error));",
       caughtBy: { file: "runtime/host/healing", test: "unreadable entries of a failed group cause a warning" },
     },
     {

@@ -9,6 +9,7 @@
  */
 import type { Index, Micros } from "../../../core/types.js";
 import type { RaftError } from "../../api/errors.js";
+import type { Timer } from "../../timers.js";
 import type { GroupContext } from "../context.js";
 import { dialFailures } from "../leadership/leader-search.js";
 import { IF_QUORUM_LOST, NO_REPLICA } from "../outcomes.js";
@@ -41,13 +42,22 @@ export class Readiness {
   #dueIndex: Index = 0;
   /** The number of consecutive ticks at which the log was stalled. */
   #stalledTicks = 0;
+  readonly #timer: Timer;
+  #hasEnded = false;
 
   constructor(group: Context) {
     this.#group = group;
     this.#electionMicros = group.options.electionTimeoutMs * 1000;
     this.#startedAt = group.clock.now();
     this.#healthyAt = this.#startedAt;
+    this.#timer = group.timers.create();
     this.#tick();
+  }
+
+  /** Ends the check of a node that has not stopped. */
+  end(): void {
+    this.#hasEnded = true;
+    this.#timer.cancel();
   }
 
   /** True once the node has applied everything that was committed when this check started. */
@@ -69,9 +79,9 @@ export class Readiness {
   }
 
   #tick(): void {
-    const { timers, running, state } = this.#group;
+    const { running, state } = this.#group;
     if (state === "closed" || state === "failed" || state === "removed") return;
-    timers.after(this.#electionMicros, () => this.#tick());
+    this.#timer.start(this.#electionMicros, () => this.#tick());
     if (running !== null) {
       const { raft, catchUp } = running;
       if (raft.lastApplied < this.#dueIndex) this.#isInDoubt = true;
@@ -119,7 +129,7 @@ export class Readiness {
     const settle = (error: RaftError | null): void => {
       this.#isReading = false;
       // Other errors can be immediate, so the next tick retries after them.
-      if (error !== null) return void (error.code === "timeout" && this.#read());
+      if (error !== null) return void (error.code === "timeout" && !this.#hasEnded && this.#read());
       this.#isInDoubt = false;
       this.#readAt = clock.now();
       this.#healthyAt = this.#readAt;

@@ -1,0 +1,145 @@
+/** Seeded bugs in how a host closes and reopens the groups of which it is a former member. */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+const CLOSED = "runtime/host/closed-groups";
+
+export const CLOSED_GROUPS: readonly Mutant[] = [
+  ...bugsIn("packages/raft/src/runtime/process/data-directory.ts", CLOSED, [
+    {
+      id: "CG01",
+      title: "a closed group is reopened without its log, term and vote",
+      find: "unread.set(group, null);\n          return had;",
+      replace: "return had;",
+      caughtBy: { file: CLOSED, test: "elects no second leader" },
+    },
+    {
+      id: "CG02",
+      title: "a group that stays closed across a restart comes back empty",
+      find: "[...refusals.keys(), ...intact].map((group) => [group, null]));",
+      replace: "[...refusals.keys()].map((group) => [group, null])); for (const group of intact) recovered.delete(group);",
+      caughtBy: { file: CLOSED, test: "elects no second leader" },
+    },
+    {
+      id: "CG03",
+      title: "a group whose log cannot be read is reopened empty",
+      find: "unread.set(group, read.message);",
+      replace: "unread.delete(group);",
+      caughtBy: { file: CLOSED, test: "is refused while the log cannot be read" },
+    },
+    {
+      id: "CG04",
+      title: "a group is reopened from a snapshot that its log does not reach",
+      find: "log !== undefined && log.start.index >",
+      replace: "log !== undefined && -1 >",
+      caughtBy: { file: CLOSED, test: "is refused if the snapshots were damaged" },
+    },
+    {
+      id: "CG05",
+      title: "startup does not check the damaged log of a closed group against its snapshots",
+      find: "yield* closed.get(group)?.() ?? [];",
+      replace: "",
+      caughtBy: { file: CLOSED, test: "copes with an entry that was damaged" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/start-group.ts", CLOSED, [
+    {
+      id: "CG06",
+      title: "a reopened group repeats its request IDs",
+      find: "Math.max(firstRequestOf(storage.boot), storage.nextRequestId)",
+      replace: "firstRequestOf(storage.boot)",
+      caughtBy: { file: CLOSED, test: "uses fresh request IDs" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/unloading.ts", CLOSED, [
+    {
+      id: "CG07",
+      title: "a reopened group repeats the IDs of its reads",
+      find: "Math.max(started.driver.newRequestId(), reads.takeNumber())",
+      replace: "started.driver.newRequestId()",
+      caughtBy: { file: CLOSED, test: "uses fresh request IDs" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", CLOSED, [
+    {
+      id: "CG08",
+      title: "a group's log is read back before its last writes have finished",
+      find: "while (groups.some((group) => this.#hasWrites(group)))",
+      replace: "while (groups.length < 0)",
+      caughtBy: { file: CLOSED, test: "waits for the writes" },
+    },
+    {
+      id: "CG09",
+      title: "the entries in the active segment are not read back",
+      find: "[...this.#full.all, ...active]",
+      replace: "[...this.#full.all]",
+      caughtBy: { file: CLOSED, test: "elects no second leader" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/open-log.ts", CLOSED, [
+    {
+      id: "CG10",
+      title: "entries are read back from segments that a rewrite has replaced",
+      find: "const full = mustRewrite ?",
+      replace: "const full = newest < 0 ?",
+      caughtBy: { file: CLOSED, test: "copes with an entry that was damaged" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/group-closer.ts", CLOSED, [
+    {
+      id: "CG11",
+      title: "a host closes a group before its removal is committed",
+      find: "!raft.reachable.some(",
+      replace: "!raft.configuration.members.some(",
+      caughtBy: { file: CLOSED, test: "not while its removal is uncommitted" },
+    },
+    {
+      id: "CG12",
+      title: "a host closes a group in which it has lost entries",
+      find: "|| raft.recovering !== null ",
+      replace: "",
+      caughtBy: { file: CLOSED, test: "copes with an entry that was damaged" },
+    },
+    {
+      id: "CG13",
+      title: "a host closes a group that it is restoring",
+      find: " || this.#parts.census.restoring.has(node)",
+      replace: "",
+      caughtBy: { file: CLOSED, test: "not one that it is restoring" },
+    },
+    {
+      id: "CG14",
+      title: "a host closes groups without placement",
+      find: "isPlaced ? this.#review() : new Map()",
+      replace: "this.#review()",
+      caughtBy: { file: CLOSED, test: "only with placement" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/group-files.ts", CLOSED, [
+    {
+      id: "CG15",
+      title: "a group that was reopened still counts as closed after a restart",
+      find: "yield* replaceGroupFile(disk, { record, closedWith: null });",
+      replace:
+        "yield* replaceGroupFile(disk, { record, closedWith: yield* (function* () { try { return (yield* readGroupFile(disk, record.group)).closedWith; } catch { return null; } })() });",
+      caughtBy: { file: CLOSED, test: "any step of being added again" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", CLOSED, [
+    {
+      id: "CG16",
+      title: "a candidate's message reopens a closed group",
+      find: "this.#advance(group, list, isFromLeader);",
+      replace: "this.#advance(group, list, true);",
+      caughtBy: { file: CLOSED, test: "takes a leader's message" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/host/group-surveys.ts", CLOSED, [
+    {
+      id: "CG17",
+      title: "a former member no longer reports where its group went",
+      find: ", ...closedReports.values()]",
+      replace: "]",
+      caughtBy: { file: CLOSED, test: "still reports where the group went" },
+    },
+  ]),
+];
