@@ -88,6 +88,17 @@ groups:
           summary: Host {{ $labels.member }} has {{ $value }} replicas that have no leader or have stopped.
           description: Run `quorate status --data` with its directory to see which groups are affected, and why.
 
+      # A stuck move is attempted again from time to time, and does not count meanwhile. The range bridges those gaps, and `for` is
+      # longer, so that a host that restarts during the moves does not trigger the alert.
+      - alert: QuorateRaftMoveStuck
+        expr: max by (job) (max_over_time(quorate_raft_placement_stuck_groups[5m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.job }} has {{ $value }} groups that cannot move to their hosts.
+          description: Run `quorate status --data` with the directory of any host to see why. See docs/guides/many-groups.md.
+
       # `for` is longer than the range, so that the leader changes of one deploy do not trigger the alert.
       - alert: QuorateRaftLeaderUnstable
         expr: max by (job, group) (increase(quorate_raft_leader_changes_total[15m])) > 3

@@ -54,6 +54,12 @@ test.skipIf(missing).each<Case>([
     a({ host_leaderless_groups: "0 900 0x7 2x50" }),
     { "9m": [], "13m": ["GroupsWithoutLeader"] },
   ],
+  ["a host restarts while groups move to it", a({ placement_stuck_groups: "0x9 40x4 0x50" }), { "1h": [] }],
+  [
+    "a move stays stuck between its attempts",
+    a({ placement_stuck_groups: "0x9 1 1 0 1 1 1 0 1 1 1 1 1 0 0 1x40" }),
+    { "20m": [], "27m": ["MoveStuck"] },
+  ],
   ["the leader keeps changing", a({ leader_changes_total: "0+1x60" }), { "30m": ["LeaderUnstable"] }],
   ["commands are shed", a({ commands_shed_total: "0x9 50x50" }), { "9m": [], "11m": ["Shedding"] }],
   ["commands keep failing", [...a(), ...commands("not-executed", "0+9x60")], { "15m": ["CommandsFailing"] }],

@@ -20,7 +20,9 @@ import {
   memberSettings,
   namesChange,
   type ReplaceArgs,
+  type RetireArgs,
   replaceChange,
+  retireSettings,
 } from "./member/settings.js";
 import { addOffline } from "./offline/commands.js";
 import { addFlags, FLAGS } from "./parsing/flags.js";
@@ -149,6 +151,12 @@ function addMember(program: Command, actions: Actions, ended: (code: ExitCode) =
     )
     .option("--force", FORCE_OPTION)
     .action((args: ReplaceArgs) => act(args, replaceChange(args)));
+  addConnection(member.command("retire <name>"))
+    .description("On a host with placement: move all groups off a host, alive or dead, and then remove it.")
+    .option("--cancel", "withdraw the retirement, so that the host gets its groups back")
+    .option("--timeout-ms <n>", "stop waiting after this time, while the retirement continues (default: no limit)")
+    .option("--json", "print only the result, as one line of JSON")
+    .action(async (name: string, args: RetireArgs) => ended(await actions.member(retireSettings(name, args))));
   sub("promote <name...>", "Promote learners to voters, waiting until they have caught up.").action(
     (names: string[], args: MemberArgs) => act(args, namesChange("promote", names)),
   );

@@ -68,6 +68,7 @@ test("a node is inspected and backed up, with and without a quorum", async () =>
   for (const command of ["get k --data a", "jobs --data a", "console --data a", "export a file"])
     expect(await run(command)).toMatch(/^1 .*runs a custom state machine/);
   expect(await run("status --data a --group g")).toMatch(/^2 .*not a host/);
+  expect(await run("member retire b --data a")).toMatch(/^1 .*only a host .* use quorate member remove/);
 
   await add(a);
   await b.close();
@@ -367,6 +368,54 @@ test("on a host of release 0.12.0, a rerun with --add adds no second learner aft
   );
   expect(group("learning").status().learners).toEqual(["d"]);
 });
+
+test("a host is retired, which shows its progress and can be withdrawn, and status and the metrics show the placement", async () => {
+  const { optionsOf, run, addressOf } = await setUp("a", "b", "c", "d");
+  const timing = { heartbeatIntervalMs: 50, electionTimeoutMs: 500 };
+  const open = (id: string) =>
+    closedAtEnd(openRaftHost({ ...optionsOf(id), ...timing, placement: { replicas: 3, zone: id === "a" ? ODD : `rack-${id}` } }));
+  const [a, , c] = await Promise.all([open("a"), open("b"), open("c"), open("d")]);
+  const settled = () =>
+    until(
+      () => a.status().placement?.settled === true,
+      () => JSON.stringify(a.status().placement),
+      60_000,
+    );
+  await settled();
+  for (let index = 0; index < 12; index += 1) await a.createGroup(`g${index}`, { timeoutMs: GENEROUS_MS });
+  await settled();
+  const status = await run(`status --data a ${PATIENT}`);
+  expect(status).toMatch(
+    /\nplacement: 3 replicas per group; no group has to move\nHOST +ZONE +REPLICAS +STATE\n.*\nb +rack-b +\d+ +up\n/,
+  );
+  expect(status).toContain(ODD_ESCAPED);
+  expect(await run(`member replace --all-groups --remove d --add ${addressOf("a")} --data a`)).toMatch(
+    /^1 .*member retire d instead/,
+  );
+
+  // Some groups need c in order to leave d.
+  await c.close();
+  const stuck = await run("member retire d --data a --timeout-ms 8000");
+  expect(stuck).toMatch(/^1 d is retiring.*\ngroups? g\d.* cannot move: .*c .*retirement of d continues without this call/s);
+  expect(stuck).toMatch(/\d+ groups? ha(s|ve) yet to leave d\n/);
+  expect(await run(`status --data a ${PATIENT}`)).toMatch(
+    /cannot move: .* to move, and \d+ cannot\n.*\nc +rack-c +- +down\nd .*up, retiring\n/s,
+  );
+  expect(JSON.parse((await run(`status --json --data b ${PATIENT}`)).slice(2))).toMatchObject({
+    endpoints: [{ placement: { replicas: 3, settled: false } }],
+  });
+  const metrics = a.metrics({ groups: [] });
+  expect(metrics).toMatch(/^quorate_raft_placement_host_replicas\{member="a",host="b",zone="rack-b"\} \d+$/m);
+  expect(metrics).toMatch(/^quorate_raft_placement_host_retiring\{member="a",host="d",zone="rack-d"\} 1$/m);
+  expect(metrics).toMatch(/_placement_moving_groups\{member="a"\} [1-9].*_placement_stuck_groups\{member="a"\} [1-9]/s);
+  expect(metrics).toMatch(/^quorate_raft_placement_stuck_group\{member="a",group="g\d+",reason=".+"\} 1$/m);
+  expect(await run("member retire b --data a")).toMatch(/^1 .*first add a host under a new name \(quorate member add\)/);
+  expect(await run("member retire d --cancel --data b")).toMatch(/^0 d is not retiring/);
+
+  await open("c");
+  expect(await run("member retire d --data d --json")).toMatch(/^0 \{"name":"d","retired":true\}/);
+  expect(await run("member retire d --data a")).toMatch(/^1 .*has already been retired/);
+}, 120_000);
 
 test("a replica says what it waits for, and is not recovered while it has a leader", async () => {
   const { cwd, addressOf, run, countIn } = await setUp("a", "b");

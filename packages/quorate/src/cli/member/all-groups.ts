@@ -34,6 +34,8 @@ export async function replaceInAllGroups(
   if (old === undefined || remove.length > 1 || add.length > 1)
     throw usage("--all-groups replaces one host at a time: pass one name in --remove, and at most one address in --add");
   let survey = await surveyHost(settings);
+  if (survey.placement !== undefined)
+    throw new CommandFailure(printable(`this cluster places its groups itself: run quorate member retire ${old} instead`));
   const evacuation = { settings, old, given: given && checkedHost(survey, given, old), lost: new Set<string>(), run, nowMs };
   if (listing(survey, old).length === 0 && !survey.status.members.some(({ name }) => name === old))
     throw new CommandFailure(printable(`${old} is not a host, and no local group lists it: run quorate status to see the names`));
@@ -147,5 +149,5 @@ export async function surveyHost(settings: MemberSettings): Promise<HostSurvey> 
     });
   if (description?.groups === undefined)
     throw usage("only a host has groups: remove --all-groups, or pass the directory of a host with --data");
-  return { status: description.status, groups: description.groups };
+  return { status: description.status, groups: description.groups, placement: description.placement };
 }

@@ -16,6 +16,7 @@ import { replaceInAllGroups, surveyHost } from "./all-groups.js";
 import type { RunChange } from "./group-replacement.js";
 import { nodeRequests } from "./node-requests.js";
 import { addressesIn, type ChangeEnd, type Found, type MemberRequests, storeRequests } from "./requests.js";
+import { retire } from "./retire.js";
 import type { MemberSettings } from "./settings.js";
 import { isDone, obstaclesIn, renderDone, renderLocation, renderMembers, renderProgress, stageOf } from "./view.js";
 
@@ -39,6 +40,7 @@ export async function memberCommand(settings: MemberSettings, { print, redraw, n
     redraw: redraw && ((line) => redraw(printable(line))),
     nowMs,
   };
+  if (settings.retirement !== undefined) return retire(settings, settings.retirement, host);
   if (settings.allGroups === true && change?.kind === "replace") {
     const quiet = { print: () => {}, redraw: null, nowMs };
     const run: RunChange = (wanted, requests) => new ChangeRun(settings, wanted, quiet, requests).run();

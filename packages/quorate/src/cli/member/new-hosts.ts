@@ -4,7 +4,7 @@ import type { WantedMemberChange } from "../../server/http/members/protocol.js";
 import { CommandFailure } from "../failure.js";
 import { printable } from "../output/table.js";
 
-export type HostSurvey = Required<Pick<Description, "groups" | "status">>;
+export type HostSurvey = Required<Pick<Description, "groups" | "status">> & Pick<Description, "placement">;
 type GivenHost = Extract<WantedMemberChange, { readonly kind: "replace" }>["add"][number];
 export type NewHost = GivenHost & { readonly name: string };
 

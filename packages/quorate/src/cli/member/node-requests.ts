@@ -9,7 +9,7 @@ import type { NewHost } from "./new-hosts.js";
 import type { MemberRequests } from "./requests.js";
 
 /** The node enforces the timeout of a change. The longer local timeout only guards against an unresponsive process. */
-const GRACE_MS = 3000;
+export const GRACE_MS = 3000;
 
 export interface NodeChangeOptions extends Pick<ChangeOptions, "expectedIndex" | "force"> {
   /** A learner that a removal adds in the same configuration change. The node must report `replacesLearners`. */

@@ -22,10 +22,23 @@ export interface ReplaceArgs extends MemberArgs {
   readonly add?: string;
 }
 
+export interface RetireArgs extends MemberArgs {
+  readonly cancel?: true;
+}
+
+export interface Retirement {
+  readonly name: string;
+  readonly cancels: boolean;
+  /** Undefined if the command waits for as long as the groups need to move. */
+  readonly timeoutMs: number | undefined;
+}
+
 export interface MemberSettings extends Connection {
   readonly timeoutMs: number;
   /** The requested change, or null to list the members. */
   readonly change: WantedMemberChange | null;
+  /** Takes the place of `change`. */
+  readonly retirement?: Retirement;
   readonly force?: true;
   readonly allGroups?: true;
   /** Print only the final member list, as JSON. */
@@ -46,6 +59,13 @@ export function memberSettings(args: MemberArgs, change: WantedMemberChange | nu
     ...(args.allGroups === true && { allGroups: true }),
     ...(args.json === true && { json: true }),
   };
+}
+
+export function retireSettings(name: string, args: RetireArgs): MemberSettings {
+  const settings = memberSettings(args, { kind: "wait" });
+  const cancels = args.cancel === true;
+  const timeoutMs = cancels || args.timeoutMs !== undefined ? settings.timeoutMs : undefined;
+  return { ...settings, change: null, retirement: { name: checkName("the host's name", name), cancels, timeoutMs } };
 }
 
 export function addChange(address: string, args: AddArgs): WantedMemberChange {

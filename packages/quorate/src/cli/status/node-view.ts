@@ -5,6 +5,7 @@ import { viewOf } from "../../server/http/members/changes.js";
 import { obstaclesIn, renderMembers } from "../member/view.js";
 import { groupNames, namesByProblem } from "../output/group-problems.js";
 import { alignColumns, printable, printableJson } from "../output/table.js";
+import { renderPlacement, stuckGroupLines } from "./placement-view.js";
 
 export interface NodeReport extends Description, NodeReadiness {
   readonly endpoint: string;
@@ -15,7 +16,7 @@ const RIGHT_ALIGNED = new Set(["TERM", "INDEX", "APPLIED"]);
 const MAX_VISIBLE_ROWS = 20;
 
 export function renderNodeStatus(report: NodeReport): string[] {
-  const { endpoint, status, peerTls, ready, reason, groups } = report;
+  const { endpoint, status, peerTls, ready, reason, groups, placement } = report;
   const { id, leader, currentTerm, commitIndex, lastApplied, machine } = status;
   const shownElsewhere = [reason, ...obstaclesIn(status.members)];
   const cells = [
@@ -34,6 +35,7 @@ export function renderNodeStatus(report: NodeReport): string[] {
       .filter((warning) => !shownElsewhere.includes(warning))
       .map((warning) => `${endpoint} says: ${warning}`),
     ...groupProblems(groups ?? [], status.warnings),
+    ...stuckGroupLines(placement?.stuckGroups ?? []),
   ];
   // A pager shows only the top of a long table, and a terminal only the bottom.
   const isLong = (groups?.length ?? 0) > MAX_VISIBLE_ROWS && problems.length > 0;
@@ -43,6 +45,7 @@ export function renderNodeStatus(report: NodeReport): string[] {
     ...(machine === undefined ? [] : [machineLine(machine)]),
     "",
     ...renderMembers(viewOf(status, peerTls)),
+    ...(placement === undefined ? [] : ["", ...renderPlacement(placement)]),
     ...(groups === undefined ? [] : ["", ...groupTable(groups)]),
     ...(isLong ? ["", ...problems] : []),
   ].map(printable);
@@ -50,7 +53,7 @@ export function renderNodeStatus(report: NodeReport): string[] {
 
 /** Has the shape of a store's status, without the fields that only a store has. */
 export function nodeStatusJson(report: NodeReport): string {
-  const { endpoint, status, peerTls, ready, reason, groups } = report;
+  const { endpoint, status, peerTls, ready, reason, groups, placement } = report;
   const facts = {
     endpoint,
     reachable: true,
@@ -72,6 +75,7 @@ export function nodeStatusJson(report: NodeReport): string {
     members: viewOf(status, peerTls).members,
     machine: status.machine,
     groups,
+    placement,
   };
   return printableJson({ endpoints: [facts] });
 }

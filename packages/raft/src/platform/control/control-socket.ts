@@ -106,6 +106,11 @@ async function execute(
     return { ...description, ...(await target.details?.(Number(args?.[0] ?? 0))) } satisfies Description;
   }
   if (method === "readiness") return target.readiness(Number(args?.[0]));
+  if (method === "retire" || method === "cancelRetirement") {
+    if (target.host === undefined) throw invalid("only a host with many groups can be retired: use quorate member remove");
+    const onProgress = (item: unknown): void => call.offer({ item });
+    return target.host[method](String(args?.[0]), { ...request.options, signal: call.signal, onProgress });
+  }
   return callNode(target.node, request, call, () =>
     invalid(`the application's version of @quorate/raft does not support ${shown(method)}: upgrade it`),
   );

@@ -8,7 +8,7 @@
 import type { LeaderHint, Outcome, Retry } from "../../runtime/api/errors.js";
 import type { NodeStatus, PeerStatus } from "../../runtime/api/node.js";
 import type { ErrorSubject } from "../../runtime/api/structured-error.js";
-import type { RaftHostStatus } from "../../runtime/index.js";
+import type { PlacementStatus, RaftHostStatus } from "../../runtime/index.js";
 
 /**
  * @internal The socket's name in the data directory. It has the one number that the directory lock never uses, so programs that skip
@@ -21,10 +21,10 @@ export const MEMBERSHIP_METHODS = ["add", "remove", "replace", "promote", "demot
 export type MembershipMethod = (typeof MEMBERSHIP_METHODS)[number];
 
 /** @internal */
-export interface ControlRequest<Extra extends string = "describe" | "readiness"> {
+export interface ControlRequest<Extra extends string = "describe" | "readiness" | "retire" | "cancelRetirement"> {
   /**
    * `describe` returns a `Description`. If it gets a timeout, a host also locates the groups of which it is not a member. `readiness`
-   * takes a timeout too. The others call the node's method of the same name.
+   * takes a timeout too. The others call the method of the same name, of the node or the host.
    */
   readonly method: "backup" | "stepDown" | "transferLeadership" | MembershipMethod | Extra;
   /** The arguments before the options. */
@@ -37,7 +37,7 @@ export interface ControlRequest<Extra extends string = "describe" | "readiness">
 
 /** @internal The last reply of a call has no item. */
 export interface ControlReply {
-  /** An event, a chunk of a backup in base64, or the progress of a membership change. */
+  /** An event, a chunk of a backup in base64, or the progress of a membership change or a retirement. */
   readonly item?: unknown;
   /** Accompanies progress, and shows which members are receiving a snapshot. */
   readonly peers?: readonly PeerStatus[];
@@ -61,6 +61,8 @@ export interface Description {
     readonly learners?: readonly string[];
     readonly warnings: readonly string[];
   })[];
+  /** Only for a host with placement. */
+  readonly placement?: PlacementStatus | undefined;
 }
 
 /** @internal */

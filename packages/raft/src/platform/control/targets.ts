@@ -19,7 +19,7 @@ import {
 import type { Description } from "./protocol.js";
 import type { ControlledNode } from "./service.js";
 
-type Details = Pick<Description, "alarms" | "groups">;
+type Details = Pick<Description, "alarms" | "groups" | "placement">;
 type GroupDescription = NonNullable<Description["groups"]>[number];
 
 const NO_HOSTS =
@@ -29,6 +29,8 @@ export interface Target {
   readonly node: ControlledNode;
   readiness(timeoutMs: number): NodeReadiness | Promise<NodeReadiness>;
   details?(locateMs: number): Details | Promise<Details>;
+  /** Only for a whole host. */
+  readonly host?: Pick<RaftHost, "retire" | "cancelRetirement">;
 }
 
 export function nodeTarget(node: RaftNode, group?: string): Target {
@@ -57,12 +59,15 @@ export function hostTarget(host: RaftHost, root: RaftNode, inner: GroupHost<Stat
   const backup = (): never => {
     throw invalid("a host is backed up one group at a time: add --group with a name that quorate status lists");
   };
-  const details = async (locateMs: number): Promise<Details> => ({ groups: await describeGroups(host, inner, locateMs) });
+  const details = async (locateMs: number): Promise<Details> => ({
+    groups: await describeGroups(host, inner, locateMs),
+    placement: inner.placer.status() ?? undefined,
+  });
   const readiness = async (timeoutMs: number): Promise<NodeReadiness> => {
     await new Promise<void>((decided) => inner.readiness.whenDecided(timeoutMs, decided));
     return host.readiness();
   };
-  return { node: { ...root, membership: host.membership, backup }, readiness, details };
+  return { node: { ...root, membership: host.membership, backup }, readiness, details, host };
 }
 
 async function describeGroups(host: RaftHost, inner: GroupHost<StateMachine>, locateMs: number): Promise<GroupDescription[]> {

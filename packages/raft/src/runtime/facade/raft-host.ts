@@ -18,6 +18,7 @@ import type { HoldWeakly } from "../host/foreign-nodes.js";
 import { GroupHost, type GroupHostOptions } from "../host/group-host.js";
 import type { HostedGroup } from "../host/local-groups.js";
 import type { GroupLocation } from "../host/location.js";
+import { placementMetricsOf } from "../host/placement/metrics.js";
 import { type PlacementOptions, readPlacement } from "../host/placement/options.js";
 import type { PlacementStatus } from "../host/placement/status.js";
 import { stateInBackup } from "../offline/backup.js";
@@ -315,11 +316,8 @@ export function createHostApi<Machine extends StateMachine>(
       : [...host.groups];
     // The first scrape starts the check, and has no verdict to report.
     const [isChecked, { ready }] = [host.isChecked, readiness()];
-    return hostMetricsOf(
-      host,
-      isChecked ? ready : null,
-      selected.map(({ node }) => node),
-    );
+    const groups = selected.map(({ node }) => node);
+    return hostMetricsOf(host, isChecked ? ready : null, groups) + placementMetricsOf(host.root.options.id, host.placer.status());
   }
 
   function readiness(): NodeReadiness {

@@ -55,7 +55,7 @@ export class GroupCloser<Machine extends StateMachine> {
     const { root, clock, local, starter, directory, isStopped } = this.#parts;
     if (this.#isClosing || clock.now() < this.#nextReviewAt || isStopped()) return;
     const isPlaced = placementOf(root) !== null && directory()?.isMarked === true;
-    this.#silentSince = isPlaced ? this.#review() : new Map();
+    this.#silentSince = isPlaced ? this.#review() : new Map<Group, Micros>();
     const due = [...this.#silentSince.keys()].filter((node) => this.#isDue(node));
     if (due.length <= MAX_BATCH) this.#nextReviewAt = clock.now() + electionTimeouts(root, 1);
     const batch = due.slice(0, MAX_BATCH).flatMap(({ number }) => local.get(number) ?? []);

@@ -372,7 +372,7 @@ function* addGroup({ groups, refusals, recovered, unread, findGroup }: Opened, g
   if (unread.has(number)) throw new Error(`its log cannot be read (${unread.get(number)}). ${RESTART_TO_REPAIR}`);
   yield* findGroup(group);
   const found = groups.get(number);
-  if (found === undefined || refusals.has(number)) throw refusals.get(number);
+  if (found === undefined || refusals.has(number)) throw asError(refusals.get(number));
   const log = recovered.get(number);
   if (aheadOfLog(found, log) !== null) throw new Error(STORAGE_IN_USE);
   // Starting from an older snapshot would reset the log, and lose entries that this member has acknowledged.

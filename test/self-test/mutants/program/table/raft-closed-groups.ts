@@ -109,7 +109,7 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
     {
       id: "CG14",
       title: "a host closes groups without placement",
-      find: "isPlaced ? this.#review() : new Map()",
+      find: "isPlaced ? this.#review() : new Map<Group, Micros>()",
       replace: "this.#review()",
       caughtBy: { file: CLOSED, test: "only with placement" },
     },
