@@ -113,7 +113,19 @@ const RUNTIME_PARTS: readonly Part[] = [
 
 /** The parts of runtime/group from the top, as in docs/internals/architecture.md. Each may import only those after it. */
 const GROUP_LAYERS = {
-  api: ["group", "opening", "reactions", "shutdown", "lifecycle", "hand-over", "status", "online-backup", "sessions", "requests"],
+  api: [
+    "group",
+    "opening",
+    "reactions",
+    "unloading",
+    "shutdown",
+    "lifecycle",
+    "hand-over",
+    "status",
+    "online-backup",
+    "sessions",
+    "requests",
+  ],
   startup: ["start-group", "state-loader"],
   control: ["peers", "membership", "driver", "loop"],
   components: ["leadership", "storage", "snapshots", "reads", "machine", "admission", "divergence", "proposals"],

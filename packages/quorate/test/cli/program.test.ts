@@ -526,11 +526,11 @@ describe("invalid input gives a one-line error and exit code 2, and runs nothing
     ],
     [
       ["help", "member", "lst"],
-      "unknown command 'lst': the commands are list, add, remove, replace, promote, demote, cancel, wait, help; see quorate member --help",
+      "unknown command 'lst': the commands are list, add, remove, replace, retire, promote, demote, cancel, wait, help; see quorate member --help",
     ],
     [
       ["member", "help", "lst"],
-      "unknown command 'lst': the commands are list, add, remove, replace, promote, demote, cancel, wait, help; see quorate member --help",
+      "unknown command 'lst': the commands are list, add, remove, replace, retire, promote, demote, cancel, wait, help; see quorate member --help",
     ],
     [["help", "serve", "now"], "unknown command 'now': it has no commands; see quorate serve --help"],
     [["member", "wait", "--timeout-ms", "soon"], '--timeout-ms is "soon": it must be a whole number from 1 to 86400000'],
