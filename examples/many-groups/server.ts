@@ -16,7 +16,6 @@ import { createServer, type ServerResponse } from "node:http";
 import { openRaftHost, RaftError } from "@quorate/raft";
 import { sendError } from "../seats/errors.js";
 import { hostOptions, httpOf, id } from "./config.js";
-import { noSuchTenant, route } from "./routing.js";
 import { shop } from "./shop.js";
 
 const logger = { info() {}, warn: console.warn, error: console.error };
@@ -37,15 +36,14 @@ async function create(tenant: string): Promise<unknown> {
 }
 
 async function serve(tenant: string, action: string, item: string, response: ServerResponse): Promise<unknown> {
-  const node = host.group(tenant);
-  if (node === null) return noSuchTenant(response);
-  if (action === "POST /orders") return json(response, await shop.client(node).order(item));
-  if (action === "GET /orders") return json(response, await shop.client(node).read((state) => state.orders));
+  const route = host.route(tenant);
+  if (action === "POST /orders") return json(response, await shop.at(route).order(item));
+  if (action === "GET /orders") return json(response, await shop.at(route).orders());
   if (action !== "GET /live") return response.writeHead(404).end();
-  // The watch fails if the tenant moves away, and ends if it is deleted. Both end the stream, and a browser then reconnects.
+  // The watch follows the tenant from host to host, and ends if it is deleted.
   const gone = new AbortController();
   response.on("close", () => gone.abort()).setHeader("content-type", "text/event-stream");
-  for await (const count of shop.watch(node, (state) => state.orders.length, { signal: gone.signal }))
+  for await (const count of shop.watchQuery(route, "count", { signal: gone.signal }))
     await new Promise((sent) => response.write(`data: ${count}\n\n`, sent));
   return response.end();
 }
@@ -68,13 +66,14 @@ async function respond(response: ServerResponse): Promise<unknown> {
   if (method === "PUT" && rest === undefined) return json(response, await create(tenant));
   if (method === "DELETE" && rest === undefined) return host.removeGroup(tenant).then(() => response.writeHead(204).end());
   const item = new URLSearchParams(query).get("item") ?? "";
-  return route(host, tenant, response, () => serve(tenant, `${method} ${rest}`, item, response));
+  return serve(tenant, `${method} ${rest}`, item, response);
 }
 
 /** A request that was in flight when its shop was deleted may have been executed. Its status is then 504, not 404. */
 function fail(response: ServerResponse, error: unknown): void {
   const isMissing = error instanceof RaftError && error.reason === "groupNotFound" && error.outcome === "not-executed";
-  if (isMissing && !response.headersSent) noSuchTenant(response);
+  if (isMissing && !response.headersSent)
+    response.writeHead(404, { "content-type": "text/plain" }).end("there is no such tenant\n");
   else sendError(response, error);
 }
 

@@ -44,4 +44,8 @@ export const shop = defineMachine({
       return state.orders.push(item);
     },
   },
+  queries: {
+    orders: (state) => state.orders,
+    count: (state) => state.orders.length,
+  },
 });

@@ -52,6 +52,7 @@ export const PROMISE_FACE: ReadonlySet<string> = new Set([
   "packages/raft/src/runtime/facade/raft-host.ts",
   "packages/raft/src/runtime/facade/replica-hook.ts",
   "packages/raft/src/runtime/facade/placement-api.ts",
+  "packages/raft/src/runtime/facade/route.ts",
   "packages/raft/src/runtime/api/node.ts",
   "packages/raft/src/runtime/facade/node-api.ts",
   "packages/raft/src/runtime/api/event-stream.ts",

@@ -33,7 +33,9 @@ const bank = defineMachine({
   version: 1,
   initial: new Map<string, number>(),
   commands: { deposit: (_, to: string, amount: number) => amount, transfer(_, from: string, to: string, amount: number) {} },
+  queries: { balance: (accounts, name: string) => accounts.get(name) ?? 0 },
 });
+const shop = defineMachine({ version: 1, initial: { holds: new Set<string>() }, commands: { order(_, item: string) {} } });
 type Events = { booked: { id: string; customer: string } };
 const seats = defineMachine({
   version: 1,

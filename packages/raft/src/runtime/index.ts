@@ -40,6 +40,7 @@ export {
   type RaftHostOptions,
   type RaftHostStatus,
 } from "./facade/raft-host.js";
+export type { GroupRoute, RouteOptions } from "./facade/route.js";
 export { Group } from "./group/group.js";
 export { decodeSessionEntry } from "./group/session-table/request.js";
 export { type ClientSession, openClientSession } from "./group/sessions/client-session.js";

@@ -35,3 +35,8 @@ export function memberOf(hello: Hello): MemberId {
   cache.set(hello, member);
   return member;
 }
+
+/** Whether two hellos of one member come from the same process. */
+export function isSameProcess(one: Hello, other: Hello): boolean {
+  return one.boot === other.boot && one.processId === other.processId;
+}

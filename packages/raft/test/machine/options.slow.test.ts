@@ -26,6 +26,7 @@ type CheckedOnTheirOwn =
   | "heldInitial"
   | "initial"
   | "commands"
+  | "queries"
   | "codec"
   | "migrations"
   | "events"

@@ -1,7 +1,9 @@
 /** Builds a typed state machine from an initial state and a set of functions. */
 import { checkOptionNames, invalid, shown } from "../../runtime/api/given-options.js";
+import { NAMED_CALLS } from "../../runtime/api/named-calls.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
 import type { TimeLimit } from "../../runtime/api/time-limit.js";
+import { routedQueryOf } from "../../runtime/facade/route.js";
 import { type Handler, Machine } from "../classic/machine.js";
 import { hiddenKeyWarning } from "../drafts/hidden-keys.js";
 import { defaultCodec, type MachineCodec } from "../values/codec.js";
@@ -17,7 +19,9 @@ import type { MachineCommands } from "../versioned/types.js";
 import { createAdmin } from "./admin.js";
 import type { MachineDefinition, MachineOptions, PreparedCommand } from "./definition.js";
 import { EventDelivery } from "./event-delivery.js";
-import { readState, watch } from "./watch.js";
+import { callsByName } from "./named-queries.js";
+import { QueryTable } from "./query-table.js";
+import { ofState, readMachine, watch } from "./watch.js";
 
 const NEEDED = "{ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state, by) => (state.count += by) } }";
 /** `read` is a method of the client, and `then` would make `await` treat the client as a promise. */
@@ -46,7 +50,8 @@ export function defineMachine<
   Commands extends MachineCommands<State>,
   Events = Record<never, never>,
   Version extends number | undefined = number | undefined,
->(options: MachineOptions<State, Commands, Events, Version>): MachineDefinition<State, Commands, Events> {
+  Queries = Record<never, never>,
+>(options: MachineOptions<State, Commands, Events, Version, Queries>): MachineDefinition<State, Commands, Events, Queries> {
   checkOptionNames("defineMachine", options, ["initial", "commands", "codec"], NEEDED);
   const codec = checkCodec(options.codec ?? defaultCodec);
   const functions = checkCommands(options.commands);
@@ -59,6 +64,8 @@ export function defineMachine<
   const definition = versioned === null ? null : new VersionedDefinition(versioned, firstState, functions, codec);
   // Bound, so that a command can call another through `this`.
   const commands = definition?.commands ?? new Map(functions.map(([name, command]) => [name, command.bind(options.commands)]));
+  const queries = checkQueries(options.queries, commands);
+  const table = new QueryTable({ commands, queries }, codec, timeLimit);
 
   const encode = (name: string, args: unknown[]): Uint8Array => asArgument(name, () => encodeCommand(codec, name, args));
   const prepare = (name: string, ...args: unknown[]): PreparedCommand<unknown> => {
@@ -78,8 +85,9 @@ export function defineMachine<
     };
     return { f: name, input: args, command, answer };
   };
-  type Definition = MachineDefinition<State, Commands, Events>;
+  type Definition = MachineDefinition<State, Commands, Events, Queries>;
   const client = (...[node, { session, ...callOptions } = {}]: Parameters<Definition["client"]>): object => {
+    refuseRoute(node, "client", "use at, and queries instead of read");
     const methods = [...commands.keys()].map((name): [string, unknown] => [
       name,
       async (...args: unknown[]) =>
@@ -87,22 +95,34 @@ export function defineMachine<
     ]);
     const { caller: _caller, onlyInTerm: _term, ...readOptions } = callOptions;
     const read = (query: (state: State) => unknown, own?: ReadOptions): Promise<unknown> =>
-      readState(node, query, { ...readOptions, ...own, timeLimit: limitOf(query, timeLimit) });
+      readMachine(node, ofState(query), { ...readOptions, ...own, timeLimit: limitOf(query, timeLimit) });
     return { ...Object.fromEntries(methods), read };
   };
   const handle: Definition["handle"] = (node, handlers, handleOptions) => {
     if (definition === null) throw invalid("handle needs a versioned machine: add version to defineMachine");
+    refuseRoute(node, "handle", "call it in host.onReplica");
     return new EventDelivery(node, codec, handlers, handleOptions);
   };
   const admin = (...[node, adminOptions]: Parameters<Definition["admin"]>): object => {
     if (definition === null) throw invalid("admin needs a versioned machine: add version to defineMachine");
+    refuseRoute(node, "admin", "pass host.group(name) on one of the group's hosts");
     return createAdmin(node, codec, adminOptions);
   };
-  const watchQuery: Definition["watch"] = (node, query, watchOptions) =>
-    watch(node, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
-  const create = (): Machine<State> =>
-    definition === null ? new Machine(initial, commands, codec, strictness) : new VersionedMachine(definition);
-  return Object.assign(create, { client, prepare, operation, watch: watchQuery, handle, admin }) as Definition;
+  const watchState: Definition["watch"] = (node, query, watchOptions) => {
+    refuseRoute(node, "watch", "use watchQuery");
+    return watch(node, query, watchOptions, { timeLimit: limitOf(query, timeLimit) });
+  };
+  const create = (): Machine<State> => {
+    const machine =
+      definition === null ? new Machine<State>(initial, commands, codec, strictness) : new VersionedMachine<State>(definition);
+    return Object.assign(machine, { [NAMED_CALLS]: table });
+  };
+  const named = callsByName({ commands, queries }, table, codec, encode);
+  return Object.assign(create, { client, prepare, operation, watch: watchState, handle, admin, ...named }) as Definition;
+}
+
+function refuseRoute(node: unknown, method: string, remedy: string): void {
+  if (routedQueryOf(node) !== undefined) throw invalid(`${method} needs the node of a replica, but was given a route: ${remedy}`);
 }
 
 function encodeInitial(codec: MachineCodec, option: string, state: unknown): Uint8Array {
@@ -138,10 +158,33 @@ function checkCommands(given: unknown): readonly (readonly [string, Handler])[] 
         `commands.${name} is async or a generator: commands must be synchronous, so do asynchronous work before you call the command`,
       );
     if (RESERVED.includes(name)) throw invalid(`commands.${name} has a reserved name: rename it`);
-    if (Buffer.byteLength(name) > MAX_NAME_BYTES || /\p{Surrogate}/u.test(name))
+    if (!isValidName(name))
       throw invalid(`the command name ${shown(name)} must be at most ${MAX_NAME_BYTES} bytes of valid Unicode`);
   }
   return entries as [string, Handler][];
+}
+
+/** Released versions ignored this key, so a program may pass anything under it, and mistakes cannot be errors. */
+function checkQueries(given: unknown, commands: ReadonlyMap<string, Handler>): ReadonlyMap<string, Handler> {
+  const ignore = (what: string, remedy: string): [] => {
+    process.emitWarning(`defineMachine ignores ${what}: ${remedy}`, "QuorateWarning");
+    return [];
+  };
+  if (given === undefined || given === null) return new Map();
+  if (kindOf(given) !== "object") return new Map(ignore(`queries (${shown(given)})`, "it must be a plain object of functions"));
+  const valid = Object.entries(given).flatMap(([name, query]: [string, unknown]): [string, Handler][] => {
+    const what = `the query ${shown(name)}`;
+    if (typeof query !== "function" || Symbol.toStringTag in query) return ignore(what, "it must be a synchronous function");
+    if (commands.has(name) || name === "then") return ignore(what, "its name is reserved, or is that of a command: rename it");
+    if (!isValidName(name)) return ignore(what, `its name must be at most ${MAX_NAME_BYTES} bytes of valid Unicode`);
+    // Bound, so that a query can call another through `this`.
+    return [[name, (query as Handler).bind(given)]];
+  });
+  return new Map(valid);
+}
+
+function isValidName(name: string): boolean {
+  return Buffer.byteLength(name) <= MAX_NAME_BYTES && !/\p{Surrogate}/u.test(name);
 }
 
 /** Reports an invalid value as an invalid argument of `call`. */

@@ -1,5 +1,6 @@
 /** The public types of `defineMachine`. */
 import type { AbortSignalLike, ProposeOptions, RaftNode, ReadOptions, Session } from "../../runtime/api/node.js";
+import type { GroupRoute, RouteOptions } from "../../runtime/facade/route.js";
 import type { DefinedMachine } from "../classic/machine.js";
 import type { MachineCodec } from "../values/codec.js";
 import type {
@@ -10,6 +11,7 @@ import type {
   HandleOptions,
   MachineAdmin,
   MachineAdminOptions,
+  MachineCommands,
   VersionedCommands,
   VersioningOptions,
 } from "../versioned/types.js";
@@ -18,8 +20,13 @@ import type {
 export type CommandResult<Command> = Command extends (...args: never[]) => infer Result ? Result : never;
 
 /** Options of `defineMachine`. */
-export interface MachineOptions<State, Commands, Events = Record<never, never>, Version = number | undefined>
-  extends VersioningOptions<State, Events> {
+export interface MachineOptions<
+  State,
+  Commands,
+  Events = Record<never, never>,
+  Version = number | undefined,
+  Queries = Record<never, never>,
+> extends VersioningOptions<State, Events> {
   /**
    * The version of the state's shape, a whole number from 1. Raise it when you add a migration. Without it, every member runs every
    * command.
@@ -34,6 +41,20 @@ export interface MachineOptions<State, Commands, Events = Record<never, never>, 
   readonly commands: Commands &
     ([Version] extends [number] ? VersionedCommands<Commands, Events> : ThisType<Commands>) &
     ThisType<EarlyContext<State, Events>>;
+  /**
+   * Synchronous functions that read the state, which `at` and `watchQuery` call by name. Unlike the function of `read`, they can run on
+   * another host, so their arguments and results pass through the codec, and they see no caller's async context.
+   *
+   * ```ts
+   * defineMachine({
+   *   version: 1,
+   *   initial: { count: 0 },
+   *   commands: { add: (state, by: number) => (state.count += by) },
+   *   queries: { exceeds: (state, limit: number) => state.count > limit },
+   * });
+   * ```
+   */
+  readonly queries?: Queries & (MachineCommands<State> | NonNullable<unknown> | null | undefined);
   /**
    * Encodes arguments, results and snapshots. The default supports the values of JSON, and also undefined, NaN, Infinity, -0,
    * bigint, Date, Map, Set, Uint8Array and Buffer.
@@ -66,7 +87,37 @@ export type MachineClient<State, Commands> = {
   readonly read: <Result>(query: (state: State) => Result, options?: ReadOptions) => Promise<Result>;
 };
 
-/** Options of `watch`. */
+/** The names of a definition's queries. A query that is not a synchronous function, or is named like a command, is ignored. */
+export type QueryName<Commands, Queries> = {
+  [Name in keyof Queries & string]: Name extends keyof Commands | "then"
+    ? never
+    : Queries[Name] extends (...args: never[]) => infer Result
+      ? [Result] extends [never]
+        ? Name
+        : 0 extends 1 & Result
+          ? Name
+          : Result extends PromiseLike<unknown>
+            ? never
+            : Name
+      : never;
+}[keyof Queries & string];
+
+/** The result of `at`: a method for each command, and for each query. */
+export type MachineCalls<Commands, Queries> = {
+  readonly [Name in keyof Commands]: (...args: CommandArguments<Commands[Name]>) => Promise<CommandResult<Commands[Name]>>;
+} & {
+  readonly [Name in keyof Queries as Name & QueryName<Commands, Queries>]: (
+    ...args: CommandArguments<Queries[Name]>
+  ) => Promise<CommandResult<Queries[Name]>>;
+};
+
+/** What `at` and `watchQuery` call: a route, a node or a test machine. */
+export type MachineTarget<State> =
+  | GroupRoute<DefinedMachine<State>>
+  | Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">
+  | { readonly admin: MachineAdmin<State> };
+
+/** Options of `watch` and `watchQuery`. */
 export interface WatchQueryOptions {
   /** Ends the iteration. */
   readonly signal?: AbortSignalLike;
@@ -89,7 +140,7 @@ export interface MachineOperation<Result> {
 }
 
 /** The result of `defineMachine`. Pass it as the `stateMachine` option of a node, a host or a simulated workload. */
-export interface MachineDefinition<State, Commands, Events = Record<never, never>> {
+export interface MachineDefinition<State, Commands, Events = Record<never, never>, Queries = Record<never, never>> {
   /** Creates an instance with the initial state. */
   (): DefinedMachine<State>;
   /**
@@ -118,6 +169,31 @@ export interface MachineDefinition<State, Commands, Events = Record<never, never
     query: (state: State) => Result,
     options?: WatchQueryOptions,
   ): AsyncGenerator<Result, void>;
+  /**
+   * Returns a typed method for each command and query. With a route, they work on any host. Queries are linearizable, and concurrent
+   * calls have no order. The result is cheap, so create one for a single call if that call needs its own options.
+   *
+   * ```ts
+   * await bank.at(host.route("acme"), { timeoutMs: 10_000 }).transfer("ada", "bob", 30);
+   * const balance = await bank.at(host.route("acme")).balance("ada");
+   * ```
+   */
+  at(target: MachineTarget<State>, options?: RouteOptions): MachineCalls<Commands, Queries>;
+  /**
+   * Like `watch`, for a named query, whose arguments are in `args`. With a route, it works on any host, and continues when the group
+   * moves or loses a host. It never goes back to an older state, and ends when the group is removed or this host closes.
+   *
+   * ```ts
+   * for await (const balance of bank.watchQuery(host.route("acme"), "balance", { args: ["ada"] })) console.log(balance);
+   * ```
+   */
+  watchQuery<Name extends QueryName<Commands, Queries>>(
+    target: MachineTarget<State>,
+    name: Name,
+    ...options: [] extends CommandArguments<Queries[Name]>
+      ? [options?: WatchQueryOptions & { readonly args?: Readonly<CommandArguments<Queries[Name]>> }]
+      : [options: WatchQueryOptions & { readonly args: Readonly<CommandArguments<Queries[Name]>> }]
+  ): AsyncGenerator<CommandResult<Queries[Name]>, void>;
   /**
    * Handles the events that a versioned machine's commands emit, at least once each. Call it on every member: the handlers run on
    * whichever member leads. An event whose handler throws is retried with exponential backoff.

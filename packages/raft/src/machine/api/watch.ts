@@ -17,27 +17,35 @@ import { type Background, backgroundOf, type Timing } from "./timing.js";
 
 export type WatchedNode<State = unknown> = Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">;
 
-const NOT_LOGGED = Symbol("the initial state has not been logged yet");
 const OVERLOAD_RETRY_MS = 100;
 
-export async function readState<State, Result>(
-  node: Pick<WatchedNode<State>, "propose" | "read">,
-  query: (state: State) => Result,
+/** With a time limit, the node passes its stopwatch. */
+export type MachineQuery<Result> = (machine: object, stopwatch?: Stopwatch) => Result;
+
+export function ofState<Result>(query: (state: never) => Result): MachineQuery<Result> {
+  return (machine, stopwatch) => (machine as Machine<never>).read(query, stopwatch);
+}
+
+/** A member's `initial` may differ from the one that the leader is about to log, and any entry is appended after that. */
+export function barrierOf(machine: object): Uint8Array | null {
+  return machine instanceof VersionedMachine && machine.isPristine ? encodeAcknowledgement([]) : null;
+}
+
+export async function readMachine<Result>(
+  node: Pick<WatchedNode, "propose" | "read">,
+  query: MachineQuery<Result>,
   options: ReadOptions,
 ): Promise<Result> {
   const { consistency = "linearizable", timeoutMs, signal } = options;
   const isStrict = consistency === "linearizable" || consistency === "lease";
-  const isEarly = (machine: unknown): boolean => isStrict && machine instanceof VersionedMachine && machine.isPristine;
-  // With a time limit, the node passes its stopwatch as a second argument.
-  const run = (machine: unknown, stopwatch?: Stopwatch): Result => (machine as Machine<State & object>).read(query, stopwatch);
-  const result = await node.read(
-    (machine, stopwatch?: Stopwatch) => (isEarly(machine) ? NOT_LOGGED : run(machine, stopwatch)),
-    options,
-  );
-  if (result !== NOT_LOGGED) return result;
-  // This member's `initial` may differ from the one that the leader is about to log, and any entry is appended after that.
-  await node.propose(encodeAcknowledgement([]), { ...(timeoutMs !== undefined && { timeoutMs }), ...(signal && { signal }) });
-  return node.read(run, options);
+  let barrier = null as Uint8Array | null;
+  const result = await node.read((machine, stopwatch?: Stopwatch) => {
+    barrier = isStrict ? barrierOf(machine) : null;
+    return barrier === null ? query(machine, stopwatch) : null;
+  }, options);
+  if (barrier === null) return result as Result;
+  await node.propose(barrier, { ...(timeoutMs !== undefined && { timeoutMs }), ...(signal && { signal }) });
+  return node.read(query, options);
 }
 
 /**
@@ -118,7 +126,7 @@ export class ChangeFeed {
   }
 }
 
-function hasCode(error: unknown, code: RaftError["code"]): boolean {
+export function hasCode(error: unknown, code: RaftError["code"]): boolean {
   return error instanceof RaftError && error.code === code;
 }
 
@@ -133,45 +141,54 @@ function inOrder(value: unknown): unknown {
 }
 
 /** Neither a long restore nor a pause of the process, which can interrupt an innocent query once, must end a watch. */
-async function readAgain<State, Result>(
-  node: WatchedNode<State>,
-  query: (state: State) => Result,
-  options: ReadOptions,
-): Promise<Result> {
+async function readAgain<Result>(node: WatchedNode, query: MachineQuery<Result>, options: ReadOptions): Promise<Result> {
   let runs = 0;
-  const counted = (state: State): Result => {
+  const counted: MachineQuery<Result> = (machine, stopwatch) => {
     runs += 1;
-    return query(state);
+    return query(machine, stopwatch);
   };
   for (;;) {
     try {
-      return await readState(node, counted, { ...options, consistency: "stale" });
+      return await readMachine(node, counted, { ...options, consistency: "stale" });
     } catch (error) {
       if (!hasCode(error, "timeout") || (error as RaftError).retry !== "now" || runs > 1) throw error;
     }
   }
 }
 
+export function watch<Result>(
+  node: WatchedNode,
+  query: (state: never) => Result,
+  options?: WatchQueryOptions,
+  readOptions?: ReadOptions,
+): AsyncGenerator<Result, void> {
+  if (typeof query === "function") return watchMachine(node, ofState(query), options, readOptions);
+  return failing(invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`));
+}
+
+/** A watch reports every error when it is iterated, so that a program handles them all in one place. */
+export async function* failing(error: unknown): AsyncGenerator<never, void> {
+  yield Promise.reject(error);
+}
+
 /** A generator resumes in the context of whoever asks for its next value, so the reads are bound to the caller of this function. */
-export function watch<State, Result>(
-  node: WatchedNode<State>,
-  query: (state: State) => Result,
+export function watchMachine<Result>(
+  node: WatchedNode,
+  query: MachineQuery<Result>,
   options: WatchQueryOptions = {},
   readOptions: ReadOptions = {},
 ): AsyncGenerator<Result, void> {
   const read = bound((isFirst: boolean, own: ReadOptions) =>
-    (isFirst ? readState : readAgain)(node, query, { ...readOptions, ...own }),
+    (isFirst ? readMachine : readAgain)(node, query, { ...readOptions, ...own }),
   );
-  return results(node, query, read, options);
+  return results(node, read, options);
 }
 
 async function* results<Result>(
   node: WatchedNode,
-  query: unknown,
   read: (isFirst: boolean, options: ReadOptions) => Promise<Result>,
   { signal }: WatchQueryOptions,
 ): AsyncGenerator<Result, void> {
-  if (typeof query !== "function") throw invalid(`the query is ${shown(query)}: pass a function, such as (state) => state.count`);
   const feed = ChangeFeed.of(node);
   const isAborted = (): boolean => signal?.aborted === true;
   try {

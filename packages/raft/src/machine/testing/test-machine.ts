@@ -7,6 +7,7 @@ import type { ReadOptions } from "../../runtime/api/node.js";
 import { NUMERIC_OPTIONS } from "../../runtime/api/options.js";
 import { isTerminable, type Stopwatch } from "../../runtime/api/time-limit.js";
 import type { MachineClient, MachineDefinition } from "../api/definition.js";
+import { NODE } from "../api/named-queries.js";
 import type { WatchedNode } from "../api/watch.js";
 import { encodeAcknowledgement } from "../versioned/entries.js";
 import type { VersionedMachine } from "../versioned/machine.js";
@@ -54,6 +55,9 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
   readonly client: MachineClient<State, Commands>;
   readonly admin: MachineAdmin<State>;
   readonly warnings: string[] = [];
+  readonly [NODE]: WatchedNode<State>;
+  /** The watches that wait for the next commit. */
+  readonly #waiting = new Set<() => void>();
   readonly #machine: VersionedMachine<object>;
   readonly #leader: MachineLeader;
   readonly #maxEntryBytes: number;
@@ -89,12 +93,15 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     });
     const node = {
       propose: async (command: Uint8Array) => ({ result: this.#execute(command), index: this.#index, term: 1 }),
-      read: async (query: (machine: unknown, stopwatch: Stopwatch) => unknown, { timeLimit }: ReadOptions = {}) => {
+      read: async (query: (machine: unknown, stopwatch: Stopwatch) => unknown, options: ReadOptions = {}) => {
+        const { consistency, signal, timeLimit } = options;
+        if (typeof consistency === "object" && consistency.atLeast > this.#index) await this.#nextCommit(signal);
         const run = (): unknown => atTime(this.#now, () => query(machine, TEST_STOPWATCH));
         return isTerminable(timeLimit) ? detached(run) : run();
       },
-      status: () => ({ id: NAME, role: "leader", currentTerm: 1 }),
+      status: () => ({ id: NAME, role: "leader", currentTerm: 1, lastApplied: this.#index }),
     } as unknown as WatchedNode<State>;
+    this[NODE] = node;
     this.client = definition.client(node);
     this.admin = definition.admin(node);
     this.#settle();
@@ -152,6 +159,18 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
     return detached(() => new MemoryMachine(definition, { ...start, snapshot: [...this.#machine.snapshot()] }));
   }
 
+  #nextCommit(signal: ReadOptions["signal"]): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.#waiting.delete(wake);
+        signal?.removeEventListener("abort", wake);
+        resolve();
+      };
+      this.#waiting.add(wake);
+      signal?.addEventListener("abort", wake);
+    });
+  }
+
   #idleMs(): number {
     return atTime(this.#now, () => this.#leader.idleMs());
   }
@@ -185,6 +204,7 @@ class MemoryMachine<State, Commands, Events> implements TestMachine<State, Comma
         });
       return this.#machine.apply(entries.map((data) => ({ index: ++this.#index, term: 1, data }))).at(-1);
     };
+    for (const wake of this.#waiting) wake();
     return detached(() => atTime(this.#now, run));
   }
 

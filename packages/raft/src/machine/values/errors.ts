@@ -25,7 +25,7 @@ export class Rejection extends Error {
 matchAcrossCopies(Rejection, "Rejection");
 
 /**
- * Reports a bug in a command: it threw something other than a Rejection, or it stored or returned a value that the codec would
+ * Reports a bug in a command or a named query: it threw something other than a Rejection, or it stored or returned a value that the codec would
  * corrupt. Its changes are discarded, and the node keeps running.
  */
 export class CommandError extends Error {

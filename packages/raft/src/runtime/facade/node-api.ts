@@ -312,7 +312,7 @@ export function promised<T>({ clock }: Group, signal: AbortSignalLike | undefine
 }
 
 /** Like `promised`, but submits the request in the caller's async context. */
-function promisedInPlace<T>(signal: AbortSignalLike | undefined, submit: Submit<T>): Promise<T> {
+export function promisedInPlace<T>(signal: AbortSignalLike | undefined, submit: Submit<T>): Promise<T> {
   if (signal?.aborted === true)
     return Promise.reject(notExecuted("aborted", "the signal was aborted before the request was made"));
   let isSubmitted = false;

@@ -27,6 +27,7 @@ import { runTask, type Task } from "../task.js";
 import { createNodeApi, membershipApi, nodeApiWith, promised } from "./node-api.js";
 import { guardedChanges, type RetireOptions, retirementApi } from "./placement-api.js";
 import { ReplicaHook } from "./replica-hook.js";
+import { createRoute, type GroupRoute } from "./route.js";
 
 /** A cleanup may wait for an event handler, which in turn may run until its group closes. */
 const CLEANUP_MICROS = 2_000_000;
@@ -139,6 +140,15 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * call is pending, or once you have used its `events` or `failed`.
    */
   group(name: string): RaftNode<Machine> | null;
+  /**
+   * Returns a way to call a group from this host, whether or not it has a replica. The group need not exist yet. A call to a group
+   * that does not exist fails with the reason `groupNotFound`. See docs/guides/routing.md.
+   *
+   * ```ts
+   * await shop.at(host.route("acme")).order("anvil");
+   * ```
+   */
+  route(name: string): GroupRoute<Machine>;
   /**
    * Finds the hosts that vote in a group. Resolves with null only if a majority of the hosts confirms that the group does not
    * exist. A host without a replica caches the location for 30 election timeouts. Rejects with `notLeader` if no voter is known,
@@ -360,6 +370,7 @@ export function createHostApi<Machine extends StateMachine>(
       const found = host.find(name);
       return found === null ? null : apiOf(found);
     },
+    route: (name) => createRoute(host, name),
     locate: (name, options) => locateGroup(host, name, options),
     onReplica,
     readiness,

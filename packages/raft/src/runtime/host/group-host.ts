@@ -43,13 +43,14 @@ import { type HostView, listOf, type Root } from "./host-view.js";
 import { HostWarnings } from "./host-warnings.js";
 import { LeaderBalancer } from "./leader-balancer.js";
 import { type HostedGroup, LocalGroups } from "./local-groups.js";
-import { locateByName } from "./locate-call.js";
+import { knownGroup, locateByName } from "./locate-call.js";
 import type { GroupLocation } from "./location.js";
 import type { PlacementOptions } from "./placement/options.js";
 import { Placer } from "./placement/placer.js";
 import { Reconciler } from "./reconciler.js";
 import { RemovalConfirmations } from "./removal-confirmations.js";
 import { RemovalMarkers } from "./removal-markers.js";
+import { Routing } from "./routing/routing.js";
 import { SilenceWatch } from "./silence-watch.js";
 
 /** Groups open and close a few at a time, or the host would fall silent, and its peers would take it for dead. */
@@ -80,6 +81,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   readonly census = new GroupCensus();
   readonly surveys: GroupSurveys;
   readonly locator: GroupLocator;
+  readonly routing: Routing;
   /** Changes the set of hosts. */
   readonly removal: HostRemoval;
   readonly placer: Placer;
@@ -143,6 +145,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
     this.surveys = new GroupSurveys(this);
     this.locator = new GroupLocator(this, this.surveys);
+    this.routing = new Routing(this, { locator: this.locator, knownGroup: (name) => knownGroup(root, local, name) });
     this.removal = new HostRemoval(root, this.surveys);
     const capacity = new Capacity(this, options.maxGroups);
     const placer = new Placer(this, this.#process, capacity, options.placement ?? null);
@@ -163,6 +166,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       stoppedGroups: () => this.#stoppedGroups(),
       refusalOf: (hello) => this.#refusalOf(hello),
       onNote: (from, note) => this.#received(from, note),
+      onRoutedNote: (from, note) => this.routing.received(from, note),
       onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
       onStrayMessage: (group, isFromLeader) => this.#reconciler.onMessageFor(group, isFromLeader),
       onConnected: (name) => {
@@ -217,6 +221,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
   /** Called after each turn of a group, and when it stops. */
   #afterTurn(group: Group): void {
+    this.routing.review(group);
     if (group === this.root) return this.#reconciler.review();
     this.census.update(group);
     this.placer.mover.compare(group);
@@ -225,6 +230,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
 
   /** Called once per heartbeat interval. */
   #tick(): void {
+    this.routing.tick();
     if (this.#local.isClosed) return;
     this.placer.tick();
     this.#balancer?.tick();
@@ -319,6 +325,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     return this.#local.find(name);
   }
 
+  isForeign(record: GroupRecord): boolean {
+    return this.#local.isForeign(record);
+  }
+
   isOpening(through: Index): boolean {
     return this.#reconciler.isOpening(through);
   }
@@ -350,7 +360,8 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     // Closing must not wait for a file descriptor, which may never come.
     this.#ports.disk.waitForDescriptors?.(false);
     this.#local.close();
-    const closeGroups = (): Task<unknown> => this.#closeGroups(handsOver);
+    this.routing.beginClosing();
+    const closeGroups = (): Task<void> => this.#closeGroups(handsOver);
     const finishWrites = (): Task<void> => perform((finished) => this.#reconciler.close(() => finished(null)));
     // Group 0 comes last, because it unlocks the directory.
     runTask(
@@ -359,7 +370,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
     );
   }
 
-  #closeGroups(handsOver: boolean): Task<unknown> {
+  *#closeGroups(handsOver: boolean): Task<void> {
     const { clock } = this.#ports;
     const nodes = Array.from(this.groups, ({ node }) => node);
     for (const node of nodes) node.isHostClosing = true;
@@ -369,9 +380,10 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       // The next group gets a turn of its own, so that the host keeps responding to its peers.
       yield* perform((resume) => clock.setImmediate(() => resume(null)));
     };
-    return together(
+    yield* together(
       nodes.map((node) => () => close(node)),
       handsOver ? MAX_CONCURRENT : nodes.length,
     );
+    if (handsOver) yield* perform((drained) => this.routing.drain(() => drained(null)));
   }
 }

@@ -58,6 +58,21 @@ export function locateByName<Machine extends StateMachine>(
   return giveUp;
 }
 
+/**
+ * The group of this name, or null if only a linearizable read can tell: that it is absent, or that a stale list is right about a group
+ * that is not open here. After a restart, a group can be open before the list has it.
+ */
+export function knownGroup<Machine extends StateMachine>(
+  root: Root,
+  local: LocalGroups<Machine>,
+  name: string,
+): GroupRecord | null {
+  const list = listOf(root);
+  const listed = list === "notStarted" ? null : list.find(name);
+  if (listed === null) return local.find(name)?.record ?? null;
+  return local.isListStale && local.get(listed.group) === undefined ? null : listed;
+}
+
 function* findAndLocate<Machine extends StateMachine>(
   { root, local, locator }: Parts<Machine>,
   { name, refresh, timeoutMs }: Request,
@@ -67,9 +82,7 @@ function* findAndLocate<Machine extends StateMachine>(
     const list = listOf(root);
     return list === "notStarted" ? null : list.find(name);
   };
-  // Only a linearizable read can show that a group is absent, or that a stale list is right about a group that is not open here.
-  const known = listed();
-  if (known === null || (local.isListStale && local.get(known.group) === undefined))
+  if (listed() === null || knownGroup(root, local, name) === null)
     yield* call((done) => submitRead(root, "linearizable", timeoutMs, done));
   for (;;) {
     const record = listed();

@@ -14,7 +14,7 @@ import { hasStandIn } from "./stand-in.js";
 export interface GroupLocation {
   /** The names of the hosts that vote in the group, sorted. It is empty if all of them have been removed from the cluster. */
   readonly voters: readonly string[];
-  /** Whether this host is one of them, and its replica has not failed or been closed. */
+  /** Whether this host is one of them, and its replica can serve: it has not failed or been closed, and its code is not outdated. */
   readonly local: boolean;
 }
 

@@ -2,6 +2,7 @@
 import type { MemberId, Micros } from "../../core/types.js";
 import type { PeerHello } from "../ports.js";
 import type { Echo, HostNote } from "../wire/notes.js";
+import type { RoutedNote } from "../wire/routed-notes.js";
 import type { DirectoryOptions, FindOthers } from "./data-directory.js";
 
 /** host/silence-watch.ts implements and describes it. */
@@ -27,6 +28,7 @@ export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   /** Why a peer of this cluster must not take part, or null. It is asked for every payload. */
   readonly refusalOf?: (hello: PeerHello) => string | null;
   readonly onNote?: (from: MemberId, note: HostNote) => void;
+  readonly onRoutedNote?: (from: PeerHello, note: RoutedNote) => void;
   /** A peer has said that it does not run a group, which may no longer exist here. */
   readonly onNoSuchGroup?: (from: MemberId, group: number) => void;
   /** A Raft message has arrived for a group that does not run here, and was dropped. */

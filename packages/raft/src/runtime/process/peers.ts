@@ -46,6 +46,8 @@ interface Link {
   lost: MemberId | null;
   /** From the main connection, once there is one. */
   hello: PeerHello;
+  /** Right after a restart of the peer, the two connections can lead to different processes. */
+  bulkHello: PeerHello | null;
 }
 
 /** How an attempt to open a main connection ended. */
@@ -267,9 +269,9 @@ export class Peers {
 
   opened(name: string, channel: Channel, hello: PeerHello): MemberId {
     const member = memberOf(hello);
-    const link = this.#links.get(name) ?? { name, main: null, bulk: null, lost: null, hello };
+    const link = this.#links.get(name) ?? { name, main: null, bulk: null, lost: null, hello, bulkHello: null };
     link[channel] = member;
-    if (channel === "main") Object.assign(link, { lost: null, hello });
+    Object.assign(link, channel === "main" ? { lost: null, hello } : { bulkHello: hello });
     if (channel === "main") this.#noteDial(name, { handshake: hello, failure: null });
     this.#links.set(name, link);
     this.#index();
@@ -401,8 +403,9 @@ export class Peers {
   }
 
   /** The hello of the process that receives this member's messages, or null if there is no connection. */
-  helloOf(id: MemberId): PeerHello | null {
-    return this.#linkTo.get(id)?.hello ?? null;
+  helloOf(id: MemberId, channel: Channel = "main"): PeerHello | null {
+    const link = this.#linkTo.get(id);
+    return link === undefined || link[channel] !== id ? null : channel === "main" ? link.hello : link.bulkHello;
   }
 
   /** The address of the connection used for this member, or null if there is none. */

@@ -6,6 +6,7 @@ import { memberOf } from "../member-id.js";
 import type { Clock, Hello, PeerHello } from "../ports.js";
 import { isReplication, isRequestToLeader } from "../wire/messages.js";
 import { decodePayload, encodeNote, isHostNote } from "../wire/payload.js";
+import { isRoutedNote } from "../wire/routed-notes.js";
 import type { ClusterBootstrap } from "./cluster-bootstrap.js";
 import type { ManyGroups, PeerWatch } from "./many-groups.js";
 import type { Peers } from "./peers.js";
@@ -52,6 +53,7 @@ export class Router {
     peers.noteActivity(hello);
     if (decoded.kind === "address") return peers.noteAddress(hello, decoded.address);
     if (isHostNote(decoded)) return manyGroups?.onNote?.(memberOf(hello), decoded);
+    if (isRoutedNote(decoded)) return manyGroups?.onRoutedNote?.(hello, decoded);
     if (decoded.kind === "noSuchGroup") manyGroups?.onNoSuchGroup?.(memberOf(hello), decoded.group);
     if (decoded.kind === "founding") return bootstrap.received(hello, decoded.notice);
     if (decoded.kind === "peerLog" && decoded.group === GROUP) this.#notePriority(memberOf(hello), decoded.peerLog.priority);

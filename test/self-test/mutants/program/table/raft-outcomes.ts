@@ -379,13 +379,15 @@ export const OUTCOMES: readonly Mutant[] = [
       replace: "|| runs < 1)",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/peers/unsent-responses.ts", "runtime/unsent-responses", [
+  ...bugsIn("packages/raft/src/runtime/member-id.ts", "runtime/unsent-responses", [
     {
       id: "OU53",
       title: "a response reaches a later process that reuses the request's ID",
       find: " && one.processId === other.processId",
       replace: "",
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/peers/unsent-responses.ts", "runtime/unsent-responses", [
     {
       id: "OU54",
       title: "entries overtake a response that could not be sent",

@@ -8,6 +8,7 @@
  */
 import type { Message } from "../../../core/message.js";
 import type { MemberId } from "../../../core/types.js";
+import { isSameProcess } from "../../member-id.js";
 import type { Hello } from "../../ports.js";
 import type { GroupPeers } from "../context.js";
 import type { MessageSender } from "./message-sender.js";
@@ -58,8 +59,4 @@ export class UnsentResponses {
 
 function isForCaller({ type }: Message): boolean {
   return type === "ProposeResponse" || type === "ReadIndexResponse" || type === "ChangeResponse" || type === "TransferResponse";
-}
-
-function isSameProcess(one: Hello, other: Hello): boolean {
-  return one.boot === other.boot && one.processId === other.processId;
 }

@@ -23,7 +23,9 @@ const ROLES = ["follower", "preCandidate", "candidate", "leader"] as const;
 
 type Sample = NodeStatus & Pick<MetricsSource, "counts" | "isReady"> & { readonly group: MetricsSource };
 
-const byOutcome = ({ outcomes }: CommandCounts): [Labels, number][] =>
+type Outcomes = Pick<CommandCounts, "outcomes">;
+
+const byOutcome = ({ outcomes }: Outcomes): [Labels, number][] =>
   Object.entries(outcomes).map(([outcome, count]) => [{ outcome }, count]);
 
 const METRICS: readonly Metric<Sample>[] = [
@@ -137,6 +139,12 @@ interface Census extends Readonly<Record<"replicas" | "leaders" | "leaderless" |
 // Even without any groups, this metric tells a host from a node.
 const GROUPS_METRIC: Metric<number> = ["groups", "The groups that the host knows.", (count) => count];
 
+const ROUTED_METRIC: Metric<Outcomes> = [
+  "host_routed_calls_total",
+  "Calls through the routes of this host, by outcome.",
+  byOutcome,
+];
+
 const HOST_METRICS: readonly Metric<Census>[] = [
   ["host_replicas", "The groups of which the host is a member.", ({ replicas }) => replicas.size],
   ["host_leaders", "The groups that the host leads.", ({ leaders }) => leaders.size],
@@ -158,13 +166,21 @@ const HOST_METRICS: readonly Metric<Census>[] = [
 
 /** Only the `selected` groups get series of their own. `isReady` is the verdict on the whole host, or null if it has none yet. */
 export function hostMetricsOf(
-  { root, census, size }: { readonly root: MetricsSource; readonly census: Census; readonly size: number },
+  {
+    root,
+    census,
+    size,
+    routing,
+  }: { readonly root: MetricsSource; readonly census: Census; readonly size: number; readonly routing: Outcomes },
   isReady: boolean | null,
   selected: readonly MetricsSource[],
 ): string {
   const series = [seriesOf(root, isReady), ...selected.map((group) => seriesOf(group))];
   const labels = { member: root.options.id };
   return (
-    exposition(METRICS, series) + exposition([GROUPS_METRIC], [[labels, size]]) + exposition(HOST_METRICS, [[labels, census]])
+    exposition(METRICS, series) +
+    exposition([GROUPS_METRIC], [[labels, size]]) +
+    exposition(HOST_METRICS, [[labels, census]]) +
+    exposition([ROUTED_METRIC], [[labels, routing]])
   );
 }

@@ -1,0 +1,127 @@
+/** Implements `at` and `watchQuery`. Through a node, a query takes the same encoded form as through a route, so that both behave alike. */
+import { detached } from "../../platform/process/async-context.js";
+import { RaftError } from "../../runtime/api/errors.js";
+import { invalid, shown } from "../../runtime/api/given-options.js";
+import { MAX_QUERY_BYTES, missingCode, type NamedCalls, namedCallsOf } from "../../runtime/api/named-calls.js";
+import type { ReadOptions } from "../../runtime/api/node.js";
+import { checkRouteOptions, type RoutedQuery, type RouteOptions, routedQueryOf } from "../../runtime/facade/route.js";
+import type { MachineCodec } from "../values/codec.js";
+import { decodeResult } from "../values/messages.js";
+import type { WatchQueryOptions } from "./definition.js";
+import type { Functions } from "./query-table.js";
+import { failing, hasCode, type MachineQuery, readMachine, type WatchedNode, watchMachine } from "./watch.js";
+
+/** The key under which a test machine has the node that its calls go through. */
+export const NODE: unique symbol = Symbol.for("quorate.node");
+
+type Encode = (name: string, args: unknown[]) => Uint8Array;
+
+export function callsByName({ commands, queries }: Functions, calls: NamedCalls, codec: MachineCodec, encode: Encode) {
+  function at(given: unknown, options: RouteOptions = {}): object {
+    const target = targetOf("at", given);
+    checkRouteOptions(options);
+    const { caller: _caller, ...readOptions } = options;
+    const methods: Record<string, unknown> = {};
+    const define = (name: string, method: (...args: unknown[]) => Promise<unknown>): void => {
+      // An assignment would change the prototype.
+      if (name === "__proto__") Object.defineProperty(methods, name, { value: method, enumerable: true });
+      else methods[name] = method;
+    };
+    for (const name of commands.keys())
+      define(name, async (...args) => decodeResult(codec, (await target.propose(encode(name, args), options)).result));
+    for (const name of queries.keys())
+      define(name, async (...args) => decodeResult(codec, await callQuery(target, calls, encode(name, args), readOptions)));
+    return methods;
+  }
+
+  function watchQuery(given: unknown, name: string, { args = [], ...options }: WatchQueryOptions & { args?: unknown } = {}) {
+    try {
+      if (!queries.has(name))
+        throw invalid(`there is no query ${shown(name)}: the queries are ${[...queries.keys()].join(", ") || "none"}`);
+      if (!Array.isArray(args)) throw invalid(`args is ${shown(args)}: it must be an array of the query's arguments`);
+      return decoded(codec, watchTarget(targetOf("watchQuery", given), calls, encode(name, args), options));
+    } catch (error) {
+      return failing(error);
+    }
+  }
+
+  return { at, watchQuery };
+}
+
+function targetOf(method: string, given: unknown): WatchedNode {
+  const target = (given as { readonly [NODE]?: WatchedNode } | null | undefined)?.[NODE] ?? (given as WatchedNode | null);
+  if (typeof target?.propose === "function") return target;
+  throw invalid(`${method} was given ${shown(given)}: pass a route, such as host.route("acme"), a node or a test machine`);
+}
+
+async function* decoded(codec: MachineCodec, results: AsyncIterable<Uint8Array>): AsyncGenerator<unknown, void> {
+  for await (const result of results) yield decodeResult(codec, result);
+}
+
+async function callQuery(
+  target: WatchedNode,
+  calls: NamedCalls,
+  message: Uint8Array,
+  options: Pick<ReadOptions, "signal" | "timeoutMs">,
+): Promise<Uint8Array> {
+  checkSize(message);
+  const routed = routedQueryOf(target);
+  if (routed !== undefined) return (await routed(message, options)).result;
+  // On another host, a query cannot see its caller's async context, so it must not see it here either.
+  return detached(() => readMachine(target, queryOf(message), { ...options, timeLimit: calls.timeLimitOf(message) }));
+}
+
+function watchTarget(
+  target: WatchedNode,
+  calls: NamedCalls,
+  message: Uint8Array,
+  options: WatchQueryOptions,
+): AsyncGenerator<Uint8Array, void> {
+  checkSize(message);
+  const routed = routedQueryOf(target);
+  if (routed !== undefined) return watchRoute(routed, calls, message, options);
+  return detached(() => watchMachine(target, queryOf(message), options, { timeLimit: calls.timeLimitOf(message) }));
+}
+
+function checkSize({ length }: Uint8Array): void {
+  if (length <= MAX_QUERY_BYTES) return;
+  const message = `the arguments of the query have ${length} bytes, but the limit is ${MAX_QUERY_BYTES}: split the call`;
+  throw new RaftError("tooLarge", message, { outcome: "not-executed", retry: "never" });
+}
+
+/** Like a routed query, it runs the code of the node's machine, which can be of another release than the caller's definition. */
+function queryOf(message: Uint8Array): MachineQuery<Uint8Array> {
+  return (machine, stopwatch) => {
+    const calls = namedCallsOf(machine);
+    const missing = missingCode(calls, "query", message);
+    if (missing !== null) throw missing;
+    return (calls as NamedCalls).query(machine, message, stopwatch);
+  };
+}
+
+/** Repeats the query, which a voter holds until its result differs from the last. */
+async function* watchRoute(
+  query: RoutedQuery,
+  calls: NamedCalls,
+  message: Uint8Array,
+  { signal }: WatchQueryOptions,
+): AsyncGenerator<Uint8Array, void> {
+  let last: Parameters<RoutedQuery>[2] = null;
+  const next = (): ReturnType<RoutedQuery> => query(message, signal === undefined ? {} : { signal }, last);
+  // A held query has no deadline, so its timeout is an overrun. A pause of the process can cause one for an innocent query.
+  const retryOverrun = (error: unknown): ReturnType<RoutedQuery> => {
+    if (last !== null && hasCode(error, "timeout") && (error as RaftError).retry === "now") return next();
+    throw error;
+  };
+  try {
+    for (;;) {
+      const { record, index, result } = await next().catch(retryOverrun);
+      if (signal?.aborted === true) return;
+      last = { record, seen: { index, digest: calls.digestOf(result) } };
+      yield result;
+    }
+  } catch (error) {
+    const isMissing = last === null && error instanceof RaftError && error.reason === "groupNotFound";
+    if (isMissing || (!hasCode(error, "closed") && !hasCode(error, "aborted"))) throw error;
+  }
+}

@@ -1,0 +1,77 @@
+/** Runs a definition's named queries on the member that serves them. Their messages and results have the format of commands. */
+import { createHash } from "node:crypto";
+import { shown } from "../../runtime/api/given-options.js";
+import { MAX_QUERY_BYTES, type NamedCalls } from "../../runtime/api/named-calls.js";
+import type { Stopwatch, TimeLimit } from "../../runtime/api/time-limit.js";
+import type { Handler, Machine } from "../classic/machine.js";
+import type { MachineCodec } from "../values/codec.js";
+import { describeThrown, Rejection } from "../values/errors.js";
+import { encodeFailure, encodeRejection, encodeResult, splitCommand } from "../values/messages.js";
+import { decode } from "../values/round-trip.js";
+import { barrierOf } from "./watch.js";
+
+export interface Functions {
+  readonly commands: ReadonlyMap<string, Handler>;
+  readonly queries: ReadonlyMap<string, Handler>;
+}
+
+export class QueryTable implements NamedCalls {
+  readonly #functions: Functions;
+  readonly #codec: MachineCodec;
+  readonly #timeLimit: TimeLimit;
+  readonly barrierOf = barrierOf;
+
+  constructor(functions: Functions, codec: MachineCodec, timeLimit: TimeLimit) {
+    this.#functions = functions;
+    this.#codec = codec;
+    this.#timeLimit = timeLimit;
+  }
+
+  /** Bytes that name nothing are left to the state machine, which reports them in their result. */
+  missing(kind: "command" | "query", message: Uint8Array): string | null {
+    const name = splitCommand(message)?.name;
+    const known = kind === "command" ? this.#functions.commands : this.#functions.queries;
+    return name === undefined || known.has(name) ? null : `${kind} ${shown(name)}`;
+  }
+
+  timeLimitOf(message: Uint8Array): TimeLimit & { name(): string } {
+    return { ...this.#timeLimit, name: () => splitCommand(message)?.name ?? "" };
+  }
+
+  query(machine: object, message: Uint8Array, stopwatch?: Stopwatch): Uint8Array {
+    const { name = "", args = message } = splitCommand(message) ?? {};
+    try {
+      const result = this.#run(machine as Machine<object>, name, args, stopwatch);
+      if (result.length <= MAX_QUERY_BYTES) return result;
+      return encodeFailure(
+        `the result of the query ${name} has ${result.length} bytes, but the limit is ${MAX_QUERY_BYTES}: return one page at a time`,
+      );
+    } catch (error) {
+      return encodeFailure(`the query ${name} failed: ${describeThrown(error)}`);
+    }
+  }
+
+  #run(machine: Machine<object>, name: string, encodedArgs: Uint8Array, stopwatch: Stopwatch | undefined): Uint8Array {
+    const query = this.#functions.queries.get(name);
+    if (query === undefined) throw new TypeError("there is no such query");
+    const args = decode(this.#codec, encodedArgs) as unknown[];
+    // The details of a rejection can be part of the state, and must be copied out of it like a result.
+    let isRejected = false;
+    const outcome = machine.read((state) => {
+      try {
+        return query(state, ...args);
+      } catch (error) {
+        if (!(error instanceof Rejection)) throw error;
+        isRejected = true;
+        return [error.message, error.details];
+      }
+    }, stopwatch);
+    if (!isRejected) return encodeResult(this.#codec, outcome);
+    return encodeRejection(this.#codec, new Rejection(...(outcome as [string, unknown])));
+  }
+
+  /** The hash must resist collisions, or somebody who chooses the data could hide a change from a watch. */
+  digestOf(result: Uint8Array): string {
+    return createHash("sha256").update(result).digest("base64");
+  }
+}

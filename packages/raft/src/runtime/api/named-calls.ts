@@ -1,0 +1,38 @@
+/**
+ * How a host serves the routed calls of a `defineMachine` machine. A function cannot travel, so a caller sends the name and the
+ * arguments of a query as one message, in the format of a command.
+ */
+import { RaftError } from "./errors.js";
+import type { ReadOptions } from "./node.js";
+import type { Stopwatch } from "./time-limit.js";
+
+/** A symbol, because a byte-level state machine may have a property of any name. */
+export const NAMED_CALLS: unique symbol = Symbol.for("quorate.namedCalls");
+
+/** The limit on a query's message, and on its result. */
+export const MAX_QUERY_BYTES = 16 * 1024 * 1024;
+
+/** All instances of a definition share one. machine/api/query-table.ts implements it. */
+export interface NamedCalls {
+  /** Describes the command or query that a message names, if the definition lacks it. Otherwise null. */
+  missing(kind: "command" | "query", message: Uint8Array): string | null;
+  timeLimitOf(message: Uint8Array): NonNullable<ReadOptions["timeLimit"]>;
+  /** A command to commit before the first query, if the machine still has its own initial state instead of the logged one. */
+  barrierOf(machine: object): Uint8Array | null;
+  /** Never throws: an error of the query is encoded in the result. */
+  query(machine: object, message: Uint8Array, stopwatch?: Stopwatch): Uint8Array;
+  digestOf(result: Uint8Array): string;
+}
+
+/** Returns undefined for a byte-level state machine. */
+export function namedCallsOf(machine: object): NamedCalls | undefined {
+  return (machine as { readonly [NAMED_CALLS]?: NamedCalls })[NAMED_CALLS];
+}
+
+/** The error for a command or query that a member's code lacks, or null. A byte-level state machine accepts any command. */
+export function missingCode(calls: NamedCalls | undefined, kind: "command" | "query", message: Uint8Array): RaftError | null {
+  const missing = calls === undefined ? (kind === "query" ? "named queries" : null) : calls.missing(kind, message);
+  if (missing === null) return null;
+  const text = `this member's state machine has no ${missing}: deploy code that defines it`;
+  return new RaftError("outdated", text, { outcome: "not-executed", retry: "elsewhere" });
+}

@@ -1,0 +1,88 @@
+/** The public type of a route, and its promise-based wrapper around ../host/routing/routing.ts. */
+import { invalid, shown } from "../api/given-options.js";
+import type { ProposeOptions, ProposeResult } from "../api/node.js";
+import { asNumber } from "../api/option-rules.js";
+import type { StateMachine } from "../api/state-machine.js";
+import type { GroupRecord } from "../host/group-files.js";
+import type { GroupHost } from "../host/group-host.js";
+import type { CallRequest } from "../host/routing/call.js";
+import { promised, promisedInPlace } from "./node-api.js";
+
+/** Options of a routed call. */
+export type RouteOptions = Pick<ProposeOptions, "caller" | "signal" | "timeoutMs">;
+
+declare const MACHINE: unique symbol;
+
+/**
+ * The result of `host.route`: a way to call a group from any host. It holds only the group's name, so it needs no closing. Pass it to
+ * a definition's `at` or `watchQuery`. See docs/guides/routing.md.
+ */
+export interface GroupRoute<Machine extends StateMachine = StateMachine> {
+  /** The name of the group. */
+  readonly name: string;
+  /**
+   * Replicates a command through a host that votes in the group, and resolves with its result. It works with every kind of state
+   * machine. The call moves to another host only if the command has certainly not been executed, so it runs at most once.
+   *
+   * ```ts
+   * const { result } = await host.route("acme").propose(command);
+   * ```
+   */
+  propose(command: Uint8Array, options?: RouteOptions): Promise<ProposeResult>;
+  /** Lets the compiler check that a definition fits the host's state machines. It has no value. */
+  readonly [MACHINE]?: Machine;
+}
+
+/** @internal Unlike a method, this key survives when a program spreads a route into another object, and stays out of its types. */
+export const QUERY: unique symbol = Symbol.for("quorate.routedQuery");
+
+/** @internal Runs a named query. A watch passes what the previous one has found, and gets a result only once it differs. */
+export type RoutedQuery = (
+  message: Uint8Array,
+  options: RouteOptions,
+  watch?: CallRequest["watch"],
+) => Promise<ProposeResult & { readonly record: GroupRecord }>;
+
+/** @internal Returns undefined for anything but a route. */
+export function routedQueryOf(target: unknown): RoutedQuery | undefined {
+  return (target as { readonly [QUERY]?: RoutedQuery } | null | undefined)?.[QUERY];
+}
+
+/** @internal Throws if the options of a call need the node of a replica. */
+export function checkRouteOptions({ session, onlyInTerm }: Partial<Record<keyof ProposeOptions, unknown>>): void {
+  if (session === undefined && onlyInTerm === undefined) return;
+  const option = session === undefined ? "onlyInTerm" : "session";
+  throw invalid(`${option} does not work with a route or with at: use it with a replica's node, which host.group returns`, {
+    option,
+  });
+}
+
+/** @internal */
+export function createRoute<Machine extends StateMachine>(host: GroupHost<Machine>, name: string): GroupRoute<Machine> {
+  if (typeof name !== "string") throw invalid(`the name is ${shown(name)}: it must be a string`);
+  const { routing, root } = host;
+
+  // A command runs no user code here, and only schedules work, so it need not be detached from its caller's async context.
+  function propose(command: Uint8Array, options: RouteOptions = {}): Promise<ProposeResult> {
+    return promisedInPlace<ProposeResult>(options.signal, (settle) => {
+      checkRouteOptions(options);
+      // The caller may reuse its buffer at once, but a later attempt needs the bytes.
+      const message = command instanceof Uint8Array ? new Uint8Array(command) : command;
+      const { caller = "", timeoutMs } = options;
+      const call = routing.submit({ name, operation: "command", message, caller, timeoutMs: asNumber(timeoutMs) }, settle);
+      return call && ((code) => call.giveUp(code));
+    });
+  }
+
+  const query: RoutedQuery = (message, { signal, timeoutMs }, watch) =>
+    promised(root, signal, (settle) => {
+      const request = { name, operation: "query", message, caller: "", timeoutMs: asNumber(timeoutMs) } as const;
+      const call = routing.submit(watch === undefined ? request : { ...request, watch }, (error, result, record) =>
+        settle(error, result && record && { ...result, record }),
+      );
+      return call && ((code) => call.giveUp(code));
+    });
+
+  const route = { name, propose, [QUERY]: query };
+  return route;
+}

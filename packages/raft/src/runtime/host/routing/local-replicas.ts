@@ -1,0 +1,228 @@
+/**
+ * Runs routed requests on this host's replicas, for its own callers and for other hosts alike, so that both get the same results
+ * and errors. It never routes a request further. What a replica cannot serve is refused or given back as `not-executed`.
+ */
+import type { Micros } from "../../../core/types.js";
+import { RaftError } from "../../api/errors.js";
+import { missingCode, type NamedCalls, namedCallsOf } from "../../api/named-calls.js";
+import type { ProposeResult } from "../../api/node.js";
+import type { Stopwatch } from "../../api/time-limit.js";
+import type { Group } from "../../group/group.js";
+import { groupRemoved, notExecuted, unexplained } from "../../group/outcomes.js";
+import type { Proposal, SettleProposal } from "../../group/proposals/proposal.js";
+import { acceptProposal, refuseProposal, submitQuery } from "../../group/requests.js";
+import type { RoutedRequest } from "../../wire/routed-notes.js";
+import type { GroupRecord } from "../group-files.js";
+import { electionTimeouts, type HostView, isRemoved, listOf } from "../host-view.js";
+import { mayServe, PATIENCE_TIMEOUTS } from "./rules.js";
+
+/** Called once. With neither an error nor a result, the result of a held query has not changed. */
+export type Reply = (error: RaftError | null, result: ProposeResult | null) => void;
+
+/** A request in progress. */
+export interface Serving {
+  readonly request: RoutedRequest;
+  readonly expiresAt: Micros;
+  readonly reply: Reply;
+  /** The last tick at which its replica was connected to a leader. */
+  ledAt: Micros;
+  /** Null until the replica has opened. */
+  node: Group | null;
+  /** Its command, or the barrier of its query. */
+  proposal: Proposal | null;
+  abandonRead: (() => void) | null;
+}
+
+export function createServing(request: RoutedRequest, now: Micros, timeout: Micros, reply: Reply): Serving {
+  return { request, expiresAt: now + timeout, reply, ledAt: now, node: null, proposal: null, abandonRead: null };
+}
+
+export interface ReplicaView extends HostView {
+  /** Whether this host has no replica of a listed group, and is not about to open one. */
+  isForeign(record: GroupRecord): boolean;
+}
+
+export class LocalReplicas {
+  readonly #host: ReplicaView;
+  readonly #pending = new Set<Serving>();
+  /** The pending requests whose group has not opened here yet, by group. */
+  readonly #early = new Map<number, Set<Serving>>();
+  #isClosing = false;
+
+  constructor(host: ReplicaView) {
+    this.#host = host;
+    host.root.whenStopped.add(() => this.close());
+  }
+
+  /** Refuses all requests that have not reached a replica. */
+  close(): void {
+    this.#isClosing = true;
+    this.review(this.#host.root);
+  }
+
+  /** The reply can come before this returns. */
+  serve(serving: Serving, now: Micros): void {
+    this.#pending.add(serving);
+    this.#begin(serving, now);
+  }
+
+  /** Ends a request with this error, unless its command may have reached a leader. Returns whether it has ended. */
+  giveBack(serving: Serving, error: RaftError): boolean {
+    const { request, node, proposal, abandonRead } = serving;
+    if (request.operation === "command" && proposal !== null && proposal.state !== "waiting") return false;
+    if (!this.#pending.delete(serving)) return false;
+    if (proposal !== null && proposal.state !== "settled") node?.proposals.abandon(proposal, "aborted");
+    abandonRead?.();
+    this.#forgetEarly(serving);
+    serving.reply(error, null);
+    return true;
+  }
+
+  /** Called after each turn of a group. A turn of group 0 can change the list. */
+  review(group: Group): void {
+    if (this.#early.size === 0) return;
+    const sets = group === this.#host.root ? [...this.#early.values()] : [this.#early.get(group.number) ?? []];
+    for (const early of sets) for (const serving of early) this.#begin(serving, group.clock.now());
+  }
+
+  /**
+   * Called once per heartbeat interval. A replica that is connected to a leader keeps its requests, however long they wait: in an
+   * overload, another host would only put them at the end of its own queue.
+   */
+  tick(now: Micros): void {
+    const patience = electionTimeouts(this.#host.root, PATIENCE_TIMEOUTS);
+    for (const serving of this.#pending) {
+      const { node } = serving;
+      if (node !== null && !isVoting(node)) this.giveBack(serving, notAVoter());
+      else if (node !== null && reachesLeader(node)) serving.ledAt = now;
+      else if (now - serving.ledAt >= patience) this.giveBack(serving, node === null ? notOpen() : withoutLeader(node));
+    }
+  }
+
+  #begin(serving: Serving, now: Micros): void {
+    const { request, expiresAt } = serving;
+    const node = this.#replicaFor(request);
+    if (node === "opening")
+      return void this.#early.set(request.group, (this.#early.get(request.group) ?? new Set()).add(serving));
+    this.#forgetEarly(serving);
+    if (node instanceof RaftError) return this.#finish(serving, node, null);
+    serving.node = node;
+    if (request.operation === "command") this.#propose(serving, node, request.message, expiresAt - now, this.#settleCommand);
+    else this.#query(serving, node, request.seen?.index ?? null, true);
+  }
+
+  #replicaFor({ group, operation, message }: RoutedRequest): Group | RaftError | "opening" {
+    const host = this.#host;
+    if (isRemoved(host.root, group)) return groupRemoved("");
+    if (this.#isClosing) return notExecuted("closed", "it is closing");
+    const node = host.nodeOf(group);
+    if (node === undefined) return this.#withoutNode(group);
+    if (node.hasStopped) return notExecuted("failed", `its replica has stopped: ${node.failure ?? "it was closed"}`);
+    if (node.running === null) return "opening";
+    if (!isVoting(node)) return notAVoter();
+    const { machine, isDropped } = node.running.runner;
+    if (isDropped) return notExecuted("notLeader", "its replica is restoring a snapshot");
+    return missingCode(namedCallsOf(machine), operation, message) ?? node;
+  }
+
+  #withoutNode(group: number): RaftError | "opening" {
+    const failure = this.#host.startFailureOf(group);
+    if (failure !== null) return notExecuted("failed", `it cannot start its replica: ${failure}`);
+    const list = listOf(this.#host.root);
+    const record = list === "notStarted" ? undefined : list.get(group);
+    return record !== undefined && this.#host.isForeign(record) ? notAVoter() : "opening";
+  }
+
+  #propose(serving: Serving, node: Group, command: Uint8Array, timeout: Micros, settle: SettleProposal): void {
+    const { caller } = serving.request;
+    const timeoutMs = Math.max(1, timeout) / 1000;
+    const refusal = refuseProposal(node, command, timeoutMs, caller);
+    if (refusal !== null) this.#finish(serving, refusal, null);
+    else serving.proposal = acceptProposal(node, { command, timeoutMs, settle, caller, waiter: serving, onlyInTerm: 0 });
+  }
+
+  /** A versioned leader logs some refusals as results. As errors, they let the caller try again. */
+  readonly #settleCommand: SettleProposal = (error, result, _reply, waiter) => {
+    const serving = waiter as Serving;
+    const refusal = result === null ? (error ?? unexplained()) : (serving.node?.proposals.refusalIn?.(result.result) ?? null);
+    this.#finish(serving, refusal, refusal === null ? result : null);
+  };
+
+  /** Runs a query once `atLeast` is applied, or linearizably. A held query runs again after every change. */
+  #query(serving: Serving, node: Group, atLeast: number | null, mayNeedBarrier: boolean): void {
+    const { message, seen } = serving.request;
+    const { running } = node;
+    const calls = running === null ? undefined : namedCallsOf(running.runner.machine);
+    if (running === null || calls === undefined) return this.#finish(serving, notOpen(), null);
+    let hasStarted = false;
+    const run = (machine: object, stopwatch?: Stopwatch): ProposeResult | { readonly barrier: Uint8Array } => {
+      hasStarted = true;
+      const barrier = mayNeedBarrier && seen === null ? calls.barrierOf(machine) : null;
+      if (barrier !== null) return { barrier };
+      return { result: calls.query(machine, message, stopwatch), index: running.raft.lastApplied, term: 0 };
+    };
+    const settle = (error: RaftError | null, outcome: { readonly value: ReturnType<typeof run> } | null): void => {
+      if (!this.#pending.has(serving)) return;
+      if (outcome !== null) return this.#follow(serving, node, calls, outcome.value);
+      // An overrun has the same code as the end of a hold.
+      if (seen === null || hasStarted || error?.code !== "timeout") return this.#finish(serving, error ?? unexplained(), null);
+      this.#finish(serving, running.raft.lastApplied < seen.index ? notExecuted("notLeader", "its replica lags") : null, null);
+    };
+    const timeoutMs = Math.max(1, serving.expiresAt - node.clock.now()) / 1000;
+    const consistency = atLeast === null ? "linearizable" : { atLeast };
+    // A read that is settled at once may already have started the next one.
+    const abandon = submitQuery(node, consistency, timeoutMs, run, settle, calls.timeLimitOf(message));
+    if (abandon !== null) serving.abandonRead = abandon;
+  }
+
+  #follow(serving: Serving, node: Group, calls: NamedCalls, outcome: ProposeResult | { readonly barrier: Uint8Array }): void {
+    const { seen } = serving.request;
+    const left = serving.expiresAt - node.clock.now();
+    if ("barrier" in outcome)
+      return this.#propose(serving, node, outcome.barrier, left, (error, result) => {
+        if (!this.#pending.has(serving)) return;
+        if (result !== null) this.#query(serving, node, result.index, false);
+        else this.#finish(serving, asFailedRead(error ?? unexplained()), null);
+      });
+    if (seen === null || calls.digestOf(outcome.result) !== seen.digest) this.#finish(serving, null, outcome);
+    else if (left <= 0) this.#finish(serving, null, null);
+    else this.#query(serving, node, outcome.index + 1, false);
+  }
+
+  #finish(serving: Serving, error: RaftError | null, result: ProposeResult | null): void {
+    if (this.#pending.delete(serving)) serving.reply(error, result);
+  }
+
+  #forgetEarly(serving: Serving): void {
+    const early = this.#early.get(serving.request.group);
+    if (early?.delete(serving) === true && early.size === 0) this.#early.delete(serving.request.group);
+  }
+}
+
+function isVoting({ running }: Group): boolean {
+  const raft = running?.raft;
+  return raft !== undefined && !raft.isDismissed && mayServe(raft.configuration, raft.id, raft.role);
+}
+
+export function reachesLeader({ running, hostProcess }: Group): boolean {
+  const leader = running?.raft.leaderId ?? null;
+  return leader !== null && (leader === running?.raft.id || !hostProcess.isDown(leader));
+}
+
+/** The barrier changes nothing, so its outcome does not matter to the caller. */
+function asFailedRead({ code, message, outcome, retry, reason }: RaftError): RaftError {
+  const isUnknown = outcome === "unknown" && reason === undefined;
+  return new RaftError(isUnknown ? "notLeader" : code, message, { outcome: "not-executed", retry, reason });
+}
+
+function notAVoter(): RaftError {
+  return notExecuted("notLeader", "it is not a voter of the group, or is leaving it");
+}
+
+function notOpen(): RaftError {
+  return notExecuted("notLeader", "it has not opened the group yet");
+}
+
+function withoutLeader({ blocker }: Group): RaftError {
+  return notExecuted("notLeader", blocker ?? "its replica has no leader");
+}

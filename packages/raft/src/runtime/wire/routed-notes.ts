@@ -1,0 +1,114 @@
+/** The notes of routed calls, which hosts exchange (host/routing/routing.ts), and their layouts. */
+import type { Index, Micros } from "../../core/types.js";
+import { decodeUtf8, encodeUtf8Lossy } from "../../core/utf8.js";
+import type { Outcome, Retry } from "../api/errors.js";
+import type { ProposeResult } from "../api/node.js";
+import { blob, constant, type Field, oneOf, optional, struct, text, u32, u64 } from "./fields.js";
+
+/** The first protocol version with these notes. A host of an earlier release is sent none of them. */
+export const ROUTES_SINCE = 14;
+
+/** The last result of a watch. */
+export interface Seen {
+  readonly index: Index;
+  readonly digest: string;
+}
+
+/** What a caller asks of a replica. */
+export interface RoutedRequest {
+  /** The group's number, which unlike its name is never reused. */
+  readonly group: number;
+  readonly operation: "command" | "query";
+  readonly message: Uint8Array;
+  readonly caller: string;
+  /** If set, the replica holds the query until it has a different result, or the timeout has passed. */
+  readonly seen: Seen | null;
+}
+
+/** A `RaftError`. Its code and reason are text, so that a later release can add more. */
+export interface RoutedError {
+  readonly code: string;
+  readonly reason: string;
+  readonly message: string;
+  readonly outcome: Outcome;
+  readonly retry: Retry;
+}
+
+export interface RoutedCall {
+  readonly kind: "routedCall";
+  readonly requestId: number;
+  readonly timeout: Micros;
+  readonly request: RoutedRequest;
+}
+
+/** With neither an error nor a result, it says that the result of a held query has not changed. */
+export interface RoutedReply {
+  readonly kind: "routedReply";
+  readonly requestId: number;
+  /** The name of the group's leader, or "" if the sender knows none. */
+  readonly leader: string;
+  readonly error: RoutedError | null;
+  /** For a query, `index` is that of the state that it has read. */
+  readonly result: ProposeResult | null;
+}
+
+export type RoutedNote =
+  | RoutedCall
+  | RoutedReply
+  /** The sender is closing, and must get no more calls. */
+  | { readonly kind: "closing" }
+  /** The sender expects no more replies from the closing host. */
+  | { readonly kind: "closingAcknowledged" };
+
+const MAX_TEXT_LENGTH = 4096;
+
+/** For text that comes from a program. It is truncated, and may have unpaired surrogates. */
+const anyText: Field<string> = {
+  write: (writer, value) => writer.blob(encodeUtf8Lossy(value.slice(0, MAX_TEXT_LENGTH))),
+  read: (reader) => decodeUtf8(reader.blob().subarray(0, 3 * MAX_TEXT_LENGTH)) ?? "",
+};
+const word = text(64);
+
+export const ROUTED_NOTE_NUMBERS = { routedCall: 90, routedReply: 91, closing: 92, closingAcknowledged: 93 };
+
+export const ROUTED_NOTES: { readonly [Kind in RoutedNote["kind"]]: Field<Extract<RoutedNote, { readonly kind: Kind }>> } = {
+  routedCall: struct({
+    kind: constant("routedCall"),
+    requestId: u64,
+    timeout: u64,
+    request: struct<RoutedRequest>({
+      group: u32,
+      operation: oneOf(["command", "query"]),
+      caller: anyText,
+      seen: optional(struct<Seen>({ index: u64, digest: word })),
+      message: blob,
+    }),
+  }),
+  routedReply: struct({
+    kind: constant("routedReply"),
+    requestId: u64,
+    leader: word,
+    error: optional(
+      struct<RoutedError>({
+        code: word,
+        reason: word,
+        message: anyText,
+        outcome: oneOf(["not-executed", "executed", "unknown"]),
+        retry: oneOf(["now", "elsewhere", "never"]),
+      }),
+    ),
+    result: optional(struct<ProposeResult>({ index: u64, term: u64, result: blob })),
+  }),
+  closing: struct({ kind: constant("closing") }),
+  closingAcknowledged: struct({ kind: constant("closingAcknowledged") }),
+};
+
+export function isRoutedNote(note: { readonly kind: string }): note is RoutedNote {
+  return note.kind in ROUTED_NOTE_NUMBERS;
+}
+
+/** The size of the data in a note, so that its buffer can be allocated once. */
+export function dataBytesOf(note: RoutedNote): number {
+  if (note.kind === "routedCall") return note.request.message.length;
+  return note.kind === "routedReply" ? (note.result?.result.length ?? 0) : 0;
+}

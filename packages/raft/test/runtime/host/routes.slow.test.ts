@@ -1,0 +1,379 @@
+/** Routed calls between virtual hosts. ../../sim/groups checks their outcomes under random faults. */
+import { describe, expect, it } from "vitest";
+import { type DefinedMachine, defineMachine, type GroupRoute, type RaftError, Rejection } from "../../../src/index.js";
+import { submitChange } from "../../../src/runtime/group/requests.js";
+import { Fleet } from "./fleet.js";
+import { CHANGE } from "./recovery-world.js";
+import { commandOf, type VirtualHostsOptions } from "./virtual-hosts.js";
+
+const QUERIES = {
+  count: (state: State) => state.orders.length,
+  orders: (state: State) => state.orders,
+  crash: (state: State) => (state.orders[999] as string).length,
+  text: (_state: State, length: number) => "x".repeat(length),
+};
+type State = { orders: string[] };
+
+const define = (more: object = {}) =>
+  defineMachine({
+    version: 1,
+    strict: true,
+    initial: { orders: [] as string[] },
+    commands: {
+      order(state, item: string): number {
+        if (item === "") throw new Rejection("no item", { orders: state.orders.length });
+        return state.orders.push(item);
+      },
+    },
+    queries: QUERIES,
+    ...more,
+  });
+const shop = define();
+
+/** Group g0 is on a, b and c. */
+class Shops extends Fleet {
+  constructor({ options, ...given }: VirtualHostsOptions = {}, groups = 1) {
+    super("abcde", groups, { ...given, options: { stateMachine: shop as never, ...options } });
+  }
+
+  route(host: string, group = "g0") {
+    return this.api(host).route(group) as GroupRoute<DefinedMachine<State>>;
+  }
+
+  shop(host: string, group = "g0", timeoutMs = 5000) {
+    return shop.at(this.route(host, group), { timeoutMs });
+  }
+
+  errorOf(call: Promise<unknown>): Promise<RaftError> {
+    return this.settled(
+      call.then(
+        (result) => expect.unreachable(`it returned ${result}`),
+        (error: RaftError) => error,
+      ),
+    );
+  }
+
+  leader(group = "g0"): string {
+    return (
+      this.hosts.find(({ host, clock }) => clock.isAlive && host.find(group)?.node.running?.raft.role === "leader")?.name ?? ""
+    );
+  }
+
+  /** Calls g0 through each host, back to back, until `stop` is called. That returns the errors, and the number of orders. */
+  load(hosts: string) {
+    const state = { isRunning: true, orders: 0, errors: [] as string[] };
+    const run = async (host: string): Promise<void> => {
+      while (state.isRunning) {
+        const calls = [
+          this.shop(host)
+            .order(host)
+            .then(() => (state.orders += 1)),
+          this.shop(host).count(),
+        ];
+        await Promise.all(calls).catch((error: Error) => state.errors.push(`${host}: ${error.message}`));
+      }
+    };
+    const ended = Promise.all(Array.from(hosts.repeat(3)).map(run));
+    return async () => {
+      state.isRunning = false;
+      await this.settled(ended);
+      return state;
+    };
+  }
+
+  /** Runs one step of the world at a time, so that calls are in flight at every moment of a procedure. */
+  async during(start: (done: () => void) => unknown): Promise<void> {
+    const state = { isDone: false };
+    start(() => Object.assign(state, { isDone: true }));
+    for (let after = 0, end = this.now + 30; after < 50; after += state.isDone ? 1 : 0) {
+      if (this.now > end) throw new Error("the procedure hangs");
+      this.run(0.3);
+      await new Promise(setImmediate);
+    }
+  }
+
+  /** Collects the values of a watch. */
+  watch(host: string, signal?: AbortSignal) {
+    const seen = { values: [] as number[], end: null as unknown };
+    const follow = async (): Promise<void> => {
+      for await (const count of shop.watchQuery(this.route(host), "count", signal && { signal })) seen.values.push(count);
+    };
+    void follow()
+      .then(
+        () => "ended",
+        (error: unknown) => error,
+      )
+      .then((end) => Object.assign(seen, { end }));
+    return seen;
+  }
+
+  cut(one: string, others: string, bothWays = true): () => void {
+    const pairs = Array.from(others).flatMap(
+      (other) => [[one, other], ...(bothWays ? [[other, one]] : [])] as [string, string][],
+    );
+    const heals = pairs.map(([from, to]) => this.network.cut(this.at(from).address, this.at(to).address));
+    return () => heals.map((heal) => heal());
+  }
+}
+
+describe("a call", () => {
+  it("gives the same results and errors on every host, and opens no group", async () => {
+    const world = new Shops();
+    await world.settled(world.shop("e").order("anvil"));
+    const outcomes = await world.settled(
+      Promise.all(
+        Array.from("abcde").map(async (host) => {
+          const calls = world.shop(host);
+          const large = calls.order("x".repeat(3 * 2 ** 20));
+          const all = await Promise.allSettled([
+            calls.orders(),
+            calls.order(""),
+            calls.crash(),
+            large,
+            world.shop(host, "g9").count(),
+          ]);
+          const fieldsOf = (error: Error): object => Object.assign({ message: error.message }, error);
+          return all.map((each) => (each.status === "fulfilled" ? each.value : fieldsOf(each.reason as Error)));
+        }),
+      ),
+    );
+    expect(outcomes[0]).toMatchObject([
+      ["anvil"],
+      { name: "Rejection", details: { orders: 1 } },
+      { name: "CommandError" },
+      { code: "tooLarge", outcome: "not-executed" },
+      { code: "closed", reason: "groupNotFound", value: "g9", outcome: "not-executed", retry: "never" },
+    ]);
+    for (const outcome of outcomes) expect(outcome).toEqual(outcomes[0]);
+    expect([...world.at("e").host.groups]).toEqual([]);
+    const metrics = world.api("e").metrics({ groups: [] });
+    expect(metrics.match(/host_routed_calls_total\{.*/g)?.map((line) => line.replace(/.*outcome=/, ""))).toEqual([
+      '"executed"} 4',
+      '"not-executed"} 2',
+      '"unknown"} 0',
+    ]);
+  });
+
+  it("works with a byte-level state machine, and copies the command", async () => {
+    const world = new Fleet("abcde", 1);
+    const command = commandOf(7);
+    const called = world.api("e").route("g0").propose(command);
+    command.fill(0);
+    expect((await world.settled(called)).result).toEqual(commandOf(7));
+  });
+
+  it("refuses what needs a replica's node", async () => {
+    const route = new Shops().route("a");
+    await expect(route.propose(commandOf(1), { onlyInTerm: 1 } as never)).rejects.toThrow(
+      "onlyInTerm does not work with a route",
+    );
+    await expect(route.propose("text" as never)).rejects.toThrow("it must be a Uint8Array");
+    for (const method of [shop.client, shop.watch, shop.handle, shop.admin])
+      expect(() => method(route as never, {} as never)).toThrow("needs the node of a replica, but was given a route");
+  });
+
+  it("sees the logged initial state, not that of the serving host", async () => {
+    const world = new Shops({ each: (host) => ({ stateMachine: define({ initial: { orders: [host] } }) as never }) }, 0);
+    world.create("a", "g0", ["a", "b", "c"]);
+    const all = await world.settled(Promise.all(Array.from("abcde").map((host) => world.shop(host).orders())));
+    expect(all).toEqual(Array.from(all, () => [world.leader()]));
+  });
+
+  it("needs only its group's quorum, but a majority of the hosts to report that there is no group", async () => {
+    const world = new Shops();
+    for (const host of "cde") world.kill(host);
+    await world.pass(3000);
+    expect(await world.settled(world.shop("a").order("anvil"))).toBe(1);
+    expect(await world.errorOf(world.shop("a", "g9").count())).toMatchObject({ code: "timeout", outcome: "not-executed" });
+  });
+
+  it("leaves a replica that has lost its leader, and avoids it from then on", async () => {
+    const world = new Shops();
+    const lonely = Array.from("abc").find((host) => host !== world.leader()) ?? "";
+    world.cut(lonely, world.leader());
+    expect(await world.settled(world.shop(lonely).count())).toBe(0);
+    const startedAt = world.now;
+    expect(await world.settled(world.shop(lonely).order("anvil"))).toBe(1);
+    expect(world.now - startedAt).toBeLessThan(0.1);
+  });
+
+  it("is given back by a replica without a leader, and times out with the reasons", async () => {
+    const world = new Shops();
+    for (const host of "bc") world.kill(host);
+    await world.pass(3000);
+    expect(await world.errorOf(world.shop("e").order("anvil"))).toMatchObject({ code: "timeout", outcome: "not-executed" });
+    world.kill("a");
+    await world.pass(100);
+    expect((await world.errorOf(world.shop("e").order("anvil"))).message).toMatch(/Host a: it is down. Host b: it is down/);
+  });
+
+  it("reports an unknown outcome if its host is lost, while a query moves on", async () => {
+    const world = new Shops();
+    await world.settled(world.shop("e").order("anvil"));
+    world.at(world.leader()).clock.pause();
+    const [lost, count] = [world.errorOf(world.shop("e").order("rocket")), world.shop("e").count()];
+    expect(await lost).toMatchObject({ code: "leadershipLost", outcome: "unknown", retry: "now" });
+    expect(await world.settled(count)).toBe(1);
+  });
+
+  it("gets its reply after the connection for it has been replaced", async () => {
+    const world = new Shops();
+    await world.settled(world.shop("e").order("anvil"));
+    const leader = world.at(world.leader());
+    leader.virtualDisk.faults.extraSyncMicros = 50_000;
+    for (const host of "abc") world.at(host).virtualDisk.faults.extraSyncMicros = 20_000;
+    const ordered = world.shop("e").order("rocket");
+    await world.pass(1);
+    world.network.reset(leader.address, world.at("e").address);
+    expect(await world.settled(ordered)).toBe(2);
+  });
+
+  it("can be aborted, and then tells whether it was sent", async () => {
+    const world = new Shops();
+    const call = (group: string) => {
+      const stop = new AbortController();
+      const called = shop.at(world.route("e", group), { signal: stop.signal }).order("anvil");
+      stop.abort();
+      return world.errorOf(called);
+    };
+    expect(await call("g0")).toMatchObject({ code: "aborted", outcome: "unknown" });
+    expect(await call("g9")).toMatchObject({ code: "aborted", outcome: "not-executed" });
+  });
+});
+
+describe("no call fails", () => {
+  const seeds = [1, 2, 3, 4, 5, 6];
+
+  it.each(seeds)("right after its group was created (seed %i)", async (seed) => {
+    const world = new Shops({ seed }, 0);
+    const created = world.api("e").createGroup("g0", { members: ["a", "b", "c"] });
+    const calls = created.then(() =>
+      Promise.all(Array.from("abcde").flatMap((host) => [world.shop(host).order(host), world.shop(host).count()])),
+    );
+    await world.during((done) => void calls.finally(done));
+    expect(await calls).toHaveLength(10);
+  });
+
+  it.each(seeds)("while its group moves (seed %i)", async (seed) => {
+    const world = new Shops({ seed });
+    const stop = world.load("abcde");
+    for (const [remove, add] of ["ad", "be", "ca", "db", "ec"] as unknown as [string, string][]) {
+      const change = { kind: "members", remove: [remove], add: [{ name: add, address: world.at(add).address }] } as const;
+      await world.during((done) => submitChange(world.node(world.leader(), "g0"), change, CHANGE, done));
+    }
+    const { errors, orders } = await stop();
+    expect(errors).toEqual([]);
+    expect(await world.settled(world.shop("d").count())).toBe(orders);
+  });
+
+  it.each(seeds)("while the voters restart gracefully (seed %i)", async (seed) => {
+    const world = new Shops({ seed });
+    const stop = world.load("de");
+    for (const host of "abc") {
+      await world.pass(100);
+      const own = Promise.all([world.shop(host).order(host), world.shop(host).count()]);
+      const startedAt = world.now;
+      await world.during((done) => world.at(host).host.close(done, true));
+      expect(world.now - startedAt).toBeLessThan(0.5);
+      await own;
+      world.kill(host);
+      world.start(host);
+      await world.pass(1000);
+    }
+    const { errors, orders } = await stop();
+    expect(errors).toEqual([]);
+    expect(await world.settled(world.shop("d").count())).toBe(orders + 3);
+  });
+});
+
+describe("during a deploy", () => {
+  it("a host with outdated code routes to one that can serve, and does not call its replica local", async () => {
+    const v2 = define({ version: 2 });
+    const world = new Shops({ each: (host) => (host === "a" ? { stateMachine: v2 as never, priority: 9 } : {}) });
+    expect(await world.settled(world.shop("b").order("anvil"))).toBe(1);
+    expect(await world.settled(world.shop("b").count())).toBe(1);
+    expect(await world.settled(world.api("b").locate("g0"))).toEqual({ voters: ["a", "b", "c"], local: false });
+  });
+
+  it("a query goes to a voter that has it, or says that none has", async () => {
+    const older = define({ queries: { orders: QUERIES.orders } });
+    const world = new Shops({ each: (host) => ("ab".includes(host) ? { stateMachine: older as never } : {}) });
+    for (const host of "abcde") expect(await world.settled(world.shop(host).count())).toBe(0);
+    world.kill("c");
+    const { message } = await world.errorOf(world.shop("e").count());
+    expect(message).toMatch(/Host a: this member's state machine has no query "count": deploy code that defines it/);
+  });
+});
+
+describe("a watch", () => {
+  it("follows its group through moves and crashes, and lets it quiesce", async () => {
+    const world = new Shops();
+    const watches = [world.watch("a"), world.watch("e")];
+    const order = async (): Promise<void> => {
+      await world.pass(3000);
+      await world.settled(world.shop("d").order("anvil"));
+      await world.pass(200);
+    };
+    await order();
+    world.move("a", "g0", { add: "d", remove: "a" });
+    await order();
+    world.kill(world.leader());
+    await order();
+    const wakes: unknown[] = [];
+    await world.pass(5000);
+    world.listen(world.node(world.leader(), "g0"), (event) => wakes.push(event.type));
+    await world.pass(35_000);
+    expect(wakes.filter((type) => type !== "peerDisconnected")).toEqual([]);
+    expect(watches).toEqual([0, 1].map(() => ({ values: [0, 1, 2, 3], end: null })));
+  });
+
+  it("ends with its group, its signal or its host, and never passes to a group of the same name", async () => {
+    const world = new Shops();
+    const stop = new AbortController();
+    const watches = [world.watch("b", stop.signal), world.watch("d"), world.watch("a"), world.watch("e")];
+    await world.pass(200);
+    stop.abort();
+    world.close("d");
+    await world.pass(20);
+    expect(watches.map(({ end }) => end)).toEqual(["ended", "ended", null, null]);
+    await world.settled(world.api("c").removeGroup("g0"));
+    const late = world.watch("e");
+    await world.pass(100);
+    world.create("a", "g0", ["a", "b", "c"]);
+    await world.settled(world.shop("e").order("anvil"));
+    expect(watches).toEqual(Array.from(watches, () => ({ values: [0], end: "ended" })));
+    expect(late.end).toMatchObject({ reason: "groupNotFound" });
+  });
+});
+
+describe("beyond a limit, a call is refused at once", () => {
+  const refusal = (option: string) => ({ code: "overloaded", outcome: "not-executed", message: expect.stringContaining(option) });
+
+  it("and a group without a quorum leaves capacity for the others", async () => {
+    const world = new Shops({ options: { maxPendingProposals: 8 } }, 3);
+    for (const host of "ab") world.kill(host);
+    await world.pass(3000);
+    const stuck = Array.from({ length: 8 }, () => world.shop("e").order("anvil"));
+    await expect(world.shop("e").count()).rejects.toMatchObject(refusal("maxPendingProposals"));
+    expect(await world.settled(world.shop("e", "g2").order("anvil"))).toBe(1);
+    for (const { status } of await world.settled(Promise.allSettled(stuck))) expect(status).toBe("rejected");
+  });
+
+  it("for bytes", async () => {
+    const world = new Shops({ options: { maxPendingBytes: 100_000 } });
+    const first = world.shop("e").order("x".repeat(100_000));
+    await expect(world.shop("e").order("anvil")).rejects.toMatchObject(refusal("maxPendingBytes"));
+    await world.settled(Promise.allSettled([first]));
+    expect(await world.settled(world.shop("e").order("anvil"))).toBeGreaterThan(0);
+  });
+
+  it("for watches, while the accepted ones continue", async () => {
+    const world = new Shops({ options: { maxPendingReads: 4 } });
+    const watches = Array.from({ length: 5 }, () => world.watch("e"));
+    await world.pass(100);
+    await world.settled(world.shop("e").order("anvil"));
+    await world.pass(100);
+    expect(watches.pop()?.end).toMatchObject(refusal("maxPendingReads"));
+    expect(watches).toEqual(Array.from(watches, () => ({ values: [0, 1], end: null })));
+  });
+});
