@@ -3,7 +3,7 @@ import { pathToFileURL } from "node:url";
 import * as current from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { LIFECYCLE_SINCE } from "../../src/runtime/wire/payload.js";
+import { LIFECYCLE_SINCE, PLACEMENT_SINCE } from "../../src/runtime/wire/payload.js";
 
 const OLD_PROGRAM = process.env["OLD_PROGRAM"];
 const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
@@ -38,6 +38,11 @@ async function retrying<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
+async function oldProtocolVersion(): Promise<number> {
+  const runtime = new URL("../../../raft/dist/runtime/index.js", pathToFileURL(OLD_PROGRAM ?? ""));
+  return ((await import(runtime.href)) as { PROTOCOL_VERSION?: number }).PROTOCOL_VERSION ?? 0;
+}
+
 async function setUp() {
   const old = (await import(new URL("../../../raft/dist/index.js", pathToFileURL(OLD_PROGRAM ?? "")).href)) as typeof current;
   const cluster = (await freePorts(NAMES.length)).map((port, at) => ({
@@ -48,15 +53,15 @@ async function setUp() {
   const hosts = new Map<string, current.RaftHost<ReturnType<typeof byteSet>>>();
   onTestFinished(async () => void (await Promise.all([...hosts.values()].map((host) => host.close({ handOver: false })))));
   const builds = new Map<string, typeof current>();
-  async function open(id: string, build: typeof current): Promise<void> {
+  async function open(id: string, build: typeof current, more: Partial<current.RaftHostOptions> = {}): Promise<void> {
     builds.set(id, build);
-    hosts.set(id, await build.openRaftHost({ id, cluster, directory: `${folder}/${id}`, stateMachine: byteSet }));
+    hosts.set(id, await build.openRaftHost({ id, cluster, directory: `${folder}/${id}`, ...more, stateMachine: byteSet }));
   }
   async function close(id: string, handOver: boolean): Promise<void> {
     await hosts.get(id)?.close({ handOver });
     hosts.delete(id);
   }
-  return { old, cluster, hosts, builds, open, close };
+  return { old, folder, cluster, hosts, builds, open, close };
 }
 
 test.skipIf(OLD_PROGRAM === undefined)(
@@ -147,9 +152,72 @@ test.skipIf(OLD_PROGRAM === undefined)(
       expect(hostOf("d").group("removed")).toBeNull();
     }
     // A release before 0.12.0 has opened every group.
-    const runtime = new URL("../../../raft/dist/runtime/index.js", pathToFileURL(OLD_PROGRAM ?? ""));
-    const { PROTOCOL_VERSION = 0 } = (await import(runtime.href)) as { PROTOCOL_VERSION?: number };
-    expect(hostOf("d").metrics().includes(`group="${foreign}"`)).toBe(PROTOCOL_VERSION < LIFECYCLE_SINCE);
+    expect(hostOf("d").metrics().includes(`group="${foreign}"`)).toBe((await oldProtocolVersion()) < LIFECYCLE_SINCE);
+  },
+  300_000,
+);
+
+test.runIf(OLD_PROGRAM !== undefined && (await oldProtocolVersion()) === PLACEMENT_SINCE - 1)(
+  "placement is turned on in a cluster of release 0.12.0, after which that release is refused",
+  async () => {
+    const { old, folder, hosts, open, close } = await setUp();
+    const hostOf = (id: string) => present(hosts.get(id), id);
+    const placement = { replicas: 3 };
+    async function restart(id: string, build: typeof current, more: Partial<current.RaftHostOptions> = {}): Promise<void> {
+      await close(id, true);
+      await open(id, build, more);
+    }
+    async function expectWrites(): Promise<void> {
+      for (const { name } of GROUPS) {
+        const [voter = ""] = (await retrying(() => hostOf("a").locate(name, { refresh: true })))?.voters ?? [];
+        const node = present(hostOf(voter).group(name) ?? undefined, `${name} on ${voter}`);
+        expect(await retrying(() => node.read((machine) => machine.values()))).toEqual([7]);
+      }
+    }
+    await Promise.all(NAMES.map((id) => open(id, old)));
+    for (const { name, members } of GROUPS) {
+      const node = await hostOf(members[0] as string).createGroup(name, { members, ...LONG_TIMEOUT });
+      await retrying(() => node.propose(Uint8Array.of(7)));
+    }
+
+    // The canary runs until it has warned of the other hosts, so it has had the time to mark its directory.
+    await restart("a", current, { placement });
+    await until(
+      () =>
+        hostOf("a")
+          .status()
+          .host.warnings.some((text) => text.endsWith("set placement.replicas to 3 on b, c, d")),
+      () => "the canary to warn that placement has not started",
+    );
+    await hostOf("a").createGroup("by the canary", LONG_TIMEOUT);
+    await restart("a", old);
+    await retrying(() => hostOf("a").removeGroup("by the canary"));
+
+    for (const id of NAMES) await restart(id, current, { placement });
+    await until(
+      () => hostOf("a").status().placement?.settled === true,
+      () => `the groups to move: ${JSON.stringify(hostOf("a").status().placement)}`,
+    );
+    await expectWrites();
+
+    for (const id of NAMES) await close(id, false);
+    for (const id of NAMES)
+      await expect(open(id, old)).rejects.toThrow(
+        /has format 3, but this version supports formats up to 2: start it with the version that wrote it/,
+      );
+    for (const id of NAMES.slice(0, 3)) await open(id, current, { placement });
+    const lines: string[] = [];
+    const log = (line: unknown) => void lines.push(String(line));
+    await open("d", old, { directory: `${folder}/empty`, join: true, logger: { debug: log, info: log, warn: log, error: log } });
+    await until(
+      () =>
+        lines.some((line) =>
+          line.includes("d runs release 0.12.0 or earlier, which cannot take part in a cluster that has used placement"),
+        ),
+      () => `the earlier release to log its refusal: ${lines.join("\n")}`,
+    );
+    await restart("d", current, { placement });
+    await expectWrites();
   },
   300_000,
 );

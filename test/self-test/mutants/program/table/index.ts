@@ -34,6 +34,7 @@ import { MEMBERS } from "./raft-members.js";
 import { NODE } from "./raft-node.js";
 import { OFFLINE } from "./raft-offline.js";
 import { OUTCOMES } from "./raft-outcomes.js";
+import { PLACEMENT } from "./raft-placement.js";
 import { READS } from "./raft-reads.js";
 import { RECOVERY } from "./raft-recovery.js";
 import { REPAIR } from "./raft-repair.js";
@@ -85,6 +86,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...NODE,
   ...OFFLINE,
   ...OUTCOMES,
+  ...PLACEMENT,
   ...READS,
   ...RECOVERY,
   ...REPAIR,

@@ -33,8 +33,12 @@ interface Failure extends Backoff {
 
 /** A group that this host leads, and that is not settled. */
 interface Assignment {
-  /** Why it cannot move now. A failure remains the reason during the next attempt. */
-  reason: string | null;
+  /** What its last review found that it waits for. */
+  obstacle: string | null;
+  /** Why its last step could not be taken. */
+  refusal: string | null;
+  /** Why its last move was cancelled. That remains the reason during the next attempt, so that an alert does not flap. */
+  failure: string | null;
   failures: number;
   readonly backoffs: Map<MemberId, Failure>;
 }
@@ -77,8 +81,10 @@ export class Mover {
   }
 
   *unmoved(): Iterable<Unmoved> {
-    for (const [{ name, running }, { reason }] of this.#assignments)
-      yield { name: name ?? "", members: running?.raft.configuration.members.map(({ id }) => id) ?? [], reason };
+    for (const group of this.#assignments.keys()) {
+      const members = group.running?.raft.configuration.members.map(({ id }) => id) ?? [];
+      yield { name: group.name ?? "", members, reason: this.reasonOf(group) };
+    }
   }
 
   mustMove(group: Group): boolean {
@@ -86,7 +92,8 @@ export class Mover {
   }
 
   reasonOf(group: Group): string | null {
-    return this.#assignments.get(group)?.reason ?? null;
+    const assignment = this.#assignments.get(group);
+    return assignment?.obstacle ?? assignment?.refusal ?? assignment?.failure ?? null;
   }
 
   /** Call this after each turn of a group, and when it stops. */
@@ -97,7 +104,7 @@ export class Mover {
     const view = this.#viewOf(group);
     if (view === null) return;
     if (isSettled(view)) this.#settled.set(group, view.configuration);
-    else this.#assignments.set(group, { reason: null, failures: 0, backoffs: new Map() });
+    else this.#assignments.set(group, { obstacle: null, refusal: null, failure: null, failures: 0, backoffs: new Map() });
   }
 
   /** The core asks before it promotes the learners of a staged change. */
@@ -129,7 +136,7 @@ export class Mover {
         // The read says nothing about what was decided between its start and a later election.
         if (assignment === undefined || group.running?.raft.currentTerm !== term) continue;
         if (error === null) this.#take(this.#review(group, assignment), group, assignment);
-        else assignment.reason = `its leader cannot read the list of groups: ${error.message}`;
+        else assignment.refusal = `its leader cannot read the list of groups: ${error.message}`;
       }
     });
   }
@@ -153,13 +160,10 @@ export class Mover {
   #review(group: Group, assignment: Assignment): Step {
     const view = this.#host.census.leaders.has(group) && group.isUp ? this.#viewOf(group) : null;
     const step: Step = view === null ? { kind: "settled" } : nextStep(view);
+    if (view !== null) this.#track(group, assignment, view.configuration);
+    if (step.kind !== "busy" && step.kind !== "cancel") this.#moves.delete(group);
     if (step.kind === "settled") this.#drop(group);
-    if (view === null) return step;
-    if (step.kind === "settled") this.#settled.set(group, view.configuration);
-    if (step.kind === "busy" || step.kind === "cancel") this.#track(group, view.configuration);
-    else this.#moves.delete(group);
-    if (step.kind === "wait") assignment.reason = step.reason;
-    else if (assignment.failures === 0 && step.kind === "busy") assignment.reason = null;
+    assignment.obstacle = step.kind === "wait" ? step.reason : null;
     return step;
   }
 
@@ -172,18 +176,18 @@ export class Mover {
       const outcome =
         step.kind === "cancel" ? raft.abandonChange(now) : raft.changeMembership(now, changeFor(step, configuration));
       if ("refusal" in outcome) {
-        if (outcome.refusal !== "transferring") assignment.reason = `its leader refuses the next change (${outcome.refusal})`;
+        if (outcome.refusal !== "transferring") assignment.refusal = `its leader refuses the next change (${outcome.refusal})`;
         return;
       }
       if (failure !== null) this.#backOff(assignment, configuration.staged?.promote ?? [], failure);
-      else if (assignment.failures === 0) assignment.reason = null;
-      this.#track(group, raft.configuration);
+      assignment.refusal = null;
+      this.#track(group, assignment, raft.configuration);
     });
   }
 
   #backOff(assignment: Assignment, targets: readonly MemberId[], reason: string): void {
     assignment.failures += 1;
-    assignment.reason = reason;
+    assignment.failure = reason;
     for (const id of assignment.backoffs.keys()) if (isHostDown(this.#host.root, id)) assignment.backoffs.delete(id);
     for (const id of targets) {
       assignment.backoffs.set(id, { ...this.#groupPolicy.extended(assignment.backoffs.get(id), id), reason });
@@ -194,13 +198,14 @@ export class Mover {
     }
   }
 
-  #track(group: Group, configuration: Configuration): void {
+  #track(group: Group, assignment: Assignment, configuration: Configuration): void {
     const raft = group.running?.raft;
     const now = group.clock.now();
     let move = this.#moves.get(group);
     if (move?.configuration !== configuration) {
-      for (const id of move?.configuration.staged?.promote ?? [])
-        if (configuration.voters.includes(id)) this.#hostBackoffs.delete(id);
+      const promoted = move?.configuration.staged?.promote.filter((id) => configuration.voters.includes(id)) ?? [];
+      for (const id of promoted) this.#hostBackoffs.delete(id);
+      if (promoted.length > 0) Object.assign(assignment, { failure: null, failures: 0 });
       move = { configuration, lag: Number.POSITIVE_INFINITY, snapshotBytes: 0, progressAt: now };
       this.#moves.set(group, move);
     }

@@ -37,6 +37,10 @@ export function hostIn({ hosts }: Placement, id: MemberId): PlacedHost | undefin
   return hosts.find((host) => host.id === id);
 }
 
+export function retiringIn(placement: Placement | null): readonly MemberId[] {
+  return placement?.hosts.filter(({ stage }) => stage !== "active").map(({ id }) => id) ?? [];
+}
+
 /** The hosts that take groups, in this group's order of preference. */
 export function rankedHosts({ hosts }: Placement, name: string): readonly PlacedHost[] {
   const seed = mixedText(0, name);

@@ -20,7 +20,7 @@ import { electionTimeouts, type HostView, hostsOf, isHostDown, pause, placementO
 import { Announcements } from "./announcements.js";
 import { Mover } from "./mover.js";
 import type { PlacementOptions } from "./options.js";
-import { hostIn, type Placement, takesGroups, votersOf } from "./placement.js";
+import { hostIn, type Placement, retiringIn, takesGroups, votersOf } from "./placement.js";
 import { provisionalPlacement } from "./record-rules.js";
 import { Registrar } from "./registrar.js";
 import { RetireCalls, refusal } from "./retire-calls.js";
@@ -104,7 +104,7 @@ export class Placer {
     const isMarked = this.#process.directory?.isMarked === true;
     if (this.#options === null && !isMarked) return null;
     const unmoved = [...this.mover.unmoved(), ...this.#retirements.blockers];
-    const retiring = placementOf(this.#root)?.hosts.filter(({ stage }) => stage !== "active") ?? [];
+    const retiring = retiringIn(placementOf(this.#root));
     return {
       kind: "placement",
       boot: this.#root.storage?.boot ?? 0,
@@ -115,7 +115,7 @@ export class Placer {
       replicaCount: this.#host.replicaCount,
       leaders: this.#host.census.leaders.size,
       backlog: backlogOf(unmoved),
-      retiring: retiring.map(({ id }) => ({ id, backlog: backlogOf(unmoved.filter(({ members }) => members.includes(id))) })),
+      retiring: retiring.map((id) => ({ id, backlog: backlogOf(unmoved.filter(({ members }) => members.includes(id))) })),
     };
   }
 
@@ -141,7 +141,7 @@ export class Placer {
         `the cluster chooses the voters of "${name}", because it has the option placement: add a host with host.membership.add, or move its groups away with host.retire (quorate member retire)`,
         "placed",
       );
-    const retiring = placementOf(this.#root)?.hosts.flatMap(({ id, stage }) => (stage === "active" ? [] : memberName(id))) ?? [];
+    const retiring = retiringIn(placementOf(this.#root)).map(memberName);
     const learner = retiring.find((host) => [addLearners ?? []].flat().some((member) => member?.name === host));
     return learner === undefined ? null : refusal(`${learner} is retiring: choose another host`, "hostRetiring", learner);
   }

@@ -26,15 +26,17 @@ export interface Reports {
   /** The usual reports, which were collected afterwards. */
   readonly all: Survey;
   readonly hosts: readonly MemberId[];
+  /** All hosts that are retiring. None of them can be expected to return for a group's quorum. */
+  readonly retiring: readonly MemberId[];
 }
 
 /**
  * Unlike `membership.remove`, a retirement ends unattended, perhaps just while the host restarts. So it never writes a group off, and
- * waits for a group of which nothing is known.
+ * waits for a group of which nothing is known. It also keeps a running voter, whose group may turn out to have lost another for good.
  */
-export function judgeRetirement(host: MemberId, { led, all, hosts }: Reports): (record: GroupRecord) => Standing {
+export function judgeRetirement(host: MemberId, { led, all, hosts, retiring }: Reports): (record: GroupRecord) => Standing {
   const [leaders, latest] = [latestIn(led), latestIn(all)];
-  const { stranded, writtenOff, abandoned } = judgeRemoval(all, hosts, [host]);
+  const { stranded, writtenOff, abandoned } = judgeRemoval(all, hosts, retiring);
   const needed = new Set([...stranded, ...writtenOff, ...abandoned]);
   const running = new Map(
     [...all].map(([id, reports]) => [id, new Set(reports?.flatMap((each) => (each.isRunning ? each.group : [])))]),
@@ -47,8 +49,8 @@ export function judgeRetirement(host: MemberId, { led, all, hosts }: Reports): (
       return [...leader.voters, ...leader.votersOutgoing].some((id) => memberName(id) === memberName(host)) ? "listed" : "clear";
     if (report.voters.some((id) => isStandInOf(id, host))) return "restoring";
     const isVoter = [...report.voters, ...report.votersOutgoing].includes(host);
-    const canElect = isQuorumOf(report, (id) => running.get(id)?.has(group) === true);
-    return needed.has(group) || (isVoter && canElect) ? "needed" : "leaderless";
+    const runs = (id: MemberId): boolean => running.get(id)?.has(group) === true;
+    return isVoter && (needed.has(group) || runs(host) || isQuorumOf(report, runs)) ? "needed" : "leaderless";
   };
 }
 

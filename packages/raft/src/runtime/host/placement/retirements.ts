@@ -10,6 +10,7 @@ import { asError, call, runTask, type Task } from "../../task.js";
 import type { GroupSurveys, Selection, Survey } from "../group-surveys.js";
 import { electionTimeouts, groupsText, hostsOf, listOf, placementOf, type Root, revisionOf } from "../host-view.js";
 import type { Announcements } from "./announcements.js";
+import { retiringIn } from "./placement.js";
 import { proposePlacement, withStage } from "./registrar.js";
 import { judgeRetirement, type Standing } from "./retirement-verdict.js";
 import { backlogOfHost, type Unmoved } from "./status.js";
@@ -60,7 +61,7 @@ export class Retirements {
     const leads = root.running?.raft.role === "leader";
     if (!leads || revisionOf(root) !== this.#revision) this.#findings.clear();
     this.#revision = revisionOf(root);
-    const hasWork = leads && placementOf(root)?.hosts.some(({ stage }) => stage !== "active") === true;
+    const hasWork = leads && retiringIn(placementOf(root)).length > 0;
     if (!hasWork || root.clock.now() < this.#nextCheckAt) return;
     this.#nextCheckAt = Number.POSITIVE_INFINITY;
     // A step fails if this host loses its leadership, or stops. The next check, here or elsewhere, starts over.
@@ -91,7 +92,7 @@ export class Retirements {
     const list = listOf(root);
     if (list === "notStarted" || revisionOf(root) !== revision) return false;
 
-    const standingOf = judgeRetirement(host, { led, all, hosts: hostsOf(root) });
+    const standingOf = judgeRetirement(host, { led, all, hosts: hostsOf(root), retiring: retiringIn(placement) });
     const now = root.clock.now();
     const leaderlessSince = new Map<number, Micros>();
     const blockers: Unmoved[] = [];

@@ -1,7 +1,10 @@
 /** Retiring hosts, alive and dead. */
 import { expect, test } from "vitest";
-import { hostsOf, listOf, placementOf } from "../../../../src/runtime/host/host-view.js";
+import { submitChange } from "../../../../src/runtime/group/requests.js";
+import type { Survey } from "../../../../src/runtime/host/group-surveys.js";
+import { hostsOf, listOf, placementOf, revisionOf } from "../../../../src/runtime/host/host-view.js";
 import type { RetirementProgress } from "../../../../src/runtime/index.js";
+import { CHANGE } from "../recovery-world.js";
 import { backupWith, namesOf, PlacedHosts } from "./placed-hosts.js";
 
 const hostNames = (world: PlacedHosts, via = "a") => namesOf(hostsOf(world.at(via).host.root));
@@ -132,4 +135,37 @@ test("a program's learner stays until its host retires, and its voters cannot be
   expect(namesOf(world.configurationOf("g0").learners)).toBe(outsider);
   world.retire(outsider, voters.charAt(0));
   expect(world.configurationOf("g0").learners).toEqual([]);
+});
+
+test("a leader whose list is stale moves no group back, and does not vouch for its groups", () => {
+  const world = new PlacedHosts("abcd", "", { options: { balanceLeaders: false } }).populate(12);
+  const via = world.at("a").host.root.leader()?.name ?? "";
+  const [stale = "", retiring = ""] = ["a", "b", "c", "d"].filter((name) => name !== via);
+  const group = world.groupsOn(retiring).find((each) => world.leaderOf(each)?.options.id !== stale) ?? "";
+  world.at(stale).host.root.received = () => undefined;
+  world.startRetiring(retiring, via);
+  world.until("the group has moved", () => !world.groupsOn(retiring).includes(group));
+  world.run(3000);
+  world.transfer(stale, group, stale);
+  expect(world.runUntil(() => world.groupsOn(retiring).includes(group), 15_000)).toBe(false);
+  const { surveys, root } = world.at(via).host;
+  const led = world.result<Survey>((done) =>
+    surveys.run({ groups: { ledSince: revisionOf(root) }, onEnd: (survey) => done(null, survey) }),
+  );
+  expect(namesOf([...led.keys()])).toBe("abcd".replace(stale, ""));
+});
+
+test("it is too late to withdraw a retirement once the host is being removed", () => {
+  const world = new PlacedHosts("abcd");
+  const leader = world.at("a").host.root.leader()?.name ?? "";
+  const [retiring = ""] = ["a", "b", "c", "d"].filter((name) => name !== leader);
+  const { root, placer } = world.at(leader).host;
+  // A change that cannot finish holds up the removal.
+  submitChange(root, { kind: "members", add: [{ name: "z", address: "z:1" }] }, CHANGE, () => undefined);
+  expect(() => world.retire(retiring, leader, 15_000)).toThrow(
+    "the host cannot be removed yet: another membership change is in progress",
+  );
+  expect(() => world.result((done) => placer.cancelRetirement(retiring, undefined, done))).toThrow("it is too late");
+  world.result((done) => submitChange(root, { kind: "cancel" }, CHANGE, done));
+  world.retire(retiring, leader);
 });

@@ -1,0 +1,87 @@
+/** Turning placement on in a running cluster, and what that rules out. */
+import { expect, test } from "vitest";
+import { placementOf } from "../../../../src/runtime/host/host-view.js";
+import { readIdentity } from "../../../../src/runtime/process/identity.js";
+import type { ProcessResources } from "../../../../src/runtime/process/process-resources.js";
+import { runTask } from "../../../../src/runtime/task.js";
+import { encodeNote } from "../../../../src/runtime/wire/payload.js";
+import { PlacedHosts } from "./placed-hosts.js";
+
+const placement = { replicas: 3 };
+const processOf = (world: PlacedHosts, name: string) => world.at(name).host.root.hostProcess as ProcessResources;
+
+function isMarkedOnDisk(world: PlacedHosts, name: string): boolean {
+  world.kill(name);
+  const disk = world.at(name).virtualDisk.mount();
+  const isMarked = world.result<boolean>((done) =>
+    runTask(
+      () => readIdentity(disk),
+      (error, identity) => done(error, identity?.isMarked === true),
+    ),
+  );
+  world.restart(name);
+  return isMarked;
+}
+
+test("without the option, and with a misspelled one, hosts send nothing new, and mark nothing", () => {
+  const kinds = new Set<string>();
+  const options = { placement: undefined, placemnt: placement };
+  const world = new PlacedHosts("abc", "", { options, sent: (_from, payload) => void (payload.ok && kinds.add(payload.kind)) });
+  world.populate(1).run(5000);
+  expect(kinds).not.toContain("placement");
+  expect(world.api("a").status()).toMatchObject({
+    placement: null,
+    host: { warnings: expect.arrayContaining([expect.stringContaining("did you mean placement?")]) },
+  });
+  expect(() => world.retire("c")).toThrow("this call needs the option placement on every host");
+  expect(isMarkedOnDisk(world, "a")).toBe(false);
+});
+
+test("until the last host has the option, nothing moves or is marked, and a warning says why", () => {
+  const world = new PlacedHosts("abcd", "", { options: { placement: undefined } }).populate(1);
+  for (const name of "abc") world.restart(name, { placement });
+  world.populate(1).run(15_000);
+  expect(world.groups.map((group) => world.votersOf(group).length)).toEqual([4, 3]);
+  const why =
+    "placement has not started, so no group moves, because every host must be connected, and have the same option: set placement.replicas to 3 on d";
+  expect(world.api("b").status()).toMatchObject({ placement: { replicas: null, settled: false }, host: { warnings: [why] } });
+  expect(() => world.retire("d")).toThrow(why);
+  expect(["a", "b", "c", "d"].filter((name) => isMarkedOnDisk(world, name))).toEqual([]);
+
+  world.restart("d", { placement });
+  world.until("the number is recorded", () => world.hosts.some(({ host }) => placementOf(host.root) !== null));
+  expect(["a", "b", "c", "d"].filter((name) => !isMarkedOnDisk(world, name))).toEqual([]);
+  world.settle();
+  expect(world.groups.map((group) => world.votersOf(group).length)).toEqual([3, 3]);
+});
+
+test("a host that cannot mark its directory keeps the number from being recorded", () => {
+  const world = new PlacedHosts("abc", "", { options: { placement: undefined } });
+  for (const name of "abc") world.restart(name, { placement });
+  world.at("c").virtualDisk.faults.full = true;
+  world.run(15_000);
+  expect(world.api("a").status().host.warnings.join()).toContain("the data directories of c have not been marked");
+  world.at("c").virtualDisk.faults.full = false;
+  world.settle();
+});
+
+test("a marked host refuses an earlier release, even on a connection that is already open", () => {
+  const world = new PlacedHosts("abc");
+  const { transportEvents } = processOf(world, "a");
+  const hello = processOf(world, "b").transportEvents.hello();
+  expect(transportEvents.greet({ ...hello, version: 13 })).toMatch(/^b runs release 0.12.0 or earlier.*: upgrade b$/);
+  const counts = [13, 14].map((version) => {
+    transportEvents.received({ ...hello, version }, "main", encodeNote(0, { kind: "replicaCount", count: 77 }));
+    return world.at("a").host.surveys.replicaCounts.get(world.idOf("b"));
+  });
+  expect(counts).toEqual([undefined, 77]);
+});
+
+test("a host that joins without the option marks its directory, and follows the cluster", () => {
+  const world = new PlacedHosts("abc", "d", { each: (name) => (name === "d" ? { placement: undefined } : {}) }).populate(4);
+  world.changeHosts({ add: "d" });
+  world.settle();
+  expect(world.groupsOn("d")).not.toEqual([]);
+  expect(() => world.create("d", "manual", ["d"])).toThrow("members cannot be set");
+  expect(isMarkedOnDisk(world, "d")).toBe(true);
+});
