@@ -61,7 +61,7 @@ async function setUp() {
     await hosts.get(id)?.close({ handOver });
     hosts.delete(id);
   }
-  return { old, folder, cluster, hosts, builds, open, close };
+  return { old, cluster, hosts, builds, open, close };
 }
 
 test.skipIf(OLD_PROGRAM === undefined)(
@@ -160,12 +160,18 @@ test.skipIf(OLD_PROGRAM === undefined)(
 test.runIf(OLD_PROGRAM !== undefined && (await oldProtocolVersion()) === PLACEMENT_SINCE - 1)(
   "placement is turned on in a cluster of release 0.12.0, after which that release is refused",
   async () => {
-    const { old, folder, hosts, open, close } = await setUp();
+    const { old, hosts, open, close } = await setUp();
     const hostOf = (id: string) => present(hosts.get(id), id);
     const placement = { replicas: 3 };
     async function restart(id: string, build: typeof current, more: Partial<current.RaftHostOptions> = {}): Promise<void> {
       await close(id, true);
       await open(id, build, more);
+    }
+    async function settle(): Promise<void> {
+      await until(
+        () => hostOf("a").status().placement?.settled === true,
+        () => `the groups to move: ${JSON.stringify(hostOf("a").status().placement)}`,
+      );
     }
     async function expectWrites(): Promise<void> {
       for (const { name } of GROUPS) {
@@ -194,10 +200,7 @@ test.runIf(OLD_PROGRAM !== undefined && (await oldProtocolVersion()) === PLACEME
     await retrying(() => hostOf("a").removeGroup("by the canary"));
 
     for (const id of NAMES) await restart(id, current, { placement });
-    await until(
-      () => hostOf("a").status().placement?.settled === true,
-      () => `the groups to move: ${JSON.stringify(hostOf("a").status().placement)}`,
-    );
+    await settle();
     await expectWrites();
 
     for (const id of NAMES) await close(id, false);
@@ -205,18 +208,19 @@ test.runIf(OLD_PROGRAM !== undefined && (await oldProtocolVersion()) === PLACEME
       await expect(open(id, old)).rejects.toThrow(
         /has format 3, but this version supports formats up to 2: start it with the version that wrote it/,
       );
-    for (const id of NAMES.slice(0, 3)) await open(id, current, { placement });
-    const lines: string[] = [];
-    const log = (line: unknown) => void lines.push(String(line));
-    await open("d", old, { directory: `${folder}/empty`, join: true, logger: { debug: log, info: log, warn: log, error: log } });
+    for (const id of NAMES) await open(id, current, { placement });
+    await settle();
+    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+    await open("e", old, { address, join: true });
+    await hostOf("a").membership.add({ name: "e", address }, { waitFor: "committed" });
+    const refusal = "e runs release 0.12.0 or earlier, which cannot take part in a cluster that has used placement: upgrade e";
     await until(
-      () =>
-        lines.some((line) =>
-          line.includes("d runs release 0.12.0 or earlier, which cannot take part in a cluster that has used placement"),
-        ),
-      () => `the earlier release to log its refusal: ${lines.join("\n")}`,
+      () => hostOf("a").status().host.warnings.join().includes(refusal),
+      () => `the new host to be refused: ${hostOf("a").status().host.warnings.join("\n")}`,
     );
-    await restart("d", current, { placement });
+    await restart("e", current, { address, join: true, placement });
+    await hostOf("a").membership.wait(LONG_TIMEOUT);
+    await settle();
     await expectWrites();
   },
   300_000,

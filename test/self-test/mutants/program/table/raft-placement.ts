@@ -11,58 +11,103 @@ const RULES = "runtime/host/placement/move-rules";
 export const PLACEMENT: readonly Mutant[] = [
   ...bugsIn(`${RUNTIME}/host/placement/record-rules.ts`, ADOPTION, [
     {
-      id: "PM01", title: "a canary marks its directory, and cannot be rolled back", find: "members.every(({ id }) => (announced(id)?.replicas", replace: "members.some(({ id }) => (announced(id)?.replicas",
+      id: "PM01",
+      title: "a canary marks its directory, and cannot be rolled back",
+      find: "members.every(({ id }) => (announced(id)?.replicas",
+      replace: "members.some(({ id }) => (announced(id)?.replicas",
     },
     {
-      id: "PM02", title: "the number is recorded before every directory is marked", find: "note?.isMarked === true && note.replicas", replace: "note !== null && note.replicas",
+      id: "PM02",
+      title: "the number is recorded before every directory is marked",
+      find: "note?.isMarked === true && note.replicas",
+      replace: "note !== null && note.replicas",
     },
   ]),
   ...bugsIn(`${RUNTIME}/process/transport-events.ts`, ADOPTION, [
     {
-      id: "PM03", title: "an earlier release takes part through a connection that was already open", find: "if (this.#parts.manyGroups?.refusalOf?.(hello) == null)", replace: "",
+      id: "PM03",
+      title: "an earlier release takes part through a connection that was already open",
+      find: "if (this.#parts.manyGroups?.refusalOf?.(hello) == null)",
+      replace: "",
     },
   ]),
   ...bugsIn(`${RUNTIME}/host/group-list.ts`, RECORD, [
     {
-      id: "PM04", title: "a change of the placement overwrites one that its proposer has not seen", find: "revision !== this.placementRevision", replace: "revision < 0",
+      id: "PM04",
+      title: "a change of the placement overwrites one that its proposer has not seen",
+      find: "revision !== this.placementRevision",
+      replace: "revision < 0",
     },
     {
-      id: "PM05", title: "a group is created on a retiring host", find: "stage === \"active\" &&", replace: "stage !== undefined &&",
+      id: "PM05",
+      title: "a group is created on a retiring host",
+      find: 'stage === "active" &&',
+      replace: "stage !== undefined &&",
     },
     {
-      id: "PM06", title: "the list's snapshot omits the placement", find: "from === 0 && placed.revision > 0", replace: "placed.revision < 0",
+      id: "PM06",
+      title: "the list's snapshot omits the placement",
+      find: "from === 0 && placed.revision > 0",
+      replace: "placed.revision < 0",
     },
   ]),
   ...bugsIn(`${RUNTIME}/host/placement/mover.ts`, { file: RETIRE, test: "list is stale" }, [
     {
-      id: "PM07", title: "a leader with a stale list moves groups back to a retiring host", find: "submitRead(root, \"linearizable\"", replace: "submitRead(root, \"stale\"",
+      id: "PM07",
+      title: "a leader with a stale list moves groups back to a retiring host",
+      find: 'submitRead(root, "linearizable"',
+      replace: 'submitRead(root, "stale"',
     },
     {
-      id: "PM08", title: "a group moves to code that is older than its state", find: "staged.promote.every(isFit) &&", replace: "(staged.promote.every(isFit) || true) &&", caughtBy: { file: MOVES, test: "older than its state" },
+      id: "PM08",
+      title: "a group moves to code that is older than its state",
+      find: "staged.promote.every(isFit) &&",
+      replace: "(staged.promote.every(isFit) || true) &&",
+      caughtBy: { file: MOVES, test: "older than its state" },
     },
   ]),
   ...bugsIn(`${RUNTIME}/host/group-surveys.ts`, { file: RETIRE, test: "list is stale" }, [
     {
-      id: "PM09", title: "a leader vouches for its groups before it has applied the retirement mark", find: "revisionOf(this.#host.root) >= note.revision", replace: "revisionOf(this.#host.root) >= 0",
+      id: "PM09",
+      title: "a leader vouches for its groups before it has applied the retirement mark",
+      find: "revisionOf(this.#host.root) >= note.revision",
+      replace: "revisionOf(this.#host.root) >= 0",
     },
   ]),
   ...bugsIn(`${RUNTIME}/host/placement/move-rules.ts`, RULES, [
     {
-      id: "PM10", title: "a group gives up a live voter while another is down", find: "losesVoter && down.length > 0", replace: "losesVoter && down.length < 0",
+      id: "PM10",
+      title: "a group gives up a live voter while another is down",
+      find: "losesVoter && down.length > 0",
+      replace: "losesVoter && down.length < 0",
     },
     {
-      id: "PM11", title: "a live voter leaves before one that is down", find: "(id) => isLost(view, id), (id) => target !== null", replace: "(id) => target !== null",
+      id: "PM11",
+      title: "a live voter leaves before one that is down",
+      find: "(id) => isLost(view, id), (id) => target !== null",
+      replace: "(id) => target !== null",
     },
   ]),
   ...bugsIn(`${RUNTIME}/host/placement/retirement-verdict.ts`, RULES, [
     {
-      id: "PM12", title: "a deposed leader vouches for its group", find: "leader.lastTerm >= report.lastTerm", replace: "leader.lastTerm >= 0",
+      id: "PM12",
+      title: "a deposed leader vouches for its group",
+      find: "leader.lastTerm >= report.lastTerm",
+      replace: "leader.lastTerm >= 0",
     },
     {
-      id: "PM13", title: "a retirement removes the host that has a group's only replica", find: "return \"unreported\";", replace: "return \"leaderless\";", caughtBy: { file: RETIRE, test: "only replica" },
+      id: "PM13",
+      title: "a retirement removes the host that has a group's only replica",
+      find: 'return "unreported";',
+      replace: 'return "leaderless";',
+      caughtBy: { file: RETIRE, test: "only replica" },
     },
     {
-      id: "PM14", title: "a retirement costs a leaderless group the quorum that it could regain", find: "needed.has(group) ||", replace: "", caughtBy: { file: RETIRE, test: "a leaderless group" },
+      id: "PM14",
+      title: "a retirement costs a leaderless group the quorum that it could regain",
+      find: "needed.has(group) ||",
+      replace: "",
+      caughtBy: { file: RETIRE, test: "a leaderless group" },
     },
   ]),
 ];

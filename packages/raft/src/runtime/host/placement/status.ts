@@ -92,6 +92,7 @@ export function placementStatusOf(root: Root, announcements: Announcements, plac
   const { groups: moving, stuck, stuckGroups } = total(hostsOf(root).flatMap((id) => announcements.of(id)?.backlog ?? []));
   const leaders = currentNotes(root, announcements)?.reduce((sum, note) => sum + note.leaders, 0);
   const isCurrent =
+    root.leader() !== null &&
     recorded !== null &&
     configuration !== undefined &&
     nextPlacement(recorded, configuration, announcements.of) === recorded &&
