@@ -3,7 +3,16 @@ import { existsSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type NodeStatus, RaftError } from "@quorate/raft";
-import { type Child, freePorts, Processes, pause, until } from "@quorate/test-support";
+import {
+  type Child,
+  type InitialMembers,
+  onLoopback,
+  ProcessCluster,
+  Processes,
+  pause,
+  portOf,
+  until,
+} from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
 import { describeError } from "../seats/errors.js";
 
@@ -20,37 +29,32 @@ const BOOKINGS_PER_STEP = 15;
 
 type Seat = { id: string; status: string; customer?: string };
 
-class Service {
-  readonly #processes = new Processes();
-  readonly #server = join(this.#processes.withBundles(EXAMPLE), "server.js");
-  readonly #children = new Map<string, Child>();
-  readonly #ports: number[];
-  readonly data = this.#processes.folder();
+class Service extends ProcessCluster {
+  readonly #server = join(this.processes.withBundles(EXAMPLE), "server.js");
 
-  constructor(ports: number[]) {
-    this.#ports = ports;
-    onTestFinished(() => this.#processes.endAll());
+  constructor(members: InitialMembers) {
+    super(new Processes(), members);
+    onTestFinished(() => this.processes.endAll());
   }
 
   async start(name: string, release: string, environment: Record<string, string> = {}): Promise<Child> {
-    const ports = { PEER_PORTS: this.#ports.slice(0, 3).join(), HTTP_PORTS: this.#ports.slice(3).join() };
-    const settings = { DATA: this.data, SEATS: String(SEATS), HOLD_MS: "1500", ...ports, ...environment };
+    const portsOf = (kind: "peer" | "client"): string => NAMES.map((each) => portOf(this.addresses(each)[kind])).join();
+    const ports = { PEER_PORTS: portsOf("peer"), HTTP_PORTS: portsOf("client") };
+    const settings = { DATA: this.folder, SEATS: String(SEATS), HOLD_MS: "1500", ...ports, ...environment };
     const server = release === "1" && OLD_SERVER !== null ? OLD_SERVER : this.#server;
-    const child = this.#processes.node(name, server, [name, release], settings);
-    this.#children.set(name, child);
+    const child = this.spawn(name, [process.execPath, server, name, release], settings);
     await child.waitForLine((line) => line.includes("runs release"), "that it listens");
     return child;
   }
 
-  async stop(name: string, signal: NodeJS.Signals): Promise<void> {
-    const child = this.#children.get(name) as Child;
-    child.kill(signal);
-    const { code } = await child.ended;
-    if (code !== (signal === "SIGKILL" ? null : 0)) throw new Error(`${name} exited with ${code}: ${child.errors}`);
+  /** Throws unless the process exits as the signal should make it. */
+  async end(name: string, signal: NodeJS.Signals): Promise<void> {
+    const code = await this.kill(name, signal);
+    if (code !== (signal === "SIGKILL" ? null : 0)) throw new Error(`${name} exited with ${code}: ${this.member(name).errors}`);
   }
 
   url(name: string, path: string): string {
-    return `http://127.0.0.1:${this.#ports[3 + NAMES.indexOf(name)]}${path}`;
+    return `http://${this.endpoint(name)}${path}`;
   }
 
   /** The status is 0 if the process is down. */
@@ -150,13 +154,13 @@ async function followMap(url: string): Promise<() => unknown> {
 }
 
 test("no seat is sold twice, no e-mail is lost, and all members agree", { timeout: 300_000 }, async () => {
-  const service = new Service(await freePorts(6));
+  const service = new Service(await onLoopback(NAMES));
   await Promise.all(NAMES.map((name) => service.start(name, "1")));
   const load = new Load(service);
   const deploy = async (release: string, environment: Record<string, string> = {}): Promise<void> => {
     for (const name of NAMES) {
       await load.advance();
-      await service.stop(name, "SIGTERM");
+      await service.end(name, "SIGTERM");
       await service.start(name, release, environment);
       await service.get(name, "/seats");
     }
@@ -165,7 +169,7 @@ test("no seat is sold twice, no e-mail is lost, and all members agree", { timeou
     let leader: string | undefined;
     await expect.poll(async () => (leader = (await service.statuses())[0]?.leader?.name), { timeout: 60_000 }).toBeDefined();
     await load.advance();
-    await service.stop(leader as string, "SIGKILL");
+    await service.end(leader as string, "SIGKILL");
     await load.advance();
     await service.start(leader as string, release);
   };
@@ -204,7 +208,7 @@ test("no seat is sold twice, no e-mail is lost, and all members agree", { timeou
   const owners = new Map(seats.filter(({ status }) => status === "booked").map(({ id, customer }) => [id, customer]));
   expect(load.sales.filter(({ id, customer }) => owners.get(id) !== customer)).toEqual([]);
   // An e-mail may be sent twice, but then with the same key and contents.
-  const lines = new Set(readFileSync(join(service.data, "mail.jsonl"), "utf8").trimEnd().split("\n"));
+  const lines = new Set(readFileSync(join(service.folder, "mail.jsonl"), "utf8").trimEnd().split("\n"));
   const mails = Array.from(lines, (line) => JSON.parse(line) as { key: string; id: string; customer: string });
   expect(new Map(mails.map(({ id, customer }) => [id, customer]))).toEqual(owners);
   expect([mails.length, new Set(mails.map(({ key }) => key)).size]).toEqual([owners.size, owners.size]);
@@ -212,7 +216,7 @@ test("no seat is sold twice, no e-mail is lost, and all members agree", { timeou
 });
 
 test("a member reports its readiness and metrics, and exits with 1 when its node fails", async () => {
-  const service = new Service(await freePorts(6));
+  const service = new Service(await onLoopback(NAMES));
   const a = await service.start("a", "2");
   expect((await service.call("a", "GET", "/ready")).status).toBe(503);
   await Promise.all(["b", "c"].map((name) => service.start(name, "2")));
@@ -224,19 +228,19 @@ test("a member reports its readiness and metrics, and exits with 1 when its node
   });
 
   await followMap(service.url("a", "/map"));
-  renameSync(join(service.data, "a"), join(service.data, "moved"));
+  renameSync(join(service.folder, "a"), join(service.folder, "moved"));
   expect((await a.ended).code).toBe(1);
 });
 
 test("a shutdown waits for the requests in progress", async () => {
-  const service = new Service(await freePorts(6));
+  const service = new Service(await onLoopback(NAMES));
   // Without the other members, the command waits until its timeout.
   await service.start("a", "2");
   const pending = fetch(service.url("a", "/hold?id=S1&customer=ada"), { method: "POST" });
   const hasArrived = async () =>
     /(pending_proposals\{.*|"not-executed")\} 1/.test((await service.call("a", "GET", "/metrics")).text);
   await until(hasArrived, () => "the request to arrive");
-  await service.stop("a", "SIGTERM");
+  await service.end("a", "SIGTERM");
   const { status, headers } = await pending;
   expect([status, headers.get("retry-after")]).toEqual([503, "1"]);
 });

@@ -9,6 +9,7 @@ export * from "./fixtures.js";
 export * from "./golden-script.js";
 export * from "./live-copy.js";
 export * from "./ports.js";
+export * from "./process-cluster.js";
 export * from "./processes.js";
 export * from "./sample.js";
 export * from "./waiting.js";

@@ -2,9 +2,8 @@
 // `npm run suite -- patroni [--only quorate,etcd] [--etcd <program>] [--postgres <directory>]`.
 // Installs Patroni from PyPI into the user's cache directory. All servers listen on free loopback ports.
 import { spawnSync } from "node:child_process";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { CLI, etcdArguments, freePorts, Processes, pause, until } from "@quorate/test-support";
+import { freePorts, onLoopback, ProcessCluster, Processes, pause, until } from "@quorate/test-support";
 import { installPatroni, LEADER_KEY, LEADER_TTL_MS, PATRONI_VERSION, PatroniNode, prepareHome } from "./node.mjs";
 
 const ROOT = { name: "root", password: "root-secret" };
@@ -31,22 +30,15 @@ function eventually(condition, what) {
 }
 
 /** Three members of either store, which this script reaches only through the JSON gateway. */
-class Store {
-  /** @param {string} kind @param {Processes} processes @param {readonly number[]} ports */
-  constructor(kind, processes, ports) {
-    const folder = processes.folder();
-    const peerUrls = Object.fromEntries(["a", "b", "c"].map((name, index) => [name, `http://127.0.0.1:${ports[3 + index]}`]));
-    const cluster = Object.entries(peerUrls).map(([name, url]) => `${name}=${url}`);
-    this.members = Object.keys(peerUrls).map((name, index) => {
-      const address = `127.0.0.1:${ports[index]}`;
-      const directory = join(folder, name);
-      const serve = ["serve", "--name", name, "--data", directory, "--client-listen", address, "--cluster", cluster.join()];
-      const child =
-        kind === "etcd"
-          ? processes.start(name, values.etcd, etcdArguments({ name, directory, clientUrl: `http://${address}`, peerUrls }))
-          : processes.node(name, CLI, serve);
-      return { address, child };
-    });
+class Store extends ProcessCluster {
+  /** @param {string} kind */
+  start(kind) {
+    for (const name of this.names)
+      this.spawn(name, kind === "etcd" ? this.etcdCommand(name, values.etcd) : this.serveCommand(name));
+  }
+
+  get #runningEndpoints() {
+    return this.names.filter((name) => this.isRunning(name)).map((name) => this.endpoint(name));
   }
 
   /**
@@ -54,7 +46,7 @@ class Store {
    * @param {string} path @param {object} body @param {typeof ROOT} [user] @param {string} [address]
    * @returns {Promise<Reply>}
    */
-  async call(path, body, user, address = this.members.find(({ child }) => child.running)?.address) {
+  async call(path, body, user, address = this.#runningEndpoints[0]) {
     const authorization = user && (await this.call("/auth/authenticate", user, undefined, address)).token;
     const response = await fetch(`http://${address}/v3${path}`, {
       method: "POST",
@@ -89,11 +81,10 @@ class Store {
   }
 
   async killLeader() {
-    for (const { address, child } of this.members) {
-      const { header, leader } = await this.call("/maintenance/status", {}, ROOT, address);
+    for (const name of this.names) {
+      const { header, leader } = await this.call("/maintenance/status", {}, ROOT, this.endpoint(name));
       if (header.member_id !== leader) continue;
-      child.kill("SIGKILL");
-      await child.ended;
+      await this.kill(name);
       return;
     }
     throw new Error("the store has no leader");
@@ -153,15 +144,16 @@ function stepsOf(store, first, second) {
 /** Returns whether all steps passed. @param {string} kind @param {import("./node.mjs").Installation} installation */
 async function run(kind, installation) {
   const processes = new Processes();
-  const ports = await freePorts(10);
-  const store = new Store(kind, processes, ports);
+  const ports = await freePorts(4);
+  const store = new Store(processes, await onLoopback(["a", "b", "c"]));
+  store.start(kind);
   const shared = {
     ...prepareHome(installation, processes.folder()),
     user: USER,
-    hosts: store.members.map(({ address }) => address),
+    hosts: [...store.endpoints],
   };
-  const first = new PatroniNode("first", ports.slice(6, 8), shared);
-  const second = new PatroniNode("second", ports.slice(8, 10), shared);
+  const first = new PatroniNode("first", ports.slice(0, 2), shared);
+  const second = new PatroniNode("second", ports.slice(2, 4), shared);
   const steps = Object.entries(stepsOf(store, first, second));
   let passed = 0;
   try {

@@ -3,7 +3,7 @@ import { runInThisContext } from "node:vm";
 import { defineMachine, openRaftNode, type RaftNode } from "@quorate/raft";
 import { CLI, freePorts, type Processes } from "@quorate/test-support";
 import { connect, openStore, type Store } from "quorate";
-import type { Reported } from "./member-process.js";
+import type { Reported } from "./servers.js";
 
 export interface DrillMember {
   put(key: string): Promise<unknown>;

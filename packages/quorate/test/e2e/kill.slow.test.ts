@@ -12,7 +12,7 @@ import { afterEach, expect, test } from "vitest";
 import { History } from "./history.js";
 import { judge } from "./judge.js";
 import { seeded } from "./seeded.js";
-import { type Name, Servers } from "./servers.js";
+import { Servers } from "./servers.js";
 import { Workload } from "./workload.js";
 
 const KILLS = Number(process.env["KILLS"] ?? 6);
@@ -93,9 +93,9 @@ class Killer {
   }
 
   /** The leader goes; and whoever stands for its place goes too, at the first word of it. */
-  async #killInElection(leader: Name): Promise<boolean> {
+  async #killInElection(leader: string): Promise<boolean> {
     const servers = this.#servers;
-    let candidate: Name | null = null;
+    let candidate: string | null = null;
     const term = servers.report(leader)?.term ?? 0;
     servers.onReport = (name, report) => {
       const stands =

@@ -8,12 +8,11 @@
  * because a machine that is busy with other tests can stall for longer than that.
  */
 import { spawnSync } from "node:child_process";
-import { join } from "node:path";
-import { CLI, freePorts, Processes, pause, until } from "@quorate/test-support";
+import { CLI, freePorts, Processes, pause, present, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { afterEach, expect, test } from "vitest";
 import { connect, wasNeverSent } from "./etcd.js";
-import { type MemberProcess, startMember } from "./member-process.js";
+import { Servers } from "./servers.js";
 
 const ROUNDS = Number(process.env["ROUNDS"] ?? 1);
 const NODES = 5;
@@ -30,12 +29,6 @@ afterEach(async () => {
   await processes.endAll();
   processes = new Processes();
 });
-
-interface Node extends MemberProcess {
-  readonly name: string;
-  readonly endpoint: string;
-  readonly peer: string;
-}
 
 interface Acknowledged {
   readonly key: string;
@@ -95,65 +88,13 @@ class Writers {
   }
 }
 
-class Cluster {
-  /** Those that are members, or about to be. */
-  readonly live: Node[] = [];
-  readonly #initialMembers: string;
-  readonly #folder = processes.folderOnDisk();
-  #made = 0;
-
-  constructor(ports: readonly number[]) {
-    this.#initialMembers = Array.from({ length: NODES }, (_, index) => `n${index + 1}=127.0.0.1:${ports[2 * index]}`).join(",");
-    for (let index = 0; index < NODES; index += 1) this.start(ports[2 * index] ?? 0, ports[2 * index + 1] ?? 0, false);
-  }
-
-  start(peer: number, client: number, joins: boolean): Node {
-    this.#made += 1;
-    const name = `n${this.#made}`;
-    const endpoint = `127.0.0.1:${client}`;
-    const node = startMember(processes, {
-      name,
-      cluster: this.#initialMembers,
-      directory: join(this.#folder, name),
-      client: endpoint,
-      words: WORDS,
-      ...(joins && { joinsAt: `127.0.0.1:${peer}` }),
-    });
-    const made = { ...node, name, endpoint, peer: `127.0.0.1:${peer}` };
-    this.live.push(made);
-    return made;
-  }
-
-  get endpoints(): readonly string[] {
-    return this.live.map(({ endpoint }) => endpoint);
-  }
-
-  get leader(): string | null {
-    return this.live.find((node) => node.report()?.role === "leader")?.name ?? null;
-  }
-
-  complaints(): string {
-    return this.live
-      .map(({ name, child, report }) => `${name}: ${JSON.stringify(report())} ${child.errors.slice(-600)}`)
-      .join("\n");
-  }
-}
-
 /** The command in a process of its own, as a person runs it; returns what it printed. */
-async function member(words: readonly string[], cluster: Cluster): Promise<string> {
-  const child = processes.node("member", CLI, [
-    "member",
-    ...words,
-    "--endpoints",
-    cluster.endpoints.join(","),
-    "--timeout-ms",
-    "120000",
-  ]);
+async function member(words: readonly string[], endpoints: readonly string[], servers: Servers): Promise<string> {
+  const child = processes.node("member", CLI, ["member", ...words, "--endpoints", endpoints.join(","), "--timeout-ms", "120000"]);
   const lines: string[] = [];
   child.onLine((line) => lines.push(line));
   const { code } = await child.ended;
-  if (code !== 0)
-    throw new Error(`quorate member ${words.join(" ")} ended with ${code}: ${child.errors}\n${cluster.complaints()}`);
+  if (code !== 0) throw new Error(`quorate member ${words.join(" ")} ended with ${code}: ${child.errors}\n${servers.describe()}`);
   return lines.join("\n");
 }
 
@@ -198,55 +139,55 @@ async function verdict(writers: Writers, client: Etcd3): Promise<string[]> {
 test(`all five nodes of a cluster under load are replaced, ${ROUNDS} times`, {
   timeout: 120_000 + ROUNDS * 300_000,
 }, async () => {
-  const ports = await freePorts(2 * NODES);
-  const cluster = new Cluster(ports);
-  await until(
-    () => cluster.leader !== null && cluster.live.every((node) => node.report()?.leader != null),
-    () => `a leader; ${cluster.complaints()}`,
-  );
-  const writers = new Writers(() => cluster.endpoints);
+  /** The servers that are members, or about to be. */
+  const live = Array.from({ length: NODES }, (_, index) => `n${index + 1}`);
+  const servers = await Servers.start(processes, { names: live, words: WORDS });
+  const endpoints = (): string[] => live.map((name) => servers.endpoint(name));
+  const writers = new Writers(endpoints);
   const enough = async (): Promise<void> => {
     const before = writers.acknowledged.length;
     await until(
       () => writers.acknowledged.length >= before + WRITES_BETWEEN,
-      () => `${WRITES_BETWEEN} writes; ${cluster.complaints()}`,
+      () => `${WRITES_BETWEEN} writes; ${servers.describe()}`,
     );
   };
   await enough();
   const gaps: string[] = [];
   let leadersReplaced = 0;
   for (let replaced = 0; replaced < ROUNDS * NODES; replaced += 1) {
-    const old = cluster.live[0];
-    if (old === undefined) throw new Error("nobody is left");
+    const old = present(live[0], "a server");
+    const fresh = `n${NODES + replaced + 1}`;
     const from = writers.acknowledged.length - 1;
-    const [peer = 0, client = 0] = await freePorts(2);
-    const fresh = cluster.start(peer, client, true);
-    const led = cluster.leader === old.name;
-    const reported = await member(["replace", "--remove", old.name, "--add", fresh.peer], cluster);
-    expect(reported).toMatch(new RegExp(`done \\(configuration \\d+\\): voters (.*, )?${fresh.name}(,|$)`));
-    await old.child.ended;
-    cluster.live.splice(cluster.live.indexOf(old), 1);
-    expect(old.child.end, `how ${old.name} ended: ${old.child.errors}`).toEqual({ code: 3, signal: null });
-    expect(old.child.errors).toContain(`quorate: node ${old.name} was removed from the cluster; its data directory `);
+    const [peer = "", client = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    servers.join(fresh, { peer, client });
+    live.push(fresh);
+    const led = servers.leader() === old;
+    const reported = await member(["replace", "--remove", old, "--add", peer], endpoints(), servers);
+    expect(reported).toMatch(new RegExp(`done \\(configuration \\d+\\): voters (.*, )?${fresh}(,|$)`));
+    const child = servers.member(old);
+    await child.ended;
+    live.shift();
+    expect(child.end, `how ${old} ended: ${child.errors}`).toEqual({ code: 3, signal: null });
+    expect(child.errors).toContain(`quorate: node ${old} was removed from the cluster; its data directory `);
     if (led) leadersReplaced += 1;
     await enough();
     const { gapMs } = longestGap(writers.acknowledged.slice(Math.max(0, from)));
-    gaps.push(`${old.name}${led ? " (leader)" : ""} ${Math.round(gapMs)}`);
+    gaps.push(`${old}${led ? " (leader)" : ""} ${Math.round(gapMs)}`);
   }
   await writers.stop();
   expect(leadersReplaced).toBeGreaterThan(0);
 
-  const listed = spawnSync(process.execPath, [CLI, "member", "list", "--endpoints", cluster.endpoints.join(",")], {
+  const listed = spawnSync(process.execPath, [CLI, "member", "list", "--endpoints", endpoints().join(",")], {
     encoding: "utf8",
   });
   expect(listed.stderr).toBe("");
   const shown = listed.stdout.split("\n").filter((line) => /^n\d+ /.test(line));
-  expect(new Set(shown.map((line) => line.split(" ")[0]))).toEqual(new Set(cluster.live.map(({ name }) => name)));
+  expect(new Set(shown.map((line) => line.split(" ")[0]))).toEqual(new Set(live));
   expect(shown).toHaveLength(NODES);
   const wrong: string[] = [];
   const reader = (endpoint: string): Etcd3 => connect([endpoint], 60_000);
-  for (const { name, endpoint } of cluster.live) {
-    const client = reader(endpoint);
+  for (const name of live) {
+    const client = reader(servers.endpoint(name));
     wrong.push(...(await verdict(writers, client)).map((complaint) => `${name}: ${complaint}`));
     client.close();
   }

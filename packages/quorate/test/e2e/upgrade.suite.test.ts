@@ -28,7 +28,7 @@ import { putRequest } from "../store/harness.js";
 import { connect } from "./etcd.js";
 import { History } from "./history.js";
 import { judge } from "./judge.js";
-import { type Name, Servers } from "./servers.js";
+import { Servers } from "./servers.js";
 import { Workload } from "./workload.js";
 
 const OLD = process.env["OLD_PROGRAM"] ?? "";
@@ -266,7 +266,7 @@ test.skipIf(OLD === "")(
     const servers = await Servers.make(processes, { words: ["--snapshot-entries", "20", "--trailing-entries", "5"] });
     servers.startAll(OLD);
     await servers.waitForLeader();
-    const restart = async (name: Name, program: string): Promise<void> => {
+    const restart = async (name: string, program: string): Promise<void> => {
       await servers.kill(name);
       servers.start(name, program);
     };
@@ -280,7 +280,7 @@ test.skipIf(OLD === "")(
       request: encodePutRequest(putRequest({ key: `k${sequence}` })),
     }));
     const request = encodeSessionWrite({ session: Number(session), lowestWaiting: 1, calls });
-    const expectOriginalResults = (name: Name): Promise<void> =>
+    const expectOriginalResults = (name: string): Promise<void> =>
       expect
         .poll(
           async () =>
@@ -313,8 +313,8 @@ test.skipIf(OLD === "")(
 test.skipIf(OLD === "")("a build without authentication never serves protected data", { timeout: 600_000 }, async (context) => {
   if (((await otherStore()).SUPPORTED_FEATURE_VERSION ?? 0) >= store.FeatureVersion.auth) context.skip("it has authentication");
   const servers = await Servers.make(processes, { words: [] });
-  const callerAt = (name: Name): Caller => new Caller(Number(servers.endpoint(name).split(":")[1]));
-  const restart = async (name: Name, program: string): Promise<void> => {
+  const callerAt = (name: string): Caller => new Caller(Number(servers.endpoint(name).split(":")[1]));
+  const restart = async (name: string, program: string): Promise<void> => {
     await servers.kill(name);
     servers.start(name, program);
   };
@@ -343,7 +343,7 @@ test.skipIf(OLD === "")("a build without authentication never serves protected d
 
   const [peerPort, clientPort = 0] = await freePorts(2);
   const peer = `127.0.0.1:${peerPort}`;
-  const addresses = ["--cluster", servers.cluster, "--peer-address", peer, "--client-listen", `127.0.0.1:${clientPort}`];
+  const addresses = ["--cluster", servers.peerList, "--peer-address", peer, "--client-listen", `127.0.0.1:${clientPort}`];
   const joiner = processes.node("d", OLD, [
     "serve",
     "--name",

@@ -10,7 +10,7 @@ import { connect, type Lock, type Store } from "quorate";
 import { afterEach, expect, test } from "vitest";
 import { Holders } from "./holders.js";
 import { seeded } from "./seeded.js";
-import { type Name, Servers } from "./servers.js";
+import { Servers } from "./servers.js";
 import { complaintOf, historyOf, startWatchers, writeEnd } from "./watchers.js";
 import { Writers } from "./writers.js";
 
@@ -34,7 +34,7 @@ async function settled(servers: Servers): Promise<void> {
 }
 
 /** Kills or pauses the leader, and brings it back shortly after another server has been elected. */
-async function letFall(servers: Servers, leader: Name, how: "kill" | "pause"): Promise<void> {
+async function letFall(servers: Servers, leader: string, how: "kill" | "pause"): Promise<void> {
   if (how === "kill") await servers.kill(leader);
   else servers.pause(leader);
   await until(

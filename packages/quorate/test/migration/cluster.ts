@@ -1,7 +1,16 @@
 /** Clusters of etcd or Quorate processes that are started with the same flags, and the tools that move data between them. */
 import { spawnSync } from "node:child_process";
-import { join } from "node:path";
-import { type Child, CLI, freePorts, type Processes, present, until } from "@quorate/test-support";
+import {
+  type Child,
+  CLI,
+  freePorts,
+  type InitialMembers,
+  onLoopback,
+  ProcessCluster,
+  type Processes,
+  present,
+  until,
+} from "@quorate/test-support";
 import { MemberClient } from "../../src/cli/calls/member-client.js";
 import { type ConnectAuthOptions, type ConnectTlsOptions, clientCredentials } from "../../src/client/index.js";
 import { Maintenance } from "../../src/protocol/gen/maintenance_pb.js";
@@ -52,36 +61,34 @@ export interface Member {
   readonly metricsUrl: string;
 }
 
-export class Cluster {
+export class Cluster extends ProcessCluster {
   readonly members: readonly Member[];
-  readonly children = new Map<Member, Child>();
-  readonly #processes: Processes;
+  readonly #metricsPorts: readonly number[];
   readonly #tls: ConnectTlsOptions | undefined;
 
-  private constructor(processes: Processes, members: readonly Member[], tls?: ConnectTlsOptions) {
-    this.#processes = processes;
-    this.members = members;
+  private constructor(processes: Processes, members: InitialMembers, metricsPorts: readonly number[], tls?: ConnectTlsOptions) {
+    super(processes, members);
+    this.#metricsPorts = metricsPorts;
     this.#tls = tls;
+    const scheme = tls === undefined ? "http" : "https";
+    this.members = [...members].map(([name, { client, peer }], index) => ({
+      name,
+      directory: this.directory(name),
+      clientUrl: `${scheme}://${client}`,
+      peerUrl: `${scheme}://${peer}`,
+      metricsUrl: `http://127.0.0.1:${metricsPorts[index]}`,
+    }));
   }
 
   static async plan(processes: Processes, size: number, tls?: ConnectTlsOptions): Promise<Cluster> {
-    const [folder, ports] = [processes.folder(), await freePorts(3 * size)];
-    const url = (index: number, isSecure = tls !== undefined): string => `http${isSecure ? "s" : ""}://127.0.0.1:${ports[index]}`;
-    const members = Array.from({ length: size }, (_, index) => ({
-      name: `m${index}`,
-      directory: join(folder, `m${index}`),
-      clientUrl: url(3 * index),
-      peerUrl: url(3 * index + 1),
-      metricsUrl: url(3 * index + 2, false),
-    }));
-    return new Cluster(processes, members, tls);
+    const names = Array.from({ length: size }, (_, index) => `m${index}`);
+    return new Cluster(processes, await onLoopback(names), await freePorts(size), tls);
   }
 
   /** The same names and URLs with new data directories, as in a migration in place. */
   successor(): Cluster {
-    const folder = this.#processes.folder();
-    const members = this.members.map((member) => ({ ...member, directory: join(folder, member.name) }));
-    return new Cluster(this.#processes, members, this.#tls);
+    const members = new Map(this.names.map((name) => [name, this.addresses(name)]));
+    return new Cluster(this.processes, members, this.#metricsPorts, this.#tls);
   }
 
   get first(): Member {
@@ -104,13 +111,13 @@ export class Cluster {
 
   /** Runs `etcdutl snapshot restore` or `quorate import` for every member. */
   async restore(program: Program, file: string): Promise<void> {
-    for (const member of this.members) await run(this.#processes, program, file, ...this.identityFlags(member));
+    for (const member of this.members) await run(this.processes, program, file, ...this.identityFlags(member));
   }
 
   launch(program: Program, member: Member, flags: readonly string[] = []): void {
     const { clientUrl, peerUrl } = member;
     const urls = [`--listen-client-urls=${clientUrl}`, `--advertise-client-urls=${clientUrl}`, `--listen-peer-urls=${peerUrl}`];
-    this.children.set(member, start(this.#processes, program, ...this.identityFlags(member), ...urls, ...flags));
+    this.spawn(member.name, [...program, ...this.identityFlags(member), ...urls, ...flags]);
   }
 
   async start(
@@ -136,7 +143,7 @@ export class Cluster {
       return await client.rpc(Maintenance.method.status, {});
     };
     const agree = async (): Promise<boolean> => {
-      for (const child of this.children.values()) if (!child.running) throw new Error(`a member exited: ${child.errors}`);
+      this.checkAlive();
       const statuses = await Promise.all(this.members.map(statusOf)).catch((error: unknown) => {
         problem = String(error);
         return [];
@@ -146,15 +153,5 @@ export class Cluster {
     };
     await until(agree, () => `a leader: ${problem}`, 120_000, 100);
     return present(leader, "a leader");
-  }
-
-  async kill(member: Member, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
-    const child = this.children.get(member);
-    child?.kill(signal);
-    await child?.ended;
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all(this.members.map((member) => this.kill(member)));
   }
 }

@@ -51,7 +51,7 @@ test("members that were imported separately form one cluster, once all have the 
   const cluster = await Cluster.plan(processes, 3);
   const [first, second, stranger] = cluster.members as [Member, Member, Member];
   const serve = async (member: Member, file: string): Promise<void> => {
-    const { name, directory, clientUrl } = member;
+    const { name, directory } = member;
     const out = await run(
       processes,
       QUORATE,
@@ -62,14 +62,14 @@ test("members that were imported separately form one cluster, once all have the 
       `--data=${directory}`,
     );
     const printed = /^ {2}quorate (serve .*)$/m.exec(out)?.[1]?.split(" ") ?? [];
-    cluster.children.set(member, start(processes, QUORATE, ...printed, `--client-listen=${new URL(clientUrl).host}`));
+    cluster.spawn(name, [...QUORATE, ...printed, `--client-listen=${cluster.endpoint(name)}`]);
   };
   await Promise.all(cluster.members.map((member) => serve(member, input(member === stranger ? "other.db" : "good.db"))));
-  await cluster.children
-    .get(first)
-    ?.waitForLine((line) => line.includes("m2 was not imported the same way as this node"), "a warning");
+  await cluster
+    .member(first.name)
+    .waitForLine((line) => line.includes("m2 was not imported the same way as this node"), "a warning");
 
-  await cluster.kill(stranger);
+  await cluster.kill(stranger.name);
   rmSync(stranger.directory, { recursive: true });
   await serve(stranger, input("good.db"));
   const get = async (member: Member, key: string) => {
@@ -82,7 +82,7 @@ test("members that were imported separately form one cluster, once all have the 
   );
   for (const member of [second, stranger])
     expect(Buffer.from((await get(member, "k0")).kvs[0]?.value ?? []).toString()).toBe("imported");
-  await cluster.stop();
+  await cluster.killAll();
 });
 
 test("a single member gets a new cluster ID, so that the cluster that it replaces cannot connect", async () => {

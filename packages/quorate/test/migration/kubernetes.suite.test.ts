@@ -63,7 +63,7 @@ describe.skipIf(GIVEN === undefined)("kube-apiserver", { timeout: 600_000 }, () 
 
   /** Replaces the store with one that is restored from `file`, and checks what the restarted API server finds there. */
   async function switchTo(restore: Program, server: Program, file: string): Promise<void> {
-    await cluster.stop();
+    await cluster.killAll();
     cluster = cluster.successor();
     await cluster.restore(restore, file);
     await cluster.start(server, kubeadmFlags);
@@ -96,7 +96,7 @@ describe.skipIf(GIVEN === undefined)("kube-apiserver", { timeout: 600_000 }, () 
       () => "the first writes",
     );
     const leader = await cluster.leader();
-    await cluster.kill(leader);
+    await cluster.kill(leader.name);
     wanted = created.length + WRITES_PER_PHASE;
     await writing;
     const seen = (): readonly string[] => watch.names.filter((name) => name.startsWith(label));

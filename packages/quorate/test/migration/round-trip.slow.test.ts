@@ -165,7 +165,7 @@ for (const { etcd, etcdctl, etcdutl, keys, members } of CASES) {
         await expectPermissions(cluster);
       };
       await run(processes, [etcdctl], `--endpoints=${original.first.clientUrl}`, login, "snapshot", "save", fromEtcd);
-      await original.stop();
+      await original.killAll();
 
       stage = "the data was in Quorate";
       const quorate = await Cluster.plan(processes, members);
@@ -176,7 +176,7 @@ for (const { etcd, etcdctl, etcdutl, keys, members } of CASES) {
       await timed("export", () => run(processes, QUORATE, "export", clientUrl, exported, login));
       await run(processes, [etcdctl], `--endpoints=${clientUrl}`, login, "snapshot", "save", saved);
       await expectWritable(quorate);
-      await quorate.stop();
+      await quorate.killAll();
       // `snapshot status` runs bbolt's consistency check, and hashes every bucket.
       const statusOf = (file: string): Promise<string> => run(processes, [etcdutl], "snapshot", "status", file);
       expect(await statusOf(saved)).toBe(await statusOf(exported));
@@ -187,7 +187,7 @@ for (const { etcd, etcdctl, etcdutl, keys, members } of CASES) {
       await back.start([etcd], () => ETCD_FLAGS, ROOT);
       await expectSame(back);
       await expectWritable(back);
-      await back.stop();
+      await back.killAll();
       await statusOf(join(back.first.directory, "member/snap/db"));
 
       const sizes = [fromEtcd, exported].map((file) => (statSync(file).size / 1e6).toFixed(0));

@@ -1,7 +1,5 @@
 /** A cluster of real Quorate or etcd servers with default settings, each in its own network namespace. */
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
-import { type Child, CLI, etcdArguments, type Processes, until } from "@quorate/test-support";
+import { ProcessCluster, type Processes, until } from "@quorate/test-support";
 import type { Etcd3 } from "etcd3";
 import { connect } from "../e2e/etcd.js";
 import type { Network } from "./network.js";
@@ -11,48 +9,17 @@ const PEER_PORT = 2380;
 
 export type Kind = "quorate" | "etcd";
 
-export class Cluster {
-  readonly names: readonly string[];
-  readonly #network: Network;
-  readonly #children: readonly Child[];
+export class Cluster extends ProcessCluster {
   readonly #clients: readonly Etcd3[];
 
   constructor(kind: Kind, network: Network, processes: Processes) {
-    this.names = network.hosts;
-    this.#network = network;
-    const folder = processes.folderOnDisk();
-    this.#children = this.names.map((name) => {
-      mkdirSync(join(folder, name));
-      const [command = "", ...words] = network.on(name, this.#commandLine(kind, name, join(folder, name, "data")));
-      return processes.start(name, command, words);
-    });
-    this.#clients = this.endpoints.map((endpoint) => connect([endpoint], 1000));
-  }
-
-  get endpoints(): readonly string[] {
-    return this.names.map((name) => this.endpoint(name));
-  }
-
-  endpoint(name: string): string {
-    return `${this.#network.addressOf(name)}:${CLIENT_PORT}`;
-  }
-
-  #commandLine(kind: Kind, name: string, data: string): readonly string[] {
-    const peer = (other: string): string => `${this.#network.addressOf(other)}:${PEER_PORT}`;
-    const client = `http://${this.endpoint(name)}`;
-    if (kind === "quorate") {
-      const cluster = this.names.map((other) => `${other}=${peer(other)}`).join(",");
-      const flags = ["--cluster", cluster, "--data", data, "--client-listen", this.endpoint(name)];
-      return [process.execPath, CLI, "serve", "--name", name, ...flags];
+    const addressesAt = (host: string) => ({ peer: `${host}:${PEER_PORT}`, client: `${host}:${CLIENT_PORT}` });
+    super(processes, new Map(network.hosts.map((name) => [name, addressesAt(network.addressOf(name))])));
+    for (const name of this.names) {
+      const command = kind === "quorate" ? this.serveCommand(name) : [...this.etcdCommand(name), "--logger", "zap"];
+      this.spawn(name, network.on(name, command));
     }
-    const peerUrls = Object.fromEntries(this.names.map((other) => [other, `http://${peer(other)}`]));
-    return ["etcd", ...etcdArguments({ name, directory: data, clientUrl: client, peerUrls }), "--logger", "zap"];
-  }
-
-  /** Throws when a server has ended by itself. */
-  checkAlive(): void {
-    for (const child of this.#children)
-      if (!child.running) throw new Error(`${child.name} ended (${JSON.stringify(child.end)}): ${child.errors.slice(-2000)}`);
+    this.#clients = this.endpoints.map((endpoint) => connect([endpoint], 1000));
   }
 
   /** The one that all servers name. */

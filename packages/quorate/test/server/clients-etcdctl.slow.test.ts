@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { checkBackup } from "@quorate/raft";
 import { freePorts, Processes, until } from "@quorate/test-support";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startMember } from "../e2e/member-process.js";
 import { Servers } from "../e2e/servers.js";
 
 const missing = spawnSync("etcdctl", ["version"], { env: { ...process.env, ETCDCTL_API: "3" } }).status !== 0;
@@ -203,18 +202,12 @@ describe.skipIf(missing)("etcdctl", () => {
     run("add", "d", `--peer-urls=${url}`, "--learner");
     expect(find("")).toMatchObject({ state: "unstarted", learner: true });
     expect(() => run("promote", find("")?.id ?? "")).toThrow(/can only promote a learner member which is in sync with leader/);
-    const processes = new Processes();
+    servers.join("d", { peer: `127.0.0.1:${peer}`, client: `127.0.0.1:${client}` });
+    const joined = servers.member("d");
     try {
-      const joined = startMember(processes, {
-        name: "d",
-        cluster: servers.cluster,
-        directory: processes.folderOnDisk(),
-        client: `127.0.0.1:${client}`,
-        joinsAt: `127.0.0.1:${peer}`,
-      });
       await until(
-        () => joined.report()?.state === "running" && find("d") !== undefined,
-        () => `d to be taken in; ${JSON.stringify(joined.report())} ${joined.child.errors.slice(-600)}`,
+        () => servers.report("d")?.state === "running" && find("d") !== undefined,
+        () => `d to be taken in; ${servers.describe()}`,
       );
       const { id = "" } = find("d") ?? {};
       run("update", id, `--peer-urls=http://127.0.0.1:${moved}`);
@@ -225,15 +218,13 @@ describe.skipIf(missing)("etcdctl", () => {
       expect(() => run("promote", id)).toThrow(/can only promote a learner member/);
       expect(etcdctl([`127.0.0.1:${client}`], ["get", "kept", "--print-value-only"])).toBe("through all of it\n");
       run("remove", id);
-      await joined.child.ended;
-      expect(joined.child.end).toEqual({ code: 3, signal: null });
-      expect(joined.child.errors).toMatch(
-        /quorate: node d was removed from the cluster; its data directory .* can be moved aside\n$/,
-      );
+      await joined.ended;
+      expect(joined.end).toEqual({ code: 3, signal: null });
+      expect(joined.errors).toMatch(/quorate: node d was removed from the cluster; its data directory .* can be moved aside\n$/);
       expect(() => run("remove", id)).toThrow(/member not found/);
       expect(members(endpoints)).toHaveLength(3);
     } finally {
-      await processes.endAll();
+      await servers.kill("d");
     }
   });
 });

@@ -4,7 +4,15 @@
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Child, freePorts, type Processes, until } from "@quorate/test-support";
+import {
+  type Child,
+  type InitialMembers,
+  onLoopback,
+  ProcessCluster,
+  type Processes,
+  portOf,
+  until,
+} from "@quorate/test-support";
 import type { NodeStatus } from "../../src/index.js";
 
 const FIXTURES = fileURLToPath(new URL("./fixtures/dist", import.meta.url));
@@ -21,40 +29,23 @@ export type Answer =
   | { readonly ok: true; readonly index: number; readonly term: number; readonly value: number }
   | { readonly ok: false; readonly code: string; readonly outcome: string; readonly message: string };
 
-export class Cluster {
-  readonly names: readonly string[];
-  readonly folder: string;
-  readonly ports: readonly number[];
-  readonly #processes: Processes;
+export class Cluster extends ProcessCluster {
   readonly #program: string;
   readonly #options: MemberOptions;
-  readonly #members = new Map<string, Child>();
 
-  private constructor(processes: Processes, names: readonly string[], ports: readonly number[], options: MemberOptions) {
-    this.#processes = processes;
+  private constructor(processes: Processes, members: InitialMembers, options: MemberOptions) {
+    super(processes, members);
     this.#program = join(processes.withBundles(FIXTURES), "member.js");
-    this.names = names;
-    this.ports = ports;
     this.#options = options;
-    this.folder = processes.folderOnDisk();
   }
 
   static async make(processes: Processes, names: readonly string[], options: MemberOptions = {}): Promise<Cluster> {
-    return new Cluster(processes, names, await freePorts(names.length), options);
+    return new Cluster(processes, await onLoopback(names), options);
   }
 
-  member(name: string): Child {
-    const member = this.#members.get(name);
-    if (member === undefined) throw new Error(`no member ${name} was started`);
-    return member;
-  }
-
-  get addresses(): string {
-    return this.names.map((name, index) => `${name}=127.0.0.1:${this.ports[index]}`).join(",");
-  }
-
-  directory(name: string): string {
-    return join(this.folder, name);
+  /** The peer ports, in the order of `names`. */
+  get ports(): readonly number[] {
+    return this.names.map((name) => portOf(this.addresses(name).peer));
   }
 
   /** The record of its effects, over all its lives. */
@@ -65,15 +56,13 @@ export class Cluster {
   /** Starts a member, once more if it ran before; does not wait for it. */
   start(name: string, more: MemberOptions = {}): Child {
     const command = [...(more.under ?? this.#options.under ?? []), process.execPath, this.#program, name];
-    const child = this.#processes.start(name, command[0] ?? "", command.slice(1), {
-      CLUSTER: this.addresses,
+    return this.spawn(name, command, {
+      CLUSTER: this.peerList,
       DATA: this.directory(name),
       OPTIONS: JSON.stringify({ ...this.#options.options, ...more.options }),
       ...this.#options.environment,
       ...more.environment,
     });
-    this.#members.set(name, child);
-    return child;
   }
 
   async startAll(more: (name: string) => MemberOptions = () => ({})): Promise<void> {
