@@ -38,9 +38,9 @@ export const ENTRY_POINTS: readonly EntryPoint[] = ["packages/raft", "packages/q
     readonly name: string;
     readonly exports: Readonly<Record<string, Readonly<Record<string, string>> | string>>;
   };
-  return Object.entries(manifest.exports).flatMap(([door, target]) => {
+  return Object.entries(manifest.exports).flatMap(([subpath, target]) => {
     if (typeof target === "string") return [];
-    const specifier = posix.join(manifest.name, door).replace(/\/$/, "");
+    const specifier = posix.join(manifest.name, subpath).replace(/\/$/, "");
     const page = `${specifier.replace("@quorate/", "").replaceAll("/", "-")}.md`;
     return {
       specifier,

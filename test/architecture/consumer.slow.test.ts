@@ -37,9 +37,9 @@ async function complaints(name: string, text: string, types: readonly string[]):
 }
 
 test("the type declarations compile against ES2022, which has no AsyncDisposable", async () => {
-  const doors = ["", "/core", "/runtime", "/sim", "/check"];
-  const text = doors.map((door, index) => `export * as door${index} from "@quorate/raft${door}";\n`).join("");
-  expect(await complaints("doors", text, [])).toBe("");
+  const subpaths = ["", "/core", "/runtime", "/sim", "/check"];
+  const text = subpaths.map((subpath, index) => `export * as subpath${index} from "@quorate/raft${subpath}";\n`).join("");
+  expect(await complaints("subpaths", text, [])).toBe("");
 });
 
 test("quorate's type declarations depend only on Node's", async () => {

@@ -92,9 +92,10 @@ function complain(path: string, folder: Folder, { specifier, typeOnly, names }: 
     return RULES[folder].node === true ? null : `${folder} knows no platform, but imports ${specifier}`;
   }
   const packageName = folder.split("/")[0] ?? "";
-  const door = ENTRY_FOLDERS.get(specifier);
+  const entryFolder = ENTRY_FOLDERS.get(specifier);
   const isPure = names?.every((each) => PURE_FUNCTIONS.has(each)) === true;
-  if (door !== undefined && packageName !== "raft") return complainOfFolder(folder, door, specifier, typeOnly || isPure);
+  if (entryFolder !== undefined && packageName !== "raft")
+    return complainOfFolder(folder, entryFolder, specifier, typeOnly || isPure);
   const name = specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
   if (!(allowed.dependencies[packageName] ?? []).includes(name) || name === "@quorate/raft") {
     return `${specifier} is no dependency of packages/${packageName}`;

@@ -145,7 +145,7 @@ export const LAYERED = {
   client: { folder: "packages/quorate/src/client/", parts: CLIENT_PARTS },
 };
 
-/** The doors of the packages: what an import of this specifier reaches. */
+/** The folder that each entry point of the packages leads to. */
 export const ENTRY_FOLDERS: ReadonlyMap<string, Folder> = new Map<string, Folder>([
   ["@quorate/raft", "raft"],
   ["@quorate/raft/core", "raft/core"],
@@ -177,7 +177,7 @@ export function reachable(folder: Folder): ReadonlyMap<Folder, "values" | "types
   return reached;
 }
 
-/** `packages/raft/src/core/log.ts` lies in `raft/core`; null for a folder that the house does not have. */
+/** `packages/raft/src/core/log.ts` lies in `raft/core`; null for a folder that `FOLDERS` does not list. */
 export function folderOf(path: string): Folder | null {
   // As a part of `raft`, this entry point would let everything that uses the library import the simulator.
   if (path === "packages/raft/src/testing.ts") return "raft/testing";

@@ -84,14 +84,14 @@ describe("packages", () => {
     const { exports = {}, engines, sideEffects } = manifest(`packages/${name}/package.json`);
     expect(engines).toEqual({ node: ">=20.19" });
     expect(sideEffects).toEqual([...(name === "quorate" ? ["**/*-worker.js"] : []), "**/dispose-symbols.js"]);
-    for (const [door, target] of Object.entries(exports)) {
+    for (const [subpath, target] of Object.entries(exports)) {
       if (typeof target === "string") continue;
       // The first condition that fits wins, so the order is part of the meaning.
-      expect(Object.keys(target), door).toEqual(["quorate-source", "types", "default"]);
+      expect(Object.keys(target), subpath).toEqual(["quorate-source", "types", "default"]);
       const source = target["quorate-source"] ?? "";
-      expect(exists(`packages/${name}/${source.slice(2)}`), `${door}: ${source}`).toBe(true);
-      expect(target["types"], door).toBe(source.replace("./src/", "./dist/").replace(/\.ts$/, ".d.ts"));
-      expect(target["default"], door).toBe(source.replace("./src/", "./dist/").replace(/\.ts$/, ".js"));
+      expect(exists(`packages/${name}/${source.slice(2)}`), `${subpath}: ${source}`).toBe(true);
+      expect(target["types"], subpath).toBe(source.replace("./src/", "./dist/").replace(/\.ts$/, ".d.ts"));
+      expect(target["default"], subpath).toBe(source.replace("./src/", "./dist/").replace(/\.ts$/, ".js"));
     }
   });
 

@@ -170,11 +170,11 @@ function openStream(findMethod: () => StreamMethod, context: CallContext, client
       finish(errorOf(error));
     }
   };
-  const toClient = new Pipe(
+  const toClient = new MessagePipe(
     (message) => client.message(message),
     () => guarded(() => server?.drained()),
   );
-  const toServer = new Pipe(
+  const toServer = new MessagePipe(
     // What the server starts for a message, such as a timer, can outlive the request that has sent it.
     (message) => guarded(() => detached(() => server?.message(message))),
     () => undefined,
@@ -207,7 +207,7 @@ interface LocalStream extends ClientStream {
 }
 
 /** Carries messages in one direction, in order. */
-class Pipe {
+class MessagePipe {
   readonly #deliver: (message: Uint8Array) => void;
   readonly #drained: () => void;
   readonly #waiting: Uint8Array[] = [];

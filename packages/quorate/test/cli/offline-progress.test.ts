@@ -1,7 +1,7 @@
 /** The progress line of the offline commands. */
 import { expect, test } from "vitest";
 import type { OfflineHost } from "../../src/cli/offline/host.js";
-import { Progress } from "../../src/cli/offline/progress.js";
+import { ProgressDisplay } from "../../src/cli/offline/progress.js";
 
 /** Reports a megabyte every 60 ms. */
 function shown(isTerminal: boolean, megabytes: number, totalBytes: number | null): readonly string[] {
@@ -9,7 +9,7 @@ function shown(isTerminal: boolean, megabytes: number, totalBytes: number | null
   const showProgress = (line: string): void => void lines.push(line);
   const host = { isTerminal, showProgress, catchSignals: () => new Promise<string>(() => {}) } as OfflineHost;
   let now = 0;
-  const progress = new Progress(host, () => now);
+  const progress = new ProgressDisplay(host, () => now);
   for (let done = 1; done <= megabytes; done += 1) {
     now += 60;
     progress.onProgress({ activity: "reading", path: "/backups/etcd.db", bytes: done * 1e6, totalBytes });

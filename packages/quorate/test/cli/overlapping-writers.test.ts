@@ -11,9 +11,9 @@ import { BackupWriter } from "../../../raft/src/runtime/group/snapshots/backup-f
 import { blobsOf, type Chunk } from "../../src/cli/offline/download.js";
 import { writeEtcdSnapshot } from "../../src/cli/offline/etcd-file.js";
 import { intoNewDirectory } from "../../src/cli/offline/new-directory.js";
-import type { Progress } from "../../src/cli/offline/progress.js";
+import type { ProgressDisplay } from "../../src/cli/offline/progress.js";
 
-const SILENT: Pick<Progress, "onProgress"> = { onProgress() {} };
+const SILENT: Pick<ProgressDisplay, "onProgress"> = { onProgress() {} };
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
@@ -47,7 +47,7 @@ describe.each([
   {
     kind: "exports",
     content: (name: string) => [Buffer.alloc(512, name), createHash("sha256").update(Buffer.alloc(512, name)).digest()],
-    write: (file: string, chunks: AsyncIterable<Chunk>) => writeEtcdSnapshot(file, chunks, SILENT as Progress),
+    write: (file: string, chunks: AsyncIterable<Chunk>) => writeEtcdSnapshot(file, chunks, SILENT as ProgressDisplay),
   },
 ])("$kind", ({ content, write }) => {
   let folder: string;

@@ -1,10 +1,10 @@
 /** Which traffic on a connection counts as progress for a waiting call. */
 import { expect, test, vi } from "vitest";
-import { Progress } from "../../src/client/transport/http2/progress.js";
+import { ConnectionProgress } from "../../src/client/transport/http2/progress.js";
 
 function setUp() {
   const markers: (() => void)[] = [];
-  const progress = new Progress((acknowledged) => markers.push(acknowledged));
+  const progress = new ConnectionProgress((acknowledged) => markers.push(acknowledged));
   const tick = (count: number, isLinkMoving = true): void => {
     for (let done = 0; done < count; done += 1) progress.tick(isLinkMoving);
   };

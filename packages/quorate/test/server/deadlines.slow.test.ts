@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { RaftNode } from "@quorate/raft";
 import { freePorts, until } from "@quorate/test-support";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Deadlines } from "../../src/api/leases/deadlines.js";
+import { LeaseDeadlines } from "../../src/api/leases/deadlines.js";
 import { connect, type Store } from "../../src/client/index.js";
 import { openServer, type QuorateServer, type ServerOptions } from "../../src/server/index.js";
 import { encodeCommand, encodeLeaseGrant, type KvMachine } from "../../src/store/index.js";
@@ -140,7 +140,12 @@ function fakeMember(role: string) {
   } as unknown as RaftNode<KvMachine>;
   const grantOverdue = (id: bigint): unknown =>
     store.command(encodeCommand("leaseGrant", encodeLeaseGrant({ id, ttl: 60, deadlineMs: Date.now() - HOUR_MS + Number(id) })));
-  return { leases: store.machine.leases, warnings, grantOverdue, deadlines: new Deadlines(node, (text) => warnings.push(text)) };
+  return {
+    leases: store.machine.leases,
+    warnings,
+    grantOverdue,
+    deadlines: new LeaseDeadlines(node, (text) => warnings.push(text)),
+  };
 }
 
 test("a follower whose clock is ahead deletes nothing, stops waiting for the leader, and warns", async () => {

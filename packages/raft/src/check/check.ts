@@ -83,7 +83,7 @@ export function checkHistory<State>(
 ): CheckResult<State> {
   const { maxSteps, maxMemoBytes, expired } = readOptions(options);
   const budget = new MemoryBudget(maxMemoBytes);
-  const groups = [...groupOperations(operations, model)].map(([key, members]) => new Group(model, key, members, budget));
+  const groups = [...groupOperations(operations, model)].map(([key, members]) => new KeySearch(model, key, members, budget));
   let running = groups;
   let left = maxSteps;
   let starved = false;
@@ -103,7 +103,7 @@ export function checkHistory<State>(
   return conclude(model, groups, starved ? "memory" : null);
 }
 
-class Group<State> {
+class KeySearch<State> {
   readonly search: Search<State>;
   readonly operations: readonly Operation[];
   state: "running" | "starved" | "linearizable" | "not" | "abandoned" = "running";
@@ -159,13 +159,13 @@ function wrongTimes({ call, return: end }: Operation): string | null {
 }
 
 /** The running group that uses the most memory. One always exists, because the caller is itself running. */
-function largest<State>(groups: readonly Group<State>[]): Group<State> {
+function largest<State>(groups: readonly KeySearch<State>[]): KeySearch<State> {
   return groups.reduce((max, group) => (group.search.bytes > max.search.bytes ? group : max));
 }
 
 function conclude<State>(
   model: Model<State>,
-  groups: readonly Group<State>[],
+  groups: readonly KeySearch<State>[],
   reason: "steps" | "memory" | "time" | null,
 ): CheckResult<State> {
   const results = groups.map((group) => group.result());

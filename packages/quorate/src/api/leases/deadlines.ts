@@ -36,7 +36,7 @@ const LEADER_DISAGREES =
 /** A copy, because a renewal changes the lease, and restoring a snapshot replaces it. */
 type Queued = Pick<Lease, "id" | "renewedAt" | "deadlineMs">;
 
-export class Deadlines {
+export class LeaseDeadlines {
   readonly #node: RaftNode<KvMachine>;
   readonly #warn: (message: string) => void;
   /** Null until the member has caught up with its cluster. Before that, any lease may be missing from its table. */

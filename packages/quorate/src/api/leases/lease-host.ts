@@ -4,12 +4,12 @@ import { FeatureVersion, type KvMachine, LEASE_POLL_MS, type Lease, type LeaseKe
 import type { FeatureGate } from "../feature-gate.js";
 import { Lane } from "../lanes.js";
 import { Poll } from "../poll.js";
-import { Deadlines } from "./deadlines.js";
+import { LeaseDeadlines } from "./deadlines.js";
 import { Renewals } from "./renewals.js";
 
 export class LeaseHost {
   readonly renewals: Renewals;
-  readonly deadlines: Deadlines;
+  readonly deadlines: LeaseDeadlines;
   readonly #leaseTimer: LeaseTimer;
   readonly #features: FeatureGate;
   readonly #poll = new Poll(() => this.#leaseTimer.poll(), LEASE_POLL_MS);
@@ -19,7 +19,7 @@ export class LeaseHost {
   constructor(node: RaftNode<KvMachine>, features: FeatureGate, warn: (message: string) => void = ignore) {
     this.#features = features;
     this.renewals = new Renewals(node, (timeoutMs) => this.mayExist(timeoutMs));
-    this.deadlines = new Deadlines(node, warn);
+    this.deadlines = new LeaseDeadlines(node, warn);
     this.#leaseTimer = new LeaseTimer({
       nowMs: () => performance.now(),
       status: () => node.status(),

@@ -9,7 +9,7 @@ import { describeCallFailure } from "../calls/call-failure.js";
 import { openMember } from "../calls/channels.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure } from "../failure.js";
-import type { Progress } from "./progress.js";
+import type { ProgressDisplay } from "./progress.js";
 import type { Source } from "./shared-options.js";
 
 /** How long to wait for the next chunk. The server may have to take a snapshot first. */
@@ -31,7 +31,7 @@ export interface Download {
 export async function download<T>(
   { source, endpoints, ...connection }: Source,
   wanted: { readonly format: SnapshotFormat; readonly product: string; readonly local?: boolean },
-  progress: Progress,
+  progress: ProgressDisplay,
   save: (download: Download) => Promise<T>,
 ): Promise<T> {
   const { local = false } = wanted;
@@ -61,7 +61,7 @@ export async function download<T>(
   throw new CommandFailure(`${failures.join("; ")}; no ${wanted.product} was written`);
 }
 
-async function* chunksOf(blobs: AsyncIterator<Uint8Array>, progress: Progress): AsyncGenerator<Chunk> {
+async function* chunksOf(blobs: AsyncIterator<Uint8Array>, progress: ProgressDisplay): AsyncGenerator<Chunk> {
   for (;;) {
     const next = await progress.unlessInterrupted(blobs.next());
     if (next.done === true) return;

@@ -10,7 +10,7 @@ import { BoltReader, EtcdSnapshotError, type Imported, importingFromEtcd } from 
 import { CommandFailure } from "../failure.js";
 import type { Chunk } from "./download.js";
 import { kindOf, type Problems, UNUSABLE } from "./file-kind.js";
-import type { Progress } from "./progress.js";
+import type { ProgressDisplay } from "./progress.js";
 
 /** Every page size is a multiple of this, so the file's size shows whether a hash follows the database. */
 const SECTOR_BYTES = 512;
@@ -36,7 +36,7 @@ export function refuseUnlessEtcdSnapshot(path: string): void {
   if (problem !== undefined) throw new CommandFailure(`${path} ${problem}`);
 }
 
-export async function readEtcdSnapshot(path: string, options: ReadOptions, progress: Progress): Promise<Imported> {
+export async function readEtcdSnapshot(path: string, options: ReadOptions, progress: ProgressDisplay): Promise<Imported> {
   const file = await open(path, "r");
   try {
     const before = await file.stat();
@@ -71,7 +71,7 @@ function readExactly(file: FileHandle, position: number, length: number): Uint8A
   return bytes;
 }
 
-async function verifyHash(file: FileHandle, path: string, size: number, progress: Progress): Promise<void> {
+async function verifyHash(file: FileHandle, path: string, size: number, progress: ProgressDisplay): Promise<void> {
   if (size % SECTOR_BYTES !== SHA256_BYTES)
     throw new EtcdSnapshotError(
       "does not end with a SHA-256 hash, so it is truncated or was copied from member/snap/db: for such a copy, add --skip-hash-check",
@@ -102,7 +102,7 @@ export function temporaryName(path: string): string {
 }
 
 /** Returns the file's size. The file gets its name only after it has been synced and verified. */
-export async function writeEtcdSnapshot(path: string, chunks: AsyncIterable<Chunk>, progress: Progress): Promise<number> {
+export async function writeEtcdSnapshot(path: string, chunks: AsyncIterable<Chunk>, progress: ProgressDisplay): Promise<number> {
   const temporary = temporaryName(path);
   const file = await open(temporary, "wx+", 0o600);
   try {

@@ -15,7 +15,7 @@ import { type OfflineHost, report } from "./host.js";
 import { holdsCustomMachine, notTheStore } from "./machine-kind.js";
 import type { ExportCommand, ImportCommand } from "./migrate-commands.js";
 import { intoNewDirectory } from "./new-directory.js";
-import { megabytes, type Progress, withProgress } from "./progress.js";
+import { megabytes, type ProgressDisplay, withProgress } from "./progress.js";
 import { RevisionBump } from "./revision-bump.js";
 import { isServer } from "./shared-options.js";
 
@@ -126,7 +126,7 @@ export async function exportSnapshot(command: ExportCommand, host: OfflineHost):
   return 0;
 }
 
-async function exportFrom(command: ExportCommand, progress: Progress): Promise<Exported> {
+async function exportFrom(command: ExportCommand, progress: ProgressDisplay): Promise<Exported> {
   const { source, file, uncommitted } = command;
   if (isServer(command))
     return await download(command, { format: "etcd", product: "snapshot" }, progress, (from) => save(from, file, progress));
@@ -143,7 +143,7 @@ async function exportFrom(command: ExportCommand, progress: Progress): Promise<E
 }
 
 /** A server that is too old to convert its data sends a backup, which is converted here. */
-async function save({ format, chunks }: Download, file: string, progress: Progress): Promise<Exported> {
+async function save({ format, chunks }: Download, file: string, progress: ProgressDisplay): Promise<Exported> {
   if (format === "etcd") return { bytes: await writeEtcdSnapshot(file, chunks, progress), contents: null };
   const backup = temporaryName(file);
   try {
@@ -158,7 +158,7 @@ function newMachine(): KvMachine {
   return new KvMachine({ maxMemoryBytes: memoryPlan().maxDataBytes });
 }
 
-async function convert(machine: KvMachine, file: string, progress: Progress): Promise<Exported> {
+async function convert(machine: KvMachine, file: string, progress: ProgressDisplay): Promise<Exported> {
   const bytes = await writeEtcdSnapshot(file, etcdSnapshotChunks(exportingToEtcd(machine)), progress);
   return { bytes, contents: contentsOf(machine) };
 }

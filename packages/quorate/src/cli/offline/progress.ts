@@ -13,7 +13,7 @@ export interface Update extends Omit<OfflineProgress, "activity"> {
   readonly activity: OfflineProgress["activity"] | "verifying";
 }
 
-export class Progress {
+export class ProgressDisplay {
   /** What an interruption leaves behind. */
   aftermath = "nothing was written";
   readonly #host: OfflineHost;
@@ -60,8 +60,8 @@ export class Progress {
 }
 
 /** Runs `work`, and erases the progress line before anything else is printed. */
-export async function withProgress<T>(host: OfflineHost, work: (progress: Progress) => Promise<T>): Promise<T> {
-  const progress = new Progress(host);
+export async function withProgress<T>(host: OfflineHost, work: (progress: ProgressDisplay) => Promise<T>): Promise<T> {
+  const progress = new ProgressDisplay(host);
   try {
     return await work(progress);
   } finally {

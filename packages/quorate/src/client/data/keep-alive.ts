@@ -29,7 +29,7 @@ interface Renewal {
   timer: NodeJS.Timeout;
 }
 
-export class KeepAlive {
+export class LeaseRenewals {
   readonly #calls: Calls;
   readonly #renewals = new Map<bigint, Renewal>();
   #stream: ClientStream | null = null;

@@ -8,7 +8,7 @@ import { StoreError } from "../basics/errors.js";
 import type { Deadlines, Expiry } from "../basics/expiry.js";
 import { createController } from "../basics/signals.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
-import { KeepAlive, type RenewedLease } from "./keep-alive.js";
+import { LeaseRenewals, type RenewedLease } from "./keep-alive.js";
 
 /** Options of `store.lease`. */
 export interface LeaseOptions extends RequestOptions {
@@ -27,14 +27,14 @@ const CLOSE_TIMEOUT_MS = 2000;
 export class Leases {
   readonly #calls: Calls;
   readonly deadlines: Deadlines;
-  readonly keepAlive: KeepAlive;
+  readonly keepAlive: LeaseRenewals;
   /** The leases that `close` must revoke. */
   readonly open = new Set<Lease>();
 
   constructor(calls: Calls) {
     this.#calls = calls;
     this.deadlines = calls.deadlines;
-    this.keepAlive = new KeepAlive(calls);
+    this.keepAlive = new LeaseRenewals(calls);
   }
 
   async grant(options: LeaseOptions = {}): Promise<Lease> {

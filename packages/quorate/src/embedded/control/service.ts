@@ -25,10 +25,10 @@ const CHANGES: ReadonlySet<NodeEvent["type"]> = new Set([
 
 export function controlRoutes(server: QuorateServer, options: OptionDigests): Routes {
   const service = new ControlService(server, options);
-  return new Map([[CONTROL_PATH, { kind: "stream", open: (call) => new GrpcCall(call, service) }]]);
+  return new Map([[CONTROL_PATH, { kind: "stream", open: (call) => new ControlGrpcCall(call, service) }]]);
 }
 
-class GrpcCall extends ControlCall<ControlReply> implements StreamListener {
+class ControlGrpcCall extends ControlCall<ControlReply> implements StreamListener {
   readonly #call: StreamCall;
   readonly #service: ControlService;
   #hasRequest = false;
@@ -51,7 +51,7 @@ class GrpcCall extends ControlCall<ControlReply> implements StreamListener {
 class ControlService {
   readonly #server: QuorateServer;
   readonly #options: OptionDigests;
-  readonly #followers = new Set<GrpcCall>();
+  readonly #followers = new Set<ControlGrpcCall>();
   #hasStarted = false;
   #failure: string | null = null;
   #sequence = 0;
@@ -71,7 +71,7 @@ class ControlService {
     });
   }
 
-  async respond(request: ControlRequest, call: GrpcCall): Promise<void> {
+  async respond(request: ControlRequest, call: ControlGrpcCall): Promise<void> {
     const outcome = await this.#execute(request, call).then(
       (result) => ({ result }),
       (error: unknown) => ({ error: errorToData(error) }),
@@ -79,7 +79,7 @@ class ControlService {
     if (!call.signal.aborted) await call.send({ ...outcome, report: this.#report() });
   }
 
-  async #execute(request: ControlRequest, call: GrpcCall): Promise<unknown> {
+  async #execute(request: ControlRequest, call: ControlGrpcCall): Promise<unknown> {
     const { method } = request;
     if (method === "follow") return this.#follow(call);
     if (method === "metrics") return metricsOf(this.#server);
@@ -94,7 +94,7 @@ class ControlService {
     );
   }
 
-  async #follow(call: GrpcCall): Promise<void> {
+  async #follow(call: ControlGrpcCall): Promise<void> {
     const report = (): void => call.offer({ report: this.#report() });
     const timer = setInterval(report, REPORT_EVERY_MS);
     this.#followers.add(call);

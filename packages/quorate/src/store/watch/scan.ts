@@ -10,7 +10,7 @@ import { previousVersion } from "./event-writer.js";
 import { type History, HistoryReader } from "./history.js";
 import { WaitingList } from "./waiting-list.js";
 import type { PlacedWatcher } from "./watcher.js";
-import { type Group, WatcherIndex } from "./watcher-index.js";
+import { type WatcherGroup, WatcherIndex } from "./watcher-index.js";
 
 export interface ScanLimits {
   /** How much one step may do: records read, plus `WATCHER_WORK` for each watcher that gets events or moves. */
@@ -42,7 +42,7 @@ export class Scan {
   /** Some events of `reading` were collected too. */
   private midway = false;
   /** Groups with collected events, and the size of these. */
-  private touched: Group[] = [];
+  private touched: WatcherGroup[] = [];
   private events = 0;
   private bytes = 0;
   private delivery: Steps<void> | null = null;
@@ -199,7 +199,7 @@ export class Scan {
 
   /** Cancels the watchers that would receive the most events of a revision that does not fit in memory. */
   private refuseLargest(): void {
-    let largest: Group | null = null;
+    let largest: WatcherGroup | null = null;
     for (const group of this.touched) if ((group.events?.bytes ?? 0) > (largest?.events?.bytes ?? 0)) largest = group;
     if (largest === null) throw new Error("events were counted for nobody");
     this.bytes -= largest.events?.bytes ?? 0;

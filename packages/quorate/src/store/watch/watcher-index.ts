@@ -4,7 +4,7 @@ import { IntervalTree } from "./interval-tree.js";
 import type { Interest, PlacedWatcher } from "./watcher.js";
 
 /** Watchers with the same interest. */
-export class Group {
+export class WatcherGroup {
   readonly interest: Interest;
   readonly members = new Set<PlacedWatcher>();
   /** The events collected for them since the last batch. */
@@ -21,8 +21,8 @@ export class Group {
 }
 
 export class WatcherIndex {
-  private readonly keys = new Map<string, Group[]>();
-  private readonly ranges = new IntervalTree<Group[]>();
+  private readonly keys = new Map<string, WatcherGroup[]>();
+  private readonly ranges = new IntervalTree<WatcherGroup[]>();
   private readonly members = new Set<PlacedWatcher>();
 
   get size(): number {
@@ -39,7 +39,7 @@ export class WatcherIndex {
     }
     let group = groups.find((each) => isSameView(each.interest, interest));
     if (group === undefined) {
-      group = new Group(interest);
+      group = new WatcherGroup(interest);
       groups.push(group);
     }
     group.members.add(watcher);
@@ -62,7 +62,7 @@ export class WatcherIndex {
   }
 
   /** Calls `visit` for each group that watches the key, whatever events it wants. */
-  each(key: string, visit: (group: Group) => void): void {
+  each(key: string, visit: (group: WatcherGroup) => void): void {
     for (const group of this.keys.get(key) ?? []) visit(group);
     this.ranges.each(key, (groups) => {
       for (const group of groups) visit(group);
@@ -77,7 +77,7 @@ export class WatcherIndex {
     }
   }
 
-  private groupsOf({ low, high }: Interest): Group[] | undefined {
+  private groupsOf({ low, high }: Interest): WatcherGroup[] | undefined {
     return high === null ? this.keys.get(low) : this.ranges.get(low, high);
   }
 }

@@ -13,7 +13,7 @@ export interface Expiring {
   expired(): void;
 }
 
-export class Deadlines {
+export class CallDeadlines {
   readonly #calls = new Set<Expiring>();
   #timer: NodeJS.Timeout | null = null;
 
@@ -37,6 +37,6 @@ export class Deadlines {
   }
 }
 
-function check(deadlines: Deadlines): void {
+function check(deadlines: CallDeadlines): void {
   deadlines.check();
 }

@@ -74,7 +74,7 @@ const EMPTY = new Uint8Array(0);
  * Splits chunks into messages. A message inside a single chunk is a view of it and is not copied. Throws a GrpcError for a
  * message that is too large or can't be unpacked, which ends the call.
  */
-export class FrameReader {
+export class GrpcFrameReader {
   readonly #maxMessageBytes: number;
   readonly #budget: ReceiveBudget;
   readonly #encoding: string | undefined;

@@ -9,7 +9,7 @@ import { callerOf } from "../caller.js";
 import type { Caller } from "../context.js";
 import { Connection } from "../index.js";
 import { type CallCounts, countsOf } from "./call-counts.js";
-import { Deadlines } from "./deadlines.js";
+import { CallDeadlines } from "./deadlines.js";
 import { ReceiveBudget } from "./frame.js";
 import { type GrpcRequest, serviceOf } from "./request.js";
 import type { Method, Routes } from "./router.js";
@@ -97,7 +97,7 @@ export class GrpcServer {
       maxConcurrentStreams: this.#limits.maxConcurrentStreams,
       budget: new ReceiveBudget(this.#limits.maxUnfinishedBytes),
       unread: new UnreadResponses(this.#limits.maxUnreadBytes),
-      deadlines: new Deadlines(),
+      deadlines: new CallDeadlines(),
       streams: this.#streams,
       calls: 0,
       overloadError: options.overloadError ?? new GrpcError(GrpcCode.RESOURCE_EXHAUSTED, "too many requests"),

@@ -2,7 +2,7 @@
 
 import type { Caller, Metadata } from "../context.js";
 import type { PreparedHeaders, RequestHeaders, RequestListener, Stream } from "../index.js";
-import type { Deadlines } from "./deadlines.js";
+import type { CallDeadlines } from "./deadlines.js";
 import type { ReceiveBudget } from "./frame.js";
 import { errorHeaders, LEADER_HEADERS, RESPONSE_HEADERS } from "./headers.js";
 import { GrpcRequest } from "./request.js";
@@ -21,7 +21,7 @@ export interface CallHost {
   readonly maxConcurrentStreams: number;
   readonly budget: ReceiveBudget;
   readonly unread: UnreadResponses;
-  readonly deadlines: Deadlines;
+  readonly deadlines: CallDeadlines;
   readonly streams: Set<OpenStream>;
   /** Calls on all connections. */
   calls: number;

@@ -7,7 +7,7 @@ import { mappedError } from "../context.js";
 import { ErrorCode, type StreamListener as Http2Listener, type Stream } from "../index.js";
 import type { CallCounts } from "./call-counts.js";
 import type { Expiring } from "./deadlines.js";
-import { bytesOf, FrameReader, prefixOf, type Reply } from "./frame.js";
+import { bytesOf, GrpcFrameReader, prefixOf, type Reply } from "./frame.js";
 import { errorHeaders, errorTrailers, OK_TRAILERS, RESPONSE_HEADERS } from "./headers.js";
 import type { GrpcRequest } from "./request.js";
 import type { StreamCall, StreamListener, StreamMethod } from "./router.js";
@@ -20,7 +20,7 @@ export class OpenStream implements StreamCall, Http2Listener, Expiring {
   readonly #stream: Stream;
   readonly #session: Session;
   readonly #method: StreamMethod;
-  readonly #reader: FrameReader;
+  readonly #reader: GrpcFrameReader;
   readonly #counts: CallCounts;
   readonly #startedAt: number;
   #listener: StreamListener | null = null;
@@ -35,7 +35,7 @@ export class OpenStream implements StreamCall, Http2Listener, Expiring {
     this.#stream = stream;
     this.#session = session;
     this.#method = method;
-    this.#reader = new FrameReader(session.host.maxReceiveBytes, session.host.budget, request.encoding);
+    this.#reader = new GrpcFrameReader(session.host.maxReceiveBytes, session.host.budget, request.encoding);
     this.#counts = counts;
     this.#startedAt = stream.connection.receivedAt;
     this.expiresAt = this.#startedAt + (request.timeoutMs ?? Number.POSITIVE_INFINITY);

@@ -10,7 +10,7 @@ import { mappedError } from "../context.js";
 import { ErrorCode, type Stream, type StreamListener } from "../index.js";
 import type { CallCounts } from "./call-counts.js";
 import type { Expiring } from "./deadlines.js";
-import { bytesOf, FRAME_HEADER_BYTES, FrameReader, isOneWholeMessage, prefixOf, type Reply } from "./frame.js";
+import { bytesOf, FRAME_HEADER_BYTES, GrpcFrameReader, isOneWholeMessage, prefixOf, type Reply } from "./frame.js";
 import { errorHeaders, OK_TRAILERS } from "./headers.js";
 import type { GrpcRequest } from "./request.js";
 import type { UnaryMethod } from "./router.js";
@@ -30,7 +30,7 @@ export class UnaryCall implements StreamListener, Expiring {
   #phase: Phase = "receiving";
   #isHandling = false;
   #isClosed = false;
-  #reader: FrameReader | null = null;
+  #reader: GrpcFrameReader | null = null;
 
   constructor(stream: Stream, session: Session, request: GrpcRequest, method: UnaryMethod, counts: CallCounts) {
     this.#stream = stream;
@@ -51,7 +51,7 @@ export class UnaryCall implements StreamListener, Expiring {
       this.#dispatch(chunk.subarray(FRAME_HEADER_BYTES));
       return;
     }
-    this.#reader ??= new FrameReader(maxReceiveBytes, budget, this.#request.encoding);
+    this.#reader ??= new GrpcFrameReader(maxReceiveBytes, budget, this.#request.encoding);
     try {
       this.#reader.push(chunk, (message) => this.#dispatch(message));
     } catch (error) {

@@ -4,9 +4,10 @@
  * An obsolete segment is recycled if one is available. Removing one file and allocating another can stall some file systems for a
  * tenth of a second, which delays every sync.
  */
-import { Pace } from "../pace.js";
+
 import type { Clock, Disk, DiskFile } from "../ports.js";
 import { call, perform, type Task } from "../task.js";
+import { Throttle } from "../throttle.js";
 import { ifThere, sizeOf } from "./read.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
 import { createEmpty, remove } from "./replace-file.js";
@@ -35,7 +36,7 @@ export class SpareSegment {
   /** True if an obsolete segment is waiting at RECYCLED_PATH to be overwritten. */
   #hasRecycled = false;
 
-  readonly #pace: Pace;
+  readonly #throttle: Throttle;
   /** True if the current segment is full. */
   #isUrgent = false;
   /** The fraction of the current segment that has been written. */
@@ -53,7 +54,7 @@ export class SpareSegment {
   constructor(disk: Disk, clock: Clock, onSlice?: () => void) {
     this.#onSlice = onSlice;
     this.#disk = disk;
-    this.#pace = new Pace(clock, PAUSE_FACTOR, () => this.#bytesBehind >= URGENT_SLICE_BYTES);
+    this.#throttle = new Throttle(clock, PAUSE_FACTOR, () => this.#bytesBehind >= URGENT_SLICE_BYTES);
   }
 
   /**
@@ -71,7 +72,7 @@ export class SpareSegment {
   keepUp(usedRatio: number, batchBytes = 0): void {
     this.#usedRatio = usedRatio;
     this.#batchBytes = batchBytes;
-    if (this.#bytesBehind >= URGENT_SLICE_BYTES) this.#pace.hurry();
+    if (this.#bytesBehind >= URGENT_SLICE_BYTES) this.#throttle.hurry();
   }
 
   /** How many bytes the zero filling is behind schedule. */
@@ -84,13 +85,13 @@ export class SpareSegment {
   /** Stops throttling, because the segment is needed now. */
   hurry(): void {
     this.#isUrgent = true;
-    this.#pace.hurry();
+    this.#throttle.hurry();
   }
 
   /** Abandons the preparation, because no further segment is needed. */
   stop(): void {
     this.#isStopped = true;
-    this.#pace.hurry();
+    this.#throttle.hurry();
   }
 
   /**
@@ -139,7 +140,7 @@ export class SpareSegment {
     const file = (yield* this.#takeRecycled(size)) ?? (yield* createEmpty(this.#disk, SPARE_PATH));
     try {
       this.#filling = { size, at: 0, firstPart: this.#usedRatio };
-      this.#pace.begin();
+      this.#throttle.begin();
       for (let at = 0, end = 0; at < size; at = end) {
         const wanted = Math.max(SLICE_BYTES, this.#bytesBehind, this.#batchBytes);
         const slice = Math.min(aligned(wanted, SLICE_BYTES), URGENT_SLICE_BYTES);
@@ -149,7 +150,7 @@ export class SpareSegment {
         yield* perform((done) => file.write(at, this.#zeros.subarray(0, end - at), done, true));
         yield* perform((done) => file.sync(done));
         this.#onSlice?.();
-        yield* perform((done) => this.#pace.rest(() => done(null)));
+        yield* perform((done) => this.#throttle.rest(() => done(null)));
         if (this.#isStopped) throw new Error("the spare segment is no longer needed");
       }
       return { file, size };

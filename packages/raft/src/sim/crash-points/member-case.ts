@@ -165,13 +165,13 @@ class ClusterHistory {
     this.#random = new SeededRandom(options.seed, 1);
     this.#network = new VirtualNetwork({ scheduler: this.#scheduler, random: new SeededRandom(options.seed, 3) });
     const latency = new SeededRandom(options.seed, 2);
-    const pace = (operation: string, path: string, complete: () => void): void => {
+    const delay = (operation: string, path: string, complete: () => void): void => {
       const isSync = operation === "sync" || operation === "syncDirectory";
       const factor = path.startsWith("log/") ? (options.slowLog ?? 1) : 1;
       this.#scheduler.schedule(isSync ? factor * latency.between(50, 1500) : latency.between(1, 60), complete);
     };
-    this.recording = new RecordingDisk<ExpectedMember>(undefined, pace);
-    for (const name of MEMBERS) if (name !== SUBJECT) this.#disks.set(name, new RecordingDisk<never>(undefined, pace));
+    this.recording = new RecordingDisk<ExpectedMember>(undefined, delay);
+    for (const name of MEMBERS) if (name !== SUBJECT) this.#disks.set(name, new RecordingDisk<never>(undefined, delay));
   }
 
   run(): void {

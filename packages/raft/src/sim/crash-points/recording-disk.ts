@@ -1,6 +1,6 @@
 /**
  * A disk that records every operation with its data. By default it completes operations synchronously, so that a node can be
- * opened in one call. With a `pace`, operations take time and overlap.
+ * opened in one call. With a `delay`, operations take time and overlap.
  *
  * Data reaches the cache as soon as `write` is called. Syncs and directory changes take effect when they call back. A crash
  * during an operation is therefore equivalent to a crash before it, after it, or partway through a write.
@@ -16,7 +16,7 @@ import {
 import { applyEffect, type Content, copyOf, type DiskState, type Effect, EMPTY_IMAGE, folderOf, stateOf } from "./disk-state.js";
 
 /** Calls `complete` when the operation is to take effect: at once, or later. */
-export type Pace = (operation: string, path: string, complete: () => void) => void;
+export type IoDelay = (operation: string, path: string, complete: () => void) => void;
 
 /** What must survive a crash after this many effects. */
 export interface Expectation<Expected> {
@@ -39,7 +39,7 @@ export class RecordingDisk<Expected> implements Recording<Expected> {
   readonly expectations: Expectation<Expected>[] = [];
   operations = 0;
   readonly #state: DiskState;
-  readonly #pace: Pace;
+  readonly #delay: IoDelay;
   readonly #records: boolean;
   /** Counts processes. Callbacks of earlier ones are dropped. */
   #process = 0;
@@ -48,12 +48,12 @@ export class RecordingDisk<Expected> implements Recording<Expected> {
   /** `records`: false if nobody will read the effects. */
   constructor(
     beginning: DiskState = stateOf(EMPTY_IMAGE),
-    pace: Pace = (_operation, _path, complete) => complete(),
+    delay: IoDelay = (_operation, _path, complete) => complete(),
     records = true,
   ) {
     this.beginning = copyOf(beginning);
     this.#state = copyOf(beginning);
-    this.#pace = pace;
+    this.#delay = delay;
     this.#records = records;
   }
 
@@ -78,7 +78,7 @@ export class RecordingDisk<Expected> implements Recording<Expected> {
     const operate = (operation: string, path: string, body: () => DiskErrorCode | null, done: DiskCallback): void => {
       if (!isAlive()) return;
       this.operations += 1;
-      this.#pace(operation, path, () => {
+      this.#delay(operation, path, () => {
         if (!isAlive()) return;
         const code = body();
         done(code === null ? null : new DiskError(code, operation, path, "on the recording disk"));

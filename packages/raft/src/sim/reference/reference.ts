@@ -39,7 +39,7 @@ import { receive, send } from "./messages.js";
 import { read, readConfirmed } from "./read.js";
 import { recovered } from "./repair.js";
 import { entriesAppended, entriesRestored, logTruncated } from "./replication.js";
-import { Refusal, refuse } from "./rules.js";
+import { RuleViolation, refuse } from "./rules.js";
 import { logCompacted, snapshot, snapshotInstalled } from "./snapshot.js";
 import { type Cluster, createCluster, type Server, termState } from "./state.js";
 import type { EventRecord, StartRecord, TraceRecord } from "./trace.js";
@@ -82,7 +82,7 @@ export class Reference {
       check(this.#cluster, record);
       this.#accepted += 1;
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof RuleViolation)) throw error;
       this.#refusal = error.message;
     }
     return this.#refusal;

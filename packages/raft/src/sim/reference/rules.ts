@@ -85,12 +85,12 @@ export const RULES = {
 export type RuleName = keyof typeof RULES;
 
 /** Thrown inside the reference model. `Reference.accept` returns its message. */
-export class Refusal extends Error {
+export class RuleViolation extends Error {
   constructor(rule: RuleName, detail: string) {
     super(`${rule}: ${detail}. The rule: ${RULES[rule]}`);
   }
 }
 
 export function refuse(rule: RuleName, detail: string): never {
-  throw new Refusal(rule, detail);
+  throw new RuleViolation(rule, detail);
 }

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { type Disk, type DiskCallback, DiskError } from "../../../src/runtime/ports.js";
 import { applyEffect, copyOf, stateOf } from "../../../src/sim/crash-points/disk-state.js";
 import { imagesOf } from "../../../src/sim/crash-points/images.js";
-import { type Pace, RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
+import { type IoDelay, RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
 import { doesNotSyncBatches } from "../../sim/crash-points/wrong-disks.js";
@@ -334,11 +334,11 @@ function blackout(
 ): { readonly lost: number[]; readonly unsynced: number } {
   const cluster = new VirtualCluster(NAMES, seed);
   const chance = new SeededRandom(seed, 5);
-  const pace: Pace = (operation, _path, complete) => {
+  const delay: IoDelay = (operation, _path, complete) => {
     const isSync = operation === "sync" || operation === "syncDirectory";
     cluster.scheduler.schedule(isSync ? chance.between(50, 4000) : chance.between(1, 60), complete);
   };
-  const recordings = new Map(NAMES.map((name) => [name, new RecordingDisk<never>(undefined, pace)]));
+  const recordings = new Map(NAMES.map((name) => [name, new RecordingDisk<never>(undefined, delay)]));
   for (const [name, recording] of recordings) cluster.start(name, wrap(recording.mount()));
   const leader = cluster.untilLeader();
   for (let count = 0; count < 40; count += 1) {

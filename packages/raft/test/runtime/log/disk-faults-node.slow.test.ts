@@ -9,7 +9,7 @@ import { clusterIdOf, crc32c, type NodeStorage, openStorage, RaftError, runTask 
 import { writeIdentity } from "../../../src/runtime/process/identity.js";
 import { applyEffect, copyOf, EMPTY_IMAGE, stateOf } from "../../../src/sim/crash-points/disk-state.js";
 import { imagesOf } from "../../../src/sim/crash-points/images.js";
-import { type Pace, RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
+import { type IoDelay, RecordingDisk } from "../../../src/sim/crash-points/recording-disk.js";
 import { runSync, STOPPED_CLOCK } from "../../../src/sim/crash-points/run-sync.js";
 import { BytesDisk } from "./bytes-disk.js";
 import { entry, OWNER, open, state } from "./log-harness.js";
@@ -333,11 +333,11 @@ describe("starting on unsynced files that a killed process left", () => {
   const stopsAt = (kind: string, folder: string): { readonly disk: RecordingDisk<never>; goOn: () => void } => {
     let hasStopped = false;
     let isOver = false;
-    const pace: Pace = (operation, path, complete) => {
+    const delay: IoDelay = (operation, path, complete) => {
       if (!isOver && operation === kind && path === folder && disk.effects.at(-1)?.kind === "rename") hasStopped = true;
       if (!hasStopped || isOver) complete();
     };
-    const disk = new RecordingDisk<never>(undefined, pace);
+    const disk = new RecordingDisk<never>(undefined, delay);
     return {
       disk,
       goOn: () => {

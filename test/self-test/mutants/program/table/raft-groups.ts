@@ -25,7 +25,7 @@ export const GROUPS: readonly Mutant[] = [
       caughtBy: { file: "sim/slow/overload", test: "five groups" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/group/loop/pacing.ts", "runtime/host/calming", [
+  ...bugsIn("packages/raft/src/runtime/group/loop/paced-group.ts", "runtime/host/calming", [
     {
       id: "QU18",
       title: "the loss of a host costs a turn in groups that it is not a member of",

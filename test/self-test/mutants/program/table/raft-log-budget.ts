@@ -87,8 +87,8 @@ export const LOG_BUDGET: readonly Mutant[] = [
     {
       id: "LB12",
       title: "a trim releases the log without a second copy of the snapshot",
-      find: "this.#ensureTwoSnapshots(raft.snapshot.lastIncludedIndex, release, copyPace);",
-      replace: "void copyPace; release(raft.snapshot.lastIncludedIndex);",
+      find: "this.#ensureTwoSnapshots(raft.snapshot.lastIncludedIndex, release, copyThrottle);",
+      replace: "void copyThrottle; release(raft.snapshot.lastIncludedIndex);",
       caughtBy: { file: "runtime/log-trimming", test: "survives a damaged snapshot" },
     },
   ]),

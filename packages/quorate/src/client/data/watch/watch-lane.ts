@@ -10,7 +10,7 @@ import { CallCode, type CallError, HttpError } from "../../transport/channel.js"
 import { keyText } from "../keys.js";
 import { range } from "../kv.js";
 import type { RestoreCheck } from "./restore-check.js";
-import { type StreamOwner, type StreamSettings, WatchStream } from "./watch-stream.js";
+import { ClientWatchStream, type StreamOwner, type StreamSettings } from "./watch-stream.js";
 import type { Watcher } from "./watcher.js";
 
 /** Errors that a new stream would fail with too, so retrying is pointless. */
@@ -26,7 +26,7 @@ export class WatchLane implements StreamOwner {
   readonly #restoreCheck: RestoreCheck;
   readonly #settings: StreamSettings;
   readonly #watchers = new Set<Watcher>();
-  #stream: WatchStream | null = null;
+  #stream: ClientWatchStream | null = null;
   #reopenTimer: NodeJS.Timeout | null = null;
   #pauses = pauses();
   #hasWorked = false;
@@ -44,7 +44,7 @@ export class WatchLane implements StreamOwner {
     this.#watchers.add(watcher);
     if (this.#reopenTimer !== null || watcher.isFull) return;
     // The stream outlives the watch that opens it.
-    this.#stream ??= detached(() => new WatchStream(this.#calls, this, this.#settings));
+    this.#stream ??= detached(() => new ClientWatchStream(this.#calls, this, this.#settings));
     this.#stream.attach(watcher);
   }
 
@@ -68,7 +68,7 @@ export class WatchLane implements StreamOwner {
   }
 
   /** A stream cannot change its token, so a new token means that all watchers of the lane move to a new stream. */
-  rejected(watcher: Watcher, error: CallError, stream: WatchStream): void {
+  rejected(watcher: Watcher, error: CallError, stream: ClientWatchStream): void {
     const { login } = this.#calls.channel;
     const renew = (): void => {
       login?.expire(stream.grant);

@@ -45,7 +45,7 @@ export interface StreamOwner {
   /** Called when the server confirms the watcher. `revision` is the current revision of that server. */
   created(watcher: Watcher, revision: number): void;
   /** The server has canceled the watcher because of the stream's token or the user's permissions. */
-  rejected(watcher: Watcher, error: CallError, stream: WatchStream): void;
+  rejected(watcher: Watcher, error: CallError, stream: ClientWatchStream): void;
   /** Called once. Not called after `close`. */
   failed(error: CallError): void;
 }
@@ -57,7 +57,7 @@ interface Registration {
   created: { readonly revision: number; readonly progressRequests: number } | null;
 }
 
-export class WatchStream {
+export class ClientWatchStream {
   /** The login whose token the stream carries, if the client has credentials. */
   grant: Grant | null = null;
   readonly #calls: Calls;

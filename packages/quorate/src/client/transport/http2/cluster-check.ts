@@ -1,7 +1,7 @@
 /** Learns the cluster ID of each connection, and applies the decisions of cluster-pin.ts. */
 import type { Log } from "../../basics/log.js";
 import { admits, advance, describeConflict, GATHER_MS, isInDoubt, isPending, UNPINNED, type View } from "../cluster-pin.js";
-import type { Connection } from "./connection.js";
+import type { ClientConnection } from "./connection.js";
 import type { Endpoint } from "./endpoint.js";
 import { type LogInAt, Probe } from "./probe.js";
 
@@ -27,8 +27,8 @@ export class ClusterCheck {
 
   readonly #endpoints: readonly Endpoint[];
   readonly #log: Log;
-  readonly #probes = new WeakMap<Connection, Probe>();
-  readonly #admitted = new WeakSet<Connection>();
+  readonly #probes = new WeakMap<ClientConnection, Probe>();
+  readonly #admitted = new WeakSet<ClientConnection>();
   readonly #spent = new Map<Endpoint, number>();
   #state = UNPINNED;
   /** The token of the latest call. Null before the first call, because only that brings a token to ask with. */

@@ -10,7 +10,7 @@ import { pathOf } from "../../../protocol/rpc.js";
 import { CallCode, CallError, type StreamListener } from "../channel.js";
 import { type CallHost, GrpcCall, type Http2Call, requestHeaders } from "./call.js";
 import { describeConnectionError, withPortHint } from "./connection-errors.js";
-import { Progress } from "./progress.js";
+import { ConnectionProgress } from "./progress.js";
 import { Uploads } from "./uploads.js";
 
 const TICK_MS = 500;
@@ -51,7 +51,7 @@ export interface CallSettings {
   readonly token?: string | undefined;
 }
 
-export class Connection implements CallHost {
+export class ClientConnection implements CallHost {
   /**
    * Resolves when the server's settings have arrived, because the operating system also accepts connections for a frozen
    * process. Rejects with a CallError.
@@ -73,7 +73,7 @@ export class Connection implements CallHost {
   readonly #session: ClientHttp2Session;
   readonly #calls = new Set<GrpcCall>();
   /** The marker is a SETTINGS frame that changes nothing. It is acknowledged like a ping (RFC 9113, 6.5.3), but etcd limits pings. */
-  readonly #progress = new Progress((acknowledged) => this.#session.settings({ enablePush: false }, acknowledged));
+  readonly #progress = new ConnectionProgress((acknowledged) => this.#session.settings({ enablePush: false }, acknowledged));
   #foregroundCalls = 0;
   #isDraining = false;
   #end: ((reason: string) => void) | null = null;

@@ -15,7 +15,7 @@ import { renew, warnIfPlaintext } from "../tls.js";
 import { verdictOf } from "../verdicts.js";
 import { askRefusal } from "./ask-refusal.js";
 import type { Http2Call } from "./call.js";
-import { Connection } from "./connection.js";
+import { ClientConnection } from "./connection.js";
 import { dial } from "./dial.js";
 
 const MIN_BACKOFF_MS = 50;
@@ -71,9 +71,9 @@ export class Endpoint {
   readonly #openSocket: (() => Promise<Socket>) | undefined;
   readonly #log: Log;
   /** The connection that takes new calls. */
-  #current: Connection | null = null;
+  #current: ClientConnection | null = null;
   /** All connections, including those that are still connecting or draining. */
-  readonly #connections = new Set<Connection>();
+  readonly #connections = new Set<ClientConnection>();
   #dialing: Promise<void> | null = null;
   #dials = 0;
   #isClosed = false;
@@ -104,7 +104,7 @@ export class Endpoint {
   }
 
   /** The connection that takes new calls. */
-  get connection(): Connection | null {
+  get connection(): ClientConnection | null {
     return this.isConnected ? this.#current : null;
   }
 
@@ -184,7 +184,7 @@ export class Endpoint {
     for (const connection of this.#connections) connection.destroy(null);
   }
 
-  #failed(connection: Connection): void {
+  #failed(connection: ClientConnection): void {
     connection.isLeader = false;
     if (connection !== this.#current || !connection.acceptsCalls) return;
     const now = performance.now();
@@ -205,13 +205,13 @@ export class Endpoint {
     return this.#dialing;
   }
 
-  async #openConnection(): Promise<Connection> {
+  async #openConnection(): Promise<ClientConnection> {
     if (this.#openSocket !== undefined) {
       const socket = await this.#openSocket().catch((error: CallError) => {
         this.failure = error.message;
         throw error;
       });
-      return new Connection("http://localhost", socket, this.#connectTimeoutMs);
+      return new ClientConnection("http://localhost", socket, this.#connectTimeoutMs);
     }
     if (this.#credentials !== null) await renew(this.#credentials, this.#log);
     if (this.#presented !== this.#credentials?.options) this.#refusedDials = 0;
@@ -224,7 +224,7 @@ export class Endpoint {
     }
     if (this.#isClosed) throw new CallError(CallCode.CANCELLED, "the store is closed", false);
     const socket = dial(target, this.#credentials, this.#dials, this.#connectTimeoutMs);
-    return new Connection(urlOf(this.address), socket, this.#connectTimeoutMs);
+    return new ClientConnection(urlOf(this.address), socket, this.#connectTimeoutMs);
   }
 
   async #dial(): Promise<void> {

@@ -5,7 +5,7 @@ import { LoginError, needsNewToken } from "../auth/rejections.js";
 import { CallCode, CallError, type CallOptions, type Channel, type Grant, type LoginState } from "../channel.js";
 import type { Identity } from "../cluster-pin.js";
 import { isNoLeader, verdictOf } from "../verdicts.js";
-import type { Connection } from "./connection.js";
+import type { ClientConnection } from "./connection.js";
 
 const STATUS = Maintenance.method.status;
 const STATUS_TIMEOUT_MS = 2000;
@@ -17,7 +17,7 @@ export class Probe {
   identity: Identity = { is: "asking" };
   /** The server does not accept the client's token, which may come from another cluster. */
   needsLogin = false;
-  readonly #connection: Connection;
+  readonly #connection: ClientConnection;
   readonly #login: ReturnType<LogInAt> | undefined;
   readonly #changed: () => void;
   /** The attempt in progress. The result of one that has been replaced is ignored. */
@@ -26,7 +26,7 @@ export class Probe {
   /** Checking a password is expensive, so credentials that were refused are tried again only when the client has a new token. */
   #isLoginRefused = false;
 
-  constructor(connection: Connection, logInAt: LogInAt | null, changed: () => void) {
+  constructor(connection: ClientConnection, logInAt: LogInAt | null, changed: () => void) {
     this.#connection = connection;
     this.#login = logInAt?.(this);
     this.#changed = changed;

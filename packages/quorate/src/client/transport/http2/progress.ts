@@ -20,7 +20,7 @@ export interface TrackedCall {
   isAwaitingResponse: boolean;
 }
 
-export class Progress {
+export class ConnectionProgress {
   readonly #sendMarker: (acknowledged: () => void) => void;
   readonly #calls = new Set<TrackedCall>();
   #now = 0;

@@ -4,7 +4,7 @@
  * take this host for dead, and start the same work, so that the cluster would never recover.
  *
  * Only turns and timers wait here, and only in groups without callers. The core learns of every event immediately. To Raft, a paced
- * group is merely slow, so safety is not affected. ../loop/pacing.ts has the rules for one group.
+ * group is merely slow, so safety is not affected. ../loop/paced-group.ts has the rules for one group.
  *
  * This is admission control, and not a part of passes.ts: it limits the elections in progress, however little time their turns take.
  */

@@ -13,7 +13,7 @@
 import type { Micros } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
 import { asksForLongLog } from "../../api/options.js";
-import { Pace } from "../../pace.js";
+import { Throttle } from "../../throttle.js";
 import type { Timer } from "../../timers.js";
 import type { LogCompaction } from "./log-compaction.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
@@ -45,7 +45,7 @@ export class EarlySnapshots {
   readonly #work: Work;
   readonly #compaction: LogCompaction;
   readonly #space: SpaceWait;
-  readonly #copyPace: Pace;
+  readonly #copyThrottle: Throttle;
   readonly #isEnabled: boolean;
   #isTrimming = false;
   readonly #watchTimer: Timer;
@@ -69,7 +69,7 @@ export class EarlySnapshots {
     this.#work = work;
     this.#compaction = compaction;
     this.#space = new SpaceWait(parts, work);
-    this.#copyPace = new Pace(clock, PAUSE_FACTOR, () => this.#isOverdue || work.isStopped);
+    this.#copyThrottle = new Throttle(clock, PAUSE_FACTOR, () => this.#isOverdue || work.isStopped);
     this.#isEnabled = parts.runner.durable === null && hostProcess.logBudgets === null && !asksForLongLog(options);
     this.review();
   }
@@ -143,7 +143,7 @@ export class EarlySnapshots {
 
   #begin(): boolean {
     this.#isTrimming = true;
-    const hasBegun = this.#compaction.trim((hasFailed) => this.#ended(hasFailed), this.#copyPace);
+    const hasBegun = this.#compaction.trim((hasFailed) => this.#ended(hasFailed), this.#copyThrottle);
     if (hasBegun) this.#trimmedIndex = this.#parts.raft.lastApplied;
     else this.#isTrimming = false;
     return hasBegun;
@@ -167,6 +167,6 @@ export class EarlySnapshots {
   }
 
   stop(): void {
-    this.#copyPace.hurry();
+    this.#copyThrottle.hurry();
   }
 }

@@ -5,7 +5,7 @@
  */
 import { InvariantViolation, invariant } from "../../../core/invariants.js";
 import type { Index, LogPosition, Micros } from "../../../core/types.js";
-import type { Pace } from "../../pace.js";
+import type { Throttle } from "../../throttle.js";
 import { compactionPointForFollowers, logFootprint } from "./follower-retention.js";
 import type { SnapshotParts, Snapshotter } from "./snapshot-context.js";
 import { positionOf } from "./snapshot-file.js";
@@ -91,7 +91,7 @@ export class LogCompaction {
    * Releases the log on disk up to a new snapshot. The trailing entries stay in memory, so a restarted follower needs no snapshot.
    * Returns false, and does not call `done`, if other work is in the way.
    */
-  trim(done: (hasFailed: boolean) => void, copyPace?: Pace): boolean {
+  trim(done: (hasFailed: boolean) => void, copyThrottle?: Throttle): boolean {
     const work = this.#work;
     const { raft, runner } = this.#parts;
     if (work.isWriting() || this.#abortCopy !== null || runner.isBusy || runner.isRestoring) return false;
@@ -109,7 +109,7 @@ export class LogCompaction {
     };
     const copy = (error: Error | null): void => {
       if (work.isStopped || error !== null || this.#abortCopy !== null) return done(true);
-      this.#ensureTwoSnapshots(raft.snapshot.lastIncludedIndex, release, copyPace);
+      this.#ensureTwoSnapshots(raft.snapshot.lastIncludedIndex, release, copyThrottle);
     };
     if (raft.lastApplied > raft.snapshot.lastIncludedIndex) work.take(copy);
     else copy(null);
@@ -167,7 +167,7 @@ export class LogCompaction {
   }
 
   /** Reports the last index of the older file, or null after a failure. */
-  #ensureTwoSnapshots(start: Index, done: (older: Index | null, isCopied: boolean) => void, pace?: Pace): void {
+  #ensureTwoSnapshots(start: Index, done: (older: Index | null, isCopied: boolean) => void, throttle?: Throttle): void {
     const work = this.#work;
     let isOver = false;
     const secured = (error: Error | null, older: Index): void => {
@@ -181,8 +181,8 @@ export class LogCompaction {
       if (!work.isWriting()) work.take();
       done(null, false);
     };
-    pace?.begin();
-    const giveUp = this.#parts.files.secure(start, secured, pace && ((_bytes, next) => pace.rest(next)));
+    throttle?.begin();
+    const giveUp = this.#parts.files.secure(start, secured, throttle && ((_bytes, next) => throttle.rest(next)));
     if (!isOver) this.#abortCopy = giveUp;
   }
 }

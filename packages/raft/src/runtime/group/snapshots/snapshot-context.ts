@@ -3,7 +3,7 @@ import type { Raft } from "../../../core/raft.js";
 import type { Micros } from "../../../core/types.js";
 import type { StateMachine } from "../../api/state-machine.js";
 import type { GroupLog } from "../../log/group-log.js";
-import type { Pace } from "../../pace.js";
+import type { Throttle } from "../../throttle.js";
 import type { GroupContext, GroupPeers } from "../context.js";
 import type { MachineRunner } from "../machine/machine-runner.js";
 import type { Proposals } from "../proposals/proposals.js";
@@ -31,7 +31,7 @@ export interface SnapshotParts {
 /** Takes snapshots, and schedules access to the state machine. snapshot-work.ts implements and describes it. */
 export interface Snapshotter {
   readonly isStopped: boolean;
-  readonly pace: Pace;
+  readonly throttle: Throttle;
   readonly neededBytes: number;
   observe(): Observation;
   isWriting(writer?: object | null): boolean;

@@ -8,7 +8,7 @@ import { call, OneByOne, perform, type Task } from "../../task.js";
 const SYNC_EVERY_BYTES = 4 * 1024 * 1024;
 
 /** Runs file operations one at a time, in order. After an error, all later operations fail with that error. */
-export class Draft {
+export class SnapshotDraft {
   readonly #disk: Disk;
   readonly path: string;
   readonly #operations = new OneByOne();
@@ -19,10 +19,10 @@ export class Draft {
   /** The length of the body at the last sync. */
   syncedLength = 0;
   isGivenUp = false;
-  readonly #onRemoved: (draft: Draft) => void;
+  readonly #onRemoved: (draft: SnapshotDraft) => void;
 
   /** `onRemoved` is called once an aborted draft has been closed and removed. */
-  constructor(disk: Disk, path: string, onRemoved: (draft: Draft) => void) {
+  constructor(disk: Disk, path: string, onRemoved: (draft: SnapshotDraft) => void) {
     this.#disk = disk;
     this.path = path;
     this.#onRemoved = onRemoved;

@@ -16,7 +16,7 @@ import { type Disk, DiskError } from "../../ports.js";
 import { call, OneByOne, perform, runTask, type Task } from "../../task.js";
 import type { SnapshotChunk, SnapshotPart } from "../machine/machine-runner.js";
 import { BodyReader, BodyWriter } from "./snapshot-body.js";
-import { Draft } from "./snapshot-draft.js";
+import { SnapshotDraft } from "./snapshot-draft.js";
 import {
   CHUNK_BYTES,
   copyNameOf,
@@ -164,9 +164,9 @@ export class SnapshotStore {
   }
 
   /** Creates a temporary file that starts with the owner block. */
-  #newDraft(kind: string): Draft {
+  #newDraft(kind: string): SnapshotDraft {
     this.#drafts += 1;
-    const draft = new Draft(this.#disk, `${this.#folder}/${kind}-${this.#drafts}.tmp`, (gone) => this.#ended(gone));
+    const draft = new SnapshotDraft(this.#disk, `${this.#folder}/${kind}-${this.#drafts}.tmp`, (gone) => this.#ended(gone));
     this.#inProgress.add(draft);
     draft.run(() => draft.write(encodeOwner(this.#owner)), ignore);
     return draft;
@@ -255,7 +255,7 @@ export class SnapshotStore {
 
   /** Syncs, verifies and renames the file, and then syncs the directory. `promised` is the expected content. */
   #finish(
-    draft: Draft,
+    draft: SnapshotDraft,
     position: LogPosition,
     path: string,
     promised: SnapshotContent | null,

@@ -18,8 +18,8 @@ import type { SnapshotMetadata, SnapshotReadRequest, SnapshotWriteRequest } from
 import type { Raft } from "../../../core/raft.js";
 import type { Entry, Index, LogPosition, Micros, Term } from "../../../core/types.js";
 import { executorOf } from "../../api/executor.js";
-import { Pace } from "../../pace.js";
 import { asError } from "../../task.js";
+import { Throttle } from "../../throttle.js";
 import { causeOf } from "../machine/user-code.js";
 import { EarlySnapshots } from "./early-snapshots.js";
 import { LogCompaction } from "./log-compaction.js";
@@ -46,7 +46,7 @@ class StateDropped extends Error {}
 
 export class SnapshotWork implements Snapshotter {
   readonly parts: SnapshotParts;
-  readonly pace: Pace;
+  readonly throttle: Throttle;
   readonly compaction: LogCompaction;
   readonly share: LogShare | null;
   readonly earlySnapshots: EarlySnapshots;
@@ -65,7 +65,7 @@ export class SnapshotWork implements Snapshotter {
   constructor(parts: SnapshotParts) {
     const { group, raft, files } = parts;
     this.parts = parts;
-    this.pace = new Pace(group.clock, PAUSE_FACTOR, () => !isThrottled(group.options, this.observe()));
+    this.throttle = new Throttle(group.clock, PAUSE_FACTOR, () => !isThrottled(group.options, this.observe()));
     this.compaction = new LogCompaction(parts, this, () => this.share?.report());
     const { logBudgets } = group.hostProcess;
     this.share = logBudgets === null ? null : new LogShare(parts, this, this.compaction, logBudgets);
@@ -125,7 +125,7 @@ export class SnapshotWork implements Snapshotter {
     const action = decide(group.options, seen);
     if (action === "take") this.take();
     else if (action === "sync") this.sync();
-    else if (action === "hurry") this.pace.hurry();
+    else if (action === "hurry") this.throttle.hurry();
     this.share?.reportGrowth();
   }
 
@@ -325,6 +325,11 @@ export class SnapshotWork implements Snapshotter {
   /** Runs `body` once the state machine is no longer busy. */
   whenIdle(body: () => void): void {
     this.#postponed.push(() => this.isStopped || body());
+  }
+
+  /** @deprecated Use `throttle`. */
+  get pace(): Throttle {
+    return this.throttle;
   }
 
   /** @deprecated Use `compaction`. */

@@ -8,7 +8,7 @@ import { mayWait, turnMicros, type Writing, writesMore } from "./snapshot-policy
 import type { SnapshotWriting } from "./snapshot-store.js";
 
 type Parts = Pick<SnapshotParts, "files" | "group" | "raft" | "runner">;
-type Work = Pick<Snapshotter, "inTurn" | "isWriting" | "observe" | "pace">;
+type Work = Pick<Snapshotter, "inTurn" | "isWriting" | "observe" | "throttle">;
 
 type Finished = (error: Error | null, bytes: number) => void;
 
@@ -38,7 +38,7 @@ export class SnapshotWriter implements Writing {
     this.#finished = finished;
     this.file = this.#parts.files.begin(metadata, (readBytes, next) => {
       this.verifiedBytes += readBytes;
-      work.pace.rest(next);
+      work.throttle.rest(next);
     });
   }
 
@@ -74,7 +74,7 @@ export class SnapshotWriter implements Writing {
   hurry(): void {
     this.isUrgent = true;
     this.reviewTurn();
-    this.#work.pace.hurry();
+    this.#work.throttle.hurry();
   }
 
   get holdsState(): boolean {
@@ -96,8 +96,8 @@ export class SnapshotWriter implements Writing {
   #write(): void {
     const chunks = this.#chunks;
     if (chunks === null) return;
-    const { pace } = this.#work;
-    pace.begin();
+    const { throttle } = this.#work;
+    throttle.begin();
     for (let togetherBytes = 0; ; ) {
       const next = guard("snapshot", () => chunks.next());
       if (next.done === true) {
@@ -110,7 +110,7 @@ export class SnapshotWriter implements Writing {
       const isLast = !writesMore(this.#parts.runner.bytesSinceSnapshot, this, togetherBytes);
       const added = (error: Error | null): void => {
         if (error !== null) this.#finished(error, 0);
-        else if (isLast && this.#work.isWriting(this)) pace.rest(() => this.proceed());
+        else if (isLast && this.#work.isWriting(this)) throttle.rest(() => this.proceed());
       };
       this.file.add(bytes, added, part);
       if (isLast) return;

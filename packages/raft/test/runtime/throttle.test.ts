@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { Pace } from "../../src/runtime/pace.js";
 import type { Clock } from "../../src/runtime/ports.js";
+import { Throttle } from "../../src/runtime/throttle.js";
 
 /** A manual clock with a single timer. */
 function handClock(): Clock & { time: number; timer: { readonly at: number; readonly callback: () => void } | null } {
@@ -23,35 +23,35 @@ function handClock(): Clock & { time: number; timer: { readonly at: number; read
 
 test("throttled work pauses for three times as long as it ran, once it adds up to a millisecond", () => {
   const clock = handClock();
-  const pace = new Pace(clock, 3, () => false);
+  const throttle = new Throttle(clock, 3, () => false);
   let chunks = 0;
   const next = (): void => {
     chunks += 1;
   };
   clock.time = 600;
-  pace.rest(next);
+  throttle.rest(next);
   expect(chunks).toBe(1);
   // Time spent on other work does not count.
   clock.time = 5000;
-  pace.begin();
+  throttle.begin();
   clock.time = 5600;
-  pace.rest(next);
+  throttle.rest(next);
   expect(chunks).toBe(1);
   expect(clock.timer?.at).toBe(5600 + 3 * 1200);
   clock.time = 9300;
   clock.timer?.callback();
   expect(chunks).toBe(2);
   clock.time = 9900;
-  pace.rest(next);
+  throttle.rest(next);
   expect(chunks).toBe(3);
 });
 
 test("urgent work is not throttled", () => {
   const clock = handClock();
-  const pace = new Pace(clock, 3, () => true);
+  const throttle = new Throttle(clock, 3, () => true);
   let chunks = 0;
   clock.time = 50_000;
-  pace.rest(() => {
+  throttle.rest(() => {
     chunks += 1;
   });
   expect([chunks, clock.timer]).toEqual([1, null]);
@@ -59,14 +59,14 @@ test("urgent work is not throttled", () => {
 
 test("a pause ends when the work becomes urgent, and leaves no timer that would keep the process alive", () => {
   const clock = handClock();
-  const pace = new Pace(clock, 3, () => false);
+  const throttle = new Throttle(clock, 3, () => false);
   let chunks = 0;
   clock.time = 50_000;
-  pace.rest(() => {
+  throttle.rest(() => {
     chunks += 1;
   });
   expect([chunks, clock.timer]).toEqual([0, expect.anything()]);
-  pace.hurry();
-  pace.hurry();
+  throttle.hurry();
+  throttle.hurry();
   expect([chunks, clock.timer]).toEqual([1, null]);
 });

@@ -8,7 +8,7 @@ import type { Clock } from "./ports.js";
 /** The resolution of timers. */
 const MIN_MICROS = 1000;
 
-export class Pace {
+export class Throttle {
   readonly #clock: Clock;
   readonly #pauseFactor: number;
   readonly #isUrgent: () => boolean;

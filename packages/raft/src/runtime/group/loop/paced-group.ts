@@ -24,7 +24,7 @@ import type { Reads } from "../reads.js";
 import type { Paced, Pacer } from "../shared/pacer.js";
 import { NEVER } from "./deadline-timer.js";
 
-interface PacingParts {
+interface PacedGroupParts {
   readonly group: Pick<GroupContext, "hostProcess">;
   readonly raft: Raft;
   readonly clock: Clock;
@@ -53,8 +53,8 @@ function decidePacing(occasion: Occasion, { isUnattended, role, reachesQuorum }:
   return "queue";
 }
 
-export class Pacing implements Paced {
-  readonly #parts: PacingParts;
+export class PacedGroup implements Paced {
+  readonly #parts: PacedGroupParts;
   readonly #pacer: Pacer;
   readonly #runTurn: () => void;
   #isQueued = false;
@@ -63,7 +63,7 @@ export class Pacing implements Paced {
   #isNeededAsLeader = false;
   #isStopped = false;
 
-  constructor(parts: PacingParts, pacer: Pacer, runTurn: () => void) {
+  constructor(parts: PacedGroupParts, pacer: Pacer, runTurn: () => void) {
     this.#parts = parts;
     this.#pacer = pacer;
     this.#runTurn = runTurn;
