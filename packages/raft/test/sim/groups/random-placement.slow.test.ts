@@ -4,7 +4,8 @@ import { expect, it } from "vitest";
 import { NO_TIMEOUT } from "../no-timeout.js";
 import { ACHIEVEMENTS, RandomPlacement } from "./random-placement.js";
 
-const seeds = Number(process.env["GROUP_SEEDS"] ?? (isSample() ? 4 : 8));
+/** A run takes several times as long as one of random-hosts.ts, whose variables it shares. */
+const seeds = Math.ceil(Number(process.env["GROUP_SEEDS"] ?? (isSample() ? 16 : 32)) / 4);
 const first = Number(process.env["GROUP_FIRST_SEED"] ?? 1);
 
 it(`placement keeps its promises, over ${seeds} seeds`, NO_TIMEOUT, () => {

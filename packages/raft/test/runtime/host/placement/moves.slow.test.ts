@@ -149,3 +149,30 @@ test("a restore says why its group cannot get all its voters, and the cluster fi
   world.settle();
   expect(world.votersOf("r")).toBe("abc");
 });
+
+test("a host that is full gets no new group, and moves wait for it", () => {
+  const world = new PlacedHosts("abcd", "", { options: { maxGroups: 100_000 } });
+  let replicaCount = 10_000;
+  Object.defineProperty(world.at("d").host, "replicaCount", { get: () => replicaCount });
+  // The first creation starts the survey that reports the counts.
+  world.create("a", "first");
+  world.run(2000);
+  world.populate(8).run(30_000);
+  expect(world.groupsOn("d")).toEqual([]);
+  expect(world.status().stuckGroups[0]?.reason).toBe("d already has 10000 replicas: add a host");
+  replicaCount = 0;
+  world.settle();
+  expectPlaced(world);
+});
+
+test("a learner is not promoted while it recovers a damaged log", () => {
+  const world = new PlacedHosts("ab", "c").populate(1);
+  world.changeHosts({ add: "c" });
+  const progressOfC = () => world.leaderOf("g0")?.running?.raft.progress.get(world.idOf("c"));
+  world.until("c is a learner", () => progressOfC() !== undefined);
+  Object.assign(progressOfC() ?? {}, { recoveringAt: world.at("a").clock.now() + 10_000_000 });
+  world.run(10_000);
+  expect(world.votersOf("g0")).toBe("ab");
+  world.settle();
+  expectPlaced(world);
+});

@@ -73,6 +73,12 @@ test("of two concurrent retirements that would leave too few hosts, one is refus
   expect(hostNames(world)).toHaveLength(3);
 });
 
+test("a retirement is refused if the other hosts could not run all replicas", () => {
+  const world = new PlacedHosts("abcd");
+  Object.defineProperty(listOf(world.at("a").host.root), "size", { value: 10_001 });
+  expect(() => world.retire("d")).toThrow("would leave 3 hosts for 30003 replicas, but a host can run only 10000");
+});
+
 test("a creation that races with the mark chooses again", () => {
   const world = new PlacedHosts("abcd");
   const leader = world.at("a").host.root.leader()?.name ?? "";
