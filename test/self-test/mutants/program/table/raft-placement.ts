@@ -110,4 +110,20 @@ export const PLACEMENT: readonly Mutant[] = [
       caughtBy: { file: RETIRE, test: "a leaderless group" },
     },
   ]),
+  ...bugsIn(`${RUNTIME}/host/placement/retirements.ts`, "sim/groups/random-placement", [
+    {
+      id: "PM15",
+      title: "a retiring host is removed before its groups have left",
+      find: 'stage === "leaving" || (yield* this.#release(id, findings))',
+      replace: 'stage === "retiring"',
+    },
+  ]),
+  ...bugsIn(`${RUNTIME}/host/placement/mover.ts`, { file: MOVES, test: "recovers a damaged log" }, [
+    {
+      id: "PM16",
+      title: "a recovering member counts as caught up",
+      find: "isUp(id) && !isRecovering &&",
+      replace: "isUp(id) &&",
+    },
+  ]),
 ];
