@@ -187,7 +187,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   readiness(): NodeReadiness;
   /**
-   * Changes the set of hosts. A new host knows every group, but runs an existing group only after it is added
+   * Changes the set of hosts. Without `placement`, a new host runs an existing group only after it is added
    * through that group's own `membership`. Unless it has `force`, a removal that would cost a group its quorum, now or after
    * the hosts that are down have returned, fails with `votersNotReady` and the reason `groupsStranded`. If the departing host
    * does not respond, it is removed with a warning. The check adds up to one election timeout to `timeoutMs`.
@@ -197,7 +197,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * Moves all groups off a host, which may be alive or dead, and then removes it from the cluster. It needs `placement`, and works
    * through any host. The cluster finishes the retirement even if this call is interrupted, and repeating the call resumes the wait.
    * It is refused with the reason `tooFewHosts` if the other hosts could not hold all replicas, and with the code `unknownMember` if
-   * the host is already gone.
+   * the host is already gone. It waits for a leaderless group that may need the host, whereas `membership.remove` can accept its loss.
    *
    * ```ts
    * await host.retire("f", { onProgress: ({ remaining, stuckGroups }) => console.log(remaining, stuckGroups) });

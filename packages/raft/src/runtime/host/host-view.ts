@@ -86,9 +86,10 @@ export function electionTimeouts(root: Root, count: number): Micros {
   return count * root.options.electionTimeoutMs * 1000;
 }
 
-/** Waits for a heartbeat interval, or until group 0 stops. The caller must check that it has not stopped already. */
-export function pause({ timers, options, whenStopped }: Root): Task<void> {
+/** Waits for a heartbeat interval, or until group 0 stops. A loop must check for that, or it would spin. */
+export function pause({ timers, options, whenStopped, hasStopped }: Root): Task<void> {
   return perform((done) => {
+    if (hasStopped) return done(null);
     const resume = (): void => {
       timer.cancel();
       if (whenStopped.delete(resume)) done(null);

@@ -2,7 +2,7 @@
  * Decides the next step that takes a group toward its computed voters. mover.ts carries it out on the group's leader. The decision
  * depends on no record of earlier steps, so a new leader continues from the configuration alone.
  *
- * 1. A step changes one voter. A group with too few voters grows first, and one with too many shrinks first.
+ * 1. A step changes one voter. A group with too many voters shrinks first, and one with too few grows before it gives up a live voter.
  * 2. Among the voters that must leave, those that are down or are no longer hosts go first, which needs only a quorum.
  * 3. Any other step needs a quorum of the new voters that is caught up, and must not leave fewer voters up, unless all are.
  * 4. A step waits for a target that is unavailable. Only growth, and replacing a host that is retiring or gone, take the next in rank.

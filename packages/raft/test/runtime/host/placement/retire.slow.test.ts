@@ -175,3 +175,17 @@ test("it is too late to withdraw a retirement once the host is being removed", (
   world.result((done) => submitChange(root, { kind: "cancel" }, CHANGE, done));
   world.retire(retiring, leader);
 });
+
+test("closing the caller's host, or an abort, ends the call but not the retirement", async () => {
+  const world = new PlacedHosts("abcd").populate(40);
+  const [api, controller] = [world.api("a"), new AbortController()];
+  const aborted = world.api("b").retire("d", { signal: controller.signal, onProgress: () => controller.abort() });
+  const closed = api.retire("d", { onProgress: () => void api.close({ handOver: false }) });
+  const message = expect.stringContaining("the retirement of d continues without this call");
+  expect(await world.settled(Promise.allSettled([aborted, closed]))).toMatchObject([
+    { reason: { code: "aborted", message } },
+    { reason: { code: "closed", message } },
+  ]);
+  world.restart("a");
+  world.until("d is gone", () => hostNames(world) === "abc");
+});
