@@ -116,7 +116,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * Creates a group from a backup file, with a new `id` and with this host as its only voter, and resolves once the group serves. If
    * the call is interrupted, the group stays without a leader until you repeat the call on the same host. Rejects with the reason
    * `groupExists` if the name is in use, and with a `Refusal` if the file is not an intact backup. If `removeGroup` or `close`
-   * interrupts it, it rejects with a `RaftError`.
+   * interrupts it, it rejects with a `RaftError`, which has the reason `groupNotFound` in the first case.
    *
    * With `placement`, the cluster adds the other voters, and may move the group off this host. The call then resolves once the group has
    * all its voters, and rejects with the outcome `executed` if it cannot get them. A retiring host refuses it.

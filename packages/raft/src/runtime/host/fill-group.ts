@@ -17,8 +17,8 @@ import type { RecoveredGroup } from "../log/group-log.js";
 import { perform, type Task } from "../task.js";
 import { soleVoter, standInFor } from "./stand-in.js";
 
-export function interruption(name: string | null, cause?: unknown): RaftError {
-  return unknownOutcome("closed", `the group "${name}" was closed or removed while it was being restored`, { cause });
+export function interruption(name: string | null, cause?: unknown, reason?: "groupNotFound"): RaftError {
+  return unknownOutcome("closed", `the group "${name}" was closed or removed while it was being restored`, { cause, reason });
 }
 
 /** Writes the backup to the storage of an empty node. The group must then be reopened with the log that this returns. */

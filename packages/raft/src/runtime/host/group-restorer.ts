@@ -73,7 +73,9 @@ export class GroupRestorer<Machine extends StateMachine> {
       return restored;
     } catch (thrown) {
       if (created === undefined) throw thrown;
-      throw restoreFailure(name, thrown, local.isClosed || isRemoved(root, created));
+      // A restored group can remove itself at once, and a loop over many backups must be able to tell that from a failure.
+      if (isRemoved(root, created)) throw interruption(name, thrown, "groupNotFound");
+      throw restoreFailure(name, thrown, local.isClosed);
     } finally {
       this.#restoring.delete(name);
     }
@@ -103,7 +105,7 @@ export class GroupRestorer<Machine extends StateMachine> {
 
 /**
  * The error of a restore whose group has been created. The outcome of the step that failed says nothing about the whole restore.
- * `isInterrupted` means that its group was removed, or its host was closed.
+ * `isInterrupted` means that its host was closed.
  */
 export function restoreFailure(name: string, thrown: unknown, isInterrupted: boolean): RaftError {
   if (isInterrupted) return interruption(name, thrown);

@@ -269,6 +269,18 @@ describe("a restore", () => {
     expect([errors, world.values("a", "copy")]).toEqual([[null], upTo(2)]);
   });
 
+  test("has the reason groupNotFound if its group is removed meanwhile", () => {
+    const { world, backup } = start();
+    const { host } = world.at("a");
+    const snapshot = backup.snapshot ?? expect.unreachable();
+    const body: typeof snapshot.body = function* (each) {
+      yield* perform((done) => host.remove("copy", undefined, done));
+      yield* snapshot.body(each);
+    };
+    const restore = () => world.restore("a", "copy", { ...backup, snapshot: { ...snapshot, body } });
+    expect(restore).toThrow(expect.objectContaining({ code: "closed", reason: "groupNotFound" }));
+  });
+
   test("fails if the file is replaced by another backup after it was verified", () => {
     const { world, backup } = start();
     world.write("a", "g", 3);
