@@ -52,3 +52,49 @@ test("a node is collected if it was only looked at, and otherwise becomes the re
   }
   expect([await results.get("call"), await results.get("events")]).toMatchObject([1, { done: false }]);
 });
+
+test("a former member frees its state machines, and the nodes that the program does not hold", { timeout: 120_000 }, async () => {
+  const root = processes.folder();
+  const addresses = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const machines: WeakRef<object>[] = [];
+  const open = (id: string, index: number) =>
+    openRaftHost({
+      id,
+      address: present(addresses[index], id),
+      cluster: [{ name: "a", address: present(addresses[0], "a") }],
+      join: id !== "a",
+      directory: join(root, id),
+      stateMachine() {
+        const machine = counter();
+        if (id === "a") machines.push(new WeakRef(machine));
+        return machine;
+      },
+      placement: { replicas: 1 },
+      heartbeatIntervalMs: 30,
+      electionTimeoutMs: 300,
+      logger: { info() {}, warn() {}, error() {} },
+    });
+  await using a = await open("a", 0);
+  await using b = await open("b", 1);
+  const nodes: WeakRef<RaftNode<ReturnType<typeof counter>>>[] = [];
+  a.onReplica((node) => {
+    nodes.push(new WeakRef(node));
+    node.readiness();
+    return counter.handle(node, { added: () => undefined });
+  });
+  const names = Array.from({ length: 12 }, (_, index) => `g${index}`);
+  for (const name of names) await a.createGroup(name, PATIENT).then((node) => counter.client(node, PATIENT).add());
+  await a.membership.add({ name: "b", address: present(addresses[1], "b") }, PATIENT);
+  const replicasOf = (host: typeof a) => host.status().groups.flatMap(({ name, state }) => (state === "running" ? name : []));
+  await expect.poll(() => a.status().placement?.settled === true && replicasOf(b).length > 1, { timeout: 60_000 }).toBe(true);
+  const held = a.group(replicasOf(b)[0] ?? "") ?? expect.unreachable();
+  const surplus = async (): Promise<number[]> => {
+    await nextTurn();
+    collect();
+    return [machines, nodes].map((all) => all.filter((each) => each.deref() !== undefined).length - replicasOf(a).length);
+  };
+  await expect.poll(surplus, { timeout: 60_000, interval: 500 }).toEqual([0, 1]);
+
+  await a.retire("b");
+  expect(await counter.client(held, PATIENT).add()).toBe(2);
+});
