@@ -3,12 +3,13 @@
  *
  *   DATA                   the parent of each host's data directory (./data/shops)
  *   PEER_PORT, HTTP_PORT   the ports of host a (7400 and 7500). Each following letter uses the next ones
+ *   HOSTS                  the hosts that bootstrap the cluster (abcde)
  *   RELEASE                1, held or 2: see shop.ts
  */
 import { join } from "node:path";
 
-const { DATA = join("data", "shops"), PEER_PORT = 7400, HTTP_PORT = 7500 } = process.env;
-export const INITIAL_HOSTS = ["a", "b", "c", "d", "e"];
+const { DATA = join("data", "shops"), PEER_PORT = 7400, HTTP_PORT = 7500, HOSTS = "abcde" } = process.env;
+export const INITIAL_HOSTS = Array.from(HOSTS);
 
 export const [id = "a"] = process.argv.slice(2);
 if (!/^[a-z]$/.test(id)) throw new Error(`the host's name is ${id}: it must be one letter from a to z`);

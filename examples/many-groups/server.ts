@@ -8,9 +8,11 @@
  *   curl localhost:7503/shops/acme/live             streams the number of orders
  *   curl -X DELETE localhost:7504/shops/acme
  *
+ * To add a sixth host, run `node server.js f`, and `quorate member add 127.0.0.1:7405 --data data/shops/a`. It takes its share of the
+ * shops, and `quorate member retire f --data data/shops/a` takes them away again.
+ *
  * Point a readiness probe at /ready, and Prometheus at /metrics. See docs/guides/many-groups.md.
  */
-import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { openRaftHost, RaftError } from "@quorate/raft";
@@ -19,18 +21,16 @@ import { hostOptions, httpOf, id } from "./config.js";
 import { shop } from "./shop.js";
 
 const logger = { info() {}, warn: console.warn, error: console.error };
-const host = await openRaftHost({ ...hostOptions, stateMachine: shop, balanceLeaders: true, logger });
+const host = await openRaftHost({ ...hostOptions, stateMachine: shop, placement: { replicas: 3 }, logger });
 
 // This line stands in for a mail provider, which would use the key to drop duplicates.
 host.onReplica((node, tenant) =>
   shop.handle(node, { ordered: (item, { key }) => console.log("receipt", JSON.stringify({ tenant, item, key })) }),
 );
 
-/** Placement is up to the application. A tenant that exists keeps its hosts. */
+/** Resolves with the tenant's hosts. A tenant that exists keeps its data. */
 async function create(tenant: string): Promise<unknown> {
-  const members = [...host.status().host.voters];
-  while (members.length > 3) members.splice(randomInt(members.length), 1);
-  await host.createGroup(tenant, { members });
+  await host.createGroup(tenant);
   // The shop has been created, so a failed lookup must not become "nothing was changed". The shop may also be deleted by now.
   return (await host.locate(tenant).catch(() => null))?.voters ?? [];
 }

@@ -1,6 +1,8 @@
-/** The many-groups example under load, through a deploy, a rollback, a new host, a retired host, a kill and deletions. */
+/** The many-groups example under load, through a deploy, a rollback, new, retired and lost hosts, and deletions. */
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import type { PlacementStatus } from "@quorate/raft";
 import { type Child, CLI, present, until } from "@quorate/test-support";
 import { expect, onTestFinished, test } from "vitest";
 import { setUpShops } from "./shops.js";
@@ -57,9 +59,9 @@ async function exitCodeOf(child: Child, what: string): Promise<number | null> {
   return (await child.ended).code;
 }
 
-/** Starts the five initial hosts. */
-async function setUpDrill() {
-  const shops = await setUpShops();
+/** Starts the initial hosts. */
+async function setUpDrill(initial = "abcde") {
+  const shops = await setUpShops(initial);
   const { run, ready, call, processes, addressOf, data } = shops;
   const hosts = new Map<string, Child>();
   const receipts = new Set<string>();
@@ -107,10 +109,23 @@ async function setUpDrill() {
     expect(await exitCodeOf(command, `quorate ${words}`), command.lines.join("\n") + command.errors).toBe(0);
     return command.lines.join("\n");
   }
-  async function addSixthHost(): Promise<void> {
-    start("f", "1");
-    await quorate("a", `member add ${addressOf("f")}`);
-    await ready("f");
+  async function addHost(name: string): Promise<void> {
+    start(name, "1");
+    await quorate("a", `member add ${addressOf(name)}`);
+    await ready(name);
+  }
+  /** Waits until no tenant has to move, and each has three of these hosts, which all have tenants. */
+  async function expectVoters(names: string): Promise<void> {
+    type Status = { readonly placement: PlacementStatus; readonly groups: readonly { readonly voters: readonly string[] }[] };
+    let status: Status | undefined;
+    const isSettled = async (): Promise<boolean> => {
+      [status] = (JSON.parse(await quorate("a", "status --json --timeout-ms 30000")) as { endpoints: Status[] }).endpoints;
+      return status?.placement.settled === true && status.placement.hosts.length === names.length;
+    };
+    await until(isSettled, () => `the tenants to settle on ${names}: ${JSON.stringify(status)}`, 120_000, 1000);
+    const voters = present(status, "the status").groups.map((group) => group.voters);
+    expect(voters.map(({ length }) => length)).toEqual(customers.map(() => 3));
+    expect([...new Set(voters.flat())].sort().join("")).toBe(names);
   }
   /** Ends the load. */
   async function expectAllOrders(): Promise<void> {
@@ -128,16 +143,15 @@ async function setUpDrill() {
     }
   }
 
-  for (const name of "abcde") start(name, "1");
+  for (const name of initial) start(name, "1");
   await Promise.all([...hosts.keys()].map(ready));
-  return { ...shops, start, stop, addTenants, addSixthHost, expectProgress, deploy, quorate, expectAllOrders };
+  return { ...shops, start, stop, addTenants, addHost, expectProgress, expectVoters, deploy, quorate, expectAllOrders };
 }
 
 const LONG = { timeout: 600_000 };
 
 test("no acknowledged order is lost or doubled, and no watch goes silent", LONG, async () => {
-  const { ready, call, addressOf, start, stop, addTenants, addSixthHost, expectProgress, deploy, quorate, expectAllOrders } =
-    await setUpDrill();
+  const { ready, call, start, stop, addTenants, addHost, expectProgress, deploy, quorate, expectAllOrders } = await setUpDrill();
   await addTenants(6);
   await deploy("held", ["a", "b"]);
   await addTenants(2);
@@ -146,11 +160,10 @@ test("no acknowledged order is lost or doubled, and no watch goes silent", LONG,
   await expectProgress("new tenants");
   await deploy("1");
 
-  await addSixthHost();
-  expect(await quorate("c", `member replace --all-groups --remove c --add ${addressOf("f")}`)).toContain("replaced c with f");
-  await expectProgress("the move");
-  expect(await quorate("a", "member remove c")).not.toContain("warning");
+  await addHost("f");
+  expect(await quorate("c", "member retire c")).toContain("c has been retired");
   expect(await stop("c", null)).toBe(0);
+  await expectProgress("the retirement");
 
   await stop("b", "SIGKILL");
   await expectProgress("the kill");
@@ -162,22 +175,28 @@ test("no acknowledged order is lost or doubled, and no watch goes silent", LONG,
   await expectAllOrders();
 });
 
-test("six hosts shrink to five without a spare, and no acknowledged order is lost", LONG, async () => {
-  const { call, stop, addTenants, addSixthHost, expectProgress, quorate, expectAllOrders } = await setUpDrill();
-  await addSixthHost();
-  await addTenants(12);
+test("three hosts grow to six, lose one with its disk, and shrink to four, and no acknowledged order is lost", LONG, async () => {
+  const { data, stop, addTenants, addHost, expectProgress, expectVoters, quorate, expectAllOrders } = await setUpDrill("abc");
+  await addTenants(16);
   await expectProgress("the start");
-  // Placement is random, so choose among the hosts of a tenant. The drill itself needs host a.
-  const [, old = "", other = ""] = JSON.parse((await call("a", "PUT", "/shops/t0")).slice(4)) as string[];
-  expect(await quorate(old, `member replace --all-groups --remove ${old}`)).toMatch(
-    /replaced \w in ([1-9]\d*) of \1 local groups/,
-  );
-  expect(await quorate("a", `member remove ${old}`)).not.toContain("warning");
-  expect(await stop(old, null)).toBe(0);
-  await expectProgress("the removal");
+  for (const name of "def") await addHost(name);
+  await expectVoters("abcdef");
+  await expectProgress("the growth");
 
-  // Every tenant has three live voters again, so it survives the loss of another host.
-  await stop(other, "SIGKILL");
+  await stop("b", "SIGKILL");
+  rmSync(join(data, "b"), { recursive: true });
+  await addTenants(2);
+  expect(await quorate("e", "member retire b")).toContain("b has been retired");
+  await expectVoters("acdef");
+  await expectProgress("the loss");
+
+  expect(await quorate("a", "member retire d")).toContain("d has been retired");
+  expect(await stop("d", null)).toBe(0);
+  await expectVoters("acef");
+  await expectProgress("the retirement");
+
+  // Every tenant has three live voters with all its orders, so it survives the loss of another host.
+  await stop("c", "SIGKILL");
   await expectProgress("the kill");
   await expectAllOrders();
 });

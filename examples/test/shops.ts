@@ -3,11 +3,11 @@ import { fileURLToPath } from "node:url";
 import { freePorts, Processes, until } from "@quorate/test-support";
 import { onTestFinished } from "vitest";
 
-export async function setUpShops() {
+export async function setUpShops(HOSTS = "abcde") {
   const processes = new Processes();
   onTestFinished(() => processes.endAll());
   const [first = 0] = await freePorts(12);
-  const env = { DATA: processes.folder(), PEER_PORT: String(first), HTTP_PORT: String(first + 6) };
+  const env = { HOSTS, DATA: processes.folder(), PEER_PORT: String(first), HTTP_PORT: String(first + 6) };
   const addressOf = (name: string, base = first): string => `127.0.0.1:${base + "abcdef".indexOf(name)}`;
   const urlOf = (name: string, path: string): string => `http://${addressOf(name, first + 6)}${path}`;
   /** Resolves with the status and the body, or with "failed". */
