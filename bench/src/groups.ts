@@ -1,16 +1,17 @@
-/** `npm run bench -- groups`: many Raft groups, when they are idle, when they are busy, when a host is lost, and on 15 hosts. */
+/** `npm run bench -- groups`: many Raft groups, when they are idle, when they are busy, when a host is lost, on 15 hosts, and while they move. */
 import { busyTable } from "./groups/busy.js";
 import { hostLossTable } from "./groups/host-loss.js";
 import { idleTable } from "./groups/idle.js";
+import { placementTables } from "./groups/placement.js";
 import { scaleOutTable } from "./groups/scale-out.js";
 import { runBench } from "./one-table.js";
 
 await runBench({
   name: "groups",
   about:
-    "Many Raft groups: their cost when idle, their throughput compared with Dragonboat, the loss of a host, and scaling out.",
+    "Many Raft groups: their cost when idle, their throughput compared with Dragonboat, the loss of a host, scaling out, and placement.",
   numbers: {
-    groups: { meaning: "the number of idle groups", standard: 1000, low: 1, high: 2000 },
+    groups: { meaning: "the number of idle groups, or 0 to skip them", standard: 1000, low: 0, high: 2000 },
     seconds: { meaning: "how long idle groups are measured", standard: 20, low: 1, high: 600 },
     rounds: { meaning: "measurements of busy groups, or 0 to skip them", standard: 3, low: 0, high: 20 },
     "loss-groups": {
@@ -25,11 +26,28 @@ await runBench({
       low: 0,
       high: 50_000,
     },
+    "placed-groups": {
+      meaning: "the number of groups that move from three hosts to six, or 0 to skip that",
+      standard: 3000,
+      low: 0,
+      high: 10_000,
+    },
+    "routed-writes": { meaning: "the writes per second while those groups move", standard: 100, low: 1, high: 10_000 },
   },
-  async measure({ groups, seconds, rounds, "loss-groups": lossGroups, "spread-groups": spreadGroups }, { directory }) {
+  async measure(numbers, { directory }) {
+    const {
+      groups,
+      seconds,
+      rounds,
+      "loss-groups": lossGroups,
+      "spread-groups": spreadGroups,
+      "placed-groups": placedGroups,
+    } = numbers;
     const busy = rounds === 0 ? [] : [...(await busyTable(directory, rounds)), ""];
     const hostLoss = lossGroups === 0 ? [] : [...(await hostLossTable(directory, lossGroups)), ""];
     const scaleOut = spreadGroups === 0 ? [] : [...(await scaleOutTable(directory, spreadGroups)), ""];
-    return [...busy, ...hostLoss, ...scaleOut, ...(await idleTable(directory, groups, seconds))];
+    const placed = placedGroups === 0 ? [] : [...(await placementTables(directory, placedGroups, numbers["routed-writes"])), ""];
+    const idle = groups === 0 ? [] : [...(await idleTable(directory, groups, seconds)), ""];
+    return [...busy, ...hostLoss, ...scaleOut, ...placed, ...idle].slice(0, -1);
   },
 });

@@ -1,6 +1,7 @@
 /** Hosts, each in a process of member.ts. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { PlacementOptions } from "@quorate/raft";
 import { freePorts, until } from "@quorate/test-support";
 import { ForkedNode } from "../forked-node.js";
 import type { Methods } from "./member.js";
@@ -24,6 +25,9 @@ interface Settings {
   readonly groups: number;
   readonly machine: Parameters<Methods["open"]>[1];
   readonly idleHeartbeatMs?: number;
+  readonly placement?: PlacementOptions;
+  /** The other hosts wait to be added. By default, all are initial members. */
+  readonly initialHosts?: number;
 }
 
 type Body<Id extends string, Result> = (
@@ -35,17 +39,19 @@ type Body<Id extends string, Result> = (
 export async function withCluster<Id extends string, Result>(
   parent: string,
   names: readonly Id[],
-  { machine, idleHeartbeatMs = 60_000 }: Omit<Settings, "groups">,
+  { machine, idleHeartbeatMs = 60_000, placement, initialHosts = names.length }: Omit<Settings, "groups">,
   body: Body<Id, Result>,
 ): Promise<Result> {
   const directory = mkdtempSync(join(parent, "groups-"));
   const ports = await freePorts(names.length);
-  const cluster = names.map((name, index) => ({ name, address: `127.0.0.1:${ports[index] ?? 0}` }));
+  const addressOf = (name: Id): string => `127.0.0.1:${ports[names.indexOf(name)] ?? 0}`;
+  const cluster = names.slice(0, initialHosts).map((name) => ({ name, address: addressOf(name) }));
   const members = {} as Record<Id, Member>;
   const maxGroups = names.length > HOSTS.length ? 100_000 : 10_000;
   const start = (id: Id): Promise<void> => {
     members[id] = new Member(id, MEMBER, ["--expose-gc"], ({ error }) => error);
-    return members[id].call("open", { id, cluster, directory: join(directory, id), idleHeartbeatMs, maxGroups }, machine);
+    const own = { id, address: addressOf(id), directory: join(directory, id), join: names.indexOf(id) >= initialHosts };
+    return members[id].call("open", { ...own, cluster, idleHeartbeatMs, maxGroups, placement }, machine);
   };
   try {
     await Promise.all(names.map(start));

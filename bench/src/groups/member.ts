@@ -2,20 +2,29 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { defineMachine, openRaftHost, type RaftHost, type RaftHostOptions, type RaftNode } from "@quorate/raft";
 import { TallyMachine } from "../embedded/tally-machine.js";
+import { RoutedWrites } from "./routed-writes.js";
 
 const CREATED_TOGETHER = 50;
 const PATIENT = { timeoutMs: 60_000 };
 const counter = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
 
 let host: RaftHost;
+let address = "";
+/** The replicas that have started here, including those that have left again. */
+let arrivals = 0;
+let routing: RoutedWrites | null = null;
 
 const nodeOf = (name: string) => host.group(name) as RaftNode<ReturnType<typeof counter>>;
+const routeOf = (name: string) => (host as RaftHost<ReturnType<typeof counter>>).route(name);
 const namesOf = (wanted: string) => host.status().groups.flatMap(({ name, state }) => (state === wanted ? name : []));
-const anyOf = (names: readonly string[]) => nodeOf(names[Math.floor(Math.random() * names.length)] ?? "");
+const anyNameOf = (names: readonly string[]) => names[Math.floor(Math.random() * names.length)] ?? "";
+const anyOf = (names: readonly string[]) => nodeOf(anyNameOf(names));
 
 const METHODS = {
   async open(options: Omit<RaftHostOptions, "stateMachine">, machine: "bytes" | "versioned") {
     host = await openRaftHost({ ...options, stateMachine: () => (machine === "bytes" ? new TallyMachine() : counter()) });
+    address = options.address ?? "";
+    if (options.placement !== undefined) host.onReplica(() => (arrivals += 1));
     if (machine === "versioned") host.onReplica((_node, name) => counter.handle(nodeOf(name), {}));
   },
   async create(count: number) {
@@ -89,6 +98,32 @@ const METHODS = {
     const times = await Promise.all(calls);
     return { times, failed };
   },
+  identity: () => ({ name: host.status().host.id, address }),
+  async addHosts(hosts: readonly { readonly name: string; readonly address: string }[]) {
+    await host.membership.add(hosts, PATIENT);
+  },
+  retire: (name: string) => host.retire(name),
+  /** The metrics are much cheaper than the status, which would delay the calls. */
+  isSettledOn(hosts: number) {
+    if (!/_placement_moving_groups\{.*\} 0$/m.test(host.metrics({ groups: [] }))) return false;
+    const { placement } = host.status();
+    return placement?.settled === true && placement.hosts.length === hosts;
+  },
+  share() {
+    const metrics = host.metrics({ groups: [] });
+    const gauge = (name: string): number => Number(new RegExp(`^quorate_raft_${name}\\S* (\\d+)`, "m").exec(metrics)?.[1]);
+    return { replicas: gauge("host_replicas"), leaders: gauge("host_leaders"), arrivals };
+  },
+  heap() {
+    globalThis.gc?.();
+    const { heapUsed, arrayBuffers } = process.memoryUsage();
+    return heapUsed + arrayBuffers;
+  },
+  startRouting(perSecond: number) {
+    const names = host.status().groups.map(({ name }) => name);
+    routing = new RoutedWrites(perSecond, () => counter.at(routeOf(anyNameOf(names))).add());
+  },
+  stopRouting: () => (routing as RoutedWrites).stop(),
   close: () => host.close(),
 };
 
