@@ -4,6 +4,7 @@ import * as current from "@quorate/raft";
 import { freePorts, GENEROUS_MS, Processes, present, until } from "@quorate/test-support";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { LIFECYCLE_SINCE, PLACEMENT_SINCE } from "../../src/runtime/wire/payload.js";
+import { ROUTES_SINCE } from "../../src/runtime/wire/routed-notes.js";
 
 const OLD_PROGRAM = process.env["OLD_PROGRAM"];
 const LONG_TIMEOUT = { timeoutMs: GENEROUS_MS };
@@ -222,6 +223,32 @@ test.runIf(OLD_PROGRAM !== undefined && (await oldProtocolVersion()) === PLACEME
     await hostOf("a").membership.wait(LONG_TIMEOUT);
     await settle();
     await expectWrites();
+  },
+  300_000,
+);
+
+test.skipIf(OLD_PROGRAM === undefined)(
+  "a route works as soon as one voter is upgraded, and otherwise names the hosts to upgrade",
+  async () => {
+    const { old, hosts, open, close } = await setUp();
+    await Promise.all(NAMES.map((id) => open(id, id === "d" ? current : old)));
+    const hostOf = (id: string) => present(hosts.get(id), id);
+    const node = await hostOf("a").createGroup("acme", { members: ["a", "b", "c"], ...LONG_TIMEOUT });
+    const route = hostOf("d").route("acme");
+    if ((await oldProtocolVersion()) < ROUTES_SINCE)
+      await expect(route.propose(Uint8Array.of(9))).rejects.toMatchObject({
+        outcome: "not-executed",
+        message: expect.stringMatching(/(Host [abc]: it runs a release without routes: upgrade it.*){3}/) as string,
+      });
+
+    await close("c", true);
+    await open("c", current);
+    await retrying(() => node.transferLeadership({ to: "a" }));
+    await retrying(() => hostOf("d").route("acme").propose(Uint8Array.of(1)));
+    await route.propose(Uint8Array.of(2), LONG_TIMEOUT);
+    await close("d", true);
+    expect(await node.read((machine) => machine.values())).toEqual([1, 2]);
+    for (const id of ["a", "b"]) expect(hostOf(id).status().host.warnings.join()).not.toContain("cannot be decoded");
   },
   300_000,
 );

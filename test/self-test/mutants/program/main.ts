@@ -22,6 +22,7 @@ const SIMULATIONS: Readonly<Record<string, { readonly variable: string; readonly
   "packages/quorate/test/sim/client": { variable: "CLIENT_SEEDS", seeds: 500 },
   "packages/quorate/test/sim/leases": { variable: "LEASE_SEEDS", seeds: 40 },
   "packages/raft/test/sim/groups/random-hosts": { variable: "GROUP_SEEDS", seeds: 40 },
+  "packages/raft/test/sim/groups/routed-hosts": { variable: "GROUP_SEEDS", seeds: 24 },
   "packages/raft/test/sim/versioned/seeds": { variable: "VERSIONED_SEEDS", seeds: 12 },
 };
 
@@ -29,7 +30,7 @@ const SIMULATIONS: Readonly<Record<string, { readonly variable: string; readonly
 function runTest(mutant: Mutant, source: "edited" | "unmodified", seeds?: number): Promise<TestRun> {
   const simulation = SIMULATIONS[testStemOf(mutant)];
   const count = simulation === undefined ? 0 : Math.min(seeds ?? simulation.seeds, simulation.seeds);
-  const env = simulation === undefined ? {} : { [simulation.variable]: String(count) };
+  const env = simulation === undefined ? {} : { [simulation.variable]: String(count), GROUP_SHRINK: "no" };
   const request = { path: testPathOf(mutant, sandbox.folder), title: mutant.caughtBy.test ?? "", env };
   const deadlineMs = DEADLINE_MS + count * DEADLINE_MS_PER_SEED;
   if (source === "unmodified") return runner.run(request, deadlineMs);

@@ -2,6 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { type DefinedMachine, defineMachine, type GroupRoute, type RaftError, Rejection } from "../../../src/index.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
+import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
 import { Fleet } from "./fleet.js";
 import { CHANGE } from "./recovery-world.js";
 import { commandOf, type VirtualHostsOptions } from "./virtual-hosts.js";
@@ -228,6 +229,18 @@ describe("a call", () => {
     expect(await world.settled(ordered)).toBe(2);
   });
 
+  it("that waits for its connection is never sent once it has been aborted", async () => {
+    const world = new Shops();
+    await world.settled(world.shop("e").order("anvil"));
+    const stop = new AbortController();
+    const large = Array.from({ length: 10 }, () => shop.at(world.route("e"), { signal: stop.signal }).order("x".repeat(2 ** 20)));
+    stop.abort();
+    const outcomes = await Promise.all(large.map(async (call) => (await world.errorOf(call)).outcome));
+    await world.pass(3000);
+    expect(outcomes).toContain("not-executed");
+    expect(await world.settled(world.shop("e").count())).toBe(1 + outcomes.filter((each) => each === "unknown").length);
+  });
+
   it("can be aborted, and then tells whether it was sent", async () => {
     const world = new Shops();
     const call = (group: string) => {
@@ -327,7 +340,33 @@ describe("a watch", () => {
     expect(watches).toEqual([0, 1].map(() => ({ values: [0, 1, 2, 3], end: null })));
   });
 
-  it("ends with its group, its signal or its host, and never passes to a group of the same name", async () => {
+  it("never goes back when it moves to a replica that lags", async () => {
+    const world = new Shops({ each: (host) => (host === "a" ? { priority: 9 } : {}) });
+    await world.settled(world.shop("e").order("anvil"));
+    const heal = world.cut("b", "ac");
+    const watch = world.watch("e");
+    await world.settled(world.shop("e").order("rocket"));
+    await world.pass(100);
+    world.cut("e", "ac");
+    await world.pass(5000);
+    heal();
+    await world.pass(3000);
+    await world.settled(world.shop("d").order("magnet"));
+    await world.pass(3000);
+    expect(watch).toEqual({ values: [1, 2, 3], end: null });
+  });
+
+  it("never passes to a group of the same name while its consumer is busy", async () => {
+    const world = new Shops();
+    const watch = shop.watchQuery(world.route("e"), "count");
+    expect((await world.settled(watch.next())).value).toBe(0);
+    await world.settled(world.api("c").removeGroup("g0"));
+    world.create("a", "g0", ["a", "b", "c"]);
+    for (const item of "abcdef") await world.settled(world.shop("e").order(item));
+    expect((await world.settled(watch.next())).done).toBe(true);
+  });
+
+  it("ends with its group, its signal or its host", async () => {
     const world = new Shops();
     const stop = new AbortController();
     const watches = [world.watch("b", stop.signal), world.watch("d"), world.watch("a"), world.watch("e")];
@@ -375,5 +414,66 @@ describe("beyond a limit, a call is refused at once", () => {
     await world.pass(100);
     expect(watches.pop()?.end).toMatchObject(refusal("maxPendingReads"));
     expect(watches).toEqual(Array.from(watches, () => ({ values: [0, 1], end: null })));
+  });
+});
+
+describe("no election is caused, and the unsent bytes stay bounded", () => {
+  /** Returns the terms of group 0 and g0 on every host. */
+  const termsOf = (world: Shops) =>
+    world.hosts.map(({ host, name }) => [host.root.running?.raft, ...world.cores(name)].map((raft) => raft?.currentTerm));
+
+  it("by large results on a slow link", async () => {
+    const world = new Shops();
+    await world.settled(world.shop("e").order("anvil"));
+    const before = termsOf(world);
+    world.network.setWeather({ ...FAIR_WEATHER, links: { bytesPerSecond: [20e6], latency: 1000, receiptMicros: 400_000 } });
+    const calls = Array.from({ length: 120 }, () =>
+      world
+        .shop("e", "g0", 20_000)
+        .text(2 ** 20)
+        .then(
+          () => "served",
+          ({ code }: RaftError) => code,
+        ),
+    );
+    const outcomes = await world.settled(Promise.all(calls));
+    expect(new Set(outcomes)).toEqual(new Set(["served", "overloaded"]));
+    expect(termsOf(world)).toEqual(before);
+  });
+
+  it.each([
+    ["large commands", 2 ** 20, 1, "overloaded not-executed"],
+    ["commands with large results", 1, 2 ** 20, "resultUnavailable executed"],
+  ])("by a flood of %s", async (_what, commandBytes, resultBytes, excess) => {
+    const result = new Uint8Array(resultBytes);
+    const machine = () => ({
+      apply: (entries: readonly unknown[]) => entries.map(() => result),
+      snapshot: () => [],
+      restore() {},
+    });
+    const world = new Shops({ options: { stateMachine: machine as never } });
+    const before = termsOf(world);
+    const calls = Array.from({ length: 80 }, () =>
+      world
+        .route("e")
+        .propose(new Uint8Array(commandBytes))
+        .then(
+          () => "served",
+          ({ code, outcome }: RaftError) => `${code} ${outcome}`,
+        ),
+    );
+    expect(new Set(await world.settled(Promise.all(calls)))).toEqual(new Set(["served", excess]));
+    expect(termsOf(world)).toEqual(before);
+  });
+
+  it("by 10,000 watches", async () => {
+    const world = new Shops();
+    const before = termsOf(world);
+    const watches = Array.from({ length: 10_000 }, () => world.watch("e"));
+    await world.pass(200);
+    await world.settled(world.shop("d").order("anvil"));
+    await world.pass(200);
+    expect(new Set(watches.map(({ values, end }) => `${values.join()} ${String(end)}`))).toEqual(new Set(["0,1 null"]));
+    expect(termsOf(world)).toEqual(before);
   });
 });

@@ -65,6 +65,7 @@ export interface VirtualHostsOptions {
   readonly seed?: number;
   /** Charges the hosts for their work, so that they can be given `millicores`. */
   readonly hasCpuLimits?: boolean;
+  readonly ledger?: typeof Ledger;
   readonly standby?: readonly string[];
   readonly options?: Partial<RaftHostOptions<Ledger>>;
   readonly each?: (host: string) => Partial<RaftHostOptions<Ledger>>;
@@ -96,7 +97,8 @@ export class VirtualHosts extends VirtualWorld<VirtualHost> {
       address: at.address,
       cluster: this.#initialMembers.map((each) => ({ name: each, address: this.at(each).address })),
       directory: name,
-      stateMachine: (_name, id) => new Ledger((index, command) => this.#settings.applied?.(name, id, index, command)),
+      stateMachine: (_name, id) =>
+        new (this.#settings.ledger ?? Ledger)((index, command) => this.#settings.applied?.(name, id, index, command)),
       ...DEFAULT_OPTIONS,
       idleHeartbeatMs: 20_000,
       ...this.#settings.options,

@@ -205,6 +205,29 @@ const NOTES: readonly (readonly [string, Uint8Array, string])[] = [
   ],
   ["alive", encodeNote(0, { kind: "alive" }), "4500000000"],
   ["echo", encodeNote(0, { kind: "echo", sentAt: 2, handledThrough: 1 }), "510000000002000000000000000100000000000000"],
+  [
+    "routedCall",
+    encodeNote(0, {
+      kind: "routedCall",
+      requestId: 1,
+      timeout: 2,
+      request: { group: 3, operation: "query", caller: "c", seen: { index: 4, digest: "d" }, message: Uint8Array.of(5) },
+    }),
+    "5a0000000001000000000000000200000000000000030000000101000000630104000000000000000100640100000005",
+  ],
+  [
+    "routedReply",
+    encodeNote(0, {
+      kind: "routedReply",
+      requestId: 1,
+      leader: "a",
+      error: { code: "c", reason: "", message: "m", outcome: "unknown", retry: "elsewhere" },
+      result: { index: 2, term: 3, result: Uint8Array.of(4) },
+    }),
+    "5b000000000100000000000000010061010100630000010000006d020101020000000000000003000000000000000100000004",
+  ],
+  ["closing", encodeNote(0, { kind: "closing" }), "5c00000000"],
+  ["closingAcknowledged", encodeNote(0, { kind: "closingAcknowledged" }), "5d00000000"],
   ["noSuchGroup", encodeNote(2, { kind: "noSuchGroup" }), "4602000000"],
   [
     "moved",

@@ -54,6 +54,8 @@ export interface HostPlan {
   readonly steps: readonly Step[];
   /** When the faults end. */
   readonly endMs: number;
+  /** Whether the clients call through routes. */
+  readonly isRouted?: boolean;
 }
 
 const STEPS = 300;

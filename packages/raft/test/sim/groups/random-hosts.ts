@@ -11,9 +11,10 @@ import { folderOf } from "../../../src/runtime/process/group-folders.js";
 import { SeededRandom } from "../../../src/sim/ports/random.js";
 import { CHANGE } from "../../runtime/host/recovery-world.js";
 import { type Ledger, type VirtualHost, VirtualHosts, type VirtualHostsOptions } from "../../runtime/host/virtual-hosts.js";
-import { HostClients } from "./host-clients.js";
+import { HostClients, type ROUTED } from "./host-clients.js";
 import { HostFaults } from "./host-faults.js";
 import { GROUPS, type HostPlan, pick, STEP_KINDS, type Step } from "./host-plan.js";
+import { QueriedLedger, RoutedClients } from "./routed-clients.js";
 
 /** What runs must reach: every kind of step, and these situations. */
 export const COUNTED = [
@@ -35,7 +36,7 @@ export const COUNTED = [
   "quiesced",
 ] as const;
 
-type Counted = (typeof COUNTED)[number];
+export type Counted = (typeof COUNTED | typeof ROUTED)[number];
 
 /** The random streams of the steps begin after those of the virtual ports. */
 const FIRST_STEP_STREAM = 1000;
@@ -70,6 +71,7 @@ export class RandomHosts {
     this.#gone = new Map(hosts.map((name) => [name, new Set()]));
     this.world = new VirtualHosts(hosts, {
       seed,
+      ledger: QueriedLedger,
       options: {
         snapshotLogEntries: 5 + random.below(40),
         trailingEntries: random.below(10),
@@ -97,7 +99,7 @@ export class RandomHosts {
       },
     });
     this.#faults = new HostFaults(this.world, (kind, text) => this.#report(kind, text));
-    this.#clients = new HostClients(this.world, (what) => this.#count(what));
+    this.#clients = new (plan.isRouted === true ? RoutedClients : HostClients)(this.world, (what) => this.#count(what));
   }
 
   countOf(what: Counted): number {
@@ -281,8 +283,10 @@ export class RandomHosts {
     if (!this.world.at(name).clock.isAlive) return;
     const members = random.chance(600) ? this.#names.slice(0, 1 + random.below(this.#names.length)) : null;
     this.#report("create", `${name} is asked to create ${group} on ${members?.join(", ") ?? "any hosts"}`);
-    this.world.at(name).host.create(group, members, 5000, (error) => {
-      if (error === null) this.#count("created");
+    this.world.at(name).host.create(group, members, 5000, (_error, hosted) => {
+      if (hosted === null) return;
+      this.#count("created");
+      this.#clients.created(group, hosted.record.group);
     });
   }
 

@@ -39,6 +39,7 @@ import { READS } from "./raft-reads.js";
 import { RECOVERY } from "./raft-recovery.js";
 import { REPAIR } from "./raft-repair.js";
 import { REPLICATION } from "./raft-replication.js";
+import { ROUTES } from "./raft-routes.js";
 import { SECRET } from "./raft-secret.js";
 import { SESSIONS } from "./raft-sessions.js";
 import { SHARED_LOG } from "./raft-shared-log.js";
@@ -76,6 +77,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FILES,
   ...FLOW,
   ...GROUPS,
+  ...ROUTES,
   ...HEAP,
   ...LEADERSHIP,
   ...LIVE_HOSTS,

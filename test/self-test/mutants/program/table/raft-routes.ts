@@ -1,0 +1,81 @@
+/** Routed calls and named queries (docs/guides/routing.md). */
+import { bugsIn, type Mutant } from "../mutant.js";
+
+const ROUTING = "packages/raft/src/runtime/host/routing";
+const SIMULATION = "sim/groups/routed-hosts";
+const named = (test: string) => ({ file: "runtime/host/routes", test });
+
+export const ROUTES: readonly Mutant[] = [
+  ...bugsIn(`${ROUTING}/rules.ts`, SIMULATION, [
+    {
+      id: "RT01",
+      title: "a command is sent again after a reply with an unknown outcome",
+      find: 'if (outcome !== "not-executed" || reason === "groupNotFound") return false;',
+      replace: 'if (outcome === "unknown") return true; if (reason === "groupNotFound") return false;',
+    },
+    {
+      id: "RT02",
+      title: "a command is sent again when its host falls silent",
+      find: 'kind === "command" && wasSent ? "unknown" : "retry"',
+      replace: 'kind === "watch" && !wasSent ? "unknown" : "retry"',
+    },
+    {
+      id: "RT03",
+      title: "a follower accepts commands although a pending change removes it",
+      find: '(role === "leader" || staged?.remove.includes(own) !== true)',
+      replace: "(role !== undefined || staged === null)",
+      caughtBy: named("while its group moves"),
+    },
+  ]),
+  ...bugsIn(`${ROUTING}/attempts.ts`, SIMULATION, [
+    {
+      id: "RT04",
+      title: "a command that has left counts as never sent",
+      find: "unsent === null || !this.#outbox.cancel(host, unsent)",
+      replace: "unsent !== null && !this.#outbox.cancel(host, unsent)",
+    },
+    {
+      id: "RT05",
+      title: "a command that counts as never sent leaves later",
+      find: "!this.#outbox.cancel(host, unsent)",
+      replace: "!this.#outbox.has(host, unsent)",
+      caughtBy: named("waits for its connection"),
+    },
+  ]),
+  ...bugsIn(`${ROUTING}/local-replicas.ts`, SIMULATION, [
+    {
+      id: "RT06",
+      title: "a replica gives back a command that it has passed to a leader",
+      find: 'proposal.state !== "waiting") return false;',
+      replace: 'proposal.state === "settled") return false;',
+    },
+    {
+      id: "RT07",
+      title: "a routed query reads the replica's current state",
+      find: "request.seen?.index ?? null",
+      replace: "request.seen?.index ?? 0",
+    },
+    {
+      id: "RT08",
+      title: "a watch goes back to the state of a lagging replica",
+      find: "request.seen?.index ?? null",
+      replace: "request.seen === null ? null : 0",
+      caughtBy: named("never goes back"),
+    },
+    {
+      id: "RT09",
+      title: "a query sees the serving host's own initial state",
+      find: "mayNeedBarrier && seen === null ?",
+      replace: "mayNeedBarrier && seen !== null ?",
+      caughtBy: named("the logged initial state"),
+    },
+  ]),
+  ...bugsIn(`${ROUTING}/call.ts`, named("never passes to a group of the same name"), [
+    {
+      id: "RT10",
+      title: "a watch passes to the next group of its name",
+      find: "watch?.record ?? knownGroup(name)",
+      replace: "knownGroup(name) ?? watch?.record ?? null",
+    },
+  ]),
+];
