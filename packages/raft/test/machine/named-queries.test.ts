@@ -152,6 +152,9 @@ it("the types are exact, and programs without queries keep theirs", () => {
   expectTypeOf<Calls["order"]>().toEqualTypeOf<(item: string) => Promise<number>>();
   expectTypeOf<Calls["from"]>().toEqualTypeOf<(first: number, last?: number) => Promise<string[]>>();
   expectTypeOf<keyof ReturnType<typeof shop.client>>().toEqualTypeOf<"order" | "read">();
+  // biome-ignore lint/suspicious/noExplicitAny: programs write their wrappers like this.
+  type StateOf<Definition> = Definition extends MachineDefinition<infer Found, any, any> ? Found : never;
+  expectTypeOf<StateOf<typeof shop>>().toEqualTypeOf<State>();
   const wrap = <S, C, E>(definition: MachineDefinition<S, C, E>, node: RaftNode<DefinedMachine<S>>) => definition.client(node);
 
   // The compiler checks this function, which is never called.

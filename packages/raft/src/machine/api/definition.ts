@@ -88,19 +88,19 @@ export type MachineClient<State, Commands> = {
 };
 
 /** The names of a definition's queries. A query that is not a synchronous function, or is named like a command, is ignored. */
-export type QueryName<Commands, Queries> = {
-  [Name in keyof Queries & string]: Name extends keyof Commands | "then"
-    ? never
-    : Queries[Name] extends (...args: never[]) => infer Result
-      ? [Result] extends [never]
-        ? Name
-        : 0 extends 1 & Result
-          ? Name
-          : Result extends PromiseLike<unknown>
-            ? never
-            : Name
-      : never;
-}[keyof Queries & string];
+export type QueryName<Commands, Queries> = 0 extends 1 & Queries
+  ? never
+  : {
+      [Name in keyof Queries & string]: Name extends keyof Commands | "then" ? never : NameOfQuery<Name, Queries[Name]>;
+    }[keyof Queries & string];
+
+type NameOfQuery<Name, Query> = Query extends (...args: never[]) => infer Result
+  ? 0 extends 1 & Result
+    ? Name
+    : [Extract<Result, PromiseLike<unknown>>] extends [never]
+      ? Name
+      : never
+  : never;
 
 /** The result of `at`: a method for each command, and for each query. */
 export type MachineCalls<Commands, Queries> = {
@@ -140,7 +140,8 @@ export interface MachineOperation<Result> {
 }
 
 /** The result of `defineMachine`. Pass it as the `stateMachine` option of a node, a host or a simulated workload. */
-export interface MachineDefinition<State, Commands, Events = Record<never, never>, Queries = Record<never, never>> {
+// biome-ignore lint/suspicious/noExplicitAny: a type without the last argument must accept a definition with any queries.
+export interface MachineDefinition<State, Commands, Events = Record<never, never>, Queries = any> {
   /** Creates an instance with the initial state. */
   (): DefinedMachine<State>;
   /**

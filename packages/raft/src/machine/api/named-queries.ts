@@ -5,6 +5,7 @@ import { invalid, shown } from "../../runtime/api/given-options.js";
 import { MAX_QUERY_BYTES, missingCode, type NamedCalls, namedCallsOf } from "../../runtime/api/named-calls.js";
 import type { ReadOptions } from "../../runtime/api/node.js";
 import { checkRouteOptions, type RoutedQuery, type RouteOptions, routedQueryOf } from "../../runtime/facade/route.js";
+import type { Previous } from "../../runtime/host/routing/call.js";
 import type { MachineCodec } from "../values/codec.js";
 import { decodeResult } from "../values/messages.js";
 import type { WatchQueryOptions } from "./definition.js";
@@ -106,22 +107,23 @@ async function* watchRoute(
   message: Uint8Array,
   { signal }: WatchQueryOptions,
 ): AsyncGenerator<Uint8Array, void> {
-  let last: Parameters<RoutedQuery>[2] = null;
-  const next = (): ReturnType<RoutedQuery> => query(message, signal === undefined ? {} : { signal }, last);
+  let previous: Previous | undefined;
+  const next = (): ReturnType<RoutedQuery> =>
+    query(message, signal === undefined ? {} : { signal }, { isOfWatch: true, previous });
   // A held query has no deadline, so its timeout is an overrun. A pause of the process can cause one for an innocent query.
   const retryOverrun = (error: unknown): ReturnType<RoutedQuery> => {
-    if (last !== null && hasCode(error, "timeout") && (error as RaftError).retry === "now") return next();
+    if (previous !== undefined && hasCode(error, "timeout") && (error as RaftError).retry === "now") return next();
     throw error;
   };
   try {
     for (;;) {
       const { record, index, result } = await next().catch(retryOverrun);
       if (signal?.aborted === true) return;
-      last = { record, seen: { index, digest: calls.digestOf(result) } };
+      previous = { record, seen: { index, digest: calls.digestOf(result) } };
       yield result;
     }
   } catch (error) {
-    const isMissing = last === null && error instanceof RaftError && error.reason === "groupNotFound";
+    const isMissing = previous === undefined && error instanceof RaftError && error.reason === "groupNotFound";
     if (isMissing || (!hasCode(error, "closed") && !hasCode(error, "aborted"))) throw error;
   }
 }

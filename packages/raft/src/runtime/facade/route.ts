@@ -40,7 +40,7 @@ export const QUERY: unique symbol = Symbol.for("quorate.routedQuery");
 export type RoutedQuery = (
   message: Uint8Array,
   options: RouteOptions,
-  watch?: CallRequest["watch"],
+  watch?: Pick<CallRequest, "isOfWatch" | "previous">,
 ) => Promise<ProposeResult & { readonly record: GroupRecord }>;
 
 /** @internal Returns undefined for anything but a route. */
@@ -77,7 +77,7 @@ export function createRoute<Machine extends StateMachine>(host: GroupHost<Machin
   const query: RoutedQuery = (message, { signal, timeoutMs }, watch) =>
     promised(root, signal, (settle) => {
       const request = { name, operation: "query", message, caller: "", timeoutMs: asNumber(timeoutMs) } as const;
-      const call = routing.submit(watch === undefined ? request : { ...request, watch }, (error, result, record) =>
+      const call = routing.submit({ ...request, ...watch }, (error, result, record) =>
         settle(error, result && record && { ...result, record }),
       );
       return call && ((code) => call.giveUp(code));

@@ -1,5 +1,5 @@
 /** Routed calls between virtual hosts. ../../sim/groups checks their outcomes under random faults. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { type DefinedMachine, defineMachine, type GroupRoute, type RaftError, Rejection } from "../../../src/index.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
 import { FAIR_WEATHER } from "../../../src/sim/ports/virtual-network.js";
@@ -241,6 +241,20 @@ describe("a call", () => {
     expect(await world.settled(world.shop("e").count())).toBe(1 + outcomes.filter((each) => each === "unknown").length);
   });
 
+  it("on a host whose list lags neither denies that a group exists, nor passes to its successor", async () => {
+    const world = new Shops();
+    world.at("e").clock.pause();
+    await world.pass(3000);
+    await world.settled(world.api("a").removeGroup("g0"));
+    world.create("a", "g0", ["a", "b", "c"]);
+    const heal = world.cut("e", "abcd");
+    world.at("e").clock.resume();
+    const failed = world.errorOf(world.shop("e").order("anvil"));
+    heal();
+    expect(await failed).toMatchObject({ code: "notLeader", outcome: "not-executed", retry: "now" });
+    expect(await world.settled(world.shop("e").order("rocket"))).toBe(1);
+  });
+
   it("can be aborted, and then tells whether it was sent", async () => {
     const world = new Shops();
     const call = (group: string) => {
@@ -256,6 +270,7 @@ describe("a call", () => {
 
 describe("no call fails", () => {
   const seeds = [1, 2, 3, 4, 5, 6];
+  const JITTER = { ...FAIR_WEATHER, delayHigh: 10_000 };
 
   it.each(seeds)("right after its group was created (seed %i)", async (seed) => {
     const world = new Shops({ seed }, 0);
@@ -269,9 +284,13 @@ describe("no call fails", () => {
 
   it.each(seeds)("while its group moves (seed %i)", async (seed) => {
     const world = new Shops({ seed });
+    if (seed % 2 === 0) world.network.setWeather(JITTER);
     const stop = world.load("abcde");
-    for (const [remove, add] of ["ad", "be", "ca", "db", "ec"] as unknown as [string, string][]) {
-      const change = { kind: "members", remove: [remove], add: [{ name: add, address: world.at(add).address }] } as const;
+    for (const step of ["-a +d", "-b +e", "-c +a", "+b", "-d", "+c", "-e"]) {
+      const namesAfter = (sign: string) => step.split(" ").flatMap(([first, name = ""]) => (first === sign ? name : []));
+      const add = namesAfter("+").map((name) => ({ name, address: world.at(name).address }));
+      while (world.leader() === "") await world.pass(20);
+      const change = { kind: "members", remove: namesAfter("-"), add } as const;
       await world.during((done) => submitChange(world.node(world.leader(), "g0"), change, CHANGE, done));
     }
     const { errors, orders } = await stop();
@@ -281,6 +300,7 @@ describe("no call fails", () => {
 
   it.each(seeds)("while the voters restart gracefully (seed %i)", async (seed) => {
     const world = new Shops({ seed });
+    if (seed % 2 === 0) world.network.setWeather(JITTER);
     const stop = world.load("de");
     for (const host of "abc") {
       await world.pass(100);
@@ -366,6 +386,37 @@ describe("a watch", () => {
     expect((await world.settled(watch.next())).done).toBe(true);
   });
 
+  it("leaves a replica whose disk hangs", async () => {
+    const world = new Shops();
+    const stalled = Array.from("abc").find((host) => host !== world.leader()) ?? "";
+    const watch = world.watch(stalled);
+    await world.settled(world.shop("e").count());
+    await world.pass(100);
+    world.at(stalled).virtualDisk.faults.extraSyncMicros = 3_600_000_000;
+    for (let count = 0; count < 20; count += 1) {
+      await world.settled(world.shop("e").order("anvil"));
+      await world.pass(500);
+    }
+    expect(watch.values.at(-1)).toBe(20);
+    expect(await world.settled(world.shop(stalled).order("rocket"))).toBe(21);
+  });
+
+  it("throws if its own host fails, and a failed host that serves one leaves no timer behind", async () => {
+    const world = new Shops();
+    const leader = world.at(world.leader());
+    const [own, remote] = [world.watch(leader.name), world.watch("e")];
+    await world.pass(100);
+    await world.settled(world.shop("e").order("anvil"));
+    await world.pass(100);
+    leader.clock.asNode(() => leader.host.root.fail("its disk is broken"));
+    await world.pass(5000);
+    expect(own.end).toMatchObject({ code: "failed", message: expect.stringContaining("its disk is broken") as string });
+    expect(remote.end).toBeNull();
+    const timers = vi.spyOn(leader.clock, "setTimer");
+    await world.pass(1000);
+    expect(timers).not.toHaveBeenCalled();
+  });
+
   it("ends with its group, its signal or its host", async () => {
     const world = new Shops();
     const stop = new AbortController();
@@ -406,12 +457,13 @@ describe("beyond a limit, a call is refused at once", () => {
     expect(await world.settled(world.shop("e").order("anvil"))).toBeGreaterThan(0);
   });
 
-  it("for watches, while the accepted ones continue", async () => {
+  it("for watches, while the accepted ones continue, and leave room for reads", async () => {
     const world = new Shops({ options: { maxPendingReads: 4 } });
     const watches = Array.from({ length: 5 }, () => world.watch("e"));
     await world.pass(100);
+    expect(await world.settled(shop.client(world.api(world.leader()).group("g0") as never).read(() => "served"))).toBe("served");
     await world.settled(world.shop("e").order("anvil"));
-    await world.pass(100);
+    await world.pass(2500);
     expect(watches.pop()?.end).toMatchObject(refusal("maxPendingReads"));
     expect(watches).toEqual(Array.from(watches, () => ({ values: [0, 1], end: null })));
   });

@@ -89,7 +89,7 @@ export class RoutedClients extends HostClients {
     this.#inProcess(host, () => {
       const observed = new Map(this.observed);
       const watch = { host, clock: this.world.at(host).clock, group: null, last: 0 };
-      this.#call(host, { name, operation: "query", message: QUERY, ...(isWatch && { watch: null }) }, (error, result, record) => {
+      this.#call(host, { name, operation: "query", message: QUERY, isOfWatch: isWatch }, (error, result, record) => {
         if (error !== null && error.outcome !== "not-executed") this.complain(0, `a query has the outcome ${error.outcome}`);
         if (result === null || record === null) return;
         this.count("linearizableRead");
@@ -105,11 +105,13 @@ export class RoutedClients extends HostClients {
       name: record.name,
       operation: "query",
       message: QUERY,
-      watch: { record, seen: { index, digest: digestOf(result) } },
+      isOfWatch: true,
+      previous: { record, seen: { index, digest: digestOf(result) } },
     } as const;
     this.#call(watch.host, request, (error, next) => {
       this.#watches.delete(watch);
-      if (error !== null && error.code !== "closed") this.complain(record.group, `a watch ends with: ${error.message}`);
+      if (error !== null && error.code !== "closed" && this.world.at(watch.host).host.root.failure === null)
+        this.complain(record.group, `a watch ends with: ${error.message}`);
       if (error?.reason === "groupNotFound") this.count("watchEnded");
       if (next === null) return;
       this.count("watchAdvanced");
@@ -146,17 +148,20 @@ export class RoutedClients extends HostClients {
   #call(host: string, request: Omit<CallRequest, "caller" | "timeoutMs">, settle: Call["settle"]): Call | null {
     const { clock, host: process } = this.world.at(host);
     const existing = this.#created.get(request.name);
-    if (request.watch == null) this.#pending.set(request, { clock, until: this.world.now + (TIMEOUT_MS + LATE_MS) / 1000 });
+    if (request.previous === undefined)
+      this.#pending.set(request, { clock, until: this.world.now + (TIMEOUT_MS + LATE_MS) / 1000 });
     return process.routing.submit({ ...request, caller: "", timeoutMs: TIMEOUT_MS }, (error, result, record) => {
       this.#pending.delete(request);
       if (error !== null) this.count(error.outcome === "unknown" ? "routedUnknown" : "routedRefused");
       else if (process.nodeOf(record?.group ?? 0)?.isOutsider !== false) this.count("routedElsewhere");
-      if (error?.reason === "groupNotFound") this.#checkRemoved(record?.group ?? existing);
+      if (error?.reason === "groupNotFound") this.#checkRemoved(record?.group);
+      if (error?.reason === "groupNotFound" && error.outcome === "not-executed" && request.previous === undefined)
+        this.#checkRemoved(existing);
       settle(error, result, record);
     });
   }
 
-  /** A call is told that there is no group only if the group that it could know of has been removed. */
+  /** A call is told that there is no group only if its own has been removed, and also any that was created before the call. */
   #checkRemoved(group: number | undefined): void {
     if (group === undefined || this.world.hosts.some(({ host }) => host.root.running?.runner.machine.hasRemoved(group))) return;
     this.complain(group, "a call is told that the group does not exist");

@@ -24,7 +24,7 @@ export const ROUTES: readonly Mutant[] = [
       title: "a follower accepts commands although a pending change removes it",
       find: '(role === "leader" || staged?.remove.includes(own) !== true)',
       replace: "(role !== undefined || staged === null)",
-      caughtBy: named("while its group moves"),
+      caughtBy: { file: "runtime/host/routing-rules" },
     },
   ]),
   ...bugsIn(`${ROUTING}/attempts.ts`, SIMULATION, [
@@ -46,8 +46,8 @@ export const ROUTES: readonly Mutant[] = [
     {
       id: "RT06",
       title: "a replica gives back a command that it has passed to a leader",
-      find: 'proposal.state !== "waiting") return false;',
-      replace: 'proposal.state === "settled") return false;',
+      find: 'proposal.state !== "waiting";',
+      replace: 'proposal.state === "settled";',
     },
     {
       id: "RT07",
@@ -74,8 +74,15 @@ export const ROUTES: readonly Mutant[] = [
     {
       id: "RT10",
       title: "a watch passes to the next group of its name",
-      find: "watch?.record ?? knownGroup(name)",
-      replace: "knownGroup(name) ?? watch?.record ?? null",
+      find: "previous?.record ?? this.#parts.knownGroup(name)",
+      replace: "this.#parts.knownGroup(name) ?? previous?.record ?? null",
+    },
+    {
+      id: "RT11",
+      title: "a host with a stale list reports that a group does not exist",
+      find: "successor === null ?",
+      replace: "successor !== undefined ?",
+      caughtBy: named("whose list lags"),
     },
   ]),
 ];

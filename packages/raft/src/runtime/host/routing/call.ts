@@ -9,23 +9,31 @@ import { RaftError, type RaftErrorCode } from "../../api/errors.js";
 import { shown } from "../../api/given-options.js";
 import type { ProposeResult } from "../../api/node.js";
 import type { ErrorReason } from "../../api/structured-error.js";
-import { type GiveUp, groupRemoved, notExecuted, unexplained, unknownOutcome, WHO_IS_UP } from "../../group/outcomes.js";
+import { groupRemoved, notExecuted, unexplained, unknownOutcome, WHO_IS_UP } from "../../group/outcomes.js";
 import { submitRead } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import type { Timer, Timers } from "../../timers.js";
 import type { RoutedError, RoutedReply, RoutedRequest, Seen } from "../../wire/routed-notes.js";
 import type { GroupRecord } from "../group-files.js";
 import type { GroupLocator } from "../group-locator.js";
-import { electionTimeouts, isRemoved, listOf, ownIdOf, type Root } from "../host-view.js";
+import { electionTimeouts, isRemoved, ownIdOf, type Root } from "../host-view.js";
 import type { Attempt, AttemptOwner, Attempts } from "./attempts.js";
 import type { Candidates } from "./candidates.js";
 import { routedErrorOf } from "./incoming-calls.js";
-import { createServing, type LocalReplicas, type Serving } from "./local-replicas.js";
+import { createServing, hasReachedLeader, type LocalReplicas, type Serving } from "./local-replicas.js";
 import { afterSilence, type CallKind, chooseHost, HOLD_TIMEOUTS, mayRetry, PATIENCE_TIMEOUTS, pauseAfter } from "./rules.js";
 
 /** The serving host gets this much less time, at most, so that its own error arrives before the caller's deadline. */
 const REPLY_MICROS = 100_000;
 const NOBODY: ReadonlySet<MemberId> = new Set();
+const NO_VOTERS = "all voters of the group have been removed from the cluster";
+const CAUSES = {
+  aborted: "the signal was aborted",
+  timeout: "timeoutMs elapsed",
+  closed: "this host was closed",
+  failed: "this host has failed",
+  removed: "this host was removed",
+};
 const WHY_NOT = { down: "it is down", closing: "it is closing", older: "it runs a release without routes: upgrade it" };
 
 export interface CallParts {
@@ -47,8 +55,15 @@ export interface CallRequest {
   readonly message: Uint8Array;
   readonly caller: string;
   readonly timeoutMs: number | undefined;
-  /** For the queries of a watch: null for the first, and then what the previous one has found. */
-  readonly watch?: { readonly record: GroupRecord; readonly seen: Seen } | null;
+  /** True for every query of a watch. */
+  readonly isOfWatch?: boolean;
+  /** What the previous query of the watch has found. With it, the call is held until the result differs, and has no deadline. */
+  readonly previous?: Previous | undefined;
+}
+
+export interface Previous {
+  readonly record: GroupRecord;
+  readonly seen: Seen;
 }
 
 export class Call implements AttemptOwner {
@@ -66,8 +81,11 @@ export class Call implements AttemptOwner {
   #tried = NOBODY;
   #located: readonly string[] | null = null;
   #round = 0;
-  /** The latest reason why each host, or the locator, could not help. */
+  #expiredWaits = 0;
+  /** The latest reason why each host has not served the call, by name. */
   #obstacles: Map<string, string> | null = null;
+  /** Why the locator has found no voter. */
+  #notLocated: string | null = null;
   /** Most calls end on the local replica, which has its own timer. */
   #deadline: Timer | null = null;
   /** Ends a pause, or the patience with an attempt. */
@@ -77,53 +95,69 @@ export class Call implements AttemptOwner {
   constructor(parts: CallParts, request: CallRequest, expiresAt: Micros, settle: Call["settle"]) {
     this.#parts = parts;
     this.request = request;
-    this.#kind = request.watch == null ? request.operation : "watch";
+    this.#kind = request.previous === undefined ? request.operation : "watch";
     this.#expiresAt = expiresAt;
     this.settle = settle;
   }
 
   start(now: Micros): void {
-    const { root, knownGroup } = this.#parts;
-    const { name, watch, timeoutMs } = this.request;
-    this.record = watch?.record ?? knownGroup(name);
+    const { name, previous } = this.request;
+    this.record = previous?.record ?? this.#parts.knownGroup(name);
     if (this.record !== null) return this.#next(this.record, now);
-    this.#startDeadline();
-    this.#abandonLookup = submitRead(root, "linearizable", timeoutMs, (error) => {
-      if (this.#isSettled) return;
-      const list = listOf(root);
-      this.record = error !== null || list === "notStarted" ? null : list.find(name);
-      if (this.record !== null) this.#next(this.record, root.clock.now());
-      else if (error?.code === "timeout") this.giveUp("timeout");
-      else this.#finish(error ?? noSuchGroup(name), null);
+    this.#lookUp((record) => {
+      this.record = record;
+      if (record === null) this.#finish(noSuchGroup(name), null);
+      else this.#next(record, this.#parts.root.clock.now());
     });
   }
 
+  /** Reads the group list linearizably. */
+  #lookUp(then: (record: GroupRecord | null) => void): void {
+    const { root } = this.#parts;
+    this.#startDeadline();
+    this.#abandonLookup = submitRead(root, "linearizable", this.request.timeoutMs, (error, list) => {
+      if (this.#isSettled) return;
+      if (list !== null) then(list.find(this.request.name));
+      else if (error?.code === "timeout") this.giveUp("timeout");
+      else this.#finish(error ?? unexplained(), null);
+    });
+  }
+
+  /**
+   * The call has not run, and its group is gone. It never passes to a successor, which may belong to somebody else. This host's list
+   * may have lagged, however, so only a majority of the hosts can say that there is no such group.
+   */
+  #groupIsRemoved(name: string): void {
+    if (this.#kind === "watch") return this.#finish(groupRemoved(name), null);
+    this.#step?.cancel();
+    this.#lookUp((successor) => this.#finish(successor === null ? groupRemoved(name) : replaced(name), null));
+  }
+
   /** Ends the call, with the outcome that its current attempt has by now. */
-  giveUp(code: Parameters<GiveUp>[0] | "timeout" | "closed"): void {
+  giveUp(code: "aborted" | "timeout" | "closed" | "failed" | "removed", failure: string | null = null): void {
     if (this.#isSettled) return;
-    const { attempts, replicas } = this.#parts;
-    const cause = { aborted: "the signal was aborted", timeout: "timeoutMs elapsed", closed: "this host was closed" }[code];
+    const cause = failure === null ? CAUSES[code] : `${CAUSES[code]} (${failure})`;
     const hint = code === "timeout" ? `. ${this.#obstacle()}` : "";
-    const refusal = notExecuted(code, `${cause} before a host had served the call; it was not executed${hint}`);
-    const [local, remote] = [this.#local, this.#remote];
-    this.#local = null;
+    const remote = this.#remote;
     this.#remote = null;
-    const wasSent = local !== null ? !replicas.giveBack(local, refusal) : remote !== null && attempts.withdraw(remote);
-    const isUnknown = afterSilence(this.#kind, wasSent) === "unknown";
-    const detail = { retry: code === "closed" ? "never" : "now" } as const;
-    this.#finish(isUnknown ? unknownOutcome(code, `${cause}; the command may still be executed${hint}`, detail) : refusal, null);
+    const wasSent =
+      remote === null ? this.#local !== null && hasReachedLeader(this.#local) : this.#parts.attempts.withdraw(remote);
+    const detail = { retry: code === "aborted" || code === "timeout" ? "now" : "never" } as const;
+    if (afterSilence(this.#kind, wasSent) === "unknown")
+      this.#finish(unknownOutcome(code, `${cause}; the command may still be executed${hint}`, detail), null);
+    else this.#finish(notExecuted(code, `${cause} before a host had served the call; it was not executed${hint}`, detail), null);
   }
 
   // ---- Attempts ----
 
   #next(record: GroupRecord, now: Micros): void {
     const { root, candidates } = this.#parts;
-    if (isRemoved(root, record.group)) return this.#finish(groupRemoved(record.name), null);
+    if (isRemoved(root, record.group)) return this.#groupIsRemoved(record.name);
     if (now >= this.#expiresAt) return this.giveUp("timeout");
     const host = chooseHost(candidates.of(record, this.#located), this.#tried, candidates.stateOf);
     if (host === null) return this.#endRound(record);
-    const { operation, message, caller, watch } = this.request;
-    const request = { group: record.group, operation, message, caller, seen: watch?.seen ?? null };
+    const { operation, message, caller, previous } = this.request;
+    const request = { group: record.group, operation, message, caller, seen: previous?.seen ?? null };
     const left = this.#kind === "watch" ? electionTimeouts(root, HOLD_TIMEOUTS) : this.#expiresAt - now;
     const isLocal = host === ownIdOf(root);
     if (this.#kind !== "command" || !isLocal) this.#startDeadline();
@@ -146,7 +180,8 @@ export class Call implements AttemptOwner {
   /** A message can be lost with its connection, and a replica can lag. The wait doubles, so that a slow query does not pile up. */
   #limitPatience(host: MemberId, left: Micros): void {
     const patience = electionTimeouts(this.#parts.root, PATIENCE_TIMEOUTS);
-    this.#after(this.#kind === "watch" ? left + patience : patience * 2 ** (this.#overdue?.length ?? 0), () => {
+    this.#after(this.#kind === "watch" ? left + patience : patience * 2 ** this.#expiredWaits, () => {
+      this.#expiredWaits += 1;
       if (this.#remote !== null && this.#kind === "query") this.#overdue = [...(this.#overdue ?? []), this.#remote];
       else if (this.#remote !== null) this.#parts.attempts.withdraw(this.#remote);
       this.#remote = null;
@@ -178,8 +213,10 @@ export class Call implements AttemptOwner {
     const record = this.record as GroupRecord;
     const error = given && errorOf(given, host, record.name);
     if (error !== null && mayRetry(this.#kind, error)) return this.#moveOn(host, error.message);
+    if (error?.reason === "groupNotFound" && error.outcome === "not-executed") return this.#groupIsRemoved(record.name);
     if (error !== null) return this.#finish(error, null);
     if (result !== null || this.#kind !== "watch") return this.#finish(result === null ? unexplained() : null, result);
+    // The hold has ended without a change.
     this.#round = 0;
     this.#tried = NOBODY;
     this.#next(record, root.clock.now());
@@ -202,9 +239,7 @@ export class Call implements AttemptOwner {
     locator.locate(record, true, (error, location) => {
       if (this.#isSettled) return;
       if (error?.code === "overloaded" && this.#kind !== "watch") return this.#finish(error, null);
-      if (location === null) this.#note("", error?.message ?? "");
-      else if (location.voters.length === 0) this.#note("", "all voters of the group have been removed from the cluster");
-      else this.#obstacles?.delete("");
+      this.#notLocated = location?.voters.length === 0 ? NO_VOTERS : (error?.message ?? null);
       this.#located = location?.voters ?? null;
       this.#tried = NOBODY;
       this.#round += 1;
@@ -233,8 +268,9 @@ export class Call implements AttemptOwner {
   /** Why the call has not been served. A host that turned out not to be a voter does not matter. */
   #obstacle(): string {
     const { root } = this.#parts;
-    const known = [...(this.#obstacles ?? [])].filter(([name]) => name === "" || (this.#located?.includes(name) ?? true));
-    const lines = known.map(([name, obstacle]) => (name === "" ? obstacle : `Host ${name}: ${obstacle.replace(/\.$/, "")}`));
+    const lines = this.#notLocated === null ? [] : [this.#notLocated];
+    for (const [name, obstacle] of this.#obstacles ?? [])
+      if (this.#located?.includes(name) !== false) lines.push(`Host ${name}: ${obstacle.replace(/\.$/, "")}`);
     if (lines.length > 0) return lines.join(". ");
     if (this.#remote !== null) return `Host ${memberName(this.#remote.host)} has not responded`;
     return (this.#local?.node ?? root).blocker ?? root.hostProcess.cpu.warning ?? WHO_IS_UP;
@@ -252,18 +288,19 @@ export class Call implements AttemptOwner {
     this.#parts.ended(this, error, result);
   }
 
-  /** Only a query leaves an attempt behind. */
+  /** A command that has reached a leader continues, but nobody waits for its outcome. */
   #dropLocal(): void {
     const local = this.#local;
     this.#local = null;
-    if (local !== null) this.#parts.replicas.giveBack(local, notExecuted("aborted", "the query has moved on"));
+    if (local !== null) this.#parts.replicas.giveBack(local, notExecuted("aborted", "the call has ended, or moved on"));
   }
 }
 
 /** A route has no other place to send the program to, and a host that has stopped must not be mistaken for the caller's own. */
 function errorOf({ code, reason, message, outcome, retry }: RoutedError, host: MemberId, name: string): RaftError {
   if (reason === "groupNotFound") return groupRemoved(name, outcome);
-  if (outcome === "unknown" && (code === "closed" || code === "failed" || code === "removed")) return hostLost(host);
+  const hasLeft = code === "closed" || code === "failed" || code === "removed" || reason === "noReplica";
+  if (outcome === "unknown" && hasLeft) return hostLost(host);
   const detail = { outcome, retry: retry === "elsewhere" ? "now" : retry, reason: (reason || undefined) as ErrorReason };
   return new RaftError(code as RaftErrorCode, message, detail);
 }
@@ -271,6 +308,13 @@ function errorOf({ code, reason, message, outcome, retry }: RoutedError, host: M
 function hostLost(host: MemberId): RaftError {
   const message = `the replica on ${memberName(host)} was lost while this command was in flight; it may still be executed`;
   return unknownOutcome("leadershipLost", message);
+}
+
+function replaced(name: string): RaftError {
+  return notExecuted(
+    "notLeader",
+    `the group ${shown(name)} was replaced by a new one of that name; the call was not executed: try again`,
+  );
 }
 
 function noSuchGroup(name: string): RaftError {

@@ -6,7 +6,7 @@ import { ROUTES_SINCE } from "../../wire/routed-notes.js";
 import type { GroupRecord } from "../group-files.js";
 import { type HostView, hostsOf, listOf, ownIdOf, placementOf } from "../host-view.js";
 import { votersOf } from "../placement/placement.js";
-import { reachesLeader } from "./local-replicas.js";
+import { isHealthy } from "./local-replicas.js";
 import type { HostState } from "./rules.js";
 
 /** The leaders of removed groups are forgotten once there are this many. */
@@ -23,11 +23,11 @@ export class Candidates {
     this.#host = host;
   }
 
-  /** The hosts to try for a group, best first, and with repetitions. The local replica comes last while it has no leader. */
+  /** The hosts to try for a group, best first, and with repetitions. The local replica comes last while it cannot make progress. */
   *of(record: GroupRecord, located: readonly string[] | null): Generator<MemberId, void> {
     const node = this.#host.nodeOf(record.group);
     const own = ownIdOf(this.#host.root);
-    if (own !== null && node !== undefined && reachesLeader(node)) yield own;
+    if (own !== null && node !== undefined && isHealthy(node)) yield own;
     let isListed = node?.isOutsider === false;
     for (const id of this.#likelyVoters(record, located))
       if (id === own) isListed = true;

@@ -24,8 +24,8 @@ export interface Serving {
   readonly request: RoutedRequest;
   readonly expiresAt: Micros;
   readonly reply: Reply;
-  /** The last tick at which its replica was connected to a leader. */
-  ledAt: Micros;
+  /** The last tick at which its replica was healthy. */
+  healthyAt: Micros;
   /** Null until the replica has opened. */
   node: Group | null;
   /** Its command, or the barrier of its query. */
@@ -34,7 +34,12 @@ export interface Serving {
 }
 
 export function createServing(request: RoutedRequest, now: Micros, timeout: Micros, reply: Reply): Serving {
-  return { request, expiresAt: now + timeout, reply, ledAt: now, node: null, proposal: null, abandonRead: null };
+  return { request, expiresAt: now + timeout, reply, healthyAt: now, node: null, proposal: null, abandonRead: null };
+}
+
+/** Whether the request is a command that may be in a leader's log. */
+export function hasReachedLeader({ request, proposal }: Serving): boolean {
+  return request.operation === "command" && proposal !== null && proposal.state !== "waiting";
 }
 
 export interface ReplicaView extends HostView {
@@ -66,16 +71,14 @@ export class LocalReplicas {
     this.#begin(serving, now);
   }
 
-  /** Ends a request with this error, unless its command may have reached a leader. Returns whether it has ended. */
-  giveBack(serving: Serving, error: RaftError): boolean {
-    const { request, node, proposal, abandonRead } = serving;
-    if (request.operation === "command" && proposal !== null && proposal.state !== "waiting") return false;
-    if (!this.#pending.delete(serving)) return false;
+  /** Ends a request with this error, unless it may have taken effect. */
+  giveBack(serving: Serving, error: RaftError): void {
+    const { node, proposal, abandonRead } = serving;
+    if (hasReachedLeader(serving) || !this.#pending.delete(serving)) return;
     if (proposal !== null && proposal.state !== "settled") node?.proposals.abandon(proposal, "aborted");
     abandonRead?.();
     this.#forgetEarly(serving);
     serving.reply(error, null);
-    return true;
   }
 
   /** Called after each turn of a group. A turn of group 0 can change the list. */
@@ -86,7 +89,7 @@ export class LocalReplicas {
   }
 
   /**
-   * Called once per heartbeat interval. A replica that is connected to a leader keeps its requests, however long they wait: in an
+   * Called once per heartbeat interval. A healthy replica keeps its requests, however long they wait: in an
    * overload, another host would only put them at the end of its own queue.
    */
   tick(now: Micros): void {
@@ -94,8 +97,8 @@ export class LocalReplicas {
     for (const serving of this.#pending) {
       const { node } = serving;
       if (node !== null && !isVoting(node)) this.giveBack(serving, notAVoter());
-      else if (node !== null && reachesLeader(node)) serving.ledAt = now;
-      else if (now - serving.ledAt >= patience) this.giveBack(serving, node === null ? notOpen() : withoutLeader(node));
+      else if (node !== null && isHealthy(node)) serving.healthyAt = now;
+      else if (now - serving.healthyAt >= patience) this.giveBack(serving, node === null ? notOpen() : withoutLeader(node));
     }
   }
 
@@ -186,6 +189,8 @@ export class LocalReplicas {
       });
     if (seen === null || calls.digestOf(outcome.result) !== seen.digest) this.#finish(serving, null, outcome);
     else if (left <= 0) this.#finish(serving, null, null);
+    // Held queries must leave room for the group's reads. A watch beyond that polls, after a pause.
+    else if (2 * node.reads.count >= node.options.maxPendingReads) this.#finish(serving, tooManyHeld(), null);
     else this.#query(serving, node, outcome.index + 1, false);
   }
 
@@ -204,9 +209,10 @@ function isVoting({ running }: Group): boolean {
   return raft !== undefined && !raft.isDismissed && mayServe(raft.configuration, raft.id, raft.role);
 }
 
-export function reachesLeader({ running, hostProcess }: Group): boolean {
+/** Whether a replica can make progress: it is connected to a leader, and its disk responds. */
+export function isHealthy({ running, hostProcess, health }: Group): boolean {
   const leader = running?.raft.leaderId ?? null;
-  return leader !== null && (leader === running?.raft.id || !hostProcess.isDown(leader));
+  return leader !== null && (leader === running?.raft.id || !hostProcess.isDown(leader)) && health.stall === null;
 }
 
 /** The barrier changes nothing, so its outcome does not matter to the caller. */
@@ -217,6 +223,10 @@ function asFailedRead({ code, message, outcome, retry, reason }: RaftError): Raf
 
 function notAVoter(): RaftError {
   return notExecuted("notLeader", "it is not a voter of the group, or is leaving it");
+}
+
+function tooManyHeld(): RaftError {
+  return notExecuted("overloaded", "its replica holds too many watches (maxPendingReads)");
 }
 
 function notOpen(): RaftError {

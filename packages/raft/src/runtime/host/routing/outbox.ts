@@ -34,8 +34,9 @@ export class Outbox {
 
   constructor(root: Root) {
     this.#root = root;
-    this.#poll = new Timers(root.clock).create();
-    root.whenStopped.add(() => this.#poll.cancel());
+    const timers = new Timers(root.clock);
+    this.#poll = timers.create();
+    root.whenStopped.add(() => timers.stop());
   }
 
   /** Returns null if the note has left. Otherwise it is kept until it leaves, is cancelled or expires. */

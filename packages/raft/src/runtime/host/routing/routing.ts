@@ -53,7 +53,8 @@ export class Routing {
     const timers = new Timers(root.clock, root.hostProcess.passes ?? root.clock);
     this.#parts = { root, timers, locator, candidates, attempts, replicas, knownGroup, ended: this.#ended };
     root.whenStopped.add(() => {
-      for (const call of this.#calls) call.giveUp("closed");
+      const { state, failure } = root;
+      for (const call of this.#calls) call.giveUp(state === "failed" || state === "removed" ? state : "closed", failure);
     });
   }
 
@@ -66,7 +67,7 @@ export class Routing {
       return null;
     }
     const now = this.#root.clock.now();
-    const call = new Call(this.#parts, request, request.watch == null ? now + micros(request.timeoutMs) : NEVER, settle);
+    const call = new Call(this.#parts, request, request.previous === undefined ? now + micros(request.timeoutMs) : NEVER, settle);
     this.#calls.add(call);
     this.#quotas.count(request.name, quotaOf(request), request.message.length, 1);
     call.start(now);
@@ -75,14 +76,14 @@ export class Routing {
 
   /** A watch that has been accepted is not refused later. */
   #refusal(request: CallRequest): RaftError | null {
-    const { name, operation, message, caller, timeoutMs, watch } = request;
+    const { name, operation, message, caller, timeoutMs, previous } = request;
     if (this.#unacknowledged !== null) return notExecuted("closed", "this host is closed");
     return (
       refuseIfStopped(this.#root) ??
       checkTimeout(timeoutMs) ??
       checkCaller(caller) ??
       (operation === "command" ? refuseSize(this.#root, message) : null) ??
-      (watch == null ? this.#quotas.refusal(name, quotaOf(request)) : null)
+      (previous === undefined ? this.#quotas.refusal(name, quotaOf(request)) : null)
     );
   }
 
@@ -95,8 +96,8 @@ export class Routing {
     this.#checkDrained();
   };
 
-  #count({ watch }: CallRequest, error: RaftError | null): void {
-    if (watch == null) this.outcomes[error?.outcome ?? "executed"] += 1;
+  #count({ previous }: CallRequest, error: RaftError | null): void {
+    if (previous === undefined) this.outcomes[error?.outcome ?? "executed"] += 1;
   }
 
   received(hello: Hello, note: RoutedNote): void {
@@ -133,7 +134,7 @@ export class Routing {
     for (const id of this.#unacknowledged)
       this.#outbox.send(id, root.hostProcess.peers.helloOf(id) as Hello, { kind: "closing" }, NEVER);
     replicas.close();
-    for (const call of this.#calls) if (call.request.watch != null) call.giveUp("closed");
+    for (const call of this.#calls) if (call.request.previous !== undefined) call.giveUp("closed");
   }
 
   /** Calls back once this host's own calls have ended and the other hosts have all their replies, or after a bounded time. */
@@ -156,6 +157,6 @@ export class Routing {
   }
 }
 
-function quotaOf({ watch }: CallRequest): "calls" | "watches" {
-  return watch === undefined ? "calls" : "watches";
+function quotaOf({ isOfWatch }: CallRequest): "calls" | "watches" {
+  return isOfWatch === true ? "watches" : "calls";
 }
