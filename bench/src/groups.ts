@@ -3,13 +3,14 @@ import { busyTable } from "./groups/busy.js";
 import { hostLossTable } from "./groups/host-loss.js";
 import { idleTable } from "./groups/idle.js";
 import { placementTables } from "./groups/placement.js";
+import { routeTables } from "./groups/routes.js";
 import { scaleOutTable } from "./groups/scale-out.js";
 import { runBench } from "./one-table.js";
 
 await runBench({
   name: "groups",
   about:
-    "Many Raft groups: their cost when idle, their throughput compared with Dragonboat, the loss of a host, scaling out, and placement.",
+    "Many Raft groups: their cost when idle, their throughput compared with Dragonboat, the loss of a host, scaling out, routes and placement.",
   numbers: {
     groups: { meaning: "the number of idle groups, or 0 to skip them", standard: 1000, low: 0, high: 2000 },
     seconds: { meaning: "how long idle groups are measured", standard: 20, low: 1, high: 600 },
@@ -26,6 +27,12 @@ await runBench({
       low: 0,
       high: 50_000,
     },
+    "routed-groups": {
+      meaning: "the number of groups that one host routes to, for its memory, or 0 to skip all measurements of routes",
+      standard: 10_000,
+      low: 0,
+      high: 10_000,
+    },
     "placed-groups": {
       meaning: "the number of groups that move from three hosts to six, or 0 to skip that",
       standard: 3000,
@@ -41,13 +48,15 @@ await runBench({
       rounds,
       "loss-groups": lossGroups,
       "spread-groups": spreadGroups,
+      "routed-groups": routedGroups,
       "placed-groups": placedGroups,
     } = numbers;
     const busy = rounds === 0 ? [] : [...(await busyTable(directory, rounds)), ""];
     const hostLoss = lossGroups === 0 ? [] : [...(await hostLossTable(directory, lossGroups)), ""];
     const scaleOut = spreadGroups === 0 ? [] : [...(await scaleOutTable(directory, spreadGroups)), ""];
+    const routed = routedGroups === 0 ? [] : [...(await routeTables(directory, routedGroups)), ""];
     const placed = placedGroups === 0 ? [] : [...(await placementTables(directory, placedGroups, numbers["routed-writes"])), ""];
     const idle = groups === 0 ? [] : [...(await idleTable(directory, groups, seconds)), ""];
-    return [...busy, ...hostLoss, ...scaleOut, ...placed, ...idle].slice(0, -1);
+    return [...busy, ...hostLoss, ...scaleOut, ...routed, ...placed, ...idle].slice(0, -1);
   },
 });

@@ -1,12 +1,12 @@
 /** One of the processes of `npm run bench -- groups`. It runs a host, and serves the parent's calls of `METHODS`. */
 import { setTimeout as pause } from "node:timers/promises";
-import { defineMachine, openRaftHost, type RaftHost, type RaftHostOptions, type RaftNode } from "@quorate/raft";
+import { openRaftHost, type RaftHost, type RaftHostOptions, type RaftNode } from "@quorate/raft";
 import { TallyMachine } from "../embedded/tally-machine.js";
+import { counter, routeMethods } from "./route-calls.js";
 import { RoutedWrites } from "./routed-writes.js";
 
 const CREATED_TOGETHER = 50;
 const PATIENT = { timeoutMs: 60_000 };
-const counter = defineMachine({ version: 1, strict: true, initial: { count: 0 }, commands: { add: (state) => ++state.count } });
 
 let host: RaftHost;
 let address = "";
@@ -124,6 +124,7 @@ const METHODS = {
     routing = new RoutedWrites(perSecond, () => counter.at(routeOf(anyNameOf(names))).add());
   },
   stopRouting: () => (routing as RoutedWrites).stop(),
+  ...routeMethods(() => host as RaftHost<ReturnType<typeof counter>>),
   close: () => host.close(),
 };
 

@@ -141,6 +141,7 @@ export interface MachineOperation<Result> {
 
 /** The result of `defineMachine`. Pass it as the `stateMachine` option of a node, a host or a simulated workload. */
 // biome-ignore lint/suspicious/noExplicitAny: a type without the last argument must accept a definition with any queries.
+// oxlint-disable-next-line typescript/no-explicit-any
 export interface MachineDefinition<State, Commands, Events = Record<never, never>, Queries = any> {
   /** Creates an instance with the initial state. */
   (): DefinedMachine<State>;
