@@ -1,4 +1,5 @@
 /** `queries`, `at` and `watchQuery` without a host. ../runtime/host/routes.slow.test.ts has them through routes. */
+// oxlint-disable typescript/no-explicit-any -- Each use gives its reason to the other linter.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { afterEach, describe, expect, expectTypeOf, it, vi } from "vitest";
 import {
@@ -153,7 +154,6 @@ it("the types are exact, and programs without queries keep theirs", () => {
   expectTypeOf<Calls["from"]>().toEqualTypeOf<(first: number, last?: number) => Promise<string[]>>();
   expectTypeOf<keyof ReturnType<typeof shop.client>>().toEqualTypeOf<"order" | "read">();
   // biome-ignore lint/suspicious/noExplicitAny: programs write their wrappers like this.
-  // oxlint-disable-next-line typescript/no-explicit-any
   type StateOf<Definition> = Definition extends MachineDefinition<infer Found, any, any> ? Found : never;
   expectTypeOf<StateOf<typeof shop>>().toEqualTypeOf<State>();
   const wrap = <S, C, E>(definition: MachineDefinition<S, C, E>, node: RaftNode<DefinedMachine<S>>) => definition.client(node);

@@ -1,4 +1,5 @@
 /** The public types of `defineMachine`. */
+// oxlint-disable typescript/no-explicit-any -- Each use gives its reason to the other linter.
 import type { AbortSignalLike, ProposeOptions, RaftNode, ReadOptions, Session } from "../../runtime/api/node.js";
 import type { GroupRoute, RouteOptions } from "../../runtime/facade/route.js";
 import type { DefinedMachine } from "../classic/machine.js";
@@ -141,7 +142,6 @@ export interface MachineOperation<Result> {
 
 /** The result of `defineMachine`. Pass it as the `stateMachine` option of a node, a host or a simulated workload. */
 // biome-ignore lint/suspicious/noExplicitAny: a type without the last argument must accept a definition with any queries.
-// oxlint-disable-next-line typescript/no-explicit-any
 export interface MachineDefinition<State, Commands, Events = Record<never, never>, Queries = any> {
   /** Creates an instance with the initial state. */
   (): DefinedMachine<State>;
