@@ -69,7 +69,7 @@ export function nodeApiWith<Machine extends StateMachine>(node: Group<Machine>, 
 
   function readiness(): NodeReadiness {
     // The check's timer would keep a node alive that the host has not opened.
-    if (node.running === null && node.isOutsider) return { ready: false, reason: NO_REPLICA };
+    if (node.running === null && node.isNonMember) return { ready: false, reason: NO_REPLICA };
     const check = node.readiness;
     return check.isReady ? { ready: true, reason: null } : { ready: false, reason: check.blocker };
   }

@@ -116,7 +116,7 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
       this.#started?.execution?.blocker ??
       this.#started?.driver.admission.congestion ??
       this.hostProcess.cpu.warning,
-    () => this.isOutsider,
+    () => this.isNonMember,
   );
   readonly reads = new Reads(
     () => this.hostProcess.slices,
@@ -213,11 +213,11 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     const raft = this.#started?.raft;
     if (this.#lifecycle.stopCode !== null) return this.#lifecycle.stopCode;
     if (raft === undefined) return this.#isForeign ? "joining" : "founding";
-    return isListed(raft) && !this.isOutsider ? "running" : "joining";
+    return isListed(raft) && !this.isNonMember ? "running" : "joining";
   }
 
   /** @internal True for a host's node in a group that runs on other hosts. If it missed the move, its log still lists it. */
-  get isOutsider(): boolean {
+  get isNonMember(): boolean {
     const raft = this.#started?.raft;
     if (raft === undefined) return this.#isForeign && !this.hasStopped;
     return this.number !== GROUP && (raft.isDismissed || !isListed(raft));

@@ -45,7 +45,7 @@ const MAX_CALLER_LENGTH = 256;
 
 /** What a request needs of the group that serves it. */
 export interface RequestTarget<Machine extends StateMachine = StateMachine>
-  extends Pick<GroupContext, "blocker" | "clock" | "isOutsider" | "leader" | "options" | "timers"> {
+  extends Pick<GroupContext, "blocker" | "clock" | "isNonMember" | "leader" | "options" | "timers"> {
   readonly running: StartedGroup<Machine> | null;
   readonly executor: Executor | null;
   readonly proposals: Proposals;
@@ -150,7 +150,7 @@ export function recordRefusal({ proposals }: RequestTarget, refusal: RaftError |
 function add(node: RequestTarget, proposal: Proposal): Proposal {
   node.proposals.add(proposal);
   if (node.running !== null) node.running.driver.schedule();
-  else expireWithoutDriver(node, node.isOutsider && proposal.onlyInTerm !== 0 ? node.clock.now() : expiryOf(proposal));
+  else expireWithoutDriver(node, node.isNonMember && proposal.onlyInTerm !== 0 ? node.clock.now() : expiryOf(proposal));
   return proposal;
 }
 
@@ -168,12 +168,12 @@ export function submitRead<Machine extends StateMachine>(
   const refusal =
     refuseIfStopped(node) ?? checkTimeout(timeoutMs) ?? (wanted === null || isStale ? null : checkAtLeast(consistency, wanted));
   if (refusal !== null) return settleNow(settle, refusal);
-  if (isStale && running === null && !node.isOutsider) return settleNow(settle, notBootstrapped(node));
+  if (isStale && running === null && !node.isNonMember) return settleNow(settle, notBootstrapped(node));
   const standing =
     typeof consistency === "string" ? undefined : (consistency as { readonly [WHILE_STANDING]?: Standing })[WHILE_STANDING];
   const needsNoEntry = wanted !== null && standing === undefined && wanted <= (running?.raft.lastApplied ?? 0);
   // This state is empty or frozen. Other reads wait, because the host may be about to be added.
-  if (needsNoEntry && node.isOutsider) return settleNow(settle, withoutReplica(notExecuted("notLeader", NO_REPLICA)));
+  if (needsNoEntry && node.isNonMember) return settleNow(settle, withoutReplica(notExecuted("notLeader", NO_REPLICA)));
   // With a full disk a sole voter cannot persist its vote, and so cannot commit its log. What it has applied stays readable.
   const replayIndex = running === null || running.driver.outOfSpace !== null ? 0 : running.replayIndex;
   const atLeast = wanted === null ? null : Math.max(wanted, replayIndex);
@@ -197,7 +197,7 @@ export function submitRead<Machine extends StateMachine>(
     settle(error) {
       cancelTimer?.();
       const started = node.running;
-      if (error?.code === "timeout" && node.isOutsider) settle(withoutReplica(error), null);
+      if (error?.code === "timeout" && node.isNonMember) settle(withoutReplica(error), null);
       else if (error !== null || started === null) settle(error ?? unexplained(), null);
       else settle(null, started.runner.machine);
     },
@@ -335,15 +335,15 @@ export function submitChange(
     checkChange(wanted);
   if (refusal !== null) return settleNow(settle, refusal);
   if (membership === null)
-    return settleNow(settle, redirected(node, node.isOutsider ? refusalWithoutCore(wanted) : notBootstrapped(node)));
+    return settleNow(settle, redirected(node, node.isNonMember ? refusalWithoutCore(wanted) : notBootstrapped(node)));
   const finish: typeof settle = (error, result) => settle(error && redirected(node, error), result);
   return membership.submit(wanted, expectedIndex, timeoutMs ?? DEFAULT_CHANGE_TIMEOUT_MS, onProgress, finish, untilCommitted);
 }
 
 /** A host without a replica knows neither the leader nor the members, so those refusals would mislead. */
-function redirected({ isOutsider }: RequestTarget, error: RaftError): RaftError {
+function redirected({ isNonMember }: RequestTarget, error: RaftError): RaftError {
   const { code, outcome } = error;
-  return isOutsider && (code === "notLeader" || code === "unknownMember")
+  return isNonMember && (code === "notLeader" || code === "unknownMember")
     ? withoutReplica({ code, outcome, message: NO_REPLICA })
     : error;
 }
@@ -380,7 +380,7 @@ function expireWithoutDriver(node: RequestTarget, at: Micros): () => void {
   const timer = timers.create();
   timer.startAt(at, () => {
     const now = clock.now();
-    if (node.running === null && node.isOutsider) proposals.refuseOtherTerms(0);
+    if (node.running === null && node.isNonMember) proposals.refuseOtherTerms(0);
     proposals.expire(now);
     reads.expire(now, () => readTimedOut(node.blocker));
   });

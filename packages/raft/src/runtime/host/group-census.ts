@@ -100,7 +100,7 @@ export class GroupCensus {
 function entryOf(group: Group): Entry {
   const { isUp, running, founding } = group;
   // A host also keeps a node for a group that it has left, or has yet to be added to.
-  const isMember = !group.isOutsider;
+  const isMember = !group.isNonMember;
   const raft = isUp && isMember ? running?.raft : undefined;
   const leads = raft?.role === "leader";
   const conditions =

@@ -50,7 +50,7 @@ export class GroupLocator {
     const lookup = { record, settle, isFresh: false };
     if (!root.isUp) return this.#failStopped(lookup);
     const node = this.#host.nodeOf(record.group);
-    const isReplicaWithLeader = node?.isUp === true && !node.isOutsider && node.running?.raft.leaderId != null;
+    const isReplicaWithLeader = node?.isUp === true && !node.isNonMember && node.running?.raft.leaderId != null;
     if (isReplicaWithLeader) return settle(null, this.#locationIn(reportOf(node), node));
     const survey = refresh ? null : this.#cache.surveyOf(record.group);
     const verdict: Verdict = survey === null ? { is: "needsSurvey" } : this.#judge(record, survey, false);
@@ -162,7 +162,7 @@ export class GroupLocator {
   /** A voter that is no longer a host cannot serve. Neither can this host without a replica, whatever the report says. */
   #locationIn({ voters, votersOutgoing }: GroupReport, node: Group | undefined): GroupLocation {
     const own = ownIdOf(this.#host.root);
-    const hasReplica = node !== undefined && !node.isOutsider;
+    const hasReplica = node !== undefined && !node.isNonMember;
     const hosts = hostsOf(this.#host.root).filter((id) => id !== own || hasReplica);
     const voting = hosts.filter((id) => voters.includes(id) || votersOutgoing.includes(id));
     const isServing = hasReplica && !node.hasStopped && !node.isHostClosing && node.executor?.refusal == null;

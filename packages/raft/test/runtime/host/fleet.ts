@@ -58,7 +58,7 @@ export class Fleet extends VirtualHosts {
   }
 
   cores(name: string): Raft[] {
-    return [...this.at(name).host.groups].flatMap(({ node }) => (node.isUp && !node.isOutsider && node.running?.raft) || []);
+    return [...this.at(name).host.groups].flatMap(({ node }) => (node.isUp && !node.isNonMember && node.running?.raft) || []);
   }
 
   leads(name: string): number {

@@ -153,7 +153,7 @@ export class RoutedClients extends HostClients {
     return process.routing.submit({ ...request, caller: "", timeoutMs: TIMEOUT_MS }, (error, result, record) => {
       this.#pending.delete(request);
       if (error !== null) this.count(error.outcome === "unknown" ? "routedUnknown" : "routedRefused");
-      else if (process.nodeOf(record?.group ?? 0)?.isOutsider !== false) this.count("routedElsewhere");
+      else if (process.nodeOf(record?.group ?? 0)?.isNonMember !== false) this.count("routedElsewhere");
       if (error?.reason === "groupNotFound") this.#checkRemoved(record?.group);
       if (error?.reason === "groupNotFound" && error.outcome === "not-executed" && request.previous === undefined)
         this.#checkRemoved(existing);

@@ -6,8 +6,8 @@ export const GROUPS: readonly Mutant[] = [
     {
       id: "QU04",
       title: "a host without a replica serves its empty or frozen state",
-      find: "if (needsNoEntry && node.isOutsider)",
-      replace: "if (needsNoEntry && !isStale && node.isOutsider)",
+      find: "if (needsNoEntry && node.isNonMember)",
+      replace: "if (needsNoEntry && !isStale && node.isNonMember)",
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/group/driver.ts", "sim/groups/healthy-hosts", [

@@ -27,7 +27,7 @@ const LOST_TIMEOUTS = 2;
 const FORGET_TIMEOUTS = 60;
 
 export interface DispatcherParts {
-  readonly group: { readonly isOutsider: boolean };
+  readonly group: { readonly isNonMember: boolean };
   readonly raft: Raft;
   readonly clock: Clock;
   readonly proposals: Proposals;
@@ -96,7 +96,7 @@ export class ProposalDispatcher {
         break;
       }
       // A former member may still know the leader, but would never receive the results.
-      if (this.#parts.group.isOutsider || !this.#forward()) break;
+      if (this.#parts.group.isNonMember || !this.#forward()) break;
     }
     this.#isThrottled = proposals.hasWaiting && !admission.hasAdmissible;
   }

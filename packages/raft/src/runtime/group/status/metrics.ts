@@ -32,7 +32,7 @@ const METRICS: readonly Metric<Sample>[] = [
   ["up", "Whether the node is a running member.", ({ state }) => state === "running"],
   ["ready", "Whether calls through the node succeed now.", ({ isReady }) => isReady ?? []],
   ["role", "1 for the node's current role.", (node) => ROLES.map((role) => [{ role }, role === node.role])],
-  ["has_leader", "Whether the node knows a leader.", ({ leader, group }) => (group.isOutsider ? [] : leader !== null)],
+  ["has_leader", "Whether the node knows a leader.", ({ leader, group }) => (group.isNonMember ? [] : leader !== null)],
   ["term", "The current term.", ({ currentTerm }) => currentTerm],
   ["leader_changes_total", "New leaders that the node has seen.", ({ counts }) => counts.leaderChanges],
   ["commit_index", "The highest index that is known to be committed.", ({ commitIndex }) => commitIndex],
@@ -113,7 +113,7 @@ interface MetricsSource
   readonly name: string | null;
   readonly counts: EventCounts;
   readonly lastBackupAt: number | null;
-  readonly isOutsider: boolean;
+  readonly isNonMember: boolean;
   status(): NodeStatus;
 }
 

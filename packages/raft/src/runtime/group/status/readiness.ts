@@ -166,7 +166,7 @@ function whyReadsAreSlow({ running }: Context): string {
 export function knownBlockerOf(group: Context): string | null {
   const { running, hostProcess } = group;
   const { fault } = group.health;
-  if (group.isOutsider) return NO_REPLICA;
+  if (group.isNonMember) return NO_REPLICA;
   const leader = group.leader();
   if (leader === null || running === null) return whyNoLeader(group);
   const { role, leaderId } = running.raft;

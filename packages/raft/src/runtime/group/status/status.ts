@@ -70,7 +70,7 @@ export function statusOf(group: StatusSource): NodeStatus {
     learners,
     peers: peersOf(group, raft),
     members,
-    configuration: configurationStatusOf(raft, group.isOutsider),
+    configuration: configurationStatusOf(raft, group.isNonMember),
     recovering,
     warnings: [
       ...(storage?.warnings ?? []),
@@ -176,8 +176,8 @@ export function peersOf({ number, options, hostProcess: { peers } }: StatusSourc
     });
 }
 
-function configurationStatusOf(raft: Raft | null, isOutsider: boolean): ConfigurationStatus {
-  if (raft === null) return { index: 0, committed: isOutsider, joint: false, staged: null };
+function configurationStatusOf(raft: Raft | null, isNonMember: boolean): ConfigurationStatus {
+  if (raft === null) return { index: 0, committed: isNonMember, joint: false, staged: null };
   const { configuration, configurationIndex, commitIndex } = raft;
   const { staged } = configuration;
   const names = (ids: readonly string[]): readonly string[] => ids.map(memberName);

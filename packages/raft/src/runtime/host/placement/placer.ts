@@ -170,7 +170,7 @@ export class Placer {
     let [count, grewAt] = [0, 0];
     for (; ; yield* pause(root)) {
       const [placement, raft] = [placementOf(root), group.running?.raft];
-      if (placement === null || raft === undefined || group.isOutsider) return;
+      if (placement === null || raft === undefined || group.isNonMember) return;
       const { configuration } = raft.configurationAt(raft.commitIndex);
       const wanted = Math.min(placement.replicas, placement.hosts.filter(takesGroups).length);
       if (!isJoint(configuration) && configuration.voters.length >= wanted) return;

@@ -28,7 +28,7 @@ export class Candidates {
     const node = this.#host.nodeOf(record.group);
     const own = ownIdOf(this.#host.root);
     if (own !== null && node !== undefined && isHealthy(node)) yield own;
-    let isListed = node?.isOutsider === false;
+    let isListed = node?.isNonMember === false;
     for (const id of this.#likelyVoters(record, located))
       if (id === own) isListed = true;
       else yield id;
