@@ -43,8 +43,9 @@ export interface MachineOptions<
     ([Version] extends [number] ? VersionedCommands<Commands, Events> : ThisType<Commands>) &
     ThisType<EarlyContext<State, Events>>;
   /**
-   * Synchronous functions that read the state, which `at` and `watchQuery` call by name. Unlike the function of `read`, they can run on
-   * another host, so their arguments and results pass through the codec, and they see no caller's async context.
+   * Synchronous functions that read the state, which `at` and `watchQuery` call by name. Unlike a function passed to `read`, they
+   * can run on another host, so their arguments and results pass through the codec, and they do not see the caller's async
+   * context.
    *
    * ```ts
    * defineMachine({
@@ -88,7 +89,7 @@ export type MachineClient<State, Commands> = {
   readonly read: <Result>(query: (state: State) => Result, options?: ReadOptions) => Promise<Result>;
 };
 
-/** The names of a definition's queries. A query that is not a synchronous function, or is named like a command, is ignored. */
+/** The names of a definition's queries. A query that is not a synchronous function, or has the name of a command, is ignored. */
 export type QueryName<Commands, Queries> = 0 extends 1 & Queries
   ? never
   : {
@@ -112,7 +113,7 @@ export type MachineCalls<Commands, Queries> = {
   ) => Promise<CommandResult<Queries[Name]>>;
 };
 
-/** What `at` and `watchQuery` call: a route, a node or a test machine. */
+/** The target of `at` and `watchQuery`: a route, a node or a test machine. */
 export type MachineTarget<State> =
   | GroupRoute<DefinedMachine<State>>
   | Pick<RaftNode<DefinedMachine<State>>, "propose" | "read" | "status">
@@ -172,8 +173,8 @@ export interface MachineDefinition<State, Commands, Events = Record<never, never
     options?: WatchQueryOptions,
   ): AsyncGenerator<Result, void>;
   /**
-   * Returns a typed method for each command and query. With a route, they work on any host. Queries are linearizable, and concurrent
-   * calls have no order. The result is cheap, so create one for a single call if that call needs its own options.
+   * Returns a typed method for each command and query. With a route, they work on any host. Queries are linearizable, and
+   * concurrent calls can run in any order. `at` is cheap, so call it again whenever you need different options.
    *
    * ```ts
    * await bank.at(host.route("acme"), { timeoutMs: 10_000 }).transfer("ada", "bob", 30);
@@ -182,8 +183,8 @@ export interface MachineDefinition<State, Commands, Events = Record<never, never
    */
   at(target: MachineTarget<State>, options?: RouteOptions): MachineCalls<Commands, Queries>;
   /**
-   * Like `watch`, for a named query, whose arguments are in `args`. With a route, it works on any host, and continues when the group
-   * moves or loses a host. It never goes back to an older state, and ends when the group is removed or this host closes.
+   * Like `watch`, but for a named query, with its arguments in `args`. With a route, it works on any host, and continues when the
+   * group moves or loses a host. It never goes back to an older state, and ends when the group is removed or this host closes.
    *
    * ```ts
    * for await (const balance of bank.watchQuery(host.route("acme"), "balance", { args: ["ada"] })) console.log(balance);

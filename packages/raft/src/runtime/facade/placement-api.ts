@@ -11,12 +11,12 @@ import { contextsOf } from "../ports.js";
 import { asError } from "../task.js";
 import { promised } from "./node-api.js";
 
-/** Options for `retire`. A timeout or an abort ends only the wait, and not the retirement. */
+/** Options for `retire`. After a timeout or an abort, the call stops waiting, but the retirement continues. */
 export interface RetireOptions {
-  /** There is no default, because the time depends on the size of the groups. The error names the groups that cannot move. */
+  /** There is no default, because the duration depends on the size of the groups. A timeout error names the stuck groups. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignalLike;
-  /** Called whenever the progress has changed. An error in it becomes a warning. */
+  /** Called whenever the progress changes. If it throws, the error is reported as a warning. */
   readonly onProgress?: (progress: RetirementProgress) => void;
 }
 

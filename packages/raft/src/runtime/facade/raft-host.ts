@@ -60,9 +60,9 @@ export interface RaftHostOptions<Machine extends StateMachine = StateMachine> ex
    */
   readonly balanceLeaders?: boolean;
   /**
-   * Lets the cluster place all groups, including existing ones: a new host takes its share, and `retire` empties a host. `members`
-   * and manual changes of a group's voters are then refused. Once every host has the option, releases up to 0.12.0 can no longer open
-   * the data directories or join the cluster, even if you remove it again.
+   * Lets the cluster place all groups, including existing ones: a new host takes its share, and `retire` drains a host. `members`
+   * and manual changes to a group's voters are then refused. Once every host has the option, releases up to 0.12.0 can no longer
+   * open the data directories or join the cluster, even if you later remove the option.
    *
    * ```ts
    * const placement = { replicas: 3, zone: "rack-1" };
@@ -101,7 +101,7 @@ export interface RaftHostStatus {
     /** Why the group could not be started on this host, or has failed. Null otherwise. */
     readonly failure: string | null;
   }[];
-  /** Null unless the cluster, or at least this host, has the option `placement`. */
+  /** Null if neither the cluster nor this host uses `placement`. */
   readonly placement: PlacementStatus | null;
 }
 
@@ -119,7 +119,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * interrupts it, it rejects with a `RaftError`, which has the reason `groupNotFound` in the first case.
    *
    * With `placement`, the cluster adds the other voters, and may move the group off this host. The call then resolves once the group has
-   * all its voters, and rejects with the outcome `executed` if it cannot get them. A retiring host refuses it.
+   * all its voters, and rejects with the outcome `executed` if they cannot be added. A retiring host refuses the call.
    *
    * ```ts
    * const orders = await host.restoreGroup("orders", "orders.backup");
@@ -141,7 +141,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   group(name: string): RaftNode<Machine> | null;
   /**
-   * Returns a way to call a group from this host, whether or not it has a replica. The group need not exist yet. A call to a group
+   * Returns a handle for calling a group, whether or not this host has a replica. The group need not exist yet. A call to a group
    * that does not exist fails with the reason `groupNotFound`. See docs/guides/routing.md.
    *
    * ```ts
@@ -194,10 +194,11 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   readonly membership: Membership;
   /**
-   * Moves all groups off a host, which may be alive or dead, and then removes it from the cluster. It needs `placement`, and works
-   * through any host. The cluster finishes the retirement even if this call is interrupted, and repeating the call resumes the wait.
-   * It is refused with the reason `tooFewHosts` if the other hosts could not hold all replicas, and with the code `unknownMember` if
-   * the host is already gone. It waits for a leaderless group that may need the host, whereas `membership.remove` can accept its loss.
+   * Moves all groups off a host, even one that is down, and then removes the host from the cluster. Requires `placement`, and can
+   * be called on any host. If the call is interrupted, the retirement continues, and you can call it again to keep waiting.
+   * Rejects with the reason `tooFewHosts` if the other hosts could not hold all replicas, and with the code `unknownMember` if
+   * the host has already been removed. It waits for any leaderless group that may need the host. To accept the loss of such a
+   * group, use `membership.remove`.
    *
    * ```ts
    * await host.retire("f", { onProgress: ({ remaining, stuckGroups }) => console.log(remaining, stuckGroups) });
@@ -205,7 +206,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    */
   retire(name: string, options?: RetireOptions): Promise<void>;
   /**
-   * Withdraws a retirement, so that the host gets its groups back, and a pending `retire` rejects with `changeCancelled`. It does nothing
+   * Cancels a retirement. The host gets its groups back, and a pending `retire` rejects with `changeCancelled`. It does nothing
    * if the host is not retiring, and is refused once the host's removal has begun.
    *
    * ```ts

@@ -14,29 +14,29 @@ export type RouteOptions = Pick<ProposeOptions, "caller" | "signal" | "timeoutMs
 declare const MACHINE: unique symbol;
 
 /**
- * The result of `host.route`: a way to call a group from any host. It holds only the group's name, so it needs no closing. Pass it to
- * a definition's `at` or `watchQuery`. See docs/guides/routing.md.
+ * A handle for calling a group from any host, returned by `host.route`. It holds only the group's name, so you need not close it.
+ * Pass it to a definition's `at` or `watchQuery`. See docs/guides/routing.md.
  */
 export interface GroupRoute<Machine extends StateMachine = StateMachine> {
   /** The name of the group. */
   readonly name: string;
   /**
    * Replicates a command through a host that votes in the group, and resolves with its result. It works with every kind of state
-   * machine. The call moves to another host only if the command has certainly not been executed, so it runs at most once.
+   * machine. The command is retried on another host only if it definitely has not been executed, so it runs at most once.
    *
    * ```ts
    * const { result } = await host.route("acme").propose(command);
    * ```
    */
   propose(command: Uint8Array, options?: RouteOptions): Promise<ProposeResult>;
-  /** Lets the compiler check that a definition fits the host's state machines. It has no value. */
+  /** Lets the compiler check that a definition matches the host's state machines. It does not exist at runtime. */
   readonly [MACHINE]?: Machine;
 }
 
 /** @internal Unlike a method, this key survives when a program spreads a route into another object, and stays out of its types. */
 export const QUERY: unique symbol = Symbol.for("quorate.routedQuery");
 
-/** @internal Runs a named query. A watch passes what the previous one has found, and gets a result only once it differs. */
+/** @internal Runs a named query. A watch passes its previous result, and gets a response only once the result has changed. */
 export type RoutedQuery = (
   message: Uint8Array,
   options: RouteOptions,

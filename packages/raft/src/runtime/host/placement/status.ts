@@ -32,7 +32,7 @@ export interface PlacementStatus {
   readonly stuck: number;
   /** Up to ten of those groups from each host. */
   readonly stuckGroups: readonly StuckGroup[];
-  /** True if every group has a leader, and the voters that the current hosts call for. */
+  /** True if every group has a leader, and the voters that placement assigns to it. */
   readonly settled: boolean;
 }
 
@@ -40,7 +40,7 @@ export interface PlacementStatus {
 export interface RetirementProgress {
   /** The number of groups that still have to leave the host. */
   readonly remaining: number;
-  /** Those that cannot, up to ten from each leader's host. */
+  /** The groups that are stuck, up to ten from each leader's host. */
   readonly stuckGroups: readonly StuckGroup[];
 }
 
