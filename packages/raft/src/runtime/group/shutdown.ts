@@ -75,7 +75,7 @@ export class Shutdown {
   leave(configurationIndex: number): void {
     const group = this.#group;
     group.clock.setImmediate(() => {
-      if (!group.isUp) return;
+      if (!group.isUp || this.#hasReturnedSince(configurationIndex)) return;
       group.running?.membership.left(configurationIndex);
       // Do this immediately. Otherwise a sole initial member that restarted with an empty disk would keep acknowledging commands
       // that no other member has.
@@ -84,6 +84,14 @@ export class Shutdown {
       const lingerMicros = FINAL_HEARTBEATS * group.options.heartbeatIntervalMs * 1000;
       group.timers.after(lingerMicros, () => this.#left(configurationIndex));
     });
+  }
+
+  /** The next message may already have added the node again. A log that lists it only because it missed the move does not count. */
+  #hasReturnedSince(configurationIndex: number): boolean {
+    const { mayReturn, running } = this.#group;
+    if (!mayReturn || running === null) return false;
+    const { raft } = running;
+    return raft.configuration.members.some(({ id }) => id === raft.id) && !raft.isLeftOutBy(configurationIndex);
   }
 
   /** The node may have searched for a leader, and warned of its absence, before it learned of its removal. */

@@ -3,12 +3,12 @@
  * groups, and so has marked the directory against the earlier releases, which cannot read the file of a closed group.
  *
  * 1. A group is closed once a committed configuration excludes this host, and no leader has contacted it for ten election timeouts.
- *    No election needs its vote then: it can become a voter again only by catching up with a leader.
  * 2. Nothing is deleted. The snapshots stay in the group's folder, and the term, the vote and the entries stay in the shared log,
  *    which carries them forward (log/carry-forward.ts). Initial members that came back empty could elect a second leader.
- * 3. A leader's message reopens the group (reconcile-rules.ts). To Raft, that is a restart.
- * 4. The group's file then records that it is closed, and its report. If that write is lost, the next startup opens the group, and it
- *    is closed again.
+ * 3. A leader's message or a request for a vote reopens the group (reconcile-rules.ts, reopenings.ts), so a group that needs this host
+ *    after all gets it back. To Raft, that is a restart.
+ * 4. After closing a group, the host marks its file as closed, and stores the last known voters there, so that it stays closed across a
+ *    restart. A crash before that write is harmless: startup opens the group, and rule 1 closes it again.
  */
 import type { Micros } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -24,6 +24,7 @@ import { reportOf } from "./group-reports.js";
 import type { GroupStarter } from "./group-starter.js";
 import { electionTimeouts, groupsText, placementOf, type Root } from "./host-view.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
+import type { Reopenings } from "./reopenings.js";
 
 /** Long enough for a leader to repeat its notice of the removal, and for a new leader to resume a move that adds this host. */
 const SILENT_TIMEOUTS = 10;
@@ -34,6 +35,7 @@ interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "dis
   readonly census: GroupCensus;
   readonly phases: GroupPhases;
   readonly local: LocalGroups<Machine>;
+  readonly reopenings: Reopenings;
   readonly starter: GroupStarter<Machine>;
   readonly directory: () => Directory | null;
   readonly isStopped: () => boolean;
@@ -88,9 +90,9 @@ export class GroupCloser<Machine extends StateMachine> {
   }
 
   #isDue(node: Group): boolean {
-    const { root, clock, phases, local } = this.#parts;
+    const { root, clock, phases, local, reopenings } = this.#parts;
     const since = Math.max(this.#silentSince.get(node) ?? clock.now(), heardAt(node));
-    if (clock.now() - since < electionTimeouts(root, SILENT_TIMEOUTS)) return false;
+    if (clock.now() - since < electionTimeouts(root, SILENT_TIMEOUTS * reopenings.silenceFactorOf(node.number))) return false;
     const hosted = local.get(node.number);
     const isOpen = hosted?.node === node && hosted.state === "open" && phases.of(node.number).is === "open";
     return isOpen && this.#isExcluded(node) && canUnload(node);

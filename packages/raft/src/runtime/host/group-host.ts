@@ -168,7 +168,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       onNote: (from, note) => this.#received(from, note),
       onRoutedNote: (from, note) => this.routing.received(from, note),
       onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
-      onStrayMessage: (group, isFromLeader) => this.#reconciler.onMessageFor(group, isFromLeader),
+      onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
       onConnected: (name) => {
         this.#confirmations.announceTo(name);
         this.placer.announcements.hasten();

@@ -7,7 +7,7 @@
  *    an older state, which may include groups whose votes this host has already forgotten.
  * 3. A listed group is opened if the disk has anything of it, because a former member must not forget its log, term or vote. So is
  *    one that needs this host. Of any other group, the host keeps only the list's record.
- * 4. A group that this host has closed (group-closer.ts) is opened again only if its leader needs this host.
+ * 4. A group that this host has closed (group-closer.ts) is opened again only if a leader or a candidate needs this host.
  */
 import type { Index } from "../../core/types.js";
 
@@ -23,7 +23,7 @@ export interface LocalView {
   readonly presence: "hosted" | "closed" | "stored" | "none";
   /**
    * True if the host is an initial member, or has received a Raft message for the group, as when a leader adds it. For a closed
-   * group, only a leader's message counts.
+   * group, only a leader's message or a request for a vote counts.
    */
   readonly isNeeded: boolean;
   /** The index of the highest removal marker, or 0. */

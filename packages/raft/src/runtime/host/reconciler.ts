@@ -12,6 +12,7 @@ import type { Group } from "../group/group.js";
 import type { Ports } from "../ports.js";
 import type { ClosedGroups, Directory, FindGroup } from "../process/data-directory.js";
 import type { Task } from "../task.js";
+import type { Summoner } from "../wire/messages.js";
 import type { DescriptorReserve } from "./descriptor-reserve.js";
 import type { GroupCensus } from "./group-census.js";
 import { GroupCloser } from "./group-closer.js";
@@ -24,6 +25,7 @@ import { listOf, type Root } from "./host-view.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
 import { type LocalView, type Step, stepFor } from "./reconcile-rules.js";
 import type { RemovalMarkers } from "./removal-markers.js";
+import { Reopenings } from "./reopenings.js";
 
 /** While this many groups are `needed`, a message for a further one is forgotten, until Raft repeats it. */
 const MAX_NEEDED = 10_000;
@@ -47,6 +49,7 @@ export class Reconciler<Machine extends StateMachine> {
   readonly #starter: GroupStarter<Machine>;
   readonly #remover: GroupRemover;
   readonly #closer: GroupCloser<Machine>;
+  readonly #reopenings = new Reopenings();
   /** The nodes whose state machines startup has closed again, until `postponeClosedGroups`. */
   #closedAtStartup: Group[] = [];
   /** The list at the last review, and how far it had been applied. Null before the first review. */
@@ -58,7 +61,7 @@ export class Reconciler<Machine extends StateMachine> {
     const { root, local } = parts;
     // Group 0 holds the lock of the directory, so nothing may be written once it has stopped.
     const isStopped = (): boolean => local.isClosed || root.hasStopped;
-    const shared = { ...parts, isStopped, warn: (message: string) => root.warning(message) };
+    const shared = { ...parts, reopenings: this.#reopenings, isStopped, warn: (message: string) => root.warning(message) };
     this.#starter = new GroupStarter({ ...shared, freeName: (name) => this.#remover.freeName(name) });
     this.#remover = new GroupRemover({ ...shared, awaitStart: (groups) => this.#starter.awaitBatchOf(groups) });
     this.#closer = new GroupCloser({ ...shared, starter: this.#starter });
@@ -126,7 +129,7 @@ export class Reconciler<Machine extends StateMachine> {
    * A Raft message has arrived for a group that does not run here, as when a leader adds this host. The message is dropped, but Raft
    * repeats it. Only this host's own list can say that the group exists, because the sender may not have heard of its removal.
    */
-  onMessageFor(group: number, isFromLeader: boolean): void {
+  onMessageFor(group: number, summoner: Summoner | null): void {
     // A message can arrive before the first turn of group 0, and only a review finds the groups that have leftovers.
     this.review();
     const list = listOf(this.#parts.root);
@@ -134,7 +137,8 @@ export class Reconciler<Machine extends StateMachine> {
     const phase = this.#phases.of(group);
     if (phase.is === "absent" && this.#phases.count("needed") < MAX_NEEDED) this.#phases.enter(group, { is: "needed" });
     else if (!isClosed(phase)) return;
-    this.#advance(group, list, isFromLeader);
+    const step = this.#advance(group, list, summoner !== null);
+    if (step === "open" && isClosed(phase) && summoner !== null) this.#reopenings.begin(group, summoner);
     this.#starter.schedule();
   }
 
@@ -144,17 +148,18 @@ export class Reconciler<Machine extends StateMachine> {
   }
 
   /** Moves a group to the phase that the list calls for. After `remove`, the caller must dispose of its node and files. */
-  #advance(group: number, list: GroupList, hasLeaderCalled = false): Step {
+  #advance(group: number, list: GroupList, isSummoned = false): Step {
     const { local, markers } = this.#parts;
     const phase = this.#phases.of(group);
     const record = list.get(group);
     const step = stepFor(group, list, {
       presence: presenceIn(phase),
       isNeeded:
-        hasLeaderCalled || phase.is === "needed" || isStarting(phase) || (record !== undefined && local.startsAsMember(record)),
+        isSummoned || phase.is === "needed" || isStarting(phase) || (record !== undefined && local.startsAsMember(record)),
       marker: markers.highest,
     });
     const next = phaseAfter(step, phase, record);
+    if (step === "remove") this.#reopenings.forget(group);
     if (next !== phase) this.#phases.enter(group, next);
     return step;
   }

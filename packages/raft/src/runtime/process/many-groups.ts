@@ -1,6 +1,8 @@
 /** What a host with many groups adds to its process. runtime/host implements it, and a standalone node has none of it. */
+
 import type { MemberId, Micros } from "../../core/types.js";
 import type { PeerHello } from "../ports.js";
+import type { Summoner } from "../wire/messages.js";
 import type { Echo, HostNote } from "../wire/notes.js";
 import type { RoutedNote } from "../wire/routed-notes.js";
 import type { DirectoryOptions, FindOthers } from "./data-directory.js";
@@ -32,7 +34,7 @@ export interface ManyGroups extends Pick<DirectoryOptions, "onPinned"> {
   /** A peer has said that it does not run a group, which may no longer exist here. */
   readonly onNoSuchGroup?: (from: MemberId, group: number) => void;
   /** A Raft message has arrived for a group that does not run here, and was dropped. */
-  readonly onStrayMessage?: (group: number, isFromLeader: boolean) => void;
+  readonly onStrayMessage?: (group: number, summoner: Summoner | null) => void;
   /** A main connection has opened under this name. */
   readonly onConnected?: (name: string) => void;
   /** Called once per heartbeat interval. */

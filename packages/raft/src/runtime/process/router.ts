@@ -4,7 +4,7 @@ import type { NodeOptions } from "../api/options.js";
 import { GROUP } from "../log/group-log.js";
 import { memberOf } from "../member-id.js";
 import type { Clock, Hello, PeerHello } from "../ports.js";
-import { isReplication, isRequestToLeader } from "../wire/messages.js";
+import { isRequestToLeader, summonerOf } from "../wire/messages.js";
 import { decodePayload, encodeNote, isHostNote } from "../wire/payload.js";
 import { isRoutedNote } from "../wire/routed-notes.js";
 import type { ClusterBootstrap } from "./cluster-bootstrap.js";
@@ -61,7 +61,7 @@ export class Router {
     const group = groups.get(decoded.group);
     if (group !== undefined) return group.received(hello, decoded);
     if (decoded.kind !== "message") return;
-    manyGroups?.onStrayMessage?.(decoded.group, isReplication(decoded.message));
+    manyGroups?.onStrayMessage?.(decoded.group, summonerOf(decoded.message));
     if (isRequestToLeader(decoded.message)) this.#sendNoSuchGroup(hello, decoded.group);
   }
 

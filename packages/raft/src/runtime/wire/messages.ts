@@ -298,9 +298,13 @@ export function isRequestToLeader({ type }: Message): boolean {
   return type === "ProposeRequest" || type === "ReadIndexRequest" || type === "ChangeRequest" || type === "TransferRequest";
 }
 
-/** Whether its sender is a leader that replicates to the recipient. */
-export function isReplication({ type }: Message): boolean {
-  return type === "AppendEntries" || type === "Heartbeat" || type === "InstallSnapshot" || type === "Quiesce";
+/** The role of a sender that counts on the recipient as a member. */
+export type Summoner = "leader" | "candidate";
+
+/** Null unless the message replicates to the recipient, or asks for its vote. */
+export function summonerOf({ type }: Message): Summoner | null {
+  if (type === "RequestPreVote" || type === "RequestVote") return "candidate";
+  return type === "AppendEntries" || type === "Heartbeat" || type === "InstallSnapshot" || type === "Quiesce" ? "leader" : null;
 }
 
 /**

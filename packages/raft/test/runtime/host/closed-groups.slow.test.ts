@@ -1,90 +1,17 @@
 /** With placement, a former member closes the group, and comes back with everything that it has promised. */
 import { afterEach, describe, expect, test, vi } from "vitest";
-import type { Message } from "../../../src/core/index.js";
 import { submitChange, submitProposal, submitRead } from "../../../src/runtime/group/requests.js";
 import type { Survey } from "../../../src/runtime/host/group-surveys.js";
-import { placementOf } from "../../../src/runtime/host/host-view.js";
 import type { GroupLocation } from "../../../src/runtime/host/location.js";
-import { Mover } from "../../../src/runtime/host/placement/mover.js";
-import { Placer } from "../../../src/runtime/host/placement/placer.js";
 import { createHostApi, type RaftError } from "../../../src/runtime/index.js";
 import { memberName } from "../../../src/runtime/member-id.js";
 import { perform } from "../../../src/runtime/task.js";
-import { encodeMessage } from "../../../src/runtime/wire/messages.js";
+import { closedOnA, KINDS, LARGE, MARKED, OLD_HEARTBEAT, PlacedWorld } from "./closing-world.js";
 import { PlacedHosts } from "./placement/placed-hosts.js";
-import { CHANGE, RecoveryWorld, upTo } from "./recovery-world.js";
+import { CHANGE, upTo } from "./recovery-world.js";
 import { commandOf } from "./virtual-hosts.js";
 
-const KINDS = [
-  ["in memory", null],
-  ["on disk", (_group: string, id: number) => `${id}`],
-] as const;
-type PathOf = (typeof KINDS)[number][1];
-
-/** About one segment for each write. */
-const LARGE = 50_000;
-/** A command that is easy to find in a file. */
-const MARKED = 0x7a6b5c4d;
-/** A heartbeat that a deposed leader sent long ago. */
-const OLD_HEARTBEAT: Message = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false };
-
 afterEach(() => void vi.restoreAllMocks());
-
-/** Placement is recorded, but the test chooses and moves the voters, in ways that the cluster would refuse or undo. */
-class PlacedWorld extends RecoveryWorld {
-  constructor(names: string, pathOf: PathOf = null, isPlaced = true) {
-    vi.spyOn(Mover.prototype, "tick").mockReturnValue();
-    vi.spyOn(Placer.prototype, "isOn", "get").mockReturnValue(false);
-    vi.spyOn(Placer.prototype, "initialVotersOf").mockReturnValue(null);
-    vi.spyOn(Placer.prototype, "grown").mockImplementation(function* () {});
-    super(names, pathOf, false, isPlaced ? { placement: { replicas: 1 }, balanceLeaders: false } : {});
-    if (isPlaced) this.until("placement is recorded", () => this.hosts.every(({ host }) => placementOf(host.root) !== null));
-  }
-
-  /** Creates group g with 12 values on the hosts `from`, and moves it to the hosts `to`. */
-  fillAndMove(from: string, to: string): void {
-    this.fill(from.charAt(0), "g", 12, from.split(""));
-    this.changeGroup(from.charAt(0), "g", { add: to });
-    this.changeGroup(to.charAt(0), "g", { remove: from });
-  }
-
-  isOpen(name: string): boolean {
-    return [...this.at(name).host.groups].some(({ record }) => record.name === "g");
-  }
-
-  awaitClosed(names: string): void {
-    this.until(`${names} have closed the group`, () => names.split("").every((name) => !this.isOpen(name)));
-    this.run(500);
-  }
-
-  send(from: string, to: string, message: Message): void {
-    this.deliver(from, to, encodeMessage(this.node(to, "g").number, message));
-  }
-
-  /** Reopens the group without repairing anything that the host may have forgotten. */
-  reopen(from: string, to: string): void {
-    this.send(from, to, OLD_HEARTBEAT);
-    this.until(`${to} has reopened the group`, () => this.node(to, "g").running !== null);
-  }
-
-  promisesOf(name: string): unknown {
-    const raft = this.node(name, "g").running?.raft;
-    return [raft?.currentTerm, raft?.votedFor, raft?.lastLogIndex, raft?.termAt(raft.lastLogIndex)];
-  }
-
-  filesOf(name: string, pattern: RegExp): readonly string[] {
-    return this.at(name).virtualDisk.paths.filter((path) => pattern.test(path));
-  }
-}
-
-function closedOnA(pathOf: PathOf = null): { world: PlacedWorld; promised: unknown } {
-  const world = new PlacedWorld("ab", pathOf);
-  world.fillAndMove("a", "b");
-  world.run(3000);
-  const promised = world.promisesOf("a");
-  world.awaitClosed("a");
-  return { world, promised };
-}
 
 describe("a former member closes the group", () => {
   test("after ten election timeouts, keeps its files, and counts as a host without a replica", () => {
@@ -298,14 +225,30 @@ test("the cluster moves groups away and back, and the hosts close and reopen the
 });
 
 describe("reopening", () => {
-  test("takes a leader's message", () => {
+  const last = { lastLogIndex: 99, lastLogTerm: 9 };
+  test.each([
+    [{ type: "RequestPreVote", term: 9, proposedTerm: 10, ...last }, true],
+    [{ type: "RequestVote", term: 10, leadershipTransfer: false, ...last }, true],
+    [{ type: "TimeoutNow", term: 9 }, false],
+  ] as const)("takes a leader's replication or a request for a vote (%o)", (message, reopens) => {
     const { world } = closedOnA();
-    const last = { lastLogIndex: 99, lastLogTerm: 9 };
-    world.send("b", "a", { type: "RequestPreVote", term: 9, proposedTerm: 10, ...last });
-    world.send("b", "a", { type: "RequestVote", term: 10, leadershipTransfer: false, ...last });
+    world.send("b", "a", message);
     world.create("b", "other");
     world.run(5000);
-    expect(world.isOpen("a")).toBe(false);
+    expect(world.isOpen("a")).toBe(reopens);
+  });
+
+  test("becomes rare if a stale candidate keeps asking", () => {
+    const { world } = closedOnA();
+    const unload = vi.spyOn(world.node("a", "g"), "unload");
+    for (const _ of upTo(150)) {
+      // The reference model would reject an invented request that reaches the core.
+      if (!world.isOpen("a"))
+        world.send("b", "a", { type: "RequestPreVote", term: 1, proposedTerm: 2, lastLogIndex: 1, lastLogTerm: 1 });
+      world.run(2000);
+    }
+    // After 20, 40 and 80 election timeouts.
+    expect(unload).toHaveBeenCalledTimes(3);
   });
 
   test("waits for the writes that the group has left in the log's queue", () => {
@@ -418,12 +361,7 @@ describe("reopening", () => {
     world.changeGroup("b", "g", { remove: "a" });
     world.awaitClosed("a");
     world.kill("a");
-    const disk = world.at("a").virtualDisk;
-    for (const path of world.filesOf("a", /\.segment$/))
-      disk.damage(path, (bytes) => {
-        const at = Buffer.from(bytes).indexOf(commandOf(MARKED));
-        if (at !== -1) bytes[at] = 0;
-      });
+    world.damageMarked("a");
     world.restart("a");
     world.run(3000);
     expect(world.isOpen("a")).toBe(false);

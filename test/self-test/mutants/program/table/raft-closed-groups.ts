@@ -2,6 +2,7 @@
 import { bugsIn, type Mutant } from "../mutant.js";
 
 const CLOSED = "runtime/host/closed-groups";
+const FAULTS = "runtime/host/closed-group-faults";
 
 export const CLOSED_GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/process/data-directory.ts", CLOSED, [
@@ -127,10 +128,10 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
   ...bugsIn("packages/raft/src/runtime/host/reconciler.ts", CLOSED, [
     {
       id: "CG16",
-      title: "a candidate's message reopens a closed group",
-      find: "this.#advance(group, list, isFromLeader);",
-      replace: "this.#advance(group, list, true);",
-      caughtBy: { file: CLOSED, test: "takes a leader's message" },
+      title: "a request for a vote does not reopen a closed group",
+      find: "this.#advance(group, list, summoner !== null);",
+      replace: "this.#advance(group, list, summoner === 'leader');",
+      caughtBy: { file: FAULTS, test: "added back as it learns of its removal" },
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/host/group-surveys.ts", CLOSED, [
@@ -140,6 +141,15 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       find: ", ...closedReports.values()]",
       replace: "]",
       caughtBy: { file: CLOSED, test: "still reports where the group went" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/group/shutdown.ts", CLOSED, [
+    {
+      id: "CG18",
+      title: "a host that was added back is dismissed for its earlier removal",
+      find: " || this.#hasReturnedSince(configurationIndex)",
+      replace: "",
+      caughtBy: { file: FAULTS, test: "added back as it learns of its removal" },
     },
   ]),
 ];

@@ -1,0 +1,71 @@
+/** A closed group survives races, damage and read errors, and costs the other groups little. */
+import { afterEach, expect, test, vi } from "vitest";
+import { Group } from "../../../src/runtime/group/group.js";
+import { submitChange } from "../../../src/runtime/group/requests.js";
+import { LARGE, PlacedWorld } from "./closing-world.js";
+import { CHANGE, upTo } from "./recovery-world.js";
+
+afterEach(() => void vi.restoreAllMocks());
+
+test.each([false, true])(
+  "a host that is added back as it learns of its removal still votes (wrongly dismissed: %s)",
+  (isDismissed) => {
+    const world = new PlacedWorld("abc");
+    for (const name of "abc")
+      Object.assign(world.at(name).host.root.options, { snapshotLogEntries: 100_000, snapshotLogBytes: 2 ** 30 });
+    world.fill("b", "g", 2, ["b"]);
+    world.changeGroup("b", "g", { add: "c" });
+    world.changeGroup("b", "g", { add: "a" });
+    // a misses its removal, and a backlog that takes several messages.
+    world.kill("a");
+    for (const value of upTo(2)) world.write("b", "g", value, LARGE);
+    world.changeGroup("b", "g", { remove: "a" });
+    world.changeGroup("b", "g", { remove: "c" });
+    for (const value of upTo(25)) world.write("b", "g", value, LARGE);
+    world.run(30_000);
+    world.restart("a");
+    Object.assign(world.at("a").host.root.options, { snapshotLogEntries: 100_000 });
+    world.run(15_000);
+    // The group moves from b back to a.
+    const add = [{ name: "a", address: world.at("a").address }];
+    const leader = world.node("b", "g").running?.raft ?? expect.fail();
+    submitChange(world.node("b", "g"), { kind: "members", add, remove: ["b"] }, CHANGE, () => undefined);
+    const raftOfA = () => world.node("a", "g").running?.raft;
+    // The last message of the backlog is read one iteration of the event loop after its predecessor, as TCP may well do.
+    const { received, leave } = Group.prototype;
+    const end = leader.lastLogIndex;
+    let held: (() => void) | null = null;
+    let wasHeld = false;
+    vi.spyOn(Group.prototype, "received").mockImplementation(function (this: Group, hello, payload) {
+      const message = payload.kind === "message" && this.name === "g" && this.options.id === "a" ? payload.message : null;
+      const isLast =
+        message?.type === "AppendEntries" && message.entries.length > 2 && message.prevLogIndex + message.entries.length >= end;
+      if (!isLast || wasHeld) return received.call(this, hello, payload);
+      wasHeld = true;
+      held = () => received.call(this, hello, payload);
+    });
+    vi.spyOn(Group.prototype, "leave").mockImplementation(function (this: Group, index) {
+      if (held !== null) this.clock.setImmediate(held);
+      held = null;
+      leave.call(this, index);
+    });
+    world.until("a is a learner", () => raftOfA()?.configuration.learners.length === 1, 5000);
+    // b appends the joint configuration, and goes down for 15 s before a has heard of it.
+    const heal = world.network.cut(world.at("b").address, world.at("a").address);
+    world.until(
+      "the joint configuration is durable on b",
+      () => leader.configuration.votersOutgoing.length > 0 && leader.durableIndex === leader.lastLogIndex,
+      5000,
+    );
+    world.kill("b");
+    heal();
+    world.run(1000);
+    expect([wasHeld, raftOfA()?.isDismissed]).toEqual([true, false]);
+    if (isDismissed) world.node("a", "g").running?.driver.feed((raft, now) => raft.dismiss(now));
+    world.run(15_000);
+    expect(world.isOpen("a")).toBe(!isDismissed);
+    world.restart("b");
+    world.until("a is the only voter", () => raftOfA()?.role === "leader" && raftOfA()?.configuration.members.length === 1);
+    world.write("a", "g", 99);
+  },
+);

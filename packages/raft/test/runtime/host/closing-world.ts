@@ -1,0 +1,87 @@
+/** Hosts whose former members close their groups. A test that uses them must restore the mocks afterwards. */
+import { vi } from "vitest";
+import type { Message } from "../../../src/core/index.js";
+import { placementOf } from "../../../src/runtime/host/host-view.js";
+import { Mover } from "../../../src/runtime/host/placement/mover.js";
+import { Placer } from "../../../src/runtime/host/placement/placer.js";
+import { encodeMessage } from "../../../src/runtime/wire/messages.js";
+import { RecoveryWorld } from "./recovery-world.js";
+import { commandOf } from "./virtual-hosts.js";
+
+export const KINDS = [
+  ["in memory", null],
+  ["on disk", (_group: string, id: number) => `${id}`],
+] as const;
+type PathOf = (typeof KINDS)[number][1];
+
+/** About one segment for each write. */
+export const LARGE = 50_000;
+/** A command that is easy to find in a file. */
+export const MARKED = 0x7a6b5c4d;
+/** A heartbeat that a deposed leader sent long ago. */
+export const OLD_HEARTBEAT: Message = { type: "Heartbeat", term: 1, leaderCommit: 0, readRound: 0, leases: false };
+
+/** Placement is recorded, but the test chooses and moves the voters, in ways that the cluster would refuse or undo. */
+export class PlacedWorld extends RecoveryWorld {
+  constructor(names: string, pathOf: PathOf = null, isPlaced = true) {
+    vi.spyOn(Mover.prototype, "tick").mockReturnValue();
+    vi.spyOn(Placer.prototype, "isOn", "get").mockReturnValue(false);
+    vi.spyOn(Placer.prototype, "initialVotersOf").mockReturnValue(null);
+    vi.spyOn(Placer.prototype, "grown").mockImplementation(function* () {});
+    super(names, pathOf, false, isPlaced ? { placement: { replicas: 1 }, balanceLeaders: false } : {});
+    if (isPlaced) this.until("placement is recorded", () => this.hosts.every(({ host }) => placementOf(host.root) !== null));
+  }
+
+  /** Creates group g with 12 values on the hosts `from`, and moves it to the hosts `to`. */
+  fillAndMove(from: string, to: string): void {
+    this.fill(from.charAt(0), "g", 12, from.split(""));
+    this.changeGroup(from.charAt(0), "g", { add: to });
+    this.changeGroup(to.charAt(0), "g", { remove: from });
+  }
+
+  isOpen(name: string): boolean {
+    return [...this.at(name).host.groups].some(({ record }) => record.name === "g");
+  }
+
+  awaitClosed(names: string): void {
+    this.until(`${names} have closed the group`, () => names.split("").every((name) => !this.isOpen(name)));
+    this.run(500);
+  }
+
+  send(from: string, to: string, message: Message): void {
+    this.deliver(from, to, encodeMessage(this.node(to, "g").number, message));
+  }
+
+  /** Reopens the group without repairing anything that the host may have forgotten. */
+  reopen(from: string, to: string): void {
+    this.send(from, to, OLD_HEARTBEAT);
+    this.until(`${to} has reopened the group`, () => this.node(to, "g").running !== null);
+  }
+
+  promisesOf(name: string): unknown {
+    const raft = this.node(name, "g").running?.raft;
+    return [raft?.currentTerm, raft?.votedFor, raft?.lastLogIndex, raft?.termAt(raft.lastLogIndex)];
+  }
+
+  /** Corrupts the entry with the command `MARKED`. */
+  damageMarked(name: string): void {
+    for (const path of this.filesOf(name, /\.segment$/))
+      this.at(name).virtualDisk.damage(path, (bytes) => {
+        const at = Buffer.from(bytes).indexOf(commandOf(MARKED));
+        if (at !== -1) bytes[at] = 0;
+      });
+  }
+
+  filesOf(name: string, pattern: RegExp): readonly string[] {
+    return this.at(name).virtualDisk.paths.filter((path) => pattern.test(path));
+  }
+}
+
+export function closedOnA(pathOf: PathOf = null): { world: PlacedWorld; promised: unknown } {
+  const world = new PlacedWorld("ab", pathOf);
+  world.fillAndMove("a", "b");
+  world.run(3000);
+  const promised = world.promisesOf("a");
+  world.awaitClosed("a");
+  return { world, promised };
+}
