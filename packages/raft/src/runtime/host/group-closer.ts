@@ -80,12 +80,13 @@ export class GroupCloser<Machine extends StateMachine> {
   }
 
   /**
-   * Until its removal is committed, `reachable` includes this host, and the others may need it (dissertation 4.2.2). A member that has
-   * lost entries may have lost the one that added it again. An unfinished restore lists no host at all.
+   * Until its removal is committed, `reachable` includes this host, and the others may need it (dissertation 4.2.2). An unfinished
+   * restore lists no host at all. A member that awaits repair is closed too, because only then can the shared log move its entries. It
+   * neither votes nor campaigns, and if it has lost the entry that added it again, the leader reopens it.
    */
   #isExcluded(node: Group): boolean {
     const raft = node.running?.raft;
-    if (raft === undefined || raft.recovering !== null || this.#parts.census.restoring.has(node)) return false;
+    if (raft === undefined || this.#parts.census.restoring.has(node)) return false;
     return raft.isDismissed || !raft.reachable.some(({ id }) => id === raft.id);
   }
 

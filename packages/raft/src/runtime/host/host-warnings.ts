@@ -4,7 +4,7 @@ import { memberName } from "../member-id.js";
 import { type Timer, Timers } from "../timers.js";
 import { warningOfOlderHosts } from "./capacity.js";
 import { groupsLackingDescriptors, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
-import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf, placementOf } from "./host-view.js";
+import { cannotStartText, electionTimeouts, groupsText, type HostView, hostsOf, listOf, placementOf } from "./host-view.js";
 
 export class HostWarnings {
   readonly #host: HostView;
@@ -39,8 +39,15 @@ export class HostWarnings {
 
   /** The shared log cannot drop old segments, because it cannot copy a stopped group's entries out of them. */
   logIsPinned(group: number, bytes: number, why: string): void {
-    this.#host.root.warning(
-      `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the stopped group "${this.#host.nodeOf(group)?.name ?? group}" cannot be read (${why}): fix the group's state machine and restart this host, or call host.removeGroup`,
+    const { root, closedReports } = this.#host;
+    const list = listOf(root);
+    const name = this.#host.nodeOf(group)?.name ?? (list === "notStarted" ? undefined : list.get(group)?.name) ?? group;
+    // A closed group is healthy on other hosts, so removing it would destroy data.
+    const [kind, remedy] = closedReports.has(group)
+      ? ["closed", "check the disk and restart this host, which then repairs its log"]
+      : ["stopped", "fix the group's state machine and restart this host, or call host.removeGroup"];
+    root.warning(
+      `the shared log has grown to ${(bytes / 2 ** 20).toFixed(1)} MiB and cannot be trimmed, because the entries of the ${kind} group "${name}" cannot be read (${why}): ${remedy}`,
     );
   }
 

@@ -1,10 +1,11 @@
 /**
  * Copies the entries of stopped groups to the end of a shared log. A running group rewrites its entries from memory when they pin old
  * segments. A group that has stopped, for example because it has failed or moved away, cannot, so the log would grow forever.
+ * The placeholders of lost entries are copied too, so that the group still comes back as recovering.
  */
-import type { PersistBatch } from "../../core/output.js";
 import type { Clock, Disk } from "../ports.js";
 import { asError, perform, runTask, type Task } from "../task.js";
+import type { GroupWrite } from "./batch.js";
 import type { Segment } from "./full-segments.js";
 import { recordedBounds } from "./joint-segments.js";
 import { readBack } from "./read-back.js";
@@ -28,7 +29,7 @@ interface SharedLog {
   stopped(group: number): CarriedGroup | null;
   /** The full segments that any of these groups needs, oldest first. */
   segmentsOf(groups: readonly number[]): readonly Segment[];
-  enqueue(group: number, batch: Pick<PersistBatch, "hardState" | "logStart" | "entries">): void;
+  enqueue(group: number, batch: GroupWrite["batch"]): void;
 }
 
 export class CarryForward {

@@ -13,7 +13,15 @@ import { nameSegments, readLogFolder, type SegmentFile } from "./joint-commit.js
 import type { LogEnd } from "./joint-segments.js";
 import type { SegmentToRead } from "./log-reader.js";
 import { readWhole } from "./read.js";
-import { coverWithSnapshot, giveUpLog, LogDamage, LogReplay, type ReplayedGroup, type TakenBatch } from "./recovery.js";
+import {
+  coverWithSnapshot,
+  giveUpLog,
+  LogDamage,
+  LogReplay,
+  type ReplayedGroup,
+  recoveredFrom,
+  type TakenBatch,
+} from "./recovery.js";
 import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER, segmentPath } from "./segment.js";
 import { newestRun, readHead } from "./segment-files.js";
 import { type LogOptions, WriteAheadLog } from "./write-ahead-log.js";
@@ -115,16 +123,6 @@ function beyondSnapshot(replayed: ReplayedGroup, snapshot: LogPosition | null): 
   Object.assign(replayed, { start: reached, first: reached.index + 1, entries: [], last: reached, broken: true });
   const what = snapshot === null ? "there is no intact snapshot" : `the newest intact snapshot ends at index ${reached.index}`;
   return `${what}, but the log starts after index ${start.index}: newer snapshots are damaged or missing`;
-}
-
-function recoveredFrom({ hardState, start, entries, broken }: ReplayedGroup): RecoveredGroup {
-  const firstLost = entries.findIndex(({ type }) => type === "lost");
-  const whole = (firstLost === -1 ? entries : entries.slice(0, firstLost)).filter((item) => item.type !== "lost");
-  if (firstLost === -1 && !broken && hardState.recovering !== true) return { hardState, start, entries: whole };
-  const remaining = firstLost === -1 || broken ? null : entries.slice(firstLost);
-  // The stored commit index refers to the old log. It must not mark the entries that replace the lost ones as committed.
-  const commitIndex = Math.min(hardState.commitIndex, start.index + whole.length);
-  return { hardState: { ...hardState, commitIndex, recovering: true }, start, entries: whole, recovering: { remaining } };
 }
 
 function* replaySegments({ disk, owner, manyGroups }: LogOptions, found: readonly SegmentFile[]): Task<LogReplay> {

@@ -1,5 +1,5 @@
 /** Reads entries back from the segments of an open log, for groups that have stopped, and so no longer have them in memory. */
-import type { Entry, Index, LogItem } from "../../core/types.js";
+import type { Index, LogItem } from "../../core/types.js";
 import type { Disk } from "../ports.js";
 import { asError, type Task } from "../task.js";
 import type { ReadBatch } from "./batch.js";
@@ -27,7 +27,7 @@ export function* readBack(
   segments: readonly SegmentToScan[],
   groups: ReadonlyMap<number, GroupBounds>,
   rest: () => Task<void>,
-): Task<ReadonlyMap<number, readonly Entry[] | Error>> {
+): Task<ReadonlyMap<number, readonly LogItem[] | Error>> {
   const found = new Map([...groups.keys()].map((group) => [group, new Map<Index, LogItem>()]));
   const failures = new Map<number, Error>();
   const take = ({ steps }: ReadBatch): void => {
@@ -44,7 +44,7 @@ export function* readBack(
   return new Map(
     [...groups].map(([group, { start, last }]) => {
       const items = Array.from({ length: last.index - start.index }, (_, at) => found.get(group)?.get(start.index + 1 + at));
-      const isWhole = items.every((item) => item !== undefined && item.type !== "lost");
+      const isWhole = items.every((item) => item !== undefined);
       return [group, failures.get(group) ?? (isWhole ? items : new Error("some of them were lost earlier"))];
     }),
   );

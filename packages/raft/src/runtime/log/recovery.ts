@@ -13,6 +13,7 @@ import { matchAcrossCopies } from "../../core/error-identity.js";
 import type { HardState, Index, LogItem, LogPosition, Term } from "../../core/types.js";
 import type { ReadBatch } from "./batch.js";
 import type { Segment } from "./full-segments.js";
+import type { RecoveredGroup } from "./group-log.js";
 import type { LogEnd } from "./joint-segments.js";
 import { type Damaged, LogReader, type SegmentToRead } from "./log-reader.js";
 import { foreignOwner, type Owner } from "./owner-block.js";
@@ -232,6 +233,19 @@ export class LogReplay {
     }
     return synced;
   }
+}
+
+type StoredLog = Pick<ReplayedGroup, "hardState" | "start" | "broken"> & { readonly entries: readonly LogItem[] };
+
+/** The log with which a group starts. If any of it was lost, the member is recovering, and does not vote until it is repaired. */
+export function recoveredFrom({ hardState, start, entries, broken }: StoredLog): RecoveredGroup {
+  const firstLost = entries.findIndex(({ type }) => type === "lost");
+  const whole = (firstLost === -1 ? entries : entries.slice(0, firstLost)).filter((item) => item.type !== "lost");
+  if (firstLost === -1 && !broken && hardState.recovering !== true) return { hardState, start, entries: whole };
+  const remaining = firstLost === -1 || broken ? null : entries.slice(firstLost);
+  // The stored commit index refers to the old log. It must not mark the entries that replace the lost ones as committed.
+  const commitIndex = Math.min(hardState.commitIndex, start.index + whole.length);
+  return { hardState: { ...hardState, commitIndex, recovering: true }, start, entries: whole, recovering: { remaining } };
 }
 
 function markBroken(group: ReplayedGroup): void {

@@ -29,6 +29,7 @@ import {
 import type { Owner } from "./owner-block.js";
 import { readBack } from "./read-back.js";
 import { aligned, SECTOR_BYTES } from "./record.js";
+import { recoveredFrom } from "./recovery.js";
 import { renameDurably } from "./replace-file.js";
 import { EMPTY_BOUNDS, type GroupBounds, LOG_FOLDER } from "./segment.js";
 import { SPARE_PATH, SpareSegment } from "./spare-segment.js";
@@ -95,7 +96,7 @@ interface GroupState extends CarriedGroup {
 
 interface QueuedWrite {
   readonly group: number;
-  readonly batch: PersistBatch;
+  readonly batch: GroupWrite["batch"] & Pick<PersistBatch, "ticket">;
   readonly since: Micros;
 }
 
@@ -257,9 +258,10 @@ export class WriteAheadLog {
       const segments = [...this.#full.all, ...active].filter((each) => groups.some((group) => this.#holds(group, each)));
       const read = yield* readBack(this.#disk, segments, bounds, () => pause(0));
       return new Map(
-        Array.from(bounds, ([group, { hardState, start }]) => {
-          const entries = hardState.recovering === true ? new Error("part of it was lost earlier") : read.get(group);
-          return [group, entries === undefined || entries instanceof Error ? asError(entries) : { hardState, start, entries }];
+        Array.from(bounds, ([group, { hardState, start }]): [number, RecoveredGroup | Error] => {
+          const entries = read.get(group);
+          if (entries === undefined || entries instanceof Error) return [group, asError(entries)];
+          return [group, recoveredFrom({ hardState, start, entries, broken: false })];
         }),
       );
     } finally {
@@ -341,7 +343,10 @@ export class WriteAheadLog {
     let bytes = 0;
     let count = 0;
     for (const { batch } of this.#queue) {
-      const size = batch.entries.reduce((sum, entry) => sum + entry.data.length + ENTRY_OVERHEAD_BYTES, WRITE_OVERHEAD_BYTES);
+      const size = batch.entries.reduce(
+        (sum, item) => sum + (item.type === "lost" ? 0 : item.data.length) + ENTRY_OVERHEAD_BYTES,
+        WRITE_OVERHEAD_BYTES,
+      );
       if (count > 0 && bytes + size > max) break;
       bytes += size;
       count += 1;
@@ -399,7 +404,7 @@ export class WriteAheadLog {
     );
   }
 
-  #updateBounds(group: number, batch: PersistBatch, highest: Map<number, Index>): void {
+  #updateBounds(group: number, batch: GroupWrite["batch"], highest: Map<number, Index>): void {
     const state = this.#group(group);
     Object.assign(state, boundsAfter(state, batch));
     const last = batch.entries.at(-1);
@@ -657,8 +662,8 @@ export class WriteAheadLog {
   }
 
   /** A write on behalf of a stopped group. Ticket 0 is never reported. */
-  #ownWrite(group: number, batch: Pick<PersistBatch, "hardState" | "logStart" | "entries">): QueuedWrite {
-    return { group, batch: { ticket: 0, hardStateChanged: false, ...batch }, since: this.#options.clock.now() };
+  #ownWrite(group: number, batch: GroupWrite["batch"]): QueuedWrite {
+    return { group, batch: { ticket: 0, ...batch }, since: this.#options.clock.now() };
   }
 
   /** Whether a group would miss entries without this segment. */

@@ -253,9 +253,7 @@ function* openLocked(options: DirectoryOptions, own: StoredGroup, others?: FindO
     yield* perform((done) => opened.log.close(() => done(null)));
     throw error;
   }
-  // What is known of lost entries cannot be read back, so such a log stays in memory.
-  const intact = [...closed.keys()].filter((group) => recovered.get(group)?.recovering === undefined);
-  const unread = new Map([...refusals.keys(), ...intact].map((group) => [group, null]));
+  const unread = new Map([...refusals.keys(), ...closed.keys()].map((group) => [group, null]));
   for (const group of unread.keys()) recovered.delete(group);
   return directoryOf(disk, own.number, identity, { ...opened, groups, refusals, recovered, unread, findGroup });
 }

@@ -2,7 +2,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { Group } from "../../../src/runtime/group/group.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
-import { LARGE, PlacedWorld } from "./closing-world.js";
+import { closedOnA, LARGE, MARKED, PlacedWorld } from "./closing-world.js";
 import { CHANGE, upTo } from "./recovery-world.js";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -69,3 +69,42 @@ test.each([false, true])(
     world.write("a", "g", 99);
   },
 );
+
+test.each(["closed", "reopened", "restarted"])(
+  "a former member's lost entry does not pin the log, and stays lost (%s)",
+  (mode) => {
+    const world = new PlacedWorld("abc");
+    Object.assign(world.at("a").host.root.options, { snapshotLogEntries: 1000 });
+    world.fill("b", "g", 2, ["a", "b", "c"]);
+    world.write("b", "g", MARKED, 64);
+    world.changeGroup("b", "g", { remove: "a" });
+    world.awaitClosed("a");
+    world.kill("a");
+    world.damageMarked("a");
+    world.restart("a");
+    world.run(2000);
+    if (mode === "reopened") {
+      world.reopen("c", "a");
+      world.awaitClosed("a");
+    }
+    const before = world.filesOf("a", /\.segment$/);
+    world.create("a", "busy", ["a"]);
+    for (const value of upTo(60)) world.write("a", "busy", value, LARGE);
+    expect(world.filesOf("a", /\.segment$/).filter((path) => before.includes(path))).toEqual([]);
+    if (mode === "restarted") world.restart("a");
+    world.run(2000);
+    world.reopen("b", "a");
+    expect(world.node("a", "g").running?.raft.recovering).not.toBeNull();
+    world.changeGroup("b", "g", { add: "a" });
+    expect(world.values("a", "g")).toEqual([1, 2, MARKED]);
+  },
+);
+
+test("the warning about a closed group that pins the log names it, and does not advise removing it", () => {
+  const { world } = closedOnA();
+  world.at("a").virtualDisk.before = (kind, path) => (kind === "read" && path.endsWith(".segment") ? "EIO" : null);
+  world.create("a", "busy", ["a"]);
+  for (const value of upTo(25)) world.write("a", "busy", value, LARGE);
+  expect(world.warnings("a")).toMatch(/closed group "g" cannot be read .* restart this host/);
+  expect(world.warnings("a")).not.toContain("removeGroup");
+});

@@ -367,9 +367,7 @@ describe("reopening", () => {
     expect(world.isOpen("a")).toBe(false);
     world.reopen("b", "a");
     expect(world.node("a", "g").running?.raft.recovering === null).toBe(isCovered);
-    // A member that may have lost the entry that added it again stays open.
-    world.run(30_000);
-    expect(world.isOpen("a")).toBe(!isCovered);
+    world.awaitClosed("a");
     world.changeGroup("b", "g", { add: "a" });
     expect(world.values("a", "g")).toEqual([1, 2, MARKED]);
   });

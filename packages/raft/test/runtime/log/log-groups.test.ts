@@ -184,13 +184,14 @@ describe("a stopped group's entries", () => {
     expect([hardState, entries]).toEqual([state(2), [entry(1, 1), entry(2, 2)]]);
   });
 
-  test("stay in place if one of them is lost, and awaits repair", () => {
+  test("are carried forward with the placeholder of one that is lost, and awaits repair", () => {
     const { disk, log, group, fill } = start();
     const lost = { ...entry(3, 2, ""), type: "lost" } as unknown as Entry;
     group.append({ ...batch(3, [lost]), hardState: { ...state(2), recovering: true } });
     log.leave(1);
-    fill(15);
-    expect(disk.files.has(FIRST)).toBe(true);
+    fill(30);
+    expect(disk.files.has(FIRST)).toBe(false);
+    expect(open(disk.copy()).groups.get(1)?.recovering).toEqual({ remaining: [{ index: 3, term: 2, type: "lost" }] });
   });
 
   test("stay in place if the disk has lost a batch, which may have overwritten some of them", () => {

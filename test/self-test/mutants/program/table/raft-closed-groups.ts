@@ -16,8 +16,8 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
     {
       id: "CG02",
       title: "a group that stays closed across a restart comes back empty",
-      find: "[...refusals.keys(), ...intact].map((group) => [group, null]));",
-      replace: "[...refusals.keys()].map((group) => [group, null])); for (const group of intact) recovered.delete(group);",
+      find: "[...refusals.keys(), ...closed.keys()].map((group) => [group, null]));",
+      replace: "[...refusals.keys()].map((group) => [group, null])); for (const group of closed.keys()) recovered.delete(group);",
       caughtBy: { file: CLOSED, test: "elects no second leader" },
     },
     {
@@ -94,13 +94,6 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       caughtBy: { file: CLOSED, test: "not while its removal is uncommitted" },
     },
     {
-      id: "CG12",
-      title: "a host closes a group in which it has lost entries",
-      find: "|| raft.recovering !== null ",
-      replace: "",
-      caughtBy: { file: CLOSED, test: "copes with an entry that was damaged" },
-    },
-    {
       id: "CG13",
       title: "a host closes a group that it is restoring",
       find: " || this.#parts.census.restoring.has(node)",
@@ -150,6 +143,25 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       find: " || this.#hasReturnedSince(configurationIndex)",
       replace: "",
       caughtBy: { file: FAULTS, test: "added back as it learns of its removal" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", CLOSED, [
+    {
+      id: "CG19",
+      title: "a closed group that has lost entries is reopened as if it were intact",
+      find: "recoveredFrom({ hardState, start, entries, broken: false })",
+      replace:
+        "recoveredFrom({ hardState: { ...hardState, recovering: false }, start, entries: entries.slice(0, Math.max(0, entries.findIndex(({ type }) => type === 'lost'))), broken: false })",
+      caughtBy: { file: FAULTS, test: "lost entry does not pin the log" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/read-back.ts", CLOSED, [
+    {
+      id: "CG20",
+      title: "a lost entry of a closed group pins the shared log",
+      find: "items.every((item) => item !== undefined)",
+      replace: "items.every((item): item is LogItem => item !== undefined && item.type !== 'lost')",
+      caughtBy: { file: FAULTS, test: "lost entry does not pin the log" },
     },
   ]),
 ];

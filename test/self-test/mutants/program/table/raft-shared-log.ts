@@ -16,12 +16,6 @@ export const SHARED_LOG: readonly Mutant[] = [
       replace: 'if (reading.kind === "damaged") continue;\nif (reading.kind !== "batch") throw',
     },
     {
-      id: "WB03",
-      title: "a placeholder for a lost entry is carried forward as an entry",
-      find: 'item !== undefined && item.type !== "lost"',
-      replace: "item !== undefined",
-    },
-    {
       id: "WB04",
       title: "zeros at the end of a full segment pass for the end of the log",
       find: "position), next, false)",
@@ -37,7 +31,7 @@ export const SHARED_LOG: readonly Mutant[] = [
       id: "WB06",
       title: "a group is carried forward without its lost entries",
       find: 'isWhole ? items : new Error("some of them were lost earlier")',
-      replace: 'items.filter((item): item is Entry => item !== undefined && item.type !== "lost")',
+      replace: 'items.filter((item): item is LogItem => item !== undefined && item.type !== "lost")',
     },
   ]),
   ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", "runtime/log/log-groups", [
