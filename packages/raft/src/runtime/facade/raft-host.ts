@@ -123,7 +123,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    *
    * ```ts
    * const orders = await host.restoreGroup("orders", "orders.backup");
-   * await orders.membership.add(otherHosts);
+   * await orders.membership.add(otherHosts); // only without placement
    * ```
    */
   restoreGroup(name: string, file: string): Promise<RaftNode<Machine>>;
@@ -218,7 +218,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
   readonly failed: Promise<RaftError>;
   status(): RaftHostStatus;
   /**
-   * The metrics of the host and of the groups that have run on it, in Prometheus's text format. The call blocks the process for about
+   * The metrics of the host and of the groups that it has open, in Prometheus's text format. The call blocks the process for about
    * 0.2 ms per group, so with thousands of groups, list those that you need in `groups`. Unknown names are skipped.
    *
    * ```ts
