@@ -1,6 +1,5 @@
 /** The many-groups example under load, through a deploy, a rollback, new, retired and lost hosts, and deletions. */
 import { rmSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { PlacementStatus } from "@quorate/raft";
 import { type Child, CLI, present, until } from "@quorate/test-support";
@@ -62,21 +61,18 @@ async function exitCodeOf(child: Child, what: string): Promise<number | null> {
 /** Starts the initial hosts. */
 async function setUpDrill(initial = "abcde") {
   const shops = await setUpShops(initial);
-  const { run, ready, call, processes, addressOf, data } = shops;
-  const hosts = new Map<string, Child>();
+  const { run, ready, call, processes, cluster } = shops;
+  const running = (): string[] => cluster.names.filter((name) => cluster.isRunning(name));
   const receipts = new Set<string>();
   const customers: Customer[] = [];
   const load = new AbortController();
   onTestFinished(() => load.abort());
 
   function start(name: string, release: string): void {
-    const child = run("server", name, release);
-    child.onLine((line) => receipts.add(/"item":"([^"]+)"/.exec(line)?.[1] ?? ""));
-    hosts.set(name, child);
+    run("server", name, release).onLine((line) => receipts.add(/"item":"([^"]+)"/.exec(line)?.[1] ?? ""));
   }
   async function stop(name: string, signal: NodeJS.Signals | null): Promise<number | null> {
-    const child = present(hosts.get(name), name);
-    hosts.delete(name);
+    const child = cluster.member(name);
     if (signal !== null) child.kill(signal);
     return exitCodeOf(child, `${name}, after ${signal ?? "its removal"},`);
   }
@@ -90,13 +86,13 @@ async function setUpDrill(initial = "abcde") {
   async function expectProgress(after: string): Promise<void> {
     for (const [customer, before] of customers.map((each) => [each, each.count + 1] as const))
       await until(
-        () => customer.count > before && [...hosts.keys()].every((name) => (customer.seen.get(name) ?? 0) > before),
+        () => customer.count > before && running().every((name) => (customer.seen.get(name) ?? 0) > before),
         () => `${customer.tenant} to advance after ${after}: ${customer.count}, ${JSON.stringify([...customer.seen])}`,
-        // A forwarded stream that is silent for 15 s is closed, but a local one never is.
-        12_000,
+        // A watch waits ten election timeouts for a lost message.
+        20_000,
       );
   }
-  async function deploy(release: string, names = [...hosts.keys()]): Promise<void> {
+  async function deploy(release: string, names = running()): Promise<void> {
     for (const name of names) {
       expect(await stop(name, "SIGTERM")).toBe(0);
       start(name, release);
@@ -105,13 +101,13 @@ async function setUpDrill(initial = "abcde") {
     await expectProgress(`the deploy of release ${release}`);
   }
   async function quorate(via: string, words: string): Promise<string> {
-    const command = processes.node("quorate", CLI, [...words.split(" "), "--data", join(data, via)]);
+    const command = processes.node("quorate", CLI, [...words.split(" "), "--data", cluster.directory(via)]);
     expect(await exitCodeOf(command, `quorate ${words}`), command.lines.join("\n") + command.errors).toBe(0);
     return command.lines.join("\n");
   }
   async function addHost(name: string): Promise<void> {
     start(name, "1");
-    await quorate("a", `member add ${addressOf(name)}`);
+    await quorate("a", `member add ${cluster.addresses(name).peer}`);
     await ready(name);
   }
   /** Waits until no tenant has to move, and each has three of these hosts, which all have tenants. */
@@ -144,7 +140,7 @@ async function setUpDrill(initial = "abcde") {
   }
 
   for (const name of initial) start(name, "1");
-  await Promise.all([...hosts.keys()].map(ready));
+  await Promise.all(running().map(ready));
   return { ...shops, start, stop, addTenants, addHost, expectProgress, expectVoters, deploy, quorate, expectAllOrders };
 }
 
@@ -176,7 +172,7 @@ test("no acknowledged order is lost or doubled, and no watch goes silent", LONG,
 });
 
 test("three hosts grow to six, lose one with its disk, and shrink to four, and no acknowledged order is lost", LONG, async () => {
-  const { data, stop, addTenants, addHost, expectProgress, expectVoters, quorate, expectAllOrders } = await setUpDrill("abc");
+  const { cluster, stop, addTenants, addHost, expectProgress, expectVoters, quorate, expectAllOrders } = await setUpDrill("abc");
   await addTenants(16);
   await expectProgress("the start");
   for (const name of "def") await addHost(name);
@@ -184,7 +180,7 @@ test("three hosts grow to six, lose one with its disk, and shrink to four, and n
   await expectProgress("the growth");
 
   await stop("b", "SIGKILL");
-  rmSync(join(data, "b"), { recursive: true });
+  rmSync(cluster.directory("b"), { recursive: true });
   await addTenants(2);
   expect(await quorate("e", "member retire b")).toContain("b has been retired");
   await expectVoters("acdef");

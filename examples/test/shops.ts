@@ -1,15 +1,20 @@
 /** The hosts of the many-groups example, and requests to them. */
 import { fileURLToPath } from "node:url";
-import { freePorts, Processes, until } from "@quorate/test-support";
+import { freePorts, ProcessCluster, Processes, until } from "@quorate/test-support";
 import { onTestFinished } from "vitest";
+
+const NAMES = Array.from("abcdef");
 
 export async function setUpShops(HOSTS = "abcde") {
   const processes = new Processes();
   onTestFinished(() => processes.endAll());
-  const [first = 0] = await freePorts(12);
-  const env = { HOSTS, DATA: processes.folder(), PEER_PORT: String(first), HTTP_PORT: String(first + 6) };
-  const addressOf = (name: string, base = first): string => `127.0.0.1:${base + "abcdef".indexOf(name)}`;
-  const urlOf = (name: string, path: string): string => `http://${addressOf(name, first + 6)}${path}`;
+  // The example gives its hosts consecutive ports.
+  const [peerPort = 0] = await freePorts(2 * NAMES.length);
+  const httpPort = peerPort + NAMES.length;
+  const addressesAt = (index: number) => ({ peer: `127.0.0.1:${peerPort + index}`, client: `127.0.0.1:${httpPort + index}` });
+  const cluster = new ProcessCluster(processes, new Map(NAMES.map((name, index) => [name, addressesAt(index)])));
+  const env = { HOSTS, DATA: cluster.folder, PEER_PORT: String(peerPort), HTTP_PORT: String(httpPort) };
+  const urlOf = (name: string, path: string): string => `http://${cluster.endpoint(name)}${path}`;
   /** Resolves with the status and the body, or with "failed". */
   const call = (name: string, method: string, path: string): Promise<string> =>
     fetch(urlOf(name, path), { method })
@@ -17,15 +22,13 @@ export async function setUpShops(HOSTS = "abcde") {
       .catch(() => "failed");
   return {
     processes,
-    data: env.DATA,
-    addressOf,
+    cluster,
     urlOf,
     call,
-    run: (program: string, name = "a", RELEASE = "1") =>
-      processes.node(name, fileURLToPath(new URL(`../dist/many-groups/${program}.js`, import.meta.url)), [name], {
-        ...env,
-        RELEASE,
-      }),
+    run(program: string, name = "a", RELEASE = "1") {
+      const path = fileURLToPath(new URL(`../dist/many-groups/${program}.js`, import.meta.url));
+      return cluster.spawn(name, [process.execPath, path, name], { ...env, RELEASE });
+    },
     ready: (name: string) =>
       until(
         async () => (await call(name, "GET", "/ready")) === "200 ready",

@@ -97,6 +97,12 @@ function define(version, limits) {
       },
       ring: () => see("timer"),
     },
+    queries: {
+      count(state) {
+        see("named query");
+        return state.count;
+      },
+    },
   });
 }
 
@@ -156,6 +162,16 @@ async function useMachine(node) {
   }
   await concurrently("repair", (name) => first.admin(node).repair(() => see("repair", name)));
   for (const watch of watches) await request("return", () => watch.return());
+  await useNamedQueries(node);
+}
+
+/** @param {Parameters<typeof first.at>[0]} target */
+async function useNamedQueries(target) {
+  const watch = request("watchQuery", () => first.watchQuery(target, "count"));
+  await request("next", () => watch.next());
+  await Promise.all([request("next", () => watch.next()), concurrently("command", () => first.at(target).add())]);
+  await concurrently("named query", () => first.at(target).count());
+  await request("return", () => watch.return());
 }
 
 const OF_MACHINES = [
@@ -167,6 +183,7 @@ const OF_MACHINES = [
   "watch",
   "query",
   "terminable query",
+  "named query",
   "repair",
   "logger",
 ];
@@ -264,6 +281,7 @@ const SUBJECTS = {
     await concurrently("create", (name) => host.createGroup(name.slice(-8)));
     request("onReplica", () => host.onReplica(hook));
     await useMachine(await request("create", () => host.createGroup("group")));
+    await useNamedQueries(request("route", () => host.route("group")));
     await request("remove", () => host.removeGroup("group"));
     request("metrics", () => host.metrics({ groups: /** @type {never} */ ("a mistake that is logged") }));
     await untilSeen(...OF_MACHINES, "hook", "cleanup");
