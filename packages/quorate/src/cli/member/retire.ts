@@ -9,7 +9,7 @@ import { noEndpoint } from "../calls/channels.js";
 import { NodeClient } from "../calls/node-client.js";
 import { CommandFailure, type ExitCode, usage } from "../failure.js";
 import { printable, printableJson } from "../output/table.js";
-import { stuckGroupLines } from "../status/placement-view.js";
+import { stuckGroupLines, withCommands } from "../status/placement-view.js";
 import { GRACE_MS } from "./node-requests.js";
 import type { MemberSettings, Retirement } from "./settings.js";
 
@@ -66,7 +66,7 @@ class Progress {
     redraw?.("");
     if (this.#remaining === null)
       print(
-        `${name} is retiring, and continues to if you interrupt this command. To keep it, run quorate member retire ${name} --cancel`,
+        `${name} is retiring, and interrupting this command does not stop that. To keep it, run quorate member retire ${name} --cancel`,
       );
     for (const line of stuck) if (!this.#stuck.includes(line)) print(line);
     const line =
@@ -85,8 +85,7 @@ class Progress {
 }
 
 function failureOf(error: unknown, directory: string | undefined): unknown {
-  if (error instanceof RaftError)
-    return new CommandFailure(printable(error.message.replaceAll(/host\.membership\.(add|remove)/g, "quorate member $1")));
+  if (error instanceof RaftError) return new CommandFailure(printable(withCommands(error.message)));
   if (!(error instanceof CallError)) return error;
   return new CommandFailure(
     `${directory}: ${describeCallFailure(error)}. The cluster may have received the request: repeat the command through any host`,

@@ -27,5 +27,12 @@ function summaryOf({ replicas, moving, stuck, settled }: PlacementStatus): strin
 /** One line for each reason. */
 export function stuckGroupLines(groups: readonly StuckGroup[]): string[] {
   const byReason = namesByProblem(groups.map(({ name, reason }) => ({ name, problem: reason })));
-  return Array.from(byReason, ([reason, names]) => `${groupNames(names, 5)} cannot move: ${reason}`);
+  return Array.from(byReason, ([reason, names]) =>
+    withCommands(names[0] === "" ? reason : `${groupNames(names, 5)} cannot move: ${reason}`),
+  );
+}
+
+/** Names the commands in place of the library's methods. */
+export function withCommands(text: string): string {
+  return text.replaceAll(/host\.membership\.(add|remove|cancel)/g, "quorate member $1");
 }

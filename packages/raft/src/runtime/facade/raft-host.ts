@@ -198,7 +198,7 @@ export interface RaftHost<Machine extends StateMachine = StateMachine> extends A
    * be called on any host. If the call is interrupted, the retirement continues, and you can call it again to keep waiting.
    * Rejects with the reason `tooFewHosts` if the other hosts could not hold all replicas, and with the code `unknownMember` if
    * the host has already been removed. It waits for any leaderless group that may need the host. To accept the loss of such a
-   * group, use `membership.remove`.
+   * group, use `membership.remove`. This call then resolves too, although that group still lists the host.
    *
    * ```ts
    * await host.retire("f", { onProgress: ({ remaining, stuckGroups }) => console.log(remaining, stuckGroups) });

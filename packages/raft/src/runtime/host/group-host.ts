@@ -166,12 +166,13 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
       stoppedGroups: () => this.#stoppedGroups(),
       refusalOf: (hello) => this.#refusalOf(hello),
       onNote: (from, note) => this.#received(from, note),
+      ignoresRootMessages: () => this.placer.awaitsMark,
       onRoutedNote: (from, note) => this.routing.received(from, note),
       onNoSuchGroup: (from, group) => this.#confirmations.noSuchGroup(from, group),
       onStrayMessage: (group, summoner) => this.#reconciler.onMessageFor(group, summoner),
       onConnected: (name) => {
         this.#confirmations.announceTo(name);
-        this.placer.announcements.hasten();
+        this.placer.announcements.connected(name);
       },
       onTick: () => this.#tick(),
       onPinned: (group, bytes, why) => this.#warnings.logIsPinned(group, bytes, why),

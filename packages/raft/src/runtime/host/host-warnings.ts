@@ -59,7 +59,11 @@ export class HostWarnings {
     // An unstarted group has a node only during an attempt, but may have data from before a restart.
     const names = new Set([...listing.map(({ node }) => node.name), ...Array.from(this.#host.unstarted, ({ name }) => name)]);
     if (names.size === 0) return null;
-    return `keep its data directory until it has been replaced in ${groupsText([...names])}, because it may hold the only copy (docs/guides/disaster.md)`;
+    const advice = `keep its data directory until it has been replaced in ${groupsText([...names])}, because it may hold the only copy (docs/guides/disaster.md)`;
+    // A host that was retired while it was down has not seen its groups move.
+    return placementOf(this.#host.root) === null
+      ? advice
+      : `if its retirement has finished, its data directory can be moved aside. Otherwise, ${advice}`;
   }
 
   /** Those of `groups` whose warnings `subject` reports. */
@@ -82,16 +86,20 @@ export class HostWarnings {
     const { root, census } = this.#host;
     // A host that is not a member itself may not know the current hosts.
     if (root.state !== "running") return null;
-    // Placement replaces former hosts by itself, and reports the groups in which it cannot.
-    if (placementOf(root) !== null) return null;
+    // With placement, a group's leader replaces former hosts by itself.
+    const isPlaced = placementOf(root) !== null;
     const hosts = hostsOf(root);
     const listings = [...census.byVoter]
       .filter(([id]) => !hosts.includes(id))
-      .flatMap(([id, groups]) => this.#reportedBy(subject, groups).map((group) => ({ id, group })));
+      .flatMap(([id, groups]) => this.#reportedBy(subject, groups).map((group) => ({ id, group })))
+      .filter(({ group }) => !isPlaced || census.leaderless.has(group));
     if (listings.length === 0) return null;
     const affected = [...new Set(listings.map(({ group }) => group))].sort((a, b) => a.number - b.number);
     // A host can have been removed twice, under two IDs with the same name.
     const former = [...new Set(listings.map(({ id }) => memberName(id)))].sort().join(", ");
-    return `the voters of ${groupsText(affected.map(({ name }) => name))} include hosts that were removed (${former}): remove them with quorate member remove --group or host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
+    const problem = `the voters of ${groupsText(affected.map(({ name }) => name))} include hosts that were removed (${former})`;
+    if (isPlaced)
+      return `${problem}, and cannot be changed without a leader: start the other voters. Only if a majority of them is permanently lost, restore the group (docs/guides/disaster.md)`;
+    return `${problem}: remove them with quorate member remove --group or host.group(name).membership, and add current hosts. A host that has returned with an empty disk must be removed and added again`;
   }
 }

@@ -57,6 +57,7 @@ export class Router {
     if (decoded.kind === "noSuchGroup") manyGroups?.onNoSuchGroup?.(memberOf(hello), decoded.group);
     if (decoded.kind === "founding") return bootstrap.received(hello, decoded.notice);
     if (decoded.kind === "peerLog" && decoded.group === GROUP) this.#notePriority(memberOf(hello), decoded.peerLog.priority);
+    if (decoded.kind === "message" && decoded.group === GROUP && manyGroups?.ignoresRootMessages?.() === true) return;
     groups.deliverNews(decoded.group);
     const group = groups.get(decoded.group);
     if (group !== undefined) return group.received(hello, decoded);

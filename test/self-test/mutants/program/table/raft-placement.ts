@@ -13,8 +13,8 @@ export const PLACEMENT: readonly Mutant[] = [
     {
       id: "PM01",
       title: "a canary marks its directory, and cannot be rolled back",
-      find: "members.every(({ id }) => (announced(id)?.replicas",
-      replace: "members.some(({ id }) => (announced(id)?.replicas",
+      find: "numbers.size === 1 && !numbers.has(0)",
+      replace: "Math.max(...numbers) > 0",
     },
     {
       id: "PM02",
@@ -124,6 +124,30 @@ export const PLACEMENT: readonly Mutant[] = [
       title: "a recovering member counts as caught up",
       find: "isUp(id) && !isRecovering &&",
       replace: "isUp(id) &&",
+    },
+  ]),
+  ...bugsIn(`${RUNTIME}/host/placement/retirement-verdict.ts`, { file: RETIRE, test: "a former member's report" }, [
+    {
+      id: "PM17",
+      title: "a retirement trusts a former member's report, and removes a group's only replica",
+      find: 'mayBeStale ? "unreported" : "leaderless"',
+      replace: 'mayBeStale ? "leaderless" : "leaderless"',
+    },
+  ]),
+  ...bugsIn(`${RUNTIME}/host/placement/mover.ts`, { file: RETIRE, test: "from an earlier term" }, [
+    {
+      id: "PM18",
+      title: "a leader moves its group by a read of the list from an earlier term",
+      find: "group.running?.raft.currentTerm !== term",
+      replace: "term === 0",
+    },
+  ]),
+  ...bugsIn(`${RUNTIME}/host/placement/placer.ts`, { file: ADOPTION, test: "a joining host" }, [
+    {
+      id: "PM19",
+      title: "a joining host stores the list before it has marked its directory",
+      find: 'this.#root.state === "joining"',
+      replace: 'this.#root.state === "closed"',
     },
   ]),
 ];

@@ -14,6 +14,8 @@ export class Announcements {
   /** As of the last announcement, because describing the moves visits them all. */
   #own: PlacementNote | null = null;
   #nextAt: Micros = 0;
+  /** Whether any peer has announced that its directory is marked. */
+  hasHeardOfMark = false;
 
   constructor(root: Root, describe: () => PlacementNote | null) {
     this.#root = root;
@@ -30,6 +32,14 @@ export class Announcements {
 
   received(from: MemberId, note: PlacementNote): void {
     this.#received.set(from, note);
+    this.hasHeardOfMark ||= note.isMarked;
+  }
+
+  /** Precedes all Raft messages on a new connection, so that a joining host hears of the mark before it receives the list. */
+  connected(name: string): void {
+    const { peers } = this.#root.hostProcess;
+    const own = this.#describe();
+    if (own !== null && peers.speaks(name, PLACEMENT_SINCE)) peers.send(name, encodeNote(0, own));
   }
 
   /** Announces with the next tick. */

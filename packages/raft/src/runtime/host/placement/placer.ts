@@ -70,6 +70,11 @@ export class Placer {
     return this.#options !== null || placementOf(this.#root) !== null;
   }
 
+  /** Whether this host is joining, and must not store the list yet (rule 2 in record-rules.ts). */
+  get awaitsMark(): boolean {
+    return this.announcements.hasHeardOfMark && this.#process.directory?.isMarked !== true && this.#root.state === "joining";
+  }
+
   get warning(): string | null {
     return this.#registrar.warning;
   }
@@ -175,6 +180,7 @@ export class Placer {
       const wanted = Math.min(placement.replicas, placement.hosts.filter(takesGroups).length);
       if (!isJoint(configuration) && configuration.voters.length >= wanted) return;
       const stop = refuseIfStopped(root) ?? refuseIfStopped(group);
+      if (stop?.reason === "groupNotFound") throw stop;
       const reason = this.mover.reasonOf(group);
       const now = root.clock.now();
       // A snapshot takes as long as its size requires, and the mover gives a reason if it stalls.
@@ -183,7 +189,7 @@ export class Placer {
       if (stop === null && now - grewAt < electionTimeouts(root, GROWTH_TIMEOUTS)) continue;
       const cause = stop?.message ?? reason ?? "host.status().placement shows why";
       const message = `the group "${group.name}" was restored, but has only ${count} of its ${wanted} voters (${cause}). The cluster adds the others by itself, so do not repeat the call`;
-      throw new RaftError(stop?.code ?? "votersNotReady", message, { outcome: "executed", retry: "never", reason: stop?.reason });
+      throw new RaftError(stop?.code ?? "votersNotReady", message, { outcome: "executed", retry: "never" });
     }
   }
 }

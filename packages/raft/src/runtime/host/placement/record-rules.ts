@@ -4,8 +4,8 @@
  * 1. The number of replicas is recorded, changed or ended only while every host is connected and announces the same number.
  * 2. Releases up to 0.12.0 skip the command that records it, so their lists would diverge, and their snapshots could make hosts delete
  *    real groups. The number is therefore recorded only after every host has marked its directory against those releases, and a host
- *    that joins later gets groups only after it has done so.
- * 3. The first mark waits until every host has the option, so that a canary can still be rolled back.
+ *    that joins later takes no entry of the list until it has done so.
+ * 3. The first mark waits until every host has the same number, so that a canary can still be rolled back.
  * 4. A host's zone is the host part of its address when it is first recorded. Only an explicit zone changes it afterwards, or
  *    a new address would move data.
  */
@@ -21,7 +21,8 @@ export type Announced = (id: MemberId) => Pick<PlacementNote, "isMarked" | "repl
 
 /** Rule 3. */
 export function mayMark({ members }: Configuration, announced: Announced): boolean {
-  return members.every(({ id }) => (announced(id)?.replicas ?? 0) > 0);
+  const numbers = new Set(members.map(({ id }) => announced(id)?.replicas ?? 0));
+  return numbers.size === 1 && !numbers.has(0);
 }
 
 /** Returns `current` itself if nothing changes. `configuration` is the committed one of group 0. */

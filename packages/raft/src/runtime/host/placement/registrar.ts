@@ -7,7 +7,7 @@ import { call, runTask, type Task } from "../../task.js";
 import { decodeOutcome, encodePlacement } from "../group-list.js";
 import { electionTimeouts, hostsOf, isHostDown, listOf, placementOf, RETRY_MICROS, type Root, revisionOf } from "../host-view.js";
 import type { Announcements } from "./announcements.js";
-import { hostIn, type PlacedHost, type Placement } from "./placement.js";
+import { hostIn, type PlacedHost, type Placement, takesGroups } from "./placement.js";
 import { disagreementWith, mayMark, nextPlacement } from "./record-rules.js";
 
 /** A disagreement is normal while hosts start, so it becomes a warning only after this many election timeouts. */
@@ -26,7 +26,7 @@ export class Registrar {
   /** Nothing is written before this time. It is infinite while a write is in progress. */
   #nextWriteAt: Micros = 0;
   #writeFailure: string | null = null;
-  #disagreesSince: Micros | null = null;
+  #problemSince: Micros | null = null;
   warning: string | null = null;
 
   constructor(parts: Parts) {
@@ -68,7 +68,7 @@ export class Registrar {
     const decides = raft.role === "leader" && isCurrent && !isJoint(configuration);
     if (!directory.isMarked) {
       // One marked host already rules out a rollback, so the others follow it.
-      const hasBegun = revisionOf(root) > 0 || hostsOf(root).some((id) => announcements.of(id)?.isMarked === true);
+      const hasBegun = revisionOf(root) > 0 || announcements.hasHeardOfMark;
       return hasBegun || (decides && mayMark(configuration, announcements.of)) ? () => directory.mark() : null;
     }
     if (!decides) return null;
@@ -81,13 +81,21 @@ export class Registrar {
     const { root } = this.#parts;
     const now = root.clock.now();
     // A host that is not a member does not know the list.
-    const disagreement = root.state === "running" && listOf(root) !== "notStarted" ? this.disagreement : null;
-    this.#disagreesSince = disagreement === null ? null : (this.#disagreesSince ?? now);
-    const warning = now - (this.#disagreesSince ?? now) >= electionTimeouts(root, GRACE_TIMEOUTS) ? disagreement : null;
+    const problem =
+      root.state === "running" && listOf(root) !== "notStarted" ? (this.disagreement ?? shortageIn(placementOf(root))) : null;
+    this.#problemSince = problem === null ? null : (this.#problemSince ?? now);
+    const warning = now - (this.#problemSince ?? now) >= electionTimeouts(root, GRACE_TIMEOUTS) ? problem : null;
     // Without a leader, a warning would be reported as the reason why there is none.
     if (warning !== null && warning !== this.warning && root.leader() !== null) root.warning(warning);
     this.warning = warning;
   }
+}
+
+/** Such groups count as settled, because no move can help them. */
+function shortageIn(placement: Placement | null): string | null {
+  const count = placement?.hosts.filter(takesGroups).length ?? 0;
+  if (placement === null || count >= placement.replicas) return null;
+  return `placement has only ${count} ${count === 1 ? "host" : "hosts"} for ${placement.replicas} replicas, so the groups have too few voters: add a host, or lower placement.replicas`;
 }
 
 /** Replaces the placement that this host's list has now. Returns false if another change came first. */

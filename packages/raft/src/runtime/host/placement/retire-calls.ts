@@ -94,7 +94,9 @@ export class RetireCalls {
       const progress = { remaining, stuckGroups };
       if (JSON.stringify(progress) === reported || (stuckGroups.length === 0 && !hasAllReports(root, announcements))) continue;
       reported = JSON.stringify(progress);
-      const stuck = stuckGroups.slice(0, 5).map((group) => `; ${shown(group.name)} cannot move, because ${group.reason}`);
+      const stuck = stuckGroups
+        .slice(0, 5)
+        .map(({ name: group, reason }) => (group === "" ? `; ${reason}` : `; ${shown(group)} cannot move, because ${reason}`));
       current.state = `${continues}, with ${remaining} ${remaining === 1 ? "group" : "groups"} left${stuck.join("")}`;
       onProgress?.(progress);
     }
@@ -129,7 +131,7 @@ export class RetireCalls {
   #checkRemaining(placement: Placement, { id }: PlacedHost): void {
     const list = listOf(this.#root);
     const voters = this.#root.running?.raft.configuration.voters ?? [];
-    if (list === "notStarted" || !voters.includes(id)) return;
+    if (list === "notStarted" || (!voters.includes(id) && this.#parts.announcements.of(id)?.replicaCount === 0)) return;
     const { replicas } = placement;
     const name = memberName(id);
     const { length } = voters.filter((each) => each !== id && (hostIn(placement, each)?.stage ?? "active") === "active");

@@ -6,7 +6,7 @@ import type { GroupRecord } from "../group-files.js";
 import { isQuorumOf, laterOf } from "../group-reports.js";
 import type { Survey } from "../group-surveys.js";
 import { judgeRemoval } from "../host-removal-verdict.js";
-import { isStandInOf } from "../stand-in.js";
+import { hasStandIn, isStandInOf } from "../stand-in.js";
 
 export type Standing =
   /** Its leader has applied the mark, and has a committed configuration without the host, so no later leader adds it again. */
@@ -17,6 +17,7 @@ export type Standing =
   | "leaderless"
   /** It has no leader, and may depend on the host. */
   | "needed"
+  /** Too few of its hosts have responded to tell whether it depends on the host. */
   | "unreported"
   | "restoring";
 
@@ -38,9 +39,7 @@ export function judgeRetirement(host: MemberId, { led, all, hosts, retiring }: R
   const [leaders, latest] = [latestIn(led), latestIn(all)];
   const { stranded, writtenOff, abandoned } = judgeRemoval(all, hosts, retiring);
   const needed = new Set([...stranded, ...writtenOff, ...abandoned]);
-  const running = new Map(
-    [...all].map(([id, reports]) => [id, new Set(reports?.flatMap((each) => (each.isRunning ? each.group : [])))]),
-  );
+  const byHost = new Map([...all].map(([id, reports]) => [id, new Map(reports?.map((each) => [each.group, each]))]));
   return ({ group }) => {
     const [leader, report] = [leaders.get(group), latest.get(group)];
     if (report === undefined) return "unreported";
@@ -48,9 +47,14 @@ export function judgeRetirement(host: MemberId, { led, all, hosts, retiring }: R
     if (leader !== undefined && leader.lastTerm >= report.lastTerm)
       return [...leader.voters, ...leader.votersOutgoing].some((id) => memberName(id) === memberName(host)) ? "listed" : "clear";
     if (report.voters.some((id) => isStandInOf(id, host))) return "restoring";
+    // A host that has not loaded the group's log cannot tell which voters that lists.
+    const isSilent = (id: MemberId): boolean => !byHost.has(id) || byHost.get(id)?.get(group)?.lastIndex === 0;
+    // The report may come from a former member. A silent quorum of its voters can have passed the group on to the retiring host.
+    const mayBeStale = isSilent(host) && !hasStandIn(report) && isQuorumOf(report, isSilent);
     const isVoter = [...report.voters, ...report.votersOutgoing].includes(host);
-    const runs = (id: MemberId): boolean => running.get(id)?.has(group) === true;
-    return isVoter && (needed.has(group) || runs(host) || isQuorumOf(report, runs)) ? "needed" : "leaderless";
+    if (!isVoter) return mayBeStale ? "unreported" : "leaderless";
+    const runs = (id: MemberId): boolean => byHost.get(id)?.get(group)?.isRunning === true;
+    return needed.has(group) || runs(host) || isQuorumOf(report, runs) ? "needed" : "leaderless";
   };
 }
 

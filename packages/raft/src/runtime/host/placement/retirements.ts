@@ -8,7 +8,7 @@ import { submitChange } from "../../group/requests.js";
 import { memberName } from "../../member-id.js";
 import { asError, call, runTask, type Task } from "../../task.js";
 import type { GroupSurveys, Selection, Survey } from "../group-surveys.js";
-import { electionTimeouts, groupsText, hostsOf, listOf, placementOf, type Root, revisionOf } from "../host-view.js";
+import { electionTimeouts, groupsText, hostsOf, hostsText, listOf, placementOf, type Root, revisionOf } from "../host-view.js";
 import type { Announcements } from "./announcements.js";
 import { retiringIn } from "./placement.js";
 import { proposePlacement, withStage } from "./registrar.js";
@@ -17,6 +17,8 @@ import { backlogOfHost, type Unmoved } from "./status.js";
 
 /** The election timeouts between two checks, each of which makes every host report on all its groups. */
 const CHECK_TIMEOUTS = 2;
+/** The same while groups hold up the retirement, which can last for days. */
+const BLOCKED_CHECK_TIMEOUTS = 10;
 /** A group counts as leaderless only after this many election timeouts, because its leader may just be late or in transfer. */
 const LEADERLESS_TIMEOUTS = 30;
 
@@ -24,7 +26,7 @@ const ACCEPT_LOSS = "or accept the loss with host.membership.remove";
 const REASONS: Readonly<Record<Exclude<Standing, "clear" | "listed">, string>> = {
   leaderless: "it has no leader",
   needed: `it has no leader, and may need the retiring host: start its other voters, remove the group, ${ACCEPT_LOSS}`,
-  unreported: `no running host has a replica of it: start its hosts, remove the group, ${ACCEPT_LOSS}`,
+  unreported: `too few of its hosts are running to tell whether it needs the retiring host: start them, remove the group, ${ACCEPT_LOSS}`,
   restoring:
     "its restore on the retiring host has not finished: if it was interrupted, remove the group, and restore it on another host",
 };
@@ -32,7 +34,8 @@ const REASONS: Readonly<Record<Exclude<Standing, "clear" | "listed">, string>> =
 /** What the checks have found for one host, under one revision of the placement. */
 interface Findings {
   readonly cleared: Set<number>;
-  leaderlessSince: ReadonlyMap<number, Micros>;
+  /** The groups that no leader reports, and since when each has had its standing. */
+  unled: ReadonlyMap<number, { readonly standing: Standing; readonly since: Micros }>;
   /** The groups that hold up the retirement, and that no leader reports. */
   blockers: readonly Unmoved[];
 }
@@ -67,7 +70,12 @@ export class Retirements {
     // A step fails if this host loses its leadership, or stops. The next check, here or elsewhere, starts over.
     runTask(
       () => this.#advance(),
-      () => (this.#nextCheckAt = root.clock.now() + electionTimeouts(root, CHECK_TIMEOUTS)),
+      () => {
+        const isBlocked = [...this.#findings].some(
+          ([id, { blockers }]) => blockers.length > 0 || backlogOfHost(root, this.#announcements, id).stuck > 0,
+        );
+        this.#nextCheckAt = root.clock.now() + electionTimeouts(root, isBlocked ? BLOCKED_CHECK_TIMEOUTS : CHECK_TIMEOUTS);
+      },
     );
   }
 
@@ -75,7 +83,7 @@ export class Retirements {
     const root = this.#root;
     for (const { id, stage } of placementOf(root)?.hosts ?? []) {
       if (stage === "active" || !root.isUp || !hostsOf(root).includes(id)) continue;
-      const findings = this.#findings.get(id) ?? { cleared: new Set(), leaderlessSince: new Map(), blockers: [] };
+      const findings = this.#findings.get(id) ?? { cleared: new Set(), unled: new Map(), blockers: [] };
       this.#findings.set(id, findings);
       if (stage === "leaving" || (yield* this.#release(id, findings))) yield* this.#remove(id, findings);
     }
@@ -87,6 +95,13 @@ export class Retirements {
     const [placement, revision] = [placementOf(root), revisionOf(root)];
     const { groups, stuck } = backlogOfHost(root, this.#announcements, host);
     if (groups > stuck || !placement?.hosts.some(({ id, stage }) => id === host && stage === "retiring")) return false;
+    // The removal would have to wait too, but the retirement could then no longer be withdrawn.
+    const { staged = null } = root.running?.raft.configuration ?? {};
+    if (staged !== null) {
+      const cause = `the addition of ${hostsText(staged.promote)} is still in progress: wait for it, or cancel it with host.membership.cancel`;
+      findings.blockers = [cannotRemove(host, cause)];
+      return false;
+    }
     const led = yield* this.#survey({ ledSince: revision });
     const all = yield* this.#survey("all");
     const list = listOf(root);
@@ -94,7 +109,7 @@ export class Retirements {
 
     const standingOf = judgeRetirement(host, { led, all, hosts: hostsOf(root), retiring: retiringIn(placement) });
     const now = root.clock.now();
-    const leaderlessSince = new Map<number, Micros>();
+    const unled = new Map<number, { readonly standing: Standing; readonly since: Micros }>();
     const blockers: Unmoved[] = [];
     const skipped: string[] = [];
     let isHeld = false;
@@ -104,13 +119,19 @@ export class Retirements {
       // A group stays clear, so that one that is between two leaders at every check cannot hold up the retirement.
       if (standing === "clear") findings.cleared.add(group);
       if (standing === "clear" || (standing === "leaderless" && findings.cleared.has(group))) continue;
-      const since = findings.leaderlessSince.get(group) ?? now;
-      if (standing !== "listed") leaderlessSince.set(group, since);
+      if (standing === "listed") {
+        isHeld = true;
+        continue;
+      }
+      const before = findings.unled.get(group);
+      const since = before?.standing === standing ? before.since : now;
+      unled.set(group, { standing, since });
       if (standing === "leaderless" && now - since >= electionTimeouts(root, LEADERLESS_TIMEOUTS)) skipped.push(name);
-      else if (standing !== "listed" && since < now) blockers.push({ name, members: [host], reason: REASONS[standing] });
-      else isHeld = true;
+      // A group that is only between two leaders is not reported.
+      else if (before === undefined) isHeld = true;
+      else blockers.push({ name, members: [host], reason: REASONS[standing] });
     }
-    Object.assign(findings, { leaderlessSince, blockers });
+    Object.assign(findings, { unled, blockers });
     if (isHeld || blockers.length > 0 || !(yield* proposePlacement(root, withStage(placement, host, "leaving")))) return false;
     if (skipped.length > 0)
       root.warning(
@@ -133,7 +154,11 @@ export class Retirements {
     try {
       yield* call((done) => submitChange(root, { kind: "members", remove: [memberName(host)] }, options, done));
     } catch (error) {
-      findings.blockers = [{ name: "#0", members: [host], reason: `the host cannot be removed yet: ${asError(error).message}` }];
+      findings.blockers = [cannotRemove(host, asError(error).message)];
     }
   }
+}
+
+function cannotRemove(host: MemberId, cause: string): Unmoved {
+  return { name: "", members: [host], reason: `${memberName(host)} cannot be removed yet: ${cause}` };
 }

@@ -10,6 +10,7 @@ import { nextPlacement } from "./record-rules.js";
 
 /** A group that has to move, but cannot. */
 export interface StuckGroup {
+  /** Empty for the cluster's own membership, if a retiring host cannot be removed from it yet. */
   readonly name: string;
   readonly reason: string;
 }

@@ -1,10 +1,12 @@
 /** Turning placement on in a running cluster, and what that rules out. */
 import { expect, test } from "vitest";
+import { submitChange } from "../../../../src/runtime/group/requests.js";
 import { placementOf } from "../../../../src/runtime/host/host-view.js";
 import { readIdentity } from "../../../../src/runtime/process/identity.js";
 import type { ProcessResources } from "../../../../src/runtime/process/process-resources.js";
 import { runTask } from "../../../../src/runtime/task.js";
 import { encodeNote } from "../../../../src/runtime/wire/payload.js";
+import { CHANGE } from "../recovery-world.js";
 import { PlacedHosts } from "./placed-hosts.js";
 
 const placement = { replicas: 3 };
@@ -84,4 +86,37 @@ test("a host that joins without the option marks its directory, and follows the 
   expect(world.groupsOn("d")).not.toEqual([]);
   expect(() => world.create("d", "manual", ["d"])).toThrow("members cannot be set");
   expect(isMarkedOnDisk(world, "d")).toBe(true);
+});
+
+test("no directory is marked while the hosts have different numbers", () => {
+  const world = new PlacedHosts("abc", "", { each: (name) => ({ placement: { replicas: name === "c" ? 5 : 3 } }) });
+  world.run(15_000);
+  expect(world.hosts.map(({ host }) => (host.root.hostProcess as ProcessResources).directory?.isMarked)).toEqual([
+    false,
+    false,
+    false,
+  ]);
+});
+
+test("a joining host stores nothing of the list before it has marked its directory", () => {
+  const world = new PlacedHosts("abc", "d").populate(2);
+  world.kill("d");
+  world.at("d").virtualDisk = world.emptyDisk("d");
+  const add = [{ name: "d", address: world.at("d").address }];
+  submitChange(world.at("a").host.root, { kind: "members", add }, CHANGE, () => undefined);
+  world.restart("d", { join: true });
+  const { root } = world.at("d").host;
+  world.until("d has an entry", () => (root.running?.raft.lastLogIndex ?? 0) > 0);
+  expect((root.hostProcess as ProcessResources).directory?.isMarked).toBe(true);
+  world.settle();
+});
+
+test("fewer hosts than replicas cause a warning, until a host is added", () => {
+  const world = new PlacedHosts("ab", "c");
+  const warnings = () => world.at("a").host.root.status().warnings.join();
+  world.run(15_000);
+  expect(warnings()).toContain("placement has only 2 hosts for 3 replicas");
+  world.changeHosts({ add: "c" });
+  world.settle();
+  expect(warnings()).toBe("");
 });

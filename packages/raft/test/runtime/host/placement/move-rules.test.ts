@@ -180,7 +180,9 @@ describe("a group's standing when host d retires", () => {
   });
 
   test.each([
-    ["abc", "a", "d", "leaderless"],
+    ["abc", "ad", "d", "leaderless"],
+    ["abc", "ab", "d", "leaderless"],
+    ["abc", "a", "d", "unreported"],
     ["abd", "a", "d", "leaderless"],
     ["abd", "ab", "d", "needed"],
     ["abd", "d", "d", "needed"],

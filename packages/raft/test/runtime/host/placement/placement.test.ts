@@ -85,13 +85,11 @@ describe("the record", () => {
       expect(nextPlacement(null, abc, announcing({ c }))).toBeNull();
   });
 
-  test("no directory is marked while a host, even a learner, lacks the option", () => {
+  test("no directory is marked while a host, even a learner, lacks the same number", () => {
     const withLearner = configurationOf("ab", "c");
-    expect([null, { replicas: 0 }, { replicas: 5 }].map((c) => mayMark(withLearner, announcing({ c })))).toEqual([
-      false,
-      false,
-      true,
-    ]);
+    expect([null, { replicas: 0 }, { replicas: 5 }, { replicas: 3 }].map((c) => mayMark(withLearner, announcing({ c })))).toEqual(
+      [false, false, false, true],
+    );
   });
 
   test("changes or ends in the same way", () => {

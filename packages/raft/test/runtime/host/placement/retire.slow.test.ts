@@ -101,7 +101,7 @@ test("a retirement waits for a host that holds the only replica of a group", () 
   const [only = ""] = world.groupsOn("c");
   world.kill("c");
   world.run(5000);
-  expect(() => world.retire("c", "a", 100_000)).toThrow(`"${only}" cannot move, because no running host has a replica of it`);
+  expect(() => world.retire("c", "a", 100_000)).toThrow(`"${only}" cannot move, because too few of its hosts are running`);
   world.start("c");
   world.until("c is gone", () => hostNames(world) === "ab", 60_000);
   expect(world.valuesOf(only)).toEqual([1]);
@@ -165,12 +165,15 @@ test("it is too late to withdraw a retirement once the host is being removed", (
   const world = new PlacedHosts("abcd");
   const leader = world.at("a").host.root.leader()?.name ?? "";
   const [retiring = ""] = ["a", "b", "c", "d"].filter((name) => name !== leader);
-  const { root, placer } = world.at(leader).host;
-  // A change that cannot finish holds up the removal.
-  submitChange(root, { kind: "members", add: [{ name: "z", address: "z:1" }] }, CHANGE, () => undefined);
-  expect(() => world.retire(retiring, leader, 15_000)).toThrow(
-    "the host cannot be removed yet: another membership change is in progress",
-  );
+  const { root, placer, surveys } = world.at(leader).host;
+  // A change that cannot finish begins during the last check, and holds up the removal.
+  const run = surveys.run.bind(surveys);
+  surveys.run = (request) => {
+    surveys.run = run;
+    submitChange(root, { kind: "members", add: [{ name: "z", address: "z:1" }] }, CHANGE, () => undefined);
+    run(request);
+  };
+  expect(() => world.retire(retiring, leader, 15_000)).toThrow("cannot be removed yet: another membership change is in progress");
   expect(() => world.result((done) => placer.cancelRetirement(retiring, undefined, done))).toThrow("it is too late");
   world.result((done) => submitChange(root, { kind: "cancel" }, CHANGE, done));
   world.retire(retiring, leader);
@@ -188,4 +191,79 @@ test("closing the caller's host, or an abort, ends the call but not the retireme
   ]);
   world.restart("a");
   world.until("d is gone", () => hostNames(world) === "abc");
+});
+
+test("a former member's report does not let a retirement remove the only replica", () => {
+  const world = new PlacedHosts("abc", "de", { options: { placement: { replicas: 1 } } }).populate(30);
+  world.changeHosts({ add: "d" });
+  world.settle();
+  const onD = world.groupsOn("d");
+  world.changeHosts({ add: "e" });
+  world.settle();
+  world.retire("d");
+  world.settle();
+  // The former members of these groups last saw them on d. Any other group of e would hold up the retirement by itself.
+  const [movedTwice, others] = [true, false].map((wanted) =>
+    world.groupsOn("e").filter((group) => onD.includes(group) === wanted),
+  );
+  for (const group of others ?? []) world.result((done) => world.at("a").host.remove(group, 5000, done));
+  world.kill("e");
+  const call = world.startRetiring("e");
+  world.run(100_000);
+  expect(movedTwice).not.toEqual([]);
+  expect([call.outcome, world.status().stuckGroups.map(({ name }) => name)]).toEqual([undefined, movedTwice?.toSorted()]);
+  world.start("e");
+  world.until("e has retired", () => call.outcome === null, 200_000);
+  for (const group of movedTwice ?? []) expect(world.valuesOf(group)).toEqual([1]);
+});
+
+test("a demoted host that still has replicas is not retired if too few hosts would remain", () => {
+  const world = new PlacedHosts("abc").populate(2);
+  world.result((done) => submitChange(world.at("a").host.root, { kind: "members", demote: ["c"] }, CHANGE, done));
+  world.run(3000);
+  expect(() => world.retire("c", "a", 60_000)).toThrow("retiring c would leave 2 hosts for 3 replicas");
+});
+
+test("a group that has lost its quorum with a removed host causes a warning", () => {
+  const world = new PlacedHosts("abcde").populate(12);
+  for (const name of "de") world.kill(name);
+  world.run(5000);
+  world.result((done) => world.at("a").host.removal.submit({ kind: "members", remove: ["e"] }, { ...CHANGE, force: true }, done));
+  world.run(10_000);
+  const warnings = Array.from("abc").flatMap((name) => world.at(name).host.root.status().warnings);
+  expect(warnings.join()).toMatch(/include hosts that were removed \(e\), and cannot be changed without a leader/);
+});
+
+test("a leader takes no step on a read of the list from an earlier term", () => {
+  const world = new PlacedHosts("abcd", "", { options: { balanceLeaders: false } }).populate(1);
+  const via = world.at("a").host.root.leader()?.name ?? "";
+  const voters = Array.from(world.votersOf("g0"));
+  const [leader = "", retiring = ""] = voters.filter((name) => name !== via);
+  const other = voters.find((name) => name !== leader && name !== retiring) ?? "";
+  world.transfer(leader, "g0", leader);
+  world.startRetiring(retiring, via);
+  world.until("the leader has the mark", () => world.status(leader).hosts.some((host) => host.retiring));
+  // Its read is answered before the retirement is withdrawn, but the response arrives after it has lost and regained its leadership.
+  const { root } = world.at(leader).host;
+  const deliver = root.received.bind(root);
+  const held: Parameters<typeof deliver>[] = [];
+  root.received = (...message) => void held.push(message);
+  world.run(250);
+  const early = held.splice(0);
+  world.result((done) => world.at(via).host.placer.cancelRetirement(retiring, undefined, done));
+  world.transfer(leader, "g0", other);
+  world.transfer(other, "g0", leader);
+  const before = world.leaderOf("g0")?.running?.raft.configurationIndex;
+  for (const message of early) deliver(...message);
+  world.run(300);
+  expect(world.leaderOf("g0")?.running?.raft.configurationIndex).toBe(before);
+});
+
+test("a pending addition holds up a retirement, which names it, and can still be withdrawn", () => {
+  const world = new PlacedHosts("abcd").populate(2);
+  const add = [{ name: "typo", address: "typo:7000" }];
+  submitChange(world.at("a").host.root, { kind: "members", add }, CHANGE, () => undefined);
+  expect(() => world.retire("d", "a", 30_000)).toThrow("the addition of typo is still in progress");
+  world.result((done) => world.at("a").host.placer.cancelRetirement("d", undefined, done));
+  expect(world.status().hosts.filter(({ retiring }) => retiring)).toEqual([]);
 });
