@@ -9,6 +9,7 @@
 import { ByteReader, ByteWriter, DecodeError, decoding } from "../../core/bytes.js";
 import type { PersistBatch } from "../../core/output.js";
 import { EMPTY_BYTES, type HardState, type Index, type LogItem, type Term } from "../../core/types.js";
+import { type EntryRun, noteEntry } from "./entry-runs.js";
 import {
   aligned,
   BLOCK_BYTES,
@@ -44,6 +45,7 @@ export interface WrittenBatch {
   readonly length: number;
   readonly nextSequence: number;
   readonly checksum: number;
+  readonly runs: readonly EntryRun[];
 }
 
 /** The effect of one record on a group's log: it appends an entry, whose content may be lost, or resets the log. */
@@ -157,6 +159,7 @@ export function encodeBatch(bytes: Uint8Array, position: number, slot: BatchSlot
   );
 
   const records = new RecordWriter(bytes, slot.segment, slot.sequence, slot.prevChecksum);
+  const runs: EntryRun[] = [];
   let at = records.write(0, RecordType.batchStart, 0, 0, 0, "noop", start.finish());
   for (const { group, batch } of writes) {
     if (batch.logStart !== null) {
@@ -166,6 +169,7 @@ export function encodeBatch(bytes: Uint8Array, position: number, slot: BatchSlot
     }
     for (const entry of batch.entries) {
       const { index, term } = entry;
+      const from = position + at;
       if (entry.type === "lost") {
         at = records.write(at, RecordType.lost, group, index, term, "noop", EMPTY_BYTES);
         names.add(RecordType.lost, group, index, term);
@@ -173,10 +177,11 @@ export function encodeBatch(bytes: Uint8Array, position: number, slot: BatchSlot
         at = records.write(at, RecordType.entry, group, index, term, entry.type, entry.data, entry.checksum ?? undefined);
         names.add(RecordType.entry, group, index, term);
       }
+      noteEntry(runs, group, index, from, position + at);
     }
   }
   records.write(end, RecordType.batchEnd, 0, 0, 0, "noop", names.finish());
-  return { length, nextSequence: records.nextSequence, checksum: records.checksum };
+  return { length, nextSequence: records.nextSequence, checksum: records.checksum, runs };
 }
 
 /** The total size of the records between a batch's start and end records. */
@@ -274,10 +279,14 @@ export function readBatch(
   if (!start.ok) return refuse(`its start record ${start.reason}`);
   const { durableThrough, count, length, hardStates } = start.value;
   const steps: BatchStep[] = [];
+  const runs: EntryRun[] = [];
   for (let index = 0; index < count; index += 1) {
+    const from = at;
     const record = next([RecordType.entry, RecordType.logStart, RecordType.lost]);
     if (record === null) return refuse("");
-    steps.push(stepOf(record.header, record.payload));
+    const step = stepOf(record.header, record.payload);
+    steps.push(step);
+    if (step.item !== undefined) noteEntry(runs, step.group, step.item.index, from, at);
   }
   at = endPosition(position, at);
   const last = next([RecordType.batchEnd]);
@@ -285,7 +294,10 @@ export function readBatch(
   const named = decoding(() => checkNames(last.payload, steps));
   if (!named.ok) return refuse(`its end record ${named.reason}`);
   if (at - position !== length) return refuse(`it is ${at - position} bytes long, but declares ${length}`);
-  return { ok: true, batch: { durableThrough, hardStates, steps, length, nextSequence: sequence, checksum: checksum ?? 0 } };
+  return {
+    ok: true,
+    batch: { durableThrough, hardStates, steps, length, nextSequence: sequence, checksum: checksum ?? 0, runs },
+  };
 }
 
 /** Decodes the start record of a batch. */

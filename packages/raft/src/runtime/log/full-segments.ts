@@ -2,6 +2,7 @@
 import type { Index } from "../../core/types.js";
 import type { Disk } from "../ports.js";
 import { perform, runTask, type Task } from "../task.js";
+import type { EntryRuns } from "./entry-runs.js";
 import { LOG_FOLDER } from "./segment.js";
 
 export interface Segment {
@@ -11,6 +12,7 @@ export interface Segment {
   readonly size: number;
   /** Highest index of an entry in it, by group. */
   readonly highest: ReadonlyMap<number, Index>;
+  readonly runs: EntryRuns;
 }
 
 /** Groups are asked to rewrite their entries only if the log has more segments than this, and over half of it is obsolete. */
@@ -42,7 +44,7 @@ export class FullSegments {
   }
 
   add(segments: readonly Segment[]): void {
-    this.#segments.push(...segments.map(({ id, path, size, highest }) => ({ id, path, size, highest })));
+    this.#segments.push(...segments.map(({ id, path, size, highest, runs }) => ({ id, path, size, highest, runs })));
   }
 
   get all(): readonly Segment[] {

@@ -5,6 +5,7 @@ import type { Index, LogItem } from "../../core/types.js";
 import { type Disk, DiskError, type DiskFile } from "../ports.js";
 import { asError, perform, type Task } from "../task.js";
 import { batchBytes, encodeBatch, type GroupWrite } from "./batch.js";
+import { addRuns, type EntryRuns } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
 import { commitSegments, nameSegments, pendingPath, prepareCommit } from "./joint-commit.js";
 import type { Owner } from "./owner-block.js";
@@ -114,6 +115,7 @@ export function* writeSegment(
   const { id } = from;
   const groups = new Map(from.groups);
   const highest = new Map<number, Index>();
+  const runs: EntryRuns = new Map();
   let { sequence, checksum } = from;
   let position = headerAt(from, owner).length;
   for (let next = left[0]; next !== undefined; next = left[0]) {
@@ -128,6 +130,7 @@ export function* writeSegment(
     yield* perform((done) => file.write(at, bytes.subarray(0, position - at), done));
     sequence = written.nextSequence;
     checksum = written.checksum;
+    addRuns(runs, written.runs);
     for (const { group, batch } of next) {
       groups.set(group, boundsAfter(groups.get(group) ?? EMPTY_BOUNDS, batch));
       for (const { index } of batch.entries) highest.set(group, Math.max(highest.get(group) ?? 0, index));
@@ -136,7 +139,7 @@ export function* writeSegment(
   const size = continues ? space : position;
   yield* perform((done) => file.write(0, headerAt(from, owner, size, sequence - 1), done));
   yield* perform((done) => file.sync(done));
-  const segment = { id, path: segmentPath(id), file, size, position, highest };
+  const segment = { id, path: segmentPath(id), file, size, position, highest, runs };
   return { segment, from, end: { id: id + 1, sequence, checksum, groups } };
 }
 

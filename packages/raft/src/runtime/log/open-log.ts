@@ -62,7 +62,10 @@ export function* openLog(options: OpenOptions): Task<OpenedLog> {
   const synced = replay.finish();
   // Old segments that are no longer part of the log.
   const stale = folder.segments.filter(({ id }) => !replay.segments.some((segment) => segment.id === id));
-  const segments = [...stale.map(({ id }) => ({ id, path: segmentPath(id), size: 0, highest: new Map() })), ...replay.segments];
+  const segments = [
+    ...stale.map(({ id }) => ({ id, path: segmentPath(id), size: 0, highest: new Map(), runs: new Map() })),
+    ...replay.segments,
+  ];
   const { damage } = replay;
   let isCovered = false;
   for (const [group, replayed] of replay.groups) {
@@ -87,7 +90,7 @@ export function* openLog(options: OpenOptions): Task<OpenedLog> {
   const initial = mustRewrite ? planRewrite(replay) : { ...synced, contents: synced.unsynced.map(toWrites) };
   const newest = segments.at(-1)?.id ?? 0;
   // After a rewrite, the old segments hold nothing that counts, so no entry may be read back from them.
-  const full = mustRewrite ? segments.map((segment) => ({ ...segment, highest: new Map() })) : segments;
+  const full = mustRewrite ? segments.map((segment) => ({ ...segment, highest: new Map(), runs: new Map() })) : segments;
   const log = new WriteAheadLog(options, { ...initial, id: newest + (mustRewrite ? 2 : 1) }, full);
   yield* log.begin(initial.contents, replay.groups);
   // This includes segments left by an earlier startup that crashed at this point.

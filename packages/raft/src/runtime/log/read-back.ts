@@ -2,76 +2,84 @@
 import type { Index, LogItem } from "../../core/types.js";
 import type { Disk } from "../ports.js";
 import { asError, type Task } from "../task.js";
-import type { ReadBatch } from "./batch.js";
+import { stepOf } from "./batch.js";
+import type { EntryRun } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
-import { LogReader, type SegmentToRead } from "./log-reader.js";
-import { readWhole } from "./read.js";
-import { aligned, SECTOR_BYTES } from "./record.js";
-import { type GroupBounds, segmentPath } from "./segment.js";
-import { readHead } from "./segment-files.js";
+import { readExactly, withFile } from "./read.js";
+import { readHeader, readPayload, recordBytes } from "./record.js";
+import type { GroupBounds } from "./segment.js";
 
-const BYTES_PER_TURN = 1024 * 1024;
-
-export interface SegmentToScan extends Segment {
-  /** Only for the active segment: the end of its durable batches. */
-  readonly position?: number;
+/** A run with entries of a group's current log. */
+interface LiveRun {
+  readonly run: EntryRun;
+  /** The entries after this index were overwritten. */
+  readonly through: Index;
 }
 
 /**
- * Returns the entries within each group's bounds. `segments` must include every segment with such an entry, oldest first, so that the
- * last record of an index is the current one. Any damage fails all groups that have entries in that segment, because the damaged
- * batch may have overwritten one. `rest` lets other work run, and throws to cancel.
+ * Returns the entries within each group's bounds, including placeholders, and reads only their own records. `segments` must include
+ * every segment with such an entry, oldest first. `rest` lets other work run, and throws to cancel.
  */
 export function* readBack(
   disk: Disk,
-  segments: readonly SegmentToScan[],
+  segments: readonly Segment[],
   groups: ReadonlyMap<number, GroupBounds>,
   rest: () => Task<void>,
 ): Task<ReadonlyMap<number, readonly LogItem[] | Error>> {
-  const found = new Map([...groups.keys()].map((group) => [group, new Map<Index, LogItem>()]));
-  const failures = new Map<number, Error>();
-  const take = ({ steps }: ReadBatch): void => {
-    for (const { group, item } of steps) if (item !== undefined) found.get(group)?.set(item.index, item);
-  };
-  for (const segment of segments) {
+  // The log goes on changing during the reads.
+  const plans = Array.from(groups, ([group, bounds]) => ({ group, bounds, plan: liveRuns(segments, group, bounds) }));
+  const results = new Map<number, readonly LogItem[] | Error>();
+  for (const { group, bounds, plan } of plans) {
     try {
-      yield* scan(disk, segment, take, rest);
+      results.set(group, yield* readGroup(disk, plan, bounds));
     } catch (error) {
-      for (const group of groups.keys()) if (segment.highest.has(group)) failures.set(group, asError(error));
-      yield* rest();
+      results.set(group, asError(error));
     }
-  }
-  return new Map(
-    [...groups].map(([group, { start, last }]) => {
-      const items = Array.from({ length: last.index - start.index }, (_, at) => found.get(group)?.get(start.index + 1 + at));
-      const isWhole = items.every((item) => item !== undefined);
-      return [group, failures.get(group) ?? (isWhole ? items : new Error("some of them were lost earlier"))];
-    }),
-  );
-}
-
-function* scan(
-  disk: Disk,
-  { id, path, position }: SegmentToScan,
-  take: (batch: ReadBatch) => void,
-  rest: () => Task<void>,
-): Task<void> {
-  const segment = yield* headOf(disk, id);
-  const next = position === undefined ? (yield* headOf(disk, id + 1)).header : null;
-  let restAt = 0;
-  for (const reading of new LogReader().read(segment, yield* readWhole(disk, path, position), next, false)) {
-    if (reading.kind !== "batch") throw new Error(`${reading.finding.place}: ${reading.finding.what}`);
-    take(reading.batch);
-    if (aligned(reading.at + reading.batch.length, SECTOR_BYTES) === position) return;
-    if (reading.at < restAt) continue;
-    restAt = reading.at + BYTES_PER_TURN;
     yield* rest();
   }
-  if (position !== undefined) throw new Error(`${path}: its batches end before byte ${position}`);
+  return results;
 }
 
-function* headOf(disk: Disk, id: number): Task<SegmentToRead> {
-  const head = yield* readHead(disk, { id, path: segmentPath(id) });
-  if (head.segment === null) throw new Error(`${segmentPath(id)} ${head.wrong}`);
-  return head.segment;
+/** An entry replaces the one at its index and all later ones, so the search goes from the newest run to the oldest. */
+function liveRuns(segments: readonly Segment[], group: number, { start, last }: GroupBounds): Map<Segment, LiveRun[]> {
+  const plan = new Map<Segment, LiveRun[]>();
+  let through = last.index;
+  for (const segment of segments.toReversed()) {
+    const live: LiveRun[] = [];
+    for (const run of segment.runs.get(group)?.toReversed() ?? []) {
+      if (through <= start.index || run.first > through) continue;
+      live.push({ run, through });
+      through = run.first - 1;
+    }
+    if (live.length > 0) plan.set(segment, live);
+  }
+  return plan;
+}
+
+function* readGroup(disk: Disk, plan: Map<Segment, LiveRun[]>, { start, last }: GroupBounds): Task<readonly LogItem[]> {
+  const found = new Map<Index, LogItem>();
+  for (const [segment, live] of plan)
+    yield* withFile(disk, segment.path, function* (file) {
+      for (const { run, through } of live) {
+        const bytes = yield* readExactly(file, run.from, run.to - run.from);
+        for (const item of itemsIn(bytes, segment, run, Math.min(run.last, through))) found.set(item.index, item);
+      }
+    });
+  const items = Array.from({ length: last.index - start.index }, (_, at) => found.get(start.index + 1 + at));
+  if (items.every((item) => item !== undefined)) return items;
+  throw new Error("some of them were lost earlier");
+}
+
+function* itemsIn(bytes: Uint8Array, { id, path }: Segment, run: EntryRun, through: Index): Iterable<LogItem> {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  for (let index = run.first, at = 0; index <= through; index += 1) {
+    const header = readHeader(bytes, view, at);
+    // A recycled file has intact records of its earlier segment wherever the disk has lost a write.
+    const isExpected = header?.segment === id && header.group === run.group && header.index === index;
+    const payload = isExpected ? readPayload(bytes, at, header) : null;
+    const item = header === null || payload === null ? undefined : stepOf(header, payload).item;
+    if (header === null || item === undefined) throw new Error(`${path} at byte ${run.from + at}: entry ${index} is damaged`);
+    yield item;
+    at += recordBytes(header.payloadLength);
+  }
 }

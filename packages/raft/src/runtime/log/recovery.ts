@@ -12,6 +12,7 @@
 import { matchAcrossCopies } from "../../core/error-identity.js";
 import type { HardState, Index, LogItem, LogPosition, Term } from "../../core/types.js";
 import type { ReadBatch } from "./batch.js";
+import { addRuns, type EntryRuns } from "./entry-runs.js";
 import type { Segment } from "./full-segments.js";
 import type { RecoveredGroup } from "./group-log.js";
 import type { LogEnd } from "./joint-segments.js";
@@ -89,13 +90,15 @@ export class LogReplay {
     const readings = this.#reader.read(segment, bytes, next);
     this.#begin(segment);
     const highest = new Map<number, Index>();
-    this.segments.push({ id: header.id, path: segmentPath(header.id), size: bytes.length, highest });
+    const runs: EntryRuns = new Map();
+    this.segments.push({ id: header.id, path: segmentPath(header.id), size: bytes.length, highest, runs });
     for (const reading of readings) {
       if (reading.kind === "batch") {
         const { batch, follows } = reading;
         const groups = new Map([...batch.hardStates.keys()].map((group) => [group, this.#boundsOf(group)]));
         this.#last = { sequence: follows.sequence, checksum: follows.prevChecksum ?? 0, groups, unsynced: [batch] };
         this.#take(batch, path, highest);
+        addRuns(runs, batch.runs);
       } else if (reading.kind === "torn") this.torn = true;
       else if (reading.kind === "damaged") this.#applySalvaged(reading, path, highest);
       else throw new LogDamage(reading.finding.place, reading.finding.what);

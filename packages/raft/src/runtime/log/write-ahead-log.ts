@@ -13,6 +13,7 @@ import { type Clock, type Disk, DiskError, type TimerHandle } from "../ports.js"
 import { asError, OneByOne, perform, runTask, type Task } from "../task.js";
 import { type BatchSlot, batchBytes, encodeBatch, type GroupWrite } from "./batch.js";
 import { type CarriedGroup, CarryForward } from "./carry-forward.js";
+import { addRuns } from "./entry-runs.js";
 import { FullSegments, type Segment } from "./full-segments.js";
 import type { GroupLog, GroupLogHandler, RecoveredGroup } from "./group-log.js";
 import {
@@ -254,7 +255,7 @@ export class WriteAheadLog {
       // A write that was queued before its group left still changes the log, and its ticket must not reach the next handler.
       while (groups.some((group) => this.#hasWrites(group))) yield* pause(POLL_MICROS);
       const bounds = new Map(groups.map((group) => [group, finalBounds(this.#group(group))]));
-      const active = this.#active === null ? [] : [{ ...this.#active }];
+      const active = this.#active === null ? [] : [this.#active];
       const segments = [...this.#full.all, ...active].filter((each) => groups.some((group) => this.#holds(group, each)));
       const read = yield* readBack(this.#disk, segments, bounds, () => pause(0));
       return new Map(
@@ -365,6 +366,7 @@ export class WriteAheadLog {
     const written = encodeBatch(bytes, active.position, this.#slotIn(active.id), taken);
     this.#sequence = written.nextSequence;
     this.#checksum = written.checksum;
+    addRuns(active.runs, written.runs);
     for (const { group, batch } of taken) this.#updateBounds(group, batch, active.highest);
     this.#writeAndSync(active, bytes.subarray(0, written.length), taken);
   }
@@ -636,6 +638,8 @@ export class WriteAheadLog {
   }
 
   #purge(): void {
+    for (const segment of this.#full.all)
+      for (const group of segment.runs.keys()) if (!this.#holds(group, segment)) segment.runs.delete(group);
     this.#full.purge(
       () => this.#isClosing,
       () => {

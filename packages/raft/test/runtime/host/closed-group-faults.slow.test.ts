@@ -1,11 +1,20 @@
 /** A closed group survives races, damage and read errors, and costs the other groups little. */
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Group } from "../../../src/runtime/group/group.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
-import { closedOnA, LARGE, MARKED, PlacedWorld } from "./closing-world.js";
+import type { Disk } from "../../../src/runtime/ports.js";
+import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
+import { closedOnA, LARGE, MARKED, OLD_HEARTBEAT, PlacedWorld } from "./closing-world.js";
 import { CHANGE, upTo } from "./recovery-world.js";
 
+beforeEach(() => void vi.spyOn(VirtualDisk.prototype, "mount"));
 afterEach(() => void vi.restoreAllMocks());
+
+/** The disk that the current process of host a uses. */
+function diskOfA(world: PlacedWorld): Disk {
+  const { contexts, results } = vi.mocked(VirtualDisk.prototype).mount.mock;
+  return results[contexts.lastIndexOf(world.at("a").virtualDisk)]?.value as Disk;
+}
 
 test.each([false, true])(
   "a host that is added back as it learns of its removal still votes (wrongly dismissed: %s)",
@@ -107,4 +116,57 @@ test("the warning about a closed group that pins the log names it, and does not 
   for (const value of upTo(25)) world.write("a", "busy", value, LARGE);
   expect(world.warnings("a")).toMatch(/closed group "g" cannot be read .* restart this host/);
   expect(world.warnings("a")).not.toContain("removeGroup");
+});
+
+test("a slow reopening keeps the segments that it reads", () => {
+  const { world, promised } = closedOnA();
+  world.create("a", "busy", ["a"]);
+  const [oldest = ""] = world.filesOf("a", /\.segment$/);
+  const { clock } = world.at("a");
+  const disk = diskOfA(world);
+  const open = disk.open.bind(disk);
+  let resume = (): void => expect.fail("the reopening has not begun");
+  const spy = vi.spyOn(disk, "open").mockImplementation((path, ...rest) => {
+    if (path !== oldest) return open(path, ...rest);
+    spy.mockRestore();
+    resume = () => clock.setImmediate(() => open(path, ...rest));
+  });
+  world.send("b", "a", OLD_HEARTBEAT);
+  world.run(200);
+  for (const value of upTo(40)) world.write("a", "busy", value, LARGE);
+  expect(world.at("a").virtualDisk.paths).toContain(oldest);
+  resume();
+  world.until("reopened", () => world.node("a", "g").running !== null);
+  expect([world.promisesOf("a"), world.warnings("a")]).toEqual([promised, ""]);
+});
+
+test.each([false, true])("reopening reads only the group's own entries (restarted: %s)", (restarts) => {
+  const world = new PlacedWorld("ab");
+  world.create("a", "busy", ["a"]);
+  world.fill("a", "g", 2, ["a"]);
+  for (const value of [3, 4, 5]) {
+    world.write("a", "busy", value, LARGE);
+    world.write("a", "g", value);
+  }
+  world.changeGroup("a", "g", { add: "b" });
+  world.changeGroup("b", "g", { remove: "a" });
+  world.run(3000);
+  const promised = world.promisesOf("a");
+  world.awaitClosed("a");
+  if (restarts) world.restart("a");
+  world.run(3000);
+  const disk = diskOfA(world);
+  const open = disk.open.bind(disk);
+  const reads: { mock: { calls: [number, number, ...unknown[]][] } }[] = [];
+  vi.spyOn(disk, "open").mockImplementation((path, mode, done) =>
+    open(path, mode, (error, file) => {
+      if (file !== null && path.endsWith(".segment")) reads.push(vi.spyOn(file, "read"));
+      done(error, file);
+    }),
+  );
+  world.reopen("b", "a");
+  const bytes = reads.flatMap(({ mock }) => mock.calls).reduce((sum, [, length]) => sum + length, 0);
+  expect(world.promisesOf("a")).toEqual(promised);
+  expect(bytes).toBeGreaterThan(0);
+  expect(bytes).toBeLessThan(4096);
 });

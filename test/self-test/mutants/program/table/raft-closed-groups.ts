@@ -76,15 +76,6 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       caughtBy: { file: CLOSED, test: "elects no second leader" },
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/log/open-log.ts", CLOSED, [
-    {
-      id: "CG10",
-      title: "entries are read back from segments that a rewrite has replaced",
-      find: "const full = mustRewrite ?",
-      replace: "const full = newest < 0 ?",
-      caughtBy: { file: CLOSED, test: "copes with an entry that was damaged" },
-    },
-  ]),
   ...bugsIn("packages/raft/src/runtime/host/group-closer.ts", CLOSED, [
     {
       id: "CG11",
@@ -162,6 +153,15 @@ export const CLOSED_GROUPS: readonly Mutant[] = [
       find: "items.every((item) => item !== undefined)",
       replace: "items.every((item): item is LogItem => item !== undefined && item.type !== 'lost')",
       caughtBy: { file: FAULTS, test: "lost entry does not pin the log" },
+    },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/write-ahead-log.ts", CLOSED, [
+    {
+      id: "CG21",
+      title: "a group is carried forward while it is being reopened, which removes the segments that are being read",
+      find: " || this.#beingRecovered.includes(group)",
+      replace: "",
+      caughtBy: { file: FAULTS, test: "slow reopening" },
     },
   ]),
 ];
