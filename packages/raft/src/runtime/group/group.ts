@@ -406,11 +406,10 @@ export class Group<Machine extends StateMachine = StateMachine> implements Group
     this.#shutdown.close(done, handsOver);
   }
 
-  /** @internal See unloading.ts, and check `canUnload` first. Call `open` again only after `done`. */
+  /** @internal See unloading.ts, and check `canUnload` first if the core has started. Call `open` again only after `done`. */
   unload(done: (nextRequestId: number) => void): void {
-    const started = this.#started;
-    this.#lifecycle.transition("starting");
-    if (started !== null) unload(this, started, done);
+    if (this.#started !== null) this.#lifecycle.transition("starting");
+    unload(this, done);
     this.#started = null;
     this.#isForeign = true;
     this.storage = null;

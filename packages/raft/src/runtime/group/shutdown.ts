@@ -192,10 +192,7 @@ export class Shutdown {
     const started = group.running;
     group.hazards.stop();
     group.onTurn?.();
-    started?.driver.stop();
-    if (code !== "failed" && started !== null) storeCommitIndex(started);
-    started?.snapshots.stop();
-    started?.search.end();
+    if (started !== null) stopCore(started, code !== "failed");
     group.timers.stop();
     for (const stop of [...group.whenStopped]) stop();
     group.proposals.settleAll(code, reason, detail);
@@ -209,6 +206,14 @@ export class Shutdown {
   }
 }
 
+/** Stops the core and the work that feeds it. Only a stop that `isClean` stores the commit index. */
+export function stopCore(started: StartedGroup<StateMachine>, isClean: boolean): void {
+  started.driver.stop();
+  if (isClean) storeCommitIndex(started);
+  started.snapshots.stop();
+  started.search.end();
+}
+
 export function closeDirectory(group: DirectoryUser, done: () => void): void {
   group.loader.close((message) => group.warning(message));
   if (group.storage === null) group.hostProcess.giveUpDirectory(group, done);
@@ -220,7 +225,7 @@ export function closeDirectory(group: DirectoryUser, done: () => void): void {
  * It must cover only entries that are on disk: beyond the durable index, or before a reset of the log is written, the disk may hold
  * other entries, which were never committed. It must have been published, or a trace could not explain the next start.
  */
-export function storeCommitIndex({ raft, driver, log }: StartedGroup<StateMachine>): void {
+function storeCommitIndex({ raft, driver, log }: StartedGroup<StateMachine>): void {
   if (raft.failed || raft.recovering !== null || !raft.isLogStartDurable) return;
   log.commitAtClose?.(Math.min(driver.publishedCommitIndex, raft.durableIndex));
 }

@@ -7,7 +7,7 @@ import type { StateMachine } from "../api/state-machine.js";
 import type { GroupContext } from "./context.js";
 import { NO_REPLICA, withoutReplica } from "./outcomes.js";
 import type { RequestTarget } from "./requests.js";
-import { closeDirectory, type DirectoryUser, storeCommitIndex } from "./shutdown.js";
+import { closeDirectory, type DirectoryUser, stopCore } from "./shutdown.js";
 import type { StartedGroup } from "./start-group.js";
 
 interface UnloadingGroup extends DirectoryUser, RequestTarget {
@@ -20,19 +20,20 @@ export function canUnload({ isUp, running, proposals, reads, transfers }: Reques
   return !proposals.hasInFlight && !reads.hasRunnable && transfers.count === 0;
 }
 
-/** Once the storage is closed, `done` receives a number that exceeds all request IDs of this core. */
-export function unload(group: UnloadingGroup, started: StartedGroup<StateMachine>, done: (nextRequestId: number) => void): void {
-  const { proposals, reads } = group;
-  started.driver.stop();
-  storeCommitIndex(started);
-  started.snapshots.stop();
-  started.search.end();
+/** Once the storage is closed, `done` receives a number that exceeds all request IDs of this core, or 0 if none has started. */
+export function unload(group: UnloadingGroup, done: (nextRequestId: number) => void): void {
+  const { number, hostProcess, loader, storage, running } = group;
+  const nextRequestId = running === null ? 0 : endCore(group, running);
+  const user = { number, hostProcess, loader, storage, warning: (message: string) => group.warning(message) };
+  hostProcess.end(group, () => closeDirectory(user, () => done(nextRequestId)));
+}
+
+/** Returns the next unused request ID. */
+function endCore({ proposals, reads }: UnloadingGroup, started: StartedGroup<StateMachine>): number {
+  stopCore(started, true);
   started.membership.settleAll(() => withoutReplica({ code: "notLeader", outcome: "unknown", message: NO_REPLICA }));
   reads.failAll();
   // This function holds the state machine.
   proposals.refusalIn = null;
-  const nextRequestId = Math.max(started.driver.newRequestId(), reads.takeNumber());
-  const { number, hostProcess, loader, storage } = group;
-  const user = { number, hostProcess, loader, storage, warning: (message: string) => group.warning(message) };
-  hostProcess.end(group, () => closeDirectory(user, () => done(nextRequestId)));
+  return Math.max(started.driver.newRequestId(), reads.takeNumber());
 }

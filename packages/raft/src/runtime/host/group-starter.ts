@@ -14,9 +14,10 @@ import { type Timer, Timers } from "../timers.js";
 import { type DescriptorReserve, LACKS_DESCRIPTORS } from "./descriptor-reserve.js";
 import { DescriptorWaitlist } from "./descriptor-waitlist.js";
 import { type GroupRecord, groupFileOf, writeGroupFiles } from "./group-files.js";
-import { type GroupPhases, type OnDisk, OPEN, type Start } from "./group-phases.js";
+import { CLOSED, type GroupPhases, type OnDisk, OPEN, type Start } from "./group-phases.js";
 import { cannotStartText, RETRY_MICROS } from "./host-view.js";
 import type { HostedGroup, LocalGroups } from "./local-groups.js";
+import type { Reopenings } from "./reopenings.js";
 import { hasStandIn } from "./stand-in.js";
 
 const MAX_BATCH = 64;
@@ -24,6 +25,7 @@ const MAX_BATCH = 64;
 interface Parts<Machine extends StateMachine> extends Pick<Ports, "clock" | "disk"> {
   readonly phases: GroupPhases;
   readonly local: LocalGroups<Machine>;
+  readonly reopenings: Reopenings;
   readonly reserve: DescriptorReserve;
   readonly directory: () => Directory | null;
   readonly isStopped: () => boolean;
@@ -177,8 +179,9 @@ export class GroupStarter<Machine extends StateMachine> {
 
   /** The batch does not wait for this, because restoring a snapshot can take long. */
   #open(hosted: HostedGroup<Machine>): void {
-    const { phases, local } = this.#parts;
+    const { phases, local, reopenings } = this.#parts;
     phases.enter(hosted.record.group, OPEN);
+    reopenings.succeeded(hosted.record.group);
     runTask(
       () => local.open(hosted),
       () => undefined,
@@ -187,6 +190,9 @@ export class GroupStarter<Machine extends StateMachine> {
 
   #dropNode(hosted: HostedGroup<Machine>, failure: string): void {
     const { local } = this.#parts;
+    const report = local.closedReports.get(hosted.record.group);
+    // The program may hold the node of a closed group, and its calls must keep waiting for the next attempt.
+    if (report !== undefined && !local.isClosed && !hosted.node.hasStopped) return local.unload(hosted, report, () => undefined);
     local.forget(hosted);
     // Its state machine may be open.
     hosted.node.close(() => undefined);
@@ -195,12 +201,17 @@ export class GroupStarter<Machine extends StateMachine> {
     if (hasStandIn(hosted.record.founding)) local.waiters.settleOpened(hosted);
   }
 
-  /** Delays those groups of a failed batch that it has left unfinished. */
+  /** Delays those groups of a failed batch that it has left unfinished. One that was closed waits for a further message. */
   #retryLater(batch: readonly Start[], failure: string): void {
-    const { phases, warn } = this.#parts;
+    const { clock, phases, local, reopenings, warn } = this.#parts;
     const failed = batch.filter(({ record }) => ["writingFile", "queued"].includes(phases.of(record.group).is));
     if (failed.length === 0) return;
-    for (const start of failed) phases.enter(start.record.group, { ...start, is: "retrying", failure });
+    for (const start of failed) {
+      const { group } = start.record;
+      const wasClosed = local.closedReports.has(group);
+      if (wasClosed) reopenings.failed(group, clock.now());
+      phases.enter(group, wasClosed ? CLOSED : { ...start, is: "retrying", failure });
+    }
     this.#retry.startIfIdle(RETRY_MICROS, () => {
       for (const start of phases.startsIn("retrying")) phases.enter(start.record.group, { ...start, is: "queued" });
       this.schedule();

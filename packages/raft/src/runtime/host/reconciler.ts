@@ -136,7 +136,7 @@ export class Reconciler<Machine extends StateMachine> {
     if (list === "notStarted") return;
     const phase = this.#phases.of(group);
     if (phase.is === "absent" && this.#phases.count("needed") < MAX_NEEDED) this.#phases.enter(group, { is: "needed" });
-    else if (!isClosed(phase)) return;
+    else if (!isClosed(phase) || this.#reopenings.isBackingOff(group, this.#parts.clock.now())) return;
     const step = this.#advance(group, list, summoner !== null);
     if (step === "open" && isClosed(phase) && summoner !== null) this.#reopenings.begin(group, summoner);
     this.#starter.schedule();

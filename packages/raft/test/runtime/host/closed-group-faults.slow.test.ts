@@ -2,10 +2,12 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Group } from "../../../src/runtime/group/group.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
+import { createHostApi } from "../../../src/runtime/index.js";
 import type { Disk } from "../../../src/runtime/ports.js";
 import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
 import { closedOnA, LARGE, MARKED, OLD_HEARTBEAT, PlacedWorld } from "./closing-world.js";
 import { CHANGE, upTo } from "./recovery-world.js";
+import { commandOf } from "./virtual-hosts.js";
 
 beforeEach(() => void vi.spyOn(VirtualDisk.prototype, "mount"));
 afterEach(() => void vi.restoreAllMocks());
@@ -169,4 +171,32 @@ test.each([false, true])("reopening reads only the group's own entries (restarte
   expect(world.promisesOf("a")).toEqual(promised);
   expect(bytes).toBeGreaterThan(0);
   expect(bytes).toBeLessThan(4096);
+});
+
+test.each([".segment", ".snapshot"])("the program's node and its calls survive an error in reading a %s file", async (suffix) => {
+  const { world } = closedOnA();
+  const api = createHostApi(world.at("a").host);
+  const node = api.group("g") ?? expect.fail();
+  const call = node.propose(commandOf(13), { timeoutMs: 60_000 });
+  let errors = 0;
+  world.at("a").virtualDisk.before = (kind, path) => (kind === "read" && path.endsWith(suffix) && ++errors === 1 ? "EIO" : null);
+  world.changeGroup("b", "g", { add: "a" });
+  world.run(1000);
+  expect([errors > 1, api.group("g") === node, node.status().state]).toEqual([true, true, "running"]);
+  expect(await call).toMatchObject({ result: commandOf(13) });
+});
+
+test("a failed reopening is repeated only for a further message, and ever more rarely", () => {
+  const { world } = closedOnA();
+  let attempts = 0;
+  world.at("a").virtualDisk.before = (kind, path) => (kind === "read" && path.endsWith(".segment") && ++attempts > 0 ? "EIO" : null);
+  world.send("b", "a", OLD_HEARTBEAT);
+  world.run(30_000);
+  expect(attempts).toBe(1);
+  for (const _ of upTo(200)) {
+    world.send("b", "a", OLD_HEARTBEAT);
+    world.run(200);
+  }
+  // At once, and after delays of 2, 4, 8 and 16 seconds.
+  expect(attempts).toBe(6);
 });

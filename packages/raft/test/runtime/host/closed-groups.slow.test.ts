@@ -336,7 +336,7 @@ describe("reopening", () => {
     expect(world.isOpen("a")).toBe(false);
     expect(world.warnings("a")).toMatch(/"g" cannot be started on this node: its log cannot be read .* Restart this host/);
     disk.before = null;
-    world.until("a has reopened the group", () => world.node("a", "g").running !== null);
+    world.reopen("b", "a");
     expect(world.promisesOf("a")).toEqual(promised);
   });
 
