@@ -107,7 +107,7 @@ export class GroupCloser<Machine extends StateMachine> {
       yield* perform((done) => clock.setImmediate(() => done(null)));
       const { node, record } = hosted;
       if (isStopped() || !this.#isDue(node)) continue;
-      const closedWith = reportOf(node);
+      const closedWith = { ...reportOf(node), isRunning: false };
       this.#silentSince.delete(node);
       phases.enter(record.group, CLOSED);
       const nextRequestId = yield* call<number>((done) => local.unload(hosted, closedWith, (next) => done(null, next)));

@@ -102,7 +102,7 @@ export function* readGroupFile(disk: Disk, group: number): Task<GroupFile> {
     if (magic !== MAGIC || (format !== FORMAT && format !== FORMAT_CLOSED) || length !== bytes.length - PREFIX_BYTES) return null;
     if (reader.u32() !== crc32c(bytes, PREFIX_BYTES, bytes.length)) return null;
     const record = readGroup(reader, group);
-    const closedWith = format === FORMAT_CLOSED ? { group, isRunning: true, ...REPORT.read(reader) } : null;
+    const closedWith = format === FORMAT_CLOSED ? { group, isRunning: false, ...REPORT.read(reader) } : null;
     reader.end();
     return { record, closedWith };
   });

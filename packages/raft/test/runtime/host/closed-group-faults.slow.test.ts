@@ -200,3 +200,16 @@ test("a failed reopening is repeated only for a further message, and ever more r
   // At once, and after delays of 2, 4, 8 and 16 seconds.
   expect(attempts).toBe(6);
 });
+
+test("a host that missed the move does not report itself as a running voter once it has closed the group", () => {
+  const world = new PlacedWorld("abcdef");
+  world.fill("b", "g", 2, ["a", "b", "c"]);
+  world.kill("a");
+  world.changeGroup("b", "g", { add: "def" });
+  world.changeGroup("d", "g", { remove: "abc" });
+  for (const _ of ["closes the group", "finds it closed"]) {
+    world.restart("a");
+    world.awaitClosed("a");
+    expect([...world.at("a").host.closedReports.values()]).toMatchObject([{ isRunning: false }]);
+  }
+});
