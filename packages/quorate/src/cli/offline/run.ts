@@ -147,9 +147,10 @@ async function backUp(command: Command<"backup">, host: OfflineHost): Promise<Ex
   const file = keep === undefined ? command.file : await nextInSeries(command.file, group);
   // This comes first, because those files may occupy the space that the backup needs.
   const abandoned = await deleteAbandoned(file, keep !== undefined, host.warn);
-  const { leftOut, ...backup } = isServer(command)
-    ? { ...(await backUpServer(command, file, host)), leftOut: undefined }
+  const { leftOut, warning, ...backup } = isServer(command)
+    ? { ...(await backUpServer(command, file, host)), leftOut: undefined, warning: undefined }
     : await withProgress(host, ({ onProgress }) => backUpDirectory(source, file, { uncommitted, group, onProgress }));
+  if (warning !== undefined) host.warn(warning);
   const lines = [summaryLine(file, backup)];
   if (leftOut)
     lines.push(

@@ -24,6 +24,7 @@ import {
   newOwner,
   stateOf,
   unsureOf,
+  warningOfStaleCopy,
 } from "./source-state.js";
 
 const READ_BYTES = 1024 * 1024;
@@ -43,12 +44,14 @@ export interface BackupOptions {
 export interface DirectoryBackup extends BackupSummary {
   /** The entries that were omitted because they are not known to be committed. */
   readonly leftOut: { readonly first: Index; readonly last: Index } | null;
+  /** Set if the backup is valid, but probably out of date, because the host is a former member of the group. */
+  readonly warning?: string;
 }
 
 /** @internal Writes a backup to a new file, which gets its final name only after it has been synced and verified. */
 export function* backUpDirectory(disk: Disk, target: Disk, path: string, options: BackupOptions): Task<DirectoryBackup> {
   return yield* lookingAt(disk, function* () {
-    const { owner, state, leftOut } = yield* stateInDirectory(disk, options);
+    const { owner, state, ...remarks } = yield* stateInDirectory(disk, options);
     const fill: Fill = function* (put) {
       const writer = new BackupWriter();
       const snapshot = state.snapshot?.position ?? { index: 0, term: 0 };
@@ -57,7 +60,7 @@ export function* backUpDirectory(disk: Disk, target: Disk, path: string, options
       for (const entry of state.entries) yield* put(writer.entry(entry));
       yield* put(writer.end(state.last));
     };
-    return { ...(yield* writeBackup(target, path, fill, options.nonce)), leftOut };
+    return { ...(yield* writeBackup(target, path, fill, options.nonce)), ...remarks };
   });
 }
 
@@ -65,7 +68,7 @@ export function* backUpDirectory(disk: Disk, target: Disk, path: string, options
 export function* stateInDirectory(
   disk: Disk,
   options: Pick<BackupOptions, "uncommitted" | "group">,
-): Task<Pick<DirectoryBackup, "leftOut"> & { readonly owner: Owner; readonly state: SourceState }> {
+): Task<Pick<DirectoryBackup, "leftOut" | "warning"> & { readonly owner: Owner; readonly state: SourceState }> {
   yield* checkNotSwapping(disk);
   const found = yield* scanDirectory(disk, () => true, options.group);
   const committed = Math.max(found.hardState.commitIndex, newestIntact(found.snapshots)?.lastIncludedIndex ?? 0);
@@ -75,7 +78,8 @@ export function* stateInDirectory(
   const { owner } = found;
   if (owner === null) throw new Refusal(`${disk.location} contains no node data: there is nothing to back up`);
   const leftOut = endOf(found) > state.last.index ? { first: state.last.index + 1, last: endOf(found) } : null;
-  return { owner, state, leftOut };
+  const warning = yield* warningOfStaleCopy(disk, found);
+  return { owner, state, leftOut, ...(warning === null ? {} : { warning }) };
 }
 
 /**

@@ -5,11 +5,12 @@ import { shown } from "../api/given-options.js";
 import { NUMERIC_OPTIONS } from "../api/options.js";
 import { clusterIdOf } from "../cluster-id.js";
 import { eachChunk, positionOf } from "../group/snapshots/snapshot-file.js";
+import { readGroupFile } from "../host/group-files.js";
 import { hasStandIn } from "../host/stand-in.js";
 import { GROUP } from "../log/group-log.js";
 import type { Owner } from "../log/owner-block.js";
 import { listFolder } from "../log/read.js";
-import type { Disk, Random } from "../ports.js";
+import { type Disk, DiskError, type Random } from "../ports.js";
 import { readBlock } from "../process/block.js";
 import type { Task } from "../task.js";
 import type { SourceState } from "./fresh-directory.js";
@@ -78,6 +79,24 @@ export function checkSource(found: ScannedDirectory): void {
     `${location}: the log starts after index ${start.index}, but no intact snapshot reaches that index, so earlier entries are lost. ` +
       `Use the directory of another member, or a backup. If the state machine is on disk, its own storage has those entries: ${LOCAL_BACKUP}`,
   );
+}
+
+/** A host keeps the files of a group that has moved away. If it missed the move, only the group's file shows that. */
+export function* warningOfStaleCopy(disk: Disk, { location, group, owner, configurations }: ScannedDirectory): Task<string | null> {
+  if (group === GROUP) return null;
+  const isListed = configurations.at(-1)?.configuration.members.some(({ name }) => name === owner?.name) ?? true;
+  if (isListed && !(yield* isClosed(disk, group))) return null;
+  return `${location} belongs to a former member of this group, so its copy lacks everything that was written since the group moved away: back up a current member instead, if there is one`;
+}
+
+/** A damaged file must not prevent a backup. */
+function* isClosed(disk: Disk, group: number): Task<boolean> {
+  try {
+    return (yield* readGroupFile(disk, group)).closedWith !== null;
+  } catch (error) {
+    if (error instanceof DiskError) throw error;
+    return false;
+  }
 }
 
 /**

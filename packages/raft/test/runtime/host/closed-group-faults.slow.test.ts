@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Group } from "../../../src/runtime/group/group.js";
 import { submitChange } from "../../../src/runtime/group/requests.js";
 import { createHostApi } from "../../../src/runtime/index.js";
+import { stateInDirectory } from "../../../src/runtime/offline/backup.js";
 import type { Disk } from "../../../src/runtime/ports.js";
 import { VirtualDisk } from "../../../src/sim/ports/virtual-disk.js";
 import { closedOnA, LARGE, MARKED, OLD_HEARTBEAT, PlacedWorld } from "./closing-world.js";
@@ -212,4 +213,19 @@ test("a host that missed the move does not report itself as a running voter once
     world.awaitClosed("a");
     expect([...world.at("a").host.closedReports.values()]).toMatchObject([{ isRunning: false }]);
   }
+});
+
+test.each(["open", "closed", "missed the move"])("an offline backup warns of a former member's copy (%s)", (mode) => {
+  const world = new PlacedWorld("abc");
+  world.fill("b", "g", 2, ["a", "b", "c"]);
+  if (mode === "missed the move") world.kill("a");
+  world.changeGroup("b", "g", { remove: "a" });
+  world.run(mode === "missed the move" ? 30_000 : 2000);
+  if (mode === "missed the move") world.restart("a");
+  if (mode !== "open") world.awaitClosed("a");
+  const warnings = ["a", "b"].map((name) => {
+    world.kill(name);
+    return world.finish(stateInDirectory(world.at(name).virtualDisk.mount(), { uncommitted: true, group: "g" })).warning;
+  });
+  expect(warnings).toEqual([expect.stringContaining("former member of this group"), undefined]);
 });
