@@ -21,7 +21,7 @@ export function interruption(name: string | null, cause?: unknown, reason?: "gro
   return unknownOutcome("closed", `the group "${name}" was closed or removed while it was being restored`, { cause, reason });
 }
 
-/** Writes the backup to the storage of an empty node. The group must then be reopened with the log that this returns. */
+/** Writes the backup to the storage of an empty node. The group must then be reloaded with the log that this returns. */
 export function* fillGroup(node: Group, host: MemberRecord, state: SavedState): Task<RecoveredGroup> {
   const { storage, options, whenStopped } = node;
   const interrupted = interruption(node.name);

@@ -271,7 +271,7 @@ export class GroupHost<Machine extends StateMachine> implements HostView {
   /** Opens group 0, which reads the directory and creates a node for each group in it, and then opens those nodes. */
   open(done: (error: Error | null) => void): void {
     this.root.open((error) => {
-      if (error === null) this.#reconciler.postponeClosedGroups();
+      if (error === null) this.#reconciler.postponeForDescriptors();
       const known = [...this.groups];
       if (error !== null) {
         for (const { node } of known) node.close(() => undefined);

@@ -66,7 +66,7 @@ export class GroupRestorer<Machine extends StateMachine> {
       created = group;
       const empty = yield* this.#opened(group);
       directory.setRecovered(group, yield* fillGroup(empty.node, own, state));
-      yield* reconciler.reopen(empty);
+      yield* reconciler.reloadRestored(empty);
       const restored = yield* this.#opened(group, LOAD_TIMEOUT_MS);
       // The read completes once the group has elected this host, and applied the backup's entries.
       yield* call((done) => submitRead(restored.node, "linearizable", LOAD_TIMEOUT_MS, done));

@@ -64,12 +64,12 @@ export class GroupStarter<Machine extends StateMachine> {
     if (!isStopped()) this.runBatch([], make, () => undefined);
   }
 
-  /** Closes a group's node, and loads a new one from the same storage. That needs no further descriptors. */
-  *reopen(hosted: HostedGroup<Machine>): Task<void> {
+  /** Replaces a group's node by one that loads what a restore has stored. That needs no further descriptors. */
+  *reloadRestored(hosted: HostedGroup<Machine>): Task<void> {
     yield* perform((done) => this.runBatch([hosted.record], () => this.#reload(hosted), done));
   }
 
-  /** Takes away the node of a group whose state machine startup had to close again, for lack of descriptors. */
+  /** Takes away the node of a group for whose state machine startup had no file descriptors. */
   postponeAtStartup(group: number): void {
     const { local, directory } = this.#parts;
     const hosted = local.get(group);

@@ -4,7 +4,7 @@
  * queued groups. A removed group stops in the turn that applies its removal, and group-remover.ts does the rest. group-closer.ts
  * closes the groups that have moved away.
  *
- * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `postponeClosedGroups` follow in either order.
+ * At startup, `findGroups` runs first, while group 0 opens the directory. `review` and `postponeForDescriptors` follow in either order.
  */
 import type { Index } from "../../core/types.js";
 import type { StateMachine } from "../api/state-machine.js";
@@ -50,8 +50,8 @@ export class Reconciler<Machine extends StateMachine> {
   readonly #remover: GroupRemover;
   readonly #closer: GroupCloser<Machine>;
   readonly #reopenings = new Reopenings();
-  /** The nodes whose state machines startup has closed again, until `postponeClosedGroups`. */
-  #closedAtStartup: Group[] = [];
+  /** The nodes for whose state machines startup had no file descriptors, until `postponeForDescriptors`. */
+  #shortOfDescriptors: Group[] = [];
   /** The list at the last review, and how far it had been applied. Null before the first review. */
   #reviewed: { readonly list: GroupList; readonly through: Index } | null = null;
 
@@ -81,13 +81,13 @@ export class Reconciler<Machine extends StateMachine> {
     }
     for (const group of found.folders) this.#noteLeftovers(group);
     const nodes = found.files.filter(({ closedWith }) => closedWith === null).map(({ record }) => local.add(record).node);
-    this.#closedAtStartup = yield* reserve.findAtStartup(nodes, find);
+    this.#shortOfDescriptors = yield* reserve.findAtStartup(nodes, find);
     return closed;
   }
 
   /** Call this once group 0 is open, and before the other groups are opened. It takes away the nodes that lack descriptors. */
-  postponeClosedGroups(): void {
-    for (const { number } of this.#closedAtStartup.splice(0)) this.#starter.postponeAtStartup(number);
+  postponeForDescriptors(): void {
+    for (const { number } of this.#shortOfDescriptors.splice(0)) this.#starter.postponeAtStartup(number);
   }
 
   /** The log has been read by now, and may have entries of groups whose file is gone. */
@@ -186,8 +186,8 @@ export class Reconciler<Machine extends StateMachine> {
   }
 
   /** Replaces a group's node by a new one, after a restore has filled its storage. */
-  reopen(hosted: HostedGroup<Machine>): Task<void> {
-    return this.#starter.reopen(hosted);
+  reloadRestored(hosted: HostedGroup<Machine>): Task<void> {
+    return this.#starter.reloadRestored(hosted);
   }
 
   /** Calls back once all pending writes have finished. */

@@ -71,8 +71,8 @@ export type FindGroup = (group: StoredGroup) => Task<void>;
 /** Passes each group other than the first to `find`. It is called once the directory is locked and known to belong to this node. */
 export type FindOthers = (find: FindGroup) => Task<ClosedGroups>;
 /**
- * The groups that stay closed, and were not passed to `find`. The function does that after all, and closes the state machine again.
- * It is called if the group's log is damaged, because only startup can repair the log, and that needs the group's snapshots.
+ * The groups that this host has closed as a former member, which startup does not pass to `find`. Each has a task that does so after
+ * all, and leaves no state machine open. Startup runs it only if the group's log is damaged, because the repair needs its snapshots.
  */
 export type ClosedGroups = ReadonlyMap<number, () => Task<void>>;
 
@@ -133,8 +133,8 @@ interface Opened extends Omit<OpenedLog, "groups"> {
   readonly refusals: Map<number, Error>;
   readonly recovered: Map<number, RecoveredGroup>;
   /**
-   * The groups whose logs are only on disk, with the reason why the last attempt to read them has failed. Any other group that is
-   * missing from `recovered` is new, and starts without a term or a vote.
+   * The groups whose stored log is not in `recovered`, because they are running, closed or refused. `readLogs` must succeed before one
+   * is added again, and the value says why it last failed, if it has. A group that is in neither map is new, and has no term or vote.
    */
   readonly unread: Map<number, string | null>;
   /** Adds a group to `groups` or `refusals`. */
