@@ -82,7 +82,10 @@ export function checkSource(found: ScannedDirectory): void {
 }
 
 /** A host keeps the files of a group that has moved away. If it missed the move, only the group's file shows that. */
-export function* warningOfStaleCopy(disk: Disk, { location, group, owner, configurations }: ScannedDirectory): Task<string | null> {
+export function* warningOfStaleCopy(
+  disk: Disk,
+  { location, group, owner, configurations }: ScannedDirectory,
+): Task<string | null> {
   if (group === GROUP) return null;
   const isListed = configurations.at(-1)?.configuration.members.some(({ name }) => name === owner?.name) ?? true;
   if (isListed && !(yield* isClosed(disk, group))) return null;
