@@ -124,20 +124,21 @@ test("the warning about a closed group that pins the log names it, and does not 
 test("a slow reopening keeps the segments that it reads", () => {
   const { world, promised } = closedOnA();
   world.create("a", "busy", ["a"]);
-  const [oldest = ""] = world.filesOf("a", /\.segment$/);
+  let delayed = "";
   const { clock } = world.at("a");
   const disk = diskOfA(world);
   const open = disk.open.bind(disk);
   let resume = (): void => expect.fail("the reopening has not begun");
-  const spy = vi.spyOn(disk, "open").mockImplementation((path, ...rest) => {
-    if (path !== oldest) return open(path, ...rest);
+  const spy = vi.spyOn(disk, "open").mockImplementation((path, mode, done) => {
+    if (mode !== "read" || !path.endsWith(".segment")) return open(path, mode, done);
+    delayed = path;
     spy.mockRestore();
-    resume = () => clock.setImmediate(() => open(path, ...rest));
+    resume = () => clock.setImmediate(() => open(path, mode, done));
   });
   world.send("b", "a", OLD_HEARTBEAT);
   world.run(200);
   for (const value of upTo(40)) world.write("a", "busy", value, LARGE);
-  expect(world.at("a").virtualDisk.paths).toContain(oldest);
+  expect(world.at("a").virtualDisk.paths).toContain(delayed);
   resume();
   world.until("reopened", () => world.node("a", "g").running !== null);
   expect([world.promisesOf("a"), world.warnings("a")]).toEqual([promised, ""]);
@@ -190,7 +191,8 @@ test.each([".segment", ".snapshot"])("the program's node and its calls survive a
 test("a failed reopening is repeated only for a further message, and ever more rarely", () => {
   const { world } = closedOnA();
   let attempts = 0;
-  world.at("a").virtualDisk.before = (kind, path) => (kind === "read" && path.endsWith(".segment") && ++attempts > 0 ? "EIO" : null);
+  world.at("a").virtualDisk.before = (kind, path) =>
+    kind === "read" && path.endsWith(".segment") && ++attempts > 0 ? "EIO" : null;
   world.send("b", "a", OLD_HEARTBEAT);
   world.run(30_000);
   expect(attempts).toBe(1);

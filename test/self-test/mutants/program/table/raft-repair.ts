@@ -80,13 +80,12 @@ export const REPAIR: readonly Mutant[] = [
       replace: "isLost(item) && item.index === entry.index) ?? -1;",
     },
   ]),
-  ...bugsIn("packages/raft/src/runtime/log/open-log.ts", "runtime/log/disk-faults-log", [
+  ...bugsIn("packages/raft/src/runtime/log/recovery.ts", "runtime/log/disk-faults-log", [
     {
-      id: "CR17",
-      title: "the log is silently truncated at its first lost entry, and no repair starts",
-      find: "if (firstLost === -1 && !broken && hardState.recovering !== true) return",
-      replace: "if (!broken && hardState.recovering !== true) return",
-      caughtBy: { file: "runtime/log/log-history" },
+      id: "CR20",
+      title: "the stored commit index still covers lost entries, so their replacements count as committed",
+      find: "const commitIndex = Math.min(hardState.commitIndex, start.index + whole.length);",
+      replace: "const commitIndex = Math.max(hardState.commitIndex, start.index);",
     },
     {
       id: "CR18",
@@ -95,11 +94,14 @@ export const REPAIR: readonly Mutant[] = [
       replace: "if (firstLost === -1 && hardState.recovering !== true) return",
     },
     {
-      id: "CR20",
-      title: "the stored commit index still covers lost entries, so their replacements count as committed",
-      find: "const commitIndex = Math.min(hardState.commitIndex, start.index + whole.length);",
-      replace: "const commitIndex = Math.max(hardState.commitIndex, start.index);",
+      id: "CR17",
+      title: "the log is silently truncated at its first lost entry, and no repair starts",
+      find: "if (firstLost === -1 && !broken && hardState.recovering !== true) return",
+      replace: "if (!broken && hardState.recovering !== true) return",
+      caughtBy: { file: "runtime/log/log-history" },
     },
+  ]),
+  ...bugsIn("packages/raft/src/runtime/log/open-log.ts", "runtime/log/disk-faults-log", [
     {
       id: "CR25",
       title: "lost entries that a snapshot covers are dropped in memory, but stay on disk ahead of new writes",

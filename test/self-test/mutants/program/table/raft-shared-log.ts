@@ -146,7 +146,7 @@ export const SHARED_LOG: readonly Mutant[] = [
     {
       id: "WB25",
       title: "a clean close does not store the commit index",
-      find: 'if (isClean) storeCommitIndex(started);',
+      find: "if (isClean) storeCommitIndex(started);",
       replace: "",
       caughtBy: { file: "runtime/host/restore-group", test: "a clean close stores the commit index, and a power loss" },
     },
