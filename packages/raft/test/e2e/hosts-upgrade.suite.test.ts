@@ -238,7 +238,7 @@ test.skipIf(OLD_PROGRAM === undefined)(
     if ((await oldProtocolVersion()) < ROUTES_SINCE)
       await expect(route.propose(Uint8Array.of(9))).rejects.toMatchObject({
         outcome: "not-executed",
-        message: expect.stringMatching(/(Host [abc]: it runs a release without routes: upgrade it.*){3}/) as string,
+        message: expect.stringMatching(/(Host [abc]: its release does not support routes: upgrade it.*){3}/) as string,
       });
 
     await close("c", true);

@@ -26,7 +26,7 @@ export async function retire(settings: MemberSettings, retirement: Retirement, o
   });
   if (host === null)
     throw usage(
-      "only a host with many groups can be retired: pass the directory of a host with --data, or use quorate member remove",
+      "member retire works only on a host with many groups: pass a host's directory with --data, or use quorate member remove",
     );
   const progress = new Progress(name, json ? { print: () => {}, redraw: null } : output);
   try {
@@ -41,7 +41,7 @@ export async function retire(settings: MemberSettings, retirement: Retirement, o
     progress.end();
   }
   const summary = cancels
-    ? `${name} is not retiring, and takes its share of the groups`
+    ? `${name} is not retiring, and will hold its share of the groups`
     : `${name} has been retired: it holds no groups, and is no longer a host`;
   output.print(json ? printableJson({ name, retired: !cancels }) : summary);
   return 0;
@@ -66,7 +66,7 @@ class Progress {
     redraw?.("");
     if (this.#remaining === null)
       print(
-        `${name} is retiring, and interrupting this command does not stop that. To keep it, run quorate member retire ${name} --cancel`,
+        `${name} is retiring. The retirement continues if you interrupt this command. To cancel it, run quorate member retire ${name} --cancel`,
       );
     for (const line of stuck) if (!this.#stuck.includes(line)) print(line);
     const line =

@@ -8,7 +8,7 @@ const MAX_STUCK_SERIES = 10;
 const METRICS: readonly Metric<PlacementStatus>[] = [
   [
     "placement_host_replicas",
-    "The groups of which each host is a member, unless it is down.",
+    "The number of replicas on each host. Absent while the host is down.",
     ({ hosts }) => hosts.flatMap(({ name, zone, replicas }) => (replicas === null ? [] : [[{ host: name, zone }, replicas]])),
   ],
   [
@@ -20,7 +20,7 @@ const METRICS: readonly Metric<PlacementStatus>[] = [
   ["placement_stuck_groups", "The groups that have to move, but cannot.", ({ stuck }) => stuck],
   [
     "placement_stuck_group",
-    "1 for some of the groups that cannot move, with the reason.",
+    "1 for each of up to ten stuck groups, with the reason.",
     ({ stuckGroups }) => {
       // During a change of leader, two hosts can report one group, but Prometheus rejects a repeated series.
       const reasons = new Map(stuckGroups.map(({ name, reason }) => [name, reason]));

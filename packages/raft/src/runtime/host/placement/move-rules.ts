@@ -116,7 +116,7 @@ function stepOfVoters(view: LeaderView): Step {
   if (missing.length === 0) {
     // There are fewer hosts than replicas. Only a voter that can never return is dropped without a successor.
     const gone = leaving.find((id) => isGone(view, id));
-    const reason = `fewer than ${placement.replicas} hosts can take it: add a host`;
+    const reason = `fewer than ${placement.replicas} hosts are eligible: add a host`;
     return gone === undefined ? { kind: "wait", reason } : checked(view, null, gone);
   }
 
@@ -164,7 +164,7 @@ function checked(view: LeaderView, add: MemberRecord | null, remove: MemberId | 
   const voters = add === null ? staying : [...staying, add.id];
   const down = staying.filter((id) => isLost(view, id));
   const losesVoter = add === null && remove !== null && !isLost(view, remove);
-  if (losesVoter && down.length > 0) return { kind: "wait", reason: `it keeps its voters while it lacks ${hostsText(down)}` };
+  if (losesVoter && down.length > 0) return { kind: "wait", reason: `it cannot give up a voter without ${hostsText(down)}` };
   const isReady = (id: MemberId): boolean => id === add?.id || view.isCaughtUp(id);
   if (hasQuorum({ ...view.configuration, voters }, isReady)) return { kind: "change", add, remove };
   const behind = staying.filter((id) => !isReady(id));

@@ -162,7 +162,7 @@ export class Placer {
       const stop = refuseIfStopped(root);
       if (stop !== null) throw stop;
       if (!this.isOn)
-        throw refusal("this call needs the option placement on every host, such as placement: { replicas: 3 }", "notPlaced");
+        throw refusal("this call requires the placement option on every host, such as placement: { replicas: 3 }", "notPlaced");
       if (root.clock.now() < deadline) continue;
       const cause = placement === null ? this.#registrar.disagreement : null;
       throw refusal(cause ?? `placement has not recorded ${memberName(host)} yet: try again shortly`, "notPlaced");

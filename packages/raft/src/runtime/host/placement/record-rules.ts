@@ -67,14 +67,14 @@ export function disagreementWith(
 ): string {
   const down = hosts.filter(isDown);
   const differing = hosts.filter((id) => !isDown(id) && (announced(id)?.replicas ?? 0) !== replicas);
-  const setting = replicas === 0 ? "remove the option placement" : `set placement.replicas to ${replicas}`;
+  const setting = replicas === 0 ? "remove the placement option" : `set placement.replicas to ${replicas}`;
   const remedies = [
     ...(down.length > 0 ? [`start ${hostsText(down)} (not connected), or remove a lost host with host.membership.remove`] : []),
     ...(differing.length > 0 ? [`${setting} on ${hostsText(differing)}`] : []),
   ];
-  if (remedies.length > 0) return `every host must be connected, and have the same option: ${remedies.join(", and ")}`;
+  if (remedies.length > 0) return `all hosts must be connected and have the same placement.replicas: ${remedies.join(", and ")}`;
   const unmarked = hosts.filter((id) => announced(id)?.isMarked !== true);
   return unmarked.length > 0
-    ? `the data directories of ${hostsText(unmarked)} have not been marked against earlier releases: check that these hosts reach each other, and can write`
+    ? `the data directories of ${hostsText(unmarked)} have not been upgraded for placement: check that these hosts can reach each other and write to disk`
     : "the leader of group 0 has not recorded it: check that it reaches every host";
 }

@@ -63,7 +63,9 @@ export class RetireCalls {
       settle(error, error === null ? true : null);
     };
     if (timeoutMs !== undefined)
-      timer.start(micros(timeoutMs), () => finish(unknownOutcome("timeout", `${timeoutMs} ms have passed: ${current.state}`)));
+      timer.start(micros(timeoutMs), () =>
+        finish(unknownOutcome("timeout", `timed out after ${timeoutMs} ms: ${current.state}`)),
+      );
     runTask(
       () => body(current),
       (error) => finish(error === null || error instanceof RaftError ? error : unexplained()),
@@ -74,7 +76,7 @@ export class RetireCalls {
   *#retire(name: string, onProgress: RetireRequest["onProgress"], current: Call): Task<void> {
     const { root, announcements } = this.#parts;
     const host = yield* this.#setStage(name, "retiring", current);
-    const continues = `the retirement of ${name} continues without this call`;
+    const continues = `the retirement of ${name} continues in the background`;
     current.state = continues;
     let reported = "";
     for (; !current.isOver; yield* pause(root)) {
@@ -86,7 +88,7 @@ export class RetireCalls {
       const stage = placement === null ? "active" : hostIn(placement, host)?.stage;
       if (stage === undefined) return;
       if (stage === "active") {
-        const cause = placement === null ? "placement has ended" : "it was withdrawn";
+        const cause = placement === null ? "placement was turned off" : "it was canceled";
         const detail = { outcome: "not-executed", retry: "never" } as const;
         throw new RaftError("changeCancelled", `the retirement of ${name} has stopped, because ${cause}`, detail);
       }
@@ -117,7 +119,11 @@ export class RetireCalls {
       const host = hostIn(placement, id);
       if (host === undefined || current.isOver || (host.stage === "active") === (stage === "active")) return id;
       if (host.stage === "leaving")
-        throw refusal(`it is too late to keep ${name}, because it is being removed`, "hostRetiring", name);
+        throw refusal(
+          `it is too late to cancel the retirement of ${name}, because the host is being removed`,
+          "hostRetiring",
+          name,
+        );
       if (stage === "retiring") this.#checkRemaining(placement, host);
       try {
         if (yield* proposePlacement(root, withStage(placement, id, stage))) return id;

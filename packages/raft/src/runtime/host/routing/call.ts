@@ -34,7 +34,7 @@ const CAUSES = {
   failed: "this host has failed",
   removed: "this host was removed",
 };
-const WHY_NOT = { down: "it is down", closing: "it is closing", older: "it runs a release without routes: upgrade it" };
+const WHY_NOT = { down: "it is down", closing: "it is closing", older: "its release does not support routes: upgrade it" };
 
 export interface CallParts {
   readonly root: Root;
@@ -145,7 +145,7 @@ export class Call implements AttemptOwner {
     const detail = { retry: code === "aborted" || code === "timeout" ? "now" : "never" } as const;
     if (afterSilence(this.#kind, wasSent) === "unknown")
       this.#finish(unknownOutcome(code, `${cause}; the command may still be executed${hint}`, detail), null);
-    else this.#finish(notExecuted(code, `${cause} before a host had served the call; it was not executed${hint}`, detail), null);
+    else this.#finish(notExecuted(code, `${cause} before any host served the call; it was not executed${hint}`, detail), null);
   }
 
   // ---- Attempts ----
@@ -292,7 +292,8 @@ export class Call implements AttemptOwner {
   #dropLocal(): void {
     const local = this.#local;
     this.#local = null;
-    if (local !== null) this.#parts.replicas.giveBack(local, notExecuted("aborted", "the call has ended, or moved on"));
+    if (local !== null)
+      this.#parts.replicas.giveBack(local, notExecuted("aborted", "the call has ended, or was retried on another host"));
   }
 }
 
@@ -313,7 +314,7 @@ function hostLost(host: MemberId): RaftError {
 function replaced(name: string): RaftError {
   return notExecuted(
     "notLeader",
-    `the group ${shown(name)} was replaced by a new one of that name; the call was not executed: try again`,
+    `the group ${shown(name)} was removed and created again; the call was not executed: retry it to call the new group`,
   );
 }
 

@@ -81,11 +81,11 @@ export function routedErrorOf({ code, reason, message, outcome, retry }: RaftErr
 }
 
 function unsent(): RaftError {
-  const message = `the serving host has ${MAX_UNSENT_BYTES} bytes of results waiting for this host: request less data at a time`;
+  const message = `the serving host already has ${MAX_UNSENT_BYTES} bytes of results queued for this host: request less data at a time`;
   return notExecuted("overloaded", message);
 }
 
 function undelivered({ result }: ProposeResult): RaftError {
-  const message = `the command was executed, but its result of ${result.length} bytes was dropped, because at most ${MAX_UNSENT_BYTES} bytes of results can wait for this host`;
+  const message = `the command was executed, but its result of ${result.length} bytes was dropped, because at most ${MAX_UNSENT_BYTES} bytes of results can be queued for this host`;
   return new RaftError("resultUnavailable", message, { outcome: "executed", retry: "never" });
 }

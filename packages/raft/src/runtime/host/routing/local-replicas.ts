@@ -169,7 +169,11 @@ export class LocalReplicas {
       if (outcome !== null) return this.#follow(serving, node, calls, outcome.value);
       // An overrun has the same code as the end of a hold.
       if (seen === null || hasStarted || error?.code !== "timeout") return this.#finish(serving, error ?? unexplained(), null);
-      this.#finish(serving, running.raft.lastApplied < seen.index ? notExecuted("notLeader", "its replica lags") : null, null);
+      this.#finish(
+        serving,
+        running.raft.lastApplied < seen.index ? notExecuted("notLeader", "its replica is lagging") : null,
+        null,
+      );
     };
     const timeoutMs = Math.max(1, serving.expiresAt - node.clock.now()) / 1000;
     const consistency = atLeast === null ? "linearizable" : { atLeast };

@@ -35,7 +35,7 @@ test("without the option, and with a misspelled one, hosts send nothing new, and
     placement: null,
     host: { warnings: expect.arrayContaining([expect.stringContaining("did you mean placement?")]) },
   });
-  expect(() => world.retire("c")).toThrow("this call needs the option placement on every host");
+  expect(() => world.retire("c")).toThrow("this call requires the placement option on every host");
   expect(isMarkedOnDisk(world, "a")).toBe(false);
 });
 
@@ -45,7 +45,7 @@ test("until the last host has the option, nothing moves or is marked, and a warn
   world.populate(1).run(15_000);
   expect(world.groups.map((group) => world.votersOf(group).length)).toEqual([4, 3]);
   const why =
-    "placement has not started, so no group moves, because every host must be connected, and have the same option: set placement.replicas to 3 on d";
+    "placement has not started, so no group moves, because all hosts must be connected and have the same placement.replicas: set placement.replicas to 3 on d";
   expect(world.api("b").status()).toMatchObject({ placement: { replicas: null, settled: false }, host: { warnings: [why] } });
   expect(() => world.retire("d")).toThrow(why);
   expect(["a", "b", "c", "d"].filter((name) => isMarkedOnDisk(world, name))).toEqual([]);
@@ -62,7 +62,7 @@ test("a host that cannot mark its directory keeps the number from being recorded
   for (const name of "abc") world.restart(name, { placement });
   world.at("c").virtualDisk.faults.full = true;
   world.run(15_000);
-  expect(world.api("a").status().host.warnings.join()).toContain("the data directories of c have not been marked");
+  expect(world.api("a").status().host.warnings.join()).toContain("the data directories of c have not been upgraded");
   world.at("c").virtualDisk.faults.full = false;
   world.settle();
 });

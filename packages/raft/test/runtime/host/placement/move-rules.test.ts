@@ -69,7 +69,7 @@ describe("the next step", () => {
     ["growth takes the next in rank too", { voters: "fa", down: "bc" }, "+d"],
     ["a group grows before it moves", { voters: "f" }, "+a"],
     ["a group shrinks", { voters: "abcde" }, "-d"],
-    ["but not while a voter that stays is down", { voters: "abcde", down: "c" }, "it keeps its voters while it lacks c"],
+    ["but not while a voter that stays is down", { voters: "abcde", down: "c" }, "it cannot give up a voter without c"],
     [
       "a move needs a quorum that is caught up",
       { voters: "dab", behind: "ab" },
@@ -77,7 +77,7 @@ describe("the next step", () => {
     ],
     ["a namesake is removed before its successor is added", { voters: "abC" }, "-c"],
     ["a former host is dropped if there is no successor", { voters: "abz", hosts: "ab" }, "-z"],
-    ["a retiring one is not", { voters: "abc", hosts: "abc", retiring: "c" }, "fewer than 3 hosts can take it: add a host"],
+    ["a retiring one is not", { voters: "abc", hosts: "abc", retiring: "c" }, "fewer than 3 hosts are eligible: add a host"],
     ["a learner stays", { voters: "abc", learners: "f", down: "f" }, "settled"],
     ["unless its host retires", { voters: "abc", learners: "f", retiring: "f" }, "-f"],
     ["or is gone", { voters: "abc", learners: "F" }, "-f"],

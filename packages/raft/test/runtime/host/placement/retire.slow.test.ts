@@ -45,7 +45,7 @@ test("a stuck retirement names its groups, and can be withdrawn", async () => {
   const waiting = api.retire("d", { onProgress: (progress) => reports.push(progress) }).catch((error: unknown) => error);
   await expect(world.settled(api.retire("d", { timeoutMs: 15_000 }))).rejects.toMatchObject({
     code: "timeout",
-    message: expect.stringMatching(/continues without this call, with \d groups? left; "g\d" cannot move, because c is down/),
+    message: expect.stringMatching(/continues in the background, with \d groups? left; "g\d" cannot move, because c is down/),
   });
   expect(reports.at(-1)?.remaining).toBe(held.length);
   expect(
@@ -184,7 +184,7 @@ test("closing the caller's host, or an abort, ends the call but not the retireme
   const [api, controller] = [world.api("a"), new AbortController()];
   const aborted = world.api("b").retire("d", { signal: controller.signal, onProgress: () => controller.abort() });
   const closed = api.retire("d", { onProgress: () => void api.close({ handOver: false }) });
-  const message = expect.stringContaining("the retirement of d continues without this call");
+  const message = expect.stringContaining("the retirement of d continues in the background");
   expect(await world.settled(Promise.allSettled([aborted, closed]))).toMatchObject([
     { reason: { code: "aborted", message } },
     { reason: { code: "closed", message } },
