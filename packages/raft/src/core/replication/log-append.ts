@@ -124,8 +124,18 @@ export function proposeCommands(
 
 /** Handles commands forwarded by another member. */
 export function handleProposeRequest(state: RaftState, from: MemberId, request: ProposeRequest): void {
-  if (state.options.defersProposals === 1 && state.role === "leader") state.output.proposeRequests.push({ from, request });
+  if (wouldMissOutcome(state, from)) respondToProposal(state, from, request.requestId, { refusal: "notLeader" });
+  else if (state.options.defersProposals === 1 && state.role === "leader") state.output.proposeRequests.push({ from, request });
   else respondToProposal(state, from, request.requestId, proposeCommands(state, request.commands, request.entryType));
+}
+
+/**
+ * A leader stops sending to a member that it has removed. If that member keeps running in order to return, its callers would wait for
+ * outcomes that it never learns.
+ */
+function wouldMissOutcome(state: RaftState, member: MemberId): boolean {
+  const { voters, learners } = latestConfiguration(state).configuration;
+  return state.options.formerMembersReturn === 1 && !voters.includes(member) && !learners.includes(member);
 }
 
 export function respondToProposal(state: RaftState, to: MemberId, requestId: number, outcome: ProposeOutcome): void {

@@ -3,6 +3,7 @@
  * one run per write, and a full segment keeps them only for the groups that have unreleased entries in it.
  */
 import type { Index } from "../../core/types.js";
+import { GROUP } from "./group-log.js";
 
 /** Adjacent records of one group, with consecutive indexes. */
 export interface EntryRun {
@@ -30,6 +31,8 @@ export function noteEntry(runs: EntryRun[], group: number, index: Index, from: n
 
 export function addRuns(ofSegment: EntryRuns, ofBatch: readonly EntryRun[]): void {
   for (const run of ofBatch) {
+    // The log ends with its first group, whose entries are thus never read back. A standalone node has no other.
+    if (run.group === GROUP) continue;
     const known = ofSegment.get(run.group);
     if (known === undefined) ofSegment.set(run.group, [run]);
     else known.push(run);

@@ -319,6 +319,27 @@ describe("no call fails", () => {
   });
 });
 
+it("a leader refuses the commands of a follower that it is removing, but not a duplicate of one that it has appended", async () => {
+  const world = new Shops();
+  const leader = world.node(world.leader(), "g0");
+  const follower = Array.from("abc").find((host) => host !== world.leader()) ?? "";
+  const received = vi.spyOn(leader, "received");
+  await world.settled(world.shop(follower).order("anvil"));
+  const request = received.mock.calls.find(
+    ([, payload]) => payload.kind === "message" && payload.message.type === "ProposeRequest",
+  );
+  const responses = vi.spyOn(world.node(follower, "g0"), "received");
+  submitChange(leader, { kind: "members", remove: [follower] }, CHANGE, () => undefined);
+  world.until("the removal has begun", () => leader.running?.raft.configuration.voters.length === 2);
+  leader.received(...(request as Parameters<typeof leader.received>));
+  const ordered = world.shop(follower).order("rocket");
+  expect(await world.settled(ordered)).toBe(2);
+  const refusals = responses.mock.calls.flatMap(([, payload]) =>
+    payload.kind === "message" && payload.message.type === "ProposeResponse" ? payload.message.refusal : [],
+  );
+  expect(refusals).toEqual(["notLeader"]);
+});
+
 describe("during a deploy", () => {
   it("a host with outdated code routes to one that can serve, and does not call its replica local", async () => {
     const v2 = define({ version: 2 });

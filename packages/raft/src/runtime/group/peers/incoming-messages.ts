@@ -1,7 +1,6 @@
 /** Takes a group's Raft messages from its process to its driver. outgoing-messages.ts is the other direction. */
 import type { Message } from "../../../core/message.js";
 import type { Raft } from "../../../core/raft.js";
-import type { MemberId } from "../../../core/types.js";
 import { memberOf } from "../../member-id.js";
 import type { PeerHello } from "../../ports.js";
 import { isRequestToLeader } from "../../wire/messages.js";
@@ -15,7 +14,7 @@ import type { UnsentResponses } from "./unsent-responses.js";
 
 export interface MessageReceivers {
   readonly raft: Raft;
-  readonly driver: Pick<Driver, "feed" | "received">;
+  readonly driver: Pick<Driver, "received">;
   readonly unsent: Pick<UnsentResponses, "requestedBy">;
   readonly catchUp: CatchUp;
   readonly hosts: MemberHosts | null;
@@ -33,17 +32,10 @@ export function receiveMessage(
   hosts?.replicaRuns(from);
   if (message.type === "RequestPreVote" && (raft.progress.has(from) || raft.leaderId === from))
     hosts?.noteTrouble(from, "campaigning");
-  if (message.type === "ProposeRequest" && hosts !== null && isBeingRemoved(raft, from))
-    return driver.feed((core, now) => core.respondToProposal(now, from, message.requestId, { refusal: "notLeader" }));
   driver.received(from, message);
   // After a restart, a follower may have nothing else to send to a quiescent leader, whose migration waits for its version.
   if (message.type === "Quiesce") versions?.announceTo(from);
   catchUp.received(message);
   // A member that has missed its removal keeps campaigning.
   if (message.type === "RequestPreVote" && !raft.reachable.some(({ id }) => id === from)) notifyNonMember(group, raft, from);
-}
-
-/** A leader stops sending to a member that it has removed, which would never learn the outcome of its commands. */
-function isBeingRemoved({ role, configuration: { voters, learners } }: Raft, member: MemberId): boolean {
-  return role === "leader" && !voters.includes(member) && !learners.includes(member);
 }

@@ -14,7 +14,7 @@ export class Announcements {
   /** As of the last announcement, because describing the moves visits them all. */
   #own: PlacementNote | null = null;
   #nextAt: Micros = 0;
-  /** Whether any peer has announced that its directory is marked. */
+  /** Whether another host has announced that its directory is marked. */
   hasHeardOfMark = false;
 
   constructor(root: Root, describe: () => PlacementNote | null) {
@@ -32,7 +32,8 @@ export class Announcements {
 
   received(from: MemberId, note: PlacementNote): void {
     this.#received.set(from, note);
-    this.hasHeardOfMark ||= note.isMarked;
+    // A host that is joining does not know the hosts yet. For any other, the mark of a former host means nothing.
+    this.hasHeardOfMark ||= note.isMarked && (this.#root.state === "joining" || hostsOf(this.#root).includes(from));
   }
 
   /** Precedes all Raft messages on a new connection, so that a joining host hears of the mark before it receives the list. */

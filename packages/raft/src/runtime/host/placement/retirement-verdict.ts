@@ -52,9 +52,9 @@ export function judgeRetirement(host: MemberId, { led, all, hosts, retiring }: R
     // The report may come from a former member. A silent quorum of its voters can have passed the group on to the retiring host.
     const mayBeStale = isSilent(host) && !hasStandIn(report) && isQuorumOf(report, isSilent);
     const isVoter = [...report.voters, ...report.votersOutgoing].includes(host);
-    if (!isVoter) return mayBeStale ? "unreported" : "leaderless";
     const runs = (id: MemberId): boolean => byHost.get(id)?.get(group)?.isRunning === true;
-    return needed.has(group) || runs(host) || isQuorumOf(report, runs) ? "needed" : "leaderless";
+    if (isVoter && (needed.has(group) || runs(host) || isQuorumOf(report, runs))) return "needed";
+    return mayBeStale ? "unreported" : "leaderless";
   };
 }
 

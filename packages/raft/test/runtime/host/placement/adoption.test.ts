@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { submitChange } from "../../../../src/runtime/group/requests.js";
 import { placementOf } from "../../../../src/runtime/host/host-view.js";
+import type { Directory } from "../../../../src/runtime/process/data-directory.js";
 import { readIdentity } from "../../../../src/runtime/process/identity.js";
 import type { ProcessResources } from "../../../../src/runtime/process/process-resources.js";
 import { runTask } from "../../../../src/runtime/task.js";
@@ -119,4 +120,19 @@ test("fewer hosts than replicas cause a warning, until a host is added", () => {
   world.changeHosts({ add: "c" });
   world.settle();
   expect(warnings()).toBe("");
+});
+
+test("the mark of a removed host does not spread", () => {
+  const world = new PlacedHosts("abc", "", { each: (name) => ({ placement: { replicas: name === "c" ? 3 : 2 } }) });
+  const directoryOf = (name: string) => (world.at(name).host.root.hostProcess as ProcessResources).directory as Directory;
+  const heals = Array.from("ab", (name) => world.network.cut(world.at("c").address, world.at(name).address));
+  world.result((done) => runTask(() => directoryOf("c").mark(), done));
+  world.kill("c");
+  for (const heal of heals) heal();
+  for (const name of "ab") world.restart(name, { placement: undefined });
+  world.run(5000);
+  world.changeHosts({ remove: "c" });
+  world.start("c");
+  world.run(10_000);
+  expect(Array.from("abc", (name) => directoryOf(name).isMarked)).toEqual([false, false, true]);
 });

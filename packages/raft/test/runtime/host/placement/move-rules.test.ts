@@ -183,7 +183,7 @@ describe("a group's standing when host d retires", () => {
     ["abc", "ad", "d", "leaderless"],
     ["abc", "ab", "d", "leaderless"],
     ["abc", "a", "d", "unreported"],
-    ["abd", "a", "d", "leaderless"],
+    ["abd", "a", "d", "unreported"],
     ["abd", "ab", "d", "needed"],
     ["abd", "d", "d", "needed"],
     ["abd", "a", "bd", "needed"],

@@ -107,13 +107,13 @@ test("a retirement waits for a host that holds the only replica of a group", () 
   expect(world.valuesOf(only)).toEqual([1]);
 });
 
-test("a leaderless group holds up a retirement only if it would lose a quorum that it can regain", () => {
+test("a leaderless group holds up the retirement of a silent host until enough of its voters are back", () => {
   const world = new PlacedHosts("abcde").populate(12);
   const leaderless = world.groups.filter((group) => world.votersOf(group).endsWith("de"));
   expect(leaderless).not.toEqual([]);
   for (const name of "de") world.kill(name);
   world.run(5000);
-  world.retire("e");
+  expect(() => world.retire("e", "a", 100_000)).toThrow(/cannot move, because too few of its hosts are running/);
   expect(() => world.retire("d", "a", 100_000)).toThrow(/cannot move, because it has no leader, and may need the retiring host/);
   world.start("d");
   world.until("d is gone", () => placementOf(world.at("a").host.root)?.hosts.length === 3, 120_000);
