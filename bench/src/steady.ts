@@ -116,21 +116,22 @@ await runBench({
     seconds: { meaning: "the length of each measurement", standard: 150, low: 1, high: 600 },
     "transfer-rate": { meaning: "commands per second, or 0 to skip the libraries", standard: 500, low: 0, high: 5000 },
     "put-rate": { meaning: "puts per second, or 0 to skip the servers", standard: 300, low: 0, high: 5000 },
+    sizes: { meaning: "2 for a small and a large state, or 1 for only the small one", standard: 2, low: 1, high: 2 },
   },
   hasProfiles: true,
-  async measure({ rounds, seconds, "transfer-rate": transfers, "put-rate": puts }, where) {
+  async measure({ rounds, seconds, sizes, "transfer-rate": transfers, "put-rate": puts }, where) {
     const installed = buildPackages();
     const directory = join(where.directory, "cluster");
     const lines: string[] = [];
-    for (const [perSecond, what, systemsOf, sizes] of [
+    for (const [perSecond, what, systemsOf, recordCounts] of [
       [transfers, "transfers", libraries, [1000, 500_000]],
       [puts, "puts", servers, [1000, 100_000]],
     ] as const) {
       if (perSecond === 0) continue;
       const systems = systemsOf(installed, where);
-      const rows = sizes.flatMap((records) =>
-        systems.map((system) => ({ system, records, samples: [] as (readonly number[])[] })),
-      );
+      const rows = recordCounts
+        .slice(0, sizes)
+        .flatMap((records) => systems.map((system) => ({ system, records, samples: [] as (readonly number[])[] })));
       for (let round = 0; round < rounds; round += 1)
         for (const { system, records, samples } of rows) {
           const cluster = await system.open(directory, records);

@@ -88,7 +88,7 @@ const METHODS = {
     const calls: Promise<number>[] = [];
     let failed = 0;
     for (let due = performance.now(); calls.length < perSecond * seconds; due += 1000 / perSecond) {
-      if (due > performance.now()) await pause(due - performance.now());
+      if (due > performance.now()) await pause(Math.max(0, due - performance.now()));
       const call = counter
         .client(anyOf(names))
         .add()

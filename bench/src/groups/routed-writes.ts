@@ -23,7 +23,7 @@ export class RoutedWrites {
   async #run(perSecond: number, write: () => Promise<unknown>): Promise<void> {
     const calls: Promise<void>[] = [];
     for (let due = performance.now(); !this.#isStopped; due += 1000 / perSecond) {
-      if (due > performance.now()) await pause(due - performance.now());
+      if (due > performance.now()) await pause(Math.max(0, due - performance.now()));
       const call = write().catch((error: unknown) => this.#failures.push(String(error)));
       calls.push(call.then(() => this.#times.add((performance.now() - due) * 1000)));
     }
