@@ -155,3 +155,12 @@ test("by default, a leader steps down without naming a successor", () => {
   raft.stepDown(0, "its disk has stalled");
   expect([raft.role, messagesOf(settle(raft))]).toEqual(["follower", []]);
 });
+
+test("a transfer that ends before its TimeoutNow has been taken sends none", () => {
+  const raft = startLeader();
+  expect(raft.transferLeadership(1_000_000, "b")).toEqual({ target: "b" });
+  expect(raft.transferring).toBe(true);
+  raft.peerUnreachable(1_000_000, "b");
+  expect(raft.propose(1_000_000, [Uint8Array.of(1)])).toMatchObject({ firstIndex: 2 });
+  expect(messagesOf(settle(raft)).map(({ type }) => type)).not.toContain("TimeoutNow");
+});

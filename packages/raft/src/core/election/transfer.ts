@@ -95,7 +95,10 @@ export function endTransfer(state: RaftState, reason: TransferEnd): void {
   leadership.transfer = null;
   emit(state, { type: "transferEnded", target, term: state.currentTerm, reason });
   // On success, the requesting follower needs no response, because it will see the new leader.
-  if (askedBy !== null && reason !== "steppedDown") respondToTransfer(state, askedBy.from, askedBy.requestId, "failed");
+  if (reason === "steppedDown") return;
+  // A TimeoutNow that has not left yet could follow new entries, and would start an election that its target must lose.
+  state.output.messages = state.output.messages.filter(({ message }) => message.type !== "TimeoutNow");
+  if (askedBy !== null) respondToTransfer(state, askedBy.from, askedBy.requestId, "failed");
 }
 
 // ---- Transfers requested by a follower ----
