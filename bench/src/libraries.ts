@@ -120,7 +120,7 @@ await runBench({
   about: "Counts the synced commits of three processes of each library. It needs Go. Factors are relative to the faster peer.",
   numbers: {
     rounds: { meaning: "rounds in which the libraries take turns; the median is shown", standard: 3, low: 1, high: 100 },
-    seconds: { meaning: "the length of each measurement", standard: 3, low: 1, high: 60 },
+    seconds: { meaning: "the length of each measurement", standard: 5, low: 1, high: 60 },
     "round-trip": { meaning: "the delayed round trip in ms, or 0 to measure only on loopback", standard: 30, low: 0, high: 300 },
   },
   hasProfiles: true,

@@ -36,10 +36,10 @@ export async function runPuts({ ports, kind }: ServerCluster, setup: Pick<Setup,
 
 /** Each round starts a cluster and runs these in order. */
 const FRESH: readonly (Puts & { readonly id: string; readonly title: string })[] = [
-  { id: "put-1", title: "Puts from Go, 1 client, freshly started cluster", connections: 1, callers: 1, requests: 3000 },
+  { id: "put-1", title: "Puts from Go, 1 client, freshly started cluster", connections: 1, callers: 1, seconds: 5 },
   { id: "put-16", title: "Puts from Go, 16 clients", connections: 16, callers: 16, requests: 20_000 },
-  { id: "put-1000", title: "Puts from Go, 1,000 clients", connections: 100, callers: 1000, requests: 100_000 },
-  { id: "put-1-warm", title: "Puts from Go, 1 client, after those loads", connections: 1, callers: 1, requests: 3000 },
+  { id: "put-1000", title: "Puts from Go, 1,000 clients", connections: 100, callers: 1000, requests: 150_000 },
+  { id: "put-1-warm", title: "Puts from Go, 1 client, after those loads", connections: 1, callers: 1, seconds: 5 },
   {
     id: "put-256k",
     title: "Puts from Go, 8 clients, 256 KiB values",

@@ -21,7 +21,7 @@ const CLIENT = new URL("./client-process.js", import.meta.url);
 const WARM_UP_MS = 2000;
 /** An embedded member runs far more code than a client, so V8 takes longer to optimize it. */
 const EMBEDDED_WARM_UP_MS = 6000;
-const ROUND_MS = 1500;
+const ROUND_MS = 5000;
 
 async function openServersOf(system: System, setup: Setup): Promise<Servers & Pick<ClientOrder, "library">> {
   if (system === "redis") return { ...(await openRedis(setup.directory)), library: "redlock" };
