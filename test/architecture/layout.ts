@@ -111,7 +111,7 @@ const RUNTIME_PARTS: readonly Part[] = [
   { part: "options, errors and helpers", layer: 0, files: /^(api\/)?[^/]+\.ts$/ },
 ];
 
-/** The parts of runtime/group from the top, as in docs/internals/architecture.md. Each may import only those after it. */
+/** The parts of runtime/group from the top. Each may import only those after it. */
 const GROUP_LAYERS = {
   api: [
     "group",

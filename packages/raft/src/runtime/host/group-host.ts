@@ -7,7 +7,7 @@
  * (group-list.ts), so creating or removing a group takes effect on all hosts. A host opens only the groups that it has a part in
  * (reconcile-rules.ts), so adding hosts adds capacity.
  *
- * This file only creates the host's parts, and connects them. docs/internals/architecture.md lists them, and explains their terms.
+ * This file only creates the host's parts, and connects them. docs/internals/architecture.md introduces the main ones, and their terms.
  */
 
 import type { Raft } from "../../core/raft.js";

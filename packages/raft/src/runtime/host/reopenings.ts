@@ -1,4 +1,4 @@
-/** Limits how often a closed group is reopened in vain. It keeps a few numbers per group, until the group is removed. */
+/** Limits how often a closed group is reopened needlessly. It keeps a few numbers per group, until the group is removed. */
 import type { Micros } from "../../core/types.js";
 import type { Summoner } from "../wire/messages.js";
 import { RETRY_MICROS } from "./host-view.js";
