@@ -50,12 +50,17 @@ export function judgeRetirement(host: MemberId, { led, all, hosts, retiring }: R
     // A host that has not loaded the group's log cannot tell which voters that lists.
     const isSilent = (id: MemberId): boolean => !byHost.has(id) || byHost.get(id)?.get(group)?.lastIndex === 0;
     // The report may come from a former member. A silent quorum of its voters can have passed the group on to the retiring host.
-    const mayBeStale = isSilent(host) && !hasStandIn(report) && isQuorumOf(report, isSilent);
+    const mayBeStale = isSilent(host) && !hasStandIn(report) && isQuorumOfEitherHalf(report, isSilent);
     const isVoter = [...report.voters, ...report.votersOutgoing].includes(host);
     const runs = (id: MemberId): boolean => byHost.get(id)?.get(group)?.isRunning === true;
     if (isVoter && (needed.has(group) || runs(host) || isQuorumOf(report, runs))) return "needed";
     return mayBeStale ? "unreported" : "leaderless";
   };
+}
+
+/** The new voters of a joint configuration can have continued alone after it was committed, and the old ones if it never was. */
+function isQuorumOfEitherHalf(report: GroupReport, counts: (id: MemberId) => boolean): boolean {
+  return [report.voters, report.votersOutgoing].some((voters) => isQuorumOf({ ...report, voters, votersOutgoing: [] }, counts));
 }
 
 function latestIn(survey: Survey): ReadonlyMap<number, GroupReport> {

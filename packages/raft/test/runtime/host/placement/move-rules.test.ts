@@ -197,6 +197,16 @@ describe("a group's standing when host d retires", () => {
     },
   );
 
+  test.each([
+    ["abe", "abc"],
+    ["abc", "abe"],
+  ])("a silent quorum of either half of the joint configuration %s/%s can have passed it on to d", (voters, outgoing) => {
+    const joint = { ...report(idsOf(voters)), votersOutgoing: idsOf(outgoing) };
+    const all = new Map(idsOf("bc").map((id) => [id, [joint]]));
+    const judge = judgeRetirement(idOf("d"), { led: new Map(), all, hosts: idsOf("abcde"), retiring: idsOf("d") });
+    expect(judge(record)).toBe("unreported");
+  });
+
   test("an unfinished restore holds up only its own host", () => {
     expect(["d", "a"].map((host) => standing(standInFor(recordOf(host)).voters, host))).toEqual(["restoring", "leaderless"]);
   });
