@@ -150,4 +150,12 @@ export const PLACEMENT: readonly Mutant[] = [
       replace: 'this.#root.state === "closed"',
     },
   ]),
+  ...bugsIn(`${RUNTIME}/host/placement/retirement-verdict.ts`, { file: RULES, test: "either half" }, [
+    {
+      id: "PM20",
+      title: "a retirement overlooks that one half of a joint configuration can have continued alone",
+      find: "isQuorumOfEitherHalf(report, isSilent)",
+      replace: "isQuorumOf(report, isSilent)",
+    },
+  ]),
 ];
