@@ -1,7 +1,10 @@
 /** Every signal that the application obtains is aborted before other code continues after a pause. */
+import { bound, detached } from "@quorate/raft/internal";
 import { Processes } from "@quorate/test-support";
 import { openStore, type Store, setPauseChecks } from "quorate";
 import { afterAll, expect, test, vi } from "vitest";
+import { now, SYSTEM_CLOCK } from "../../src/client/basics/clock.js";
+import { deadlinesOn } from "../../src/client/basics/expiry.js";
 
 const processes = new Processes();
 afterAll(() => processes.endAll());
@@ -32,6 +35,24 @@ const HOLDERS: Readonly<Record<string, (store: Store) => Promise<boolean | undef
 test.each(Object.entries(HOLDERS))("the listeners of a %s run first", async (_, hold) => {
   await using store = await openStore({ directory: processes.folder(), segmentBytes: 1024 * 1024 });
   expect(await hold(store)).toBe(true);
+});
+
+test.each<[string, (body: () => void) => void]>([
+  ["detached", detached],
+  ["bound", (body) => bound(body)()],
+])("a deadline that has passed fires after the current callback, and not in the middle of a %s call", async (_, enter) => {
+  const deadlines = deadlinesOn(SYSTEM_CLOCK);
+  const held = new AbortController();
+  deadlines.holderSignal(held.signal);
+  const steps: string[] = [];
+  // Like the deadline of a lease whose grant has taken longer than its TTL.
+  deadlines.add(now(SYSTEM_CLOCK), -1, () => steps.push("fired"));
+  steps.push("added");
+  enter(() => steps.push("entered"));
+  steps.push("left");
+  await Promise.resolve();
+  held.abort();
+  expect(steps).toEqual(["added", "entered", "left", "fired"]);
 });
 
 test("without pause checks, only reading the signal checks the clock", async () => {

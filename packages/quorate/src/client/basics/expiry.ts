@@ -3,8 +3,7 @@
  * that tell the application about them.
  */
 
-import { AsyncResource } from "node:async_hooks";
-import { detached } from "@quorate/raft/internal";
+import { bound, detached } from "@quorate/raft/internal";
 import { type Clock, type Moment, now, SYSTEM_CLOCK } from "./clock.js";
 import { describeValue, invalid } from "./errors.js";
 import { PauseChecks } from "./pause-checks.js";
@@ -35,7 +34,7 @@ export class Deadlines {
     this.#clock = clock;
   }
 
-  /** Calls `fire` once, when either clock shows `ms` after `from`. It must not throw. */
+  /** Calls `fire` once, when either clock shows `ms` after `from`. It is never called before this returns, and must not throw. */
   add(from: Moment, ms: number, fire: () => void): Expiry {
     const deadline = { end: later(from, ms), fire };
     this.#open.add(deadline);
@@ -89,7 +88,7 @@ export class Deadlines {
       checks?.[Symbol.dispose]();
       controller.abort(source.reason);
     };
-    source.addEventListener("abort", AsyncResource.bind(abort));
+    source.addEventListener("abort", bound(abort));
     const isAborted = (): boolean => {
       this.fireExpired();
       return Reflect.get(AbortSignal.prototype, "aborted", signal);

@@ -2,11 +2,15 @@
  * Runs a check between all callbacks and continuations of the process. After a pause, Node.js runs pending I/O callbacks and older
  * timers before the timer of a lease, so a holder would keep working under a lock that another process has since acquired.
  *
+ * Our own async scopes are skipped. They are a part of a callback that has been checked, and an abort listener that ran there would
+ * find a lease half created, or a node in the middle of a step.
+ *
  * The async hook slows down every `await`, so it is enabled only while the application has a signal that it could be listening
  * to. Bun and Deno do not call it for every callback.
  */
 import { createHook, executionAsyncResource } from "node:async_hooks";
 import { setImmediate } from "node:timers";
+import { isOwnScope } from "@quorate/raft/internal";
 
 export class PauseChecks {
   readonly #check: () => void;
@@ -38,7 +42,8 @@ export class PauseChecks {
 
   /** Node.js crashes if a timer is cleared between this hook and its callback, and an abort listener may well clear it. */
   #before(): void {
-    if (!isTimer(executionAsyncResource())) this.#check();
+    const resource = executionAsyncResource();
+    if (!isTimer(resource) && !isOwnScope(resource)) this.#check();
   }
 
   /**
@@ -46,6 +51,7 @@ export class PauseChecks {
    * the event loop's wait and its timers. An unreferenced immediate does not shorten that wait.
    */
   #after(): void {
+    if (isOwnScope(executionAsyncResource())) return;
     this.#check();
     if (this.#isImmediatePending) return;
     this.#isImmediatePending = true;

@@ -2,7 +2,8 @@
  * Counters. etcd's protocol cannot add to a value, so an increment is a compare-and-swap. To keep the callers of one store from
  * conflicting with each other, one loop per key writes the sum of all increments that are waiting.
  */
-import { AsyncResource } from "node:async_hooks";
+import type { AsyncResource } from "node:async_hooks";
+import { capture } from "@quorate/raft/internal";
 import { isAtRevision, type KeyValue, keyValuesOf, putOp, rangeOp, type TxnResponse } from "../../protocol/index.js";
 import { type Codec, text } from "../basics/codec.js";
 import { describeValue, invalid, StoreError } from "../basics/errors.js";
@@ -66,7 +67,7 @@ export class Counters {
     const result = new Promise<number>((resolve, reject) => {
       increment = {
         ...request,
-        context: new AsyncResource("QuorateIncrement"),
+        context: capture(),
         isSent: false,
         hasConflicted: false,
         resolve: (value) => waiting.delete(increment) && resolve(value),

@@ -7,8 +7,22 @@ import { AsyncResource } from "node:async_hooks";
 import { overriding } from "../../runtime/overriding.js";
 import type { AsyncContexts, Clock } from "../../runtime/ports.js";
 
+/** `Symbol.for` also works with two copies of the package. */
+const OWN_SCOPE = Symbol.for("quorate.scope");
+
+class Scope extends AsyncResource {
+  get [OWN_SCOPE](): true {
+    return true;
+  }
+}
+
+/** Async hooks see these scopes as callbacks, although they begin and end in the middle of our own code. */
+export function isOwnScope(resource: object): boolean {
+  return OWN_SCOPE in resource;
+}
+
 /** It is created with the module and not with a node, because applications often open their node during the first request. */
-const LOADING = new AsyncResource("QuorateBackground");
+const LOADING = new Scope("QuorateBackground");
 
 /** Each call gets a scope of its own. Before Node.js 24, `enterWith` stores its value on the resource, where all later calls would see it. */
 export function detached<Result>(body: () => Result): Result {
@@ -16,11 +30,11 @@ export function detached<Result>(body: () => Result): Result {
 }
 
 function createScope(): AsyncResource {
-  return new AsyncResource("QuorateBackground");
+  return new Scope("QuorateBackground");
 }
 
-function capture(): AsyncResource {
-  return new AsyncResource("QuorateCaller");
+export function capture(): AsyncResource {
+  return new Scope("QuorateCaller");
 }
 
 /** Like `AsyncResource.bind`, which costs microseconds because it defines properties on its result. */

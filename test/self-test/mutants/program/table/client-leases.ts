@@ -142,5 +142,19 @@ export const CLIENT_LEASES: readonly Mutant[] = [
       replace: "this.#hook.disable();",
       caughtBy: { file: "client/pause", test: "time in which the machine slept" },
     },
+    {
+      id: "CE23",
+      title: "a deadline fires in the middle of our own code, when that enters an async scope",
+      find: " && !isOwnScope(resource)",
+      replace: "",
+      caughtBy: { file: "embedded/pause-checks", test: "a deadline that has passed" },
+    },
+    {
+      id: "CE24",
+      title: "a deadline fires in the middle of our own code, when that leaves an async scope",
+      find: "    if (isOwnScope(executionAsyncResource())) return;\n",
+      replace: "",
+      caughtBy: { file: "embedded/pause-checks", test: "a deadline that has passed" },
+    },
   ]),
 ];
