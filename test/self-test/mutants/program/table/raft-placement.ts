@@ -157,5 +157,12 @@ export const PLACEMENT: readonly Mutant[] = [
       find: "isQuorumOfEitherHalf(report, isSilent)",
       replace: "isQuorumOf(report, isSilent)",
     },
+    {
+      id: "PM21",
+      title: "a retirement removes a learner that a silent leader has promoted",
+      find: "mayHavePassedOn || mayBePromoted",
+      replace: "mayHavePassedOn || (mayBePromoted && mayHavePassedOn)",
+      caughtBy: { file: RETIRE, test: "may have promoted the host" },
+    },
   ]),
 ];

@@ -49,10 +49,14 @@ export function judgeRetirement(host: MemberId, { led, all, hosts, retiring }: R
     if (report.voters.some((id) => isStandInOf(id, host))) return "restoring";
     // A host that has not loaded the group's log cannot tell which voters that lists.
     const isSilent = (id: MemberId): boolean => !byHost.has(id) || byHost.get(id)?.get(group)?.lastIndex === 0;
-    // The report may come from a former member. A silent quorum of its voters can have passed the group on to the retiring host.
-    const mayBeStale = isSilent(host) && !hasStandIn(report) && isQuorumOfEitherHalf(report, isSilent);
-    const isVoter = [...report.voters, ...report.votersOutgoing].includes(host);
     const runs = (id: MemberId): boolean => byHost.get(id)?.get(group)?.isRunning === true;
+    const halves = [report.voters, report.votersOutgoing];
+    // The report may come from a former member. A silent quorum of its voters can have passed the group on to the retiring host.
+    const mayHavePassedOn = isSilent(host) && isQuorumOfEitherHalf(report, isSilent);
+    // One silent voter can hold an entry that promotes the host. With fewer than three voters, no election could then do without it.
+    const mayBePromoted = halves.some((half) => half.some(isSilent) && (runs(host) || (isSilent(host) && half.length < 3)));
+    const mayBeStale = !hasStandIn(report) && (mayHavePassedOn || mayBePromoted);
+    const isVoter = halves.flat().includes(host);
     if (isVoter && (needed.has(group) || runs(host) || isQuorumOf(report, runs))) return "needed";
     return mayBeStale ? "unreported" : "leaderless";
   };

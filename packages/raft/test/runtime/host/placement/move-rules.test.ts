@@ -180,7 +180,10 @@ describe("a group's standing when host d retires", () => {
   });
 
   test.each([
-    ["abc", "ad", "d", "leaderless"],
+    ["abc", "abcd", "d", "leaderless"],
+    ["abc", "ad", "d", "unreported"],
+    ["ab", "a", "d", "unreported"],
+    ["ab", "ab", "d", "leaderless"],
     ["abc", "ab", "d", "leaderless"],
     ["abc", "a", "d", "unreported"],
     ["abd", "a", "d", "unreported"],
@@ -205,6 +208,12 @@ describe("a group's standing when host d retires", () => {
     const all = new Map(idsOf("bc").map((id) => [id, [joint]]));
     const judge = judgeRetirement(idOf("d"), { led: new Map(), all, hosts: idsOf("abcde"), retiring: idsOf("d") });
     expect(judge(record)).toBe("unreported");
+  });
+
+  test("silent voters do not hold up a host that has closed the group", () => {
+    const all = new Map([[idOf("d"), [{ ...report(idsOf("abc")), isRunning: false }]]]);
+    const judge = judgeRetirement(idOf("d"), { led: new Map(), all, hosts: idsOf("abcde"), retiring: idsOf("d") });
+    expect(judge(record)).toBe("leaderless");
   });
 
   test("an unfinished restore holds up only its own host", () => {

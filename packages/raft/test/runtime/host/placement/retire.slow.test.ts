@@ -217,6 +217,30 @@ test("a former member's report does not let a retirement remove the only replica
   for (const group of movedTwice ?? []) expect(world.valuesOf(group)).toEqual([1]);
 });
 
+test.each([1, 2])("with %i replicas, a retirement waits for a silent leader that may have promoted the host", (replicas) => {
+  const world = new PlacedHosts("abcde", "f", { options: { placement: { replicas } } }).populate(replicas === 1 ? 1 : 12);
+  world.restart("f", { join: true });
+  world.changeHosts({ add: "f" });
+  const configurationOf = (group: string) => world.leaderOf(group)?.running?.raft.configuration;
+  const promoting = () => world.groups.find((group) => configurationOf(group)?.voters.includes(world.idOf("f")));
+  world.until("a leader promotes f", () => promoting() !== undefined, 120_000);
+  const group = promoting() ?? "";
+  const leader = world.leaderOf(group)?.options.id ?? "";
+  const others = namesOf(configurationOf(group)?.members.map(({ id }) => id) ?? []).replace(leader, "");
+  // Only the leader stores the entry.
+  for (const name of others) world.kill(name);
+  world.run(100);
+  world.kill(leader);
+  for (const name of others) world.restart(name);
+  world.run(5000);
+  const call = world.startRetiring("f", leader === "a" ? "b" : "a");
+  world.run(100_000);
+  expect(call.outcome).toBeUndefined();
+  world.restart(leader);
+  world.until("f has retired", () => call.outcome === null, 200_000);
+  expect(world.valuesOf(group)).toEqual([1]);
+});
+
 test("a demoted host that still has replicas is not retired if too few hosts would remain", () => {
   const world = new PlacedHosts("abc").populate(2);
   world.result((done) => submitChange(world.at("a").host.root, { kind: "members", demote: ["c"] }, CHANGE, done));
