@@ -4,6 +4,7 @@ import { connect, type Store, type StoreError } from "quorate";
 import { expect, test } from "vitest";
 import { Calls } from "../../src/client/calls/calls.js";
 import { CallCode, CallError, RefusedCall } from "../../src/client/transport/channel.js";
+import { RoutedCall } from "../../src/client/transport/http2/remote-channel.js";
 import { RESPONSE_TOO_LARGE } from "../../src/protocol/index.js";
 import { frame } from "../server/single.js";
 import { EMPTY_RESPONSE, GRPC_HEADERS, type Handler, mockServer, refuse, succeed } from "./mock-server.js";
@@ -135,4 +136,16 @@ test.each(INTERRUPTIONS)("a watch opens a new stream after %s", async (_, fail) 
   await expect.poll(() => server.requests, { interval: 10 }).toBe(2);
   await store.close();
   expect(await next).toEqual({ done: true, value: undefined });
+});
+
+test("a request that is cancelled while its stream is being opened, as by a pause check, is never sent", () => {
+  const actions: string[] = [];
+  const note = (action: string) => () => void actions.push(action);
+  const call = new RoutedCall({ message: note("message"), ended: note("ended") });
+  call.sendLast(EMPTY_RESPONSE);
+  call.begin(() => {
+    call.cancel();
+    return { send: note("send"), sendLast: note("send"), pause: note("pause"), resume: note("resume"), cancel: note("cancel") };
+  });
+  expect(actions).toEqual(["cancel"]);
 });

@@ -216,7 +216,9 @@ export class RoutedCall implements Http2Call {
       this.fail(lost);
       return;
     }
-    for (const action of this.#waiting.splice(0)) action(this.#call);
+    // Opening a stream runs async hooks, so a pause check may have cancelled the call, and reported that it has not left.
+    if (this.isOver) this.#call.cancel();
+    else for (const action of this.#waiting.splice(0)) action(this.#call);
   }
 
   fail(error: CallError): void {
