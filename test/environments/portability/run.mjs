@@ -12,6 +12,7 @@ const LIMIT_MS = 120_000;
 const SCENARIOS = [
   "embedded",
   "connect",
+  "paused",
   "cluster",
   "secret",
   "tls",

@@ -69,7 +69,7 @@ export const CI_STAGES = [
       ...STATIC_CHECKS,
       "npm run simulate --silent -- --first-seed 1 --seeds 3 --jobs 1",
       suite("portability --only esm,windows --scenarios embedded"),
-      suite("portability --only node20,node24,bun,deno --scenarios contexts"),
+      suite("portability --only node20,node24,bun,deno --scenarios contexts,paused"),
       suite("certificates --only node,bun,deno"),
       suite("heap --only node --scenarios install,install-classic,migrate,grow"),
       PURE_TESTS,

@@ -4,6 +4,7 @@
  */
 import { AsyncLocalStorage, AsyncResource, createHook } from "node:async_hooks";
 import { waitInRealTime } from "@quorate/raft/internal";
+import { HAS_HOOKS } from "../client/basics/pause-checks.js";
 
 export const DEFAULT_RUN_WAIT_MS = 2000;
 /** Waits are counted in slices, so that a stall of the machine does not use them up. */
@@ -20,8 +21,6 @@ const REQUEST = /^FSREQ|REQ$|(REQ|CONNECT|QUERY|WRITE|SHUTDOWN|SEND)WRAP$/;
 const COMPUTATION = /REQUEST$|^ZLIB$/;
 /** Resources that any run may be waiting for, such as a pooled connection, although another part of the process has created them. */
 const SHARED = /^(TCPSocketWrap|FSReq)/;
-/** Bun and Deno do not report their I/O to async hooks. */
-const HAS_HOOKS = process.versions["bun"] === undefined && process.versions["deno"] === undefined;
 
 interface Resource {
   readonly run: Run;

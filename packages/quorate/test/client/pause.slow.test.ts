@@ -1,5 +1,6 @@
 /** After a process pause, a lock holder learns that it may have lost its lock before any of its other code runs. */
 import { writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Processes } from "@quorate/test-support";
 import { connect } from "quorate";
@@ -70,6 +71,17 @@ test.concurrent.each(["idle", "busy"])("a holder that is paused by SIGSTOP while
   expect(after).toMatch(/, heard$/);
   holder.kill("SIGKILL");
   await store.close();
+});
+
+test("a pause just after the first signal was taken is noticed before the next timer", async () => {
+  const lost = new AbortController();
+  // The event loop runs immediates between this I/O and its timers.
+  await readFile(import.meta.filename);
+  const isHeard = new Promise((resolve) => setTimeout(() => resolve(lost.signal.aborted), 0));
+  deadlinesOn(SYSTEM_CLOCK).add(now(SYSTEM_CLOCK), 2, () => lost.abort());
+  deadlinesOn(SYSTEM_CLOCK).holderSignal(lost.signal);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+  expect(await isHeard).toBe(true);
 });
 
 test("time in which the machine slept counts, although the monotonic clock was stopped", async () => {

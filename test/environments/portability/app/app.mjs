@@ -140,6 +140,16 @@ const SCENARIOS = {
     await client.close();
     await store.close();
   },
+  async paused() {
+    const store = await openStore({ directory });
+    const { signal } = await store.lease({ ttlMs: 600_000 });
+    const granted = store.lease({ ttlMs: 2000 });
+    // The machine sleeps for longer than the TTL before the grant arrives.
+    const { now } = Date;
+    Date.now = () => now() + 10_000;
+    assert.deepEqual([(await granted).signal.aborted, signal.aborted], [true, false]);
+    await store.close();
+  },
   cluster: () => replicate({}),
   secret: () => replicate({ secret: SECRET }),
   async tls() {

@@ -6,11 +6,14 @@
  * find a lease half created, or a node in the middle of a step.
  *
  * The async hook slows down every `await`, so it is enabled only while the application has a signal that it could be listening
- * to. Bun and Deno do not call it for every callback.
+ * to.
  */
 import { createHook, executionAsyncResource } from "node:async_hooks";
 import { setImmediate } from "node:timers";
 import { isOwnScope } from "@quorate/raft/internal";
+
+/** Bun and Deno do not call async hooks for every callback, and Deno does not tell them which scope is being entered. */
+export const HAS_HOOKS = process.versions["bun"] === undefined && process.versions["deno"] === undefined;
 
 export class PauseChecks {
   readonly #check: () => void;
@@ -36,8 +39,11 @@ export class PauseChecks {
 
   #addUsers(count: number): void {
     this.#users += count;
-    if (this.#isAllowed && this.#users > 0) this.#hook.enable();
-    else this.#hook.disable();
+    if (HAS_HOOKS && this.#isAllowed && this.#users > 0) {
+      this.#hook.enable();
+      // The hook may not see the end of the callback that has enabled it.
+      this.#coverTimers();
+    } else this.#hook.disable();
   }
 
   /** Node.js crashes if a timer is cleared between this hook and its callback, and an abort listener may well clear it. */
@@ -46,13 +52,17 @@ export class PauseChecks {
     if (!isTimer(resource) && !isOwnScope(resource)) this.#check();
   }
 
+  #after(): void {
+    if (isOwnScope(executionAsyncResource())) return;
+    this.#check();
+    this.#coverTimers();
+  }
+
   /**
    * Timers are covered from the other side: by a check after the preceding callback, and by an immediate, which runs between
    * the event loop's wait and its timers. An unreferenced immediate does not shorten that wait.
    */
-  #after(): void {
-    if (isOwnScope(executionAsyncResource())) return;
-    this.#check();
+  #coverTimers(): void {
     if (this.#isImmediatePending) return;
     this.#isImmediatePending = true;
     setImmediate(() => {
