@@ -53,8 +53,11 @@ export function judgeRetirement(host: MemberId, { led, all, hosts, retiring }: R
     const halves = [report.voters, report.votersOutgoing];
     // The report may come from a former member. A silent quorum of its voters can have passed the group on to the retiring host.
     const mayHavePassedOn = isSilent(host) && isQuorumOfEitherHalf(report, isSilent);
-    // One silent voter can hold an entry that promotes the host. With fewer than three voters, no election could then do without it.
-    const mayBePromoted = halves.some((half) => half.some(isSilent) && (runs(host) || (isSilent(host) && half.length < 3)));
+    // A single silent voter may hold an entry that promotes the host. With fewer than three voters, every later election may need
+    // the host's vote.
+    const mayReturn = (id: MemberId): boolean => isSilent(id) && hosts.includes(id);
+    const mayHaveLog = isSilent(host) || byHost.get(host)?.has(group) === true;
+    const mayBePromoted = halves.some((half) => half.some(mayReturn) && (runs(host) || (mayHaveLog && half.length < 3)));
     const mayBeStale = !hasStandIn(report) && (mayHavePassedOn || mayBePromoted);
     const isVoter = halves.flat().includes(host);
     if (isVoter && (needed.has(group) || runs(host) || isQuorumOf(report, runs))) return "needed";

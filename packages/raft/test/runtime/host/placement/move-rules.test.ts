@@ -184,6 +184,7 @@ describe("a group's standing when host d retires", () => {
     ["abc", "ad", "d", "unreported"],
     ["ab", "a", "d", "unreported"],
     ["ab", "ab", "d", "leaderless"],
+    ["az", "a", "d", "leaderless"],
     ["abc", "ab", "d", "leaderless"],
     ["abc", "a", "d", "unreported"],
     ["abd", "a", "d", "unreported"],
@@ -210,10 +211,13 @@ describe("a group's standing when host d retires", () => {
     expect(judge(record)).toBe("unreported");
   });
 
-  test("silent voters do not hold up a host that has closed the group", () => {
-    const all = new Map([[idOf("d"), [{ ...report(idsOf("abc")), isRunning: false }]]]);
+  test.each([
+    ["abc", "leaderless"],
+    ["ab", "unreported"],
+  ])("if the voters %s are silent, and d has closed the group or has failed in it, it is %s", (voters, expected) => {
+    const all = new Map([[idOf("d"), [{ ...report(idsOf(voters)), isRunning: false }]]]);
     const judge = judgeRetirement(idOf("d"), { led: new Map(), all, hosts: idsOf("abcde"), retiring: idsOf("d") });
-    expect(judge(record)).toBe("leaderless");
+    expect(judge(record)).toBe(expected);
   });
 
   test("an unfinished restore holds up only its own host", () => {
