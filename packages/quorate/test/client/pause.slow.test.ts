@@ -73,10 +73,12 @@ test.concurrent.each(["idle", "busy"])("a holder that is paused by SIGSTOP while
   await store.close();
 });
 
-test("a pause just after the first signal was taken is noticed before the next timer", async () => {
+test.each<[string, () => Promise<unknown>]>([
+  ["I/O", () => readFile(import.meta.filename)],
+  ["an immediate", () => new Promise((resolve) => setImmediate(resolve))],
+])("a pause just after the first signal was taken, following %s, is noticed before the next timer", async (_, wait) => {
   const lost = new AbortController();
-  // The event loop runs immediates between this I/O and its timers.
-  await readFile(import.meta.filename);
+  await wait();
   const isHeard = new Promise((resolve) => setTimeout(() => resolve(lost.signal.aborted), 0));
   deadlinesOn(SYSTEM_CLOCK).add(now(SYSTEM_CLOCK), 2, () => lost.abort());
   deadlinesOn(SYSTEM_CLOCK).holderSignal(lost.signal);

@@ -9,6 +9,7 @@
  * to.
  */
 import { createHook, executionAsyncResource } from "node:async_hooks";
+import { nextTick } from "node:process";
 import { setImmediate } from "node:timers";
 import { isOwnScope } from "@quorate/raft/internal";
 
@@ -41,8 +42,8 @@ export class PauseChecks {
     this.#users += count;
     if (HAS_HOOKS && this.#isAllowed && this.#users > 0) {
       this.#hook.enable();
-      // The hook may not see the end of the callback that has enabled it.
-      this.#coverTimers();
+      // The hook might not see the end of the callback that enabled it, so it gets one that runs before any timer.
+      nextTick(() => undefined);
     } else this.#hook.disable();
   }
 
@@ -52,17 +53,13 @@ export class PauseChecks {
     if (!isTimer(resource) && !isOwnScope(resource)) this.#check();
   }
 
-  #after(): void {
-    if (isOwnScope(executionAsyncResource())) return;
-    this.#check();
-    this.#coverTimers();
-  }
-
   /**
    * Timers are covered from the other side: by a check after the preceding callback, and by an immediate, which runs between
    * the event loop's wait and its timers. An unreferenced immediate does not shorten that wait.
    */
-  #coverTimers(): void {
+  #after(): void {
+    if (isOwnScope(executionAsyncResource())) return;
+    this.#check();
     if (this.#isImmediatePending) return;
     this.#isImmediatePending = true;
     setImmediate(() => {

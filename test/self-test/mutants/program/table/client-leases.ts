@@ -145,8 +145,8 @@ export const CLIENT_LEASES: readonly Mutant[] = [
     {
       id: "CE25",
       title: "after a pause, a timer runs first if the signal has only just been taken",
-      find: "      this.#coverTimers();\n    } else",
-      replace: "    } else",
+      find: "nextTick(() => undefined);",
+      replace: "void nextTick;",
       caughtBy: { file: "client/pause", test: "just after the first signal" },
     },
     {

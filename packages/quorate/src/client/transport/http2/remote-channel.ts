@@ -216,7 +216,7 @@ export class RoutedCall implements Http2Call {
       this.fail(lost);
       return;
     }
-    // Opening a stream runs async hooks, so a pause check may have cancelled the call, and reported that it has not left.
+    // Opening a stream runs async hooks, so a pause check may have cancelled the call, and told its caller that it was never sent.
     if (this.isOver) this.#call.cancel();
     else for (const action of this.#waiting.splice(0)) action(this.#call);
   }
