@@ -78,5 +78,5 @@ export class LeaseHost {
   }
 }
 
-/** The node is closing, or there is no leader now. The next check tries again. */
+/** The node is closing or overloaded, or there is no leader now. A later check tries again. */
 function ignore(): void {}
