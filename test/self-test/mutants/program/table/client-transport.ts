@@ -53,6 +53,13 @@ export const CLIENT_TRANSPORT: readonly Mutant[] = [
       find: "this.#check?.admits(endpoint) ?? true",
       replace: "endpoint.isConnected",
     },
+    {
+      id: "CP10",
+      title: "a request is sent after its caller was told that it had not run",
+      find: "if (this.isOver) this.#call.cancel();",
+      replace: "if (this.isOver && this.#waiting.length === 0) this.#call.cancel();",
+      caughtBy: { file: "client/outcome", test: "cancelled while its stream is being opened" },
+    },
   ]),
   ...bugsIn("packages/quorate/src/client/calls/calls.ts", "client/cluster-check", [
     {
