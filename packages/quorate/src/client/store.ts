@@ -3,7 +3,8 @@
 import "./basics/dispose-symbols.js";
 import { asNumber } from "@quorate/raft/internal";
 import { isAtRevision, type LockStatus, putOp } from "../protocol/index.js";
-import { checkEncoding, checkName, type Method, readCallOptions } from "./basics/call-options.js";
+import { checkEncoding, checkName } from "./basics/arguments.js";
+import { type Method, readCallOptions } from "./basics/call-options.js";
 import { type Codec, isPending } from "./basics/codec.js";
 import { describeValue, invalid, type StoreError } from "./basics/errors.js";
 import { type Log, PROCESS_LOG } from "./basics/log.js";

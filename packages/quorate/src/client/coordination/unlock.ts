@@ -1,6 +1,6 @@
 /** Evicts one holder of a lock, by deleting its key. The holder watches that key (own-key.ts). */
 import { deleteOp, isAtRevision, type LockStatus } from "../../protocol/index.js";
-import { checkName } from "../basics/call-options.js";
+import { checkName } from "../basics/arguments.js";
 import { describeValue, invalid } from "../basics/errors.js";
 import type { Calls, RequestOptions } from "../calls/calls.js";
 import { keyText } from "../data/keys.js";

@@ -3,7 +3,8 @@
  * atomically, and only if nothing that the function read has changed. Otherwise the function runs again.
  */
 import { deleteOp, isAtRevision, isOlderThan, type KeyValue, putOp } from "../../protocol/index.js";
-import { checkEncoding, readCallOptions } from "../basics/call-options.js";
+import { checkEncoding } from "../basics/arguments.js";
+import { readCallOptions } from "../basics/call-options.js";
 import type { Codec } from "../basics/codec.js";
 import { StoreError } from "../basics/errors.js";
 import { type Calls, DEFAULT_TIMEOUT_MS, pauses, type RequestOptions } from "../calls/calls.js";
