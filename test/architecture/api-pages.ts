@@ -409,7 +409,7 @@ export function apiPages(): ReadonlyMap<string, string> {
     ]),
     "## All modules",
     ["| Import from | Contents |", "|---|---|", ...rows].join("\n"),
-    "The packages export further names, which new code should not use. [Stability](../reference/stability.md) says what a release may change.",
+    "The packages export further names, which can change in any release. [Stability](../reference/stability.md) says what a release may change.",
   ];
   return new Map([["README.md", `${list.join("\n\n")}\n`], ...PUBLIC.map((entry) => [entry.page, apiPage(entry)] as const)]);
 }

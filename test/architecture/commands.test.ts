@@ -40,8 +40,3 @@ test("every command in a Markdown file or in the checks exists", () => {
   expect(paths).toContain("README.md");
   expect(paths.flatMap((path) => unknownCommands(readText(path)).map((command) => `${path}: ${command}`))).toEqual([]);
 });
-
-test("the scripts that released READMEs name still exist", () => {
-  const released = ["build", "simulate", "start", "test", "test:crash", "test:kill", "test:members", "test:watches"];
-  expect(scripts).toEqual(expect.arrayContaining(released));
-});

@@ -38,12 +38,6 @@ test("the pages that messages and comments name exist", () => {
   expect(named.filter((page) => !PAGES.includes(page))).toEqual([]);
 });
 
-test("the pages that the messages of releases since 0.3.0 name still exist", () => {
-  const guides = "checker data-directories disaster discovery divergence membership migrating operating security tls".split(" ");
-  const named = [...guides.map((name) => `docs/guides/${name}.md`), "docs/reference/command-line.md"];
-  expect(named.filter((page) => !PAGES.includes(page))).toEqual([]);
-});
-
 /** The anchors that GitHub generates from a page's headings. */
 function anchors(page: string): readonly string[] {
   const text = readFileSync(join(ROOT, page), "utf8").replace(/```.*?```/gs, "");

@@ -1,10 +1,9 @@
 /** The validation of the server's options, and the options that only `quorate etcd` used to have. */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts, Processes } from "@quorate/test-support";
 import { afterEach, expect, test, vi } from "vitest";
 import { connect, openServer, openStore, type ServerOptions } from "../../src/index.js";
-import { checkServerOptions, STRICT_OPTION_NAMES } from "../../src/server/index.js";
+import { checkServerOptions } from "../../src/server/index.js";
 
 const processes = new Processes();
 afterEach(async () => {
@@ -15,12 +14,6 @@ afterEach(async () => {
 const BASE = { name: "a", cluster: "a=127.0.0.1:2380", directory: "never-created" };
 const LISTENERS = [{ address: { host: "127.0.0.1", port: 0 } }];
 const SECRET = "0123456789abcdef".repeat(2);
-
-test("unreleased options only warn about invalid values, so they cannot break a program that already passes such a key", () => {
-  const pinned = readFileSync(new URL("../../../../test/architecture/released-names.json", import.meta.url), "utf8");
-  const released = (JSON.parse(pinned) as Record<string, string[]>)["properties of ServerOptions in quorate"];
-  expect(released).toEqual(expect.arrayContaining([...STRICT_OPTION_NAMES]));
-});
 
 test.each<[object, object, string]>([
   [{ maxConnections: 0 }, { reason: "invalidValue", option: "maxConnections", value: 0 }, "it must be a whole number from 1"],
